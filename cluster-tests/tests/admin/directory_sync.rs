@@ -110,13 +110,15 @@ fn approve(server: &TestServer, plan: &Value) -> Value {
     json(server, &["sync", "approve", plan["id"].as_str().expect("an id")])["last_run"]["changes"].take()
 }
 
-/// Copies at most `limit` octets, and replaces a text by another of the same length.
-fn relay(from: &TcpStream, mut to: &TcpStream, limit: u64, [old, new]: [&str; 2]) {
+/// Copies at most `limit` octets, and replaces a text by another of the same length, for each pair.
+fn relay(from: &TcpStream, mut to: &TcpStream, limit: u64, replaced: &[[&[u8]; 2]]) {
     let mut from = from.take(limit);
     let mut buffer = vec![0; 1 << 16];
     while let Ok(length @ 1..) = from.read(&mut buffer) {
-        while let Some(at) = buffer[..length].windows(old.len()).position(|part| part == old.as_bytes()) {
-            buffer[at..at + old.len()].copy_from_slice(new.as_bytes());
+        for [old, new] in replaced {
+            while let Some(at) = buffer[..length].windows(old.len()).position(|part| part == *old) {
+                buffer[at..at + old.len()].copy_from_slice(new);
+            }
         }
         if to.write_all(&buffer[..length]).is_err() {
             break;
@@ -127,7 +129,7 @@ fn relay(from: &TcpStream, mut to: &TcpStream, limit: u64, [old, new]: [&str; 2]
 
 /// Starts a server that reaches the LDAP server through a proxy. The proxy closes each connection after as many
 /// octets of replies as the returned limit. It also turns the option `range=1-9` into Active Directory's
-/// `range=1-*`, which OpenLDAP cannot store.
+/// `range=1-*`, which OpenLDAP cannot store, and makes the DN of user 666 invalid UTF-8.
 fn start_with_proxy(ldap: &OpenLdap, sync: &str) -> (TestServer, Arc<AtomicU64>) {
     let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a port");
     let url = format!("ldap://{}", listener.local_addr().expect("bound"));
@@ -138,8 +140,13 @@ fn start_with_proxy(ldap: &OpenLdap, sync: &str) -> (TestServer, Arc<AtomicU64>)
         for client in listener.incoming().flatten() {
             let Ok(server) = TcpStream::connect(&target) else { continue };
             thread::scope(|scope| {
-                scope.spawn(|| relay(&client, &server, u64::MAX, ["range=1-*", "range=1-9"]));
-                relay(&server, &client, octets.load(Ordering::Relaxed), ["range=1-9", "range=1-*"]);
+                scope.spawn(|| relay(&client, &server, u64::MAX, &[[b"range=1-*", b"range=1-9"]]));
+                relay(
+                    &server,
+                    &client,
+                    octets.load(Ordering::Relaxed),
+                    &[[b"range=1-9", b"range=1-*"], [b"u666", b"u\xff66"]],
+                );
             });
         }
     });
@@ -386,6 +393,8 @@ fn incomplete_search_changes_nothing() {
     limit.store(u64::MAX, Ordering::Relaxed);
     server.restart_with(READER, LIMITED_READER);
     assert_fails(&server, "sizeLimitExceeded");
+    ldap.replace_entries(&user(666, "bad", ""));
+    assert_fails(&server, "malformed reply");
     ldap.replace_entries("");
     assert_fails(&server, "finds no users");
     server.direct_doctor_here();
@@ -453,4 +462,53 @@ fn console_shows_and_approves_a_plan() {
     let staff: String = staff.chain([user(20, "twin", ""), user(21, "twin", "")]).collect();
     let ldap = OpenLdap::with_entries(&staff.replace("cn: User 1\n", "cn: <img src=x onerror=alert(1)>\n"));
     script::run(&TestServer::start_with(&["admin"], &options(&ldap, "interval_seconds = 0")), "directory");
+}
+
+#[test]
+fn weighty_changes_wait_for_approval() {
+    require!(needs::program("slapd"));
+    let groups = |count: usize| -> String {
+        let lines = |number| format!("objectClass: groupOfNames\nmail: g{number}@{DOMAIN}\n");
+        user(1, "ann", "") + &(0..count).map(|number| group(number, &lines(number))).collect::<String>()
+    };
+    let mut ldap = OpenLdap::with_entries(&groups(8));
+    let server = TestServer::start_with(&["root"], &options(&ldap, "interval_seconds = 0"));
+    server.cli(&["account", "role", &address("root"), "--whole-server"]);
+    sync(&server);
+    server.cli(&["group", "add-member", &address("g1"), "guest@elsewhere.test"]);
+    let before = state(&server);
+    let without_g1 = groups(8).replace(&format!("mail: g1@{DOMAIN}\n"), "");
+    for (entries, reason) in [
+        (groups(2), Value::Null),
+        (without_g1, "edited_group".into()),
+        (groups(8) + &user(2, "root", ""), "administrator".into()),
+    ] {
+        ldap.replace_entries(&entries);
+        waiting_plan(&server);
+        assert_eq!(status(&server)["last_run"]["problems"][0]["reason"], reason);
+        assert_eq!(state(&server), before);
+    }
+}
+
+#[test]
+fn other_domains_keep_their_meaning() {
+    require!(needs::program("slapd"));
+    let mut ldap = OpenLdap::with_entries(&(user(1, "ann", "") + &user(2, "bob", "")));
+    let server = start(&ldap, &["ann+shop"], "");
+    sync(&server);
+    let file = server.data().join("more.toml");
+    let more = format!(
+        "[domains.\"far.test\"]\n[domain_aliases]\n\"other.test\" = \"{DOMAIN}\"\n[aliases]\n\
+         \"payroll@{DOMAIN}\" = [\"ann@other.test\"]\n\"shop@{DOMAIN}\" = [\"ann+shop@{DOMAIN}\"]\n"
+    );
+    fs::write(&file, more).expect("a writable folder");
+    server.cli(&["apply", "-f", file.to_str().expect("a path")]);
+    server.cli(&["account", "rename", &address("bob"), "bob@far.test"]);
+    let foreign = user(4, "typo", "").replace(DOMAIN, "exampel.test");
+    ldap.replace_entries(&(user(1, "anna", "") + &user(3, "ann", "") + &foreign));
+    assert!(server.cli(&["sync", "run", "--dry-run"]).stdout.contains("typo@exampel.test is outside"));
+    assert_eq!(sync(&server), ["foreign_domain"], "the leaver bob is out of reach");
+    let aliases = state(&server)["aliases"].take();
+    assert_eq!(aliases[address("payroll")], addresses(&["anna"]));
+    assert_eq!(aliases[address("shop")], addresses(&["ann+shop"]));
 }

@@ -185,6 +185,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/stores/src/directory/rename.rs", "a date that is compared with those of trace and audit log"),
     ("storage/stores/src/directory/former_places.rs", "personal aliases that expire"),
     ("storage/stores/src/bodies/disk_cache.rs", "file times, for the order of eviction"),
+    ("node/admin/src/doctor/sync.rs", "the age of the last sync, for a finding"),
     ("node/provision/src/status.rs", "when a sync has ended, for display"),
     ("storage/transfer/src/backup/run.rs", "the time of a backup, for display"),
     ("storage/transfer/src/backup/state.rs", "when a backup failed, for display"),

@@ -6,7 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use ldap3::controls::{Control, ControlType, PagedResults};
-use ldap3::{Ldap, Scope, SearchEntry, SearchResult};
+use ldap3::{Ldap, Scope, SearchEntry};
 use sterna_gateway_net::client_tls as tls;
 use tokio::time::timeout;
 
@@ -14,6 +14,12 @@ use super::ldap::{DISABLING_ATTRIBUTES, LdapConfig, bind_reader, connect, is_dis
 
 /// Maximum entries of one LDAP search of a sync. A run keeps them in memory.
 pub const SYNC_ENTRIES: usize = 200_000;
+/// Maximum memory for the entries that one sync reads from LDAP, in octets.
+const SYNC_OCTETS: usize = 512 << 20;
+/// Memory that a text needs besides its content, in octets.
+const TEXT_OVERHEAD_OCTETS: usize = 64;
+/// The result code `noSuchObject`.
+const NO_SUCH_OBJECT: u32 = 32;
 /// Entries that one page asks for. Active Directory returns at most 1,000.
 const PAGE_ENTRIES: i32 = 500;
 /// Maximum requests for the pages of one search, or for the ranges of one attribute.
@@ -40,6 +46,12 @@ impl LdapEntry {
         self.attributes.get(&attribute.to_ascii_lowercase()).map_or(&[], Vec::as_slice)
     }
 
+    fn octets(&self) -> usize {
+        let names = self.attributes.keys().map(String::len);
+        let values = self.attributes.values().flatten().map(Vec::len);
+        names.chain(values).chain([self.dn.len()]).map(|length| length + TEXT_OVERHEAD_OCTETS).sum()
+    }
+
     /// Returns those values of an attribute that are text.
     pub fn texts(&self, attribute: &str) -> Vec<&str> {
         self.values(attribute).iter().filter_map(|value| std::str::from_utf8(value).ok()).collect()
@@ -63,7 +75,11 @@ pub fn is_ldap_filter(filter: &str) -> bool {
 }
 
 /// A connection for searches. Errors are texts for an administrator.
-pub struct LdapSearcher(Ldap);
+pub struct LdapSearcher {
+    ldap: Ldap,
+    /// Memory that the entries so far need, in octets.
+    octets: usize,
+}
 
 impl LdapSearcher {
     /// Connects to the first server that answers. `reader` is the DN to bind as, and the file with its password.
@@ -76,7 +92,7 @@ impl LdapSearcher {
                 bind_reader(&mut ldap, reader).await.map(|()| ldap)
             };
             match timeout(CONNECT_TIMEOUT, Box::pin(open)).await {
-                Ok(Ok(ldap)) => return Ok(Self(ldap)),
+                Ok(Ok(ldap)) => return Ok(Self { ldap, octets: 0 }),
                 Ok(Err(reason)) => reasons.push(format!("{server}: {reason}")),
                 Err(_) => reasons.push(format!("{server}: timed out")),
             }
@@ -95,7 +111,7 @@ impl LdapSearcher {
         let mut entries = Vec::new();
         let mut cookie = Vec::new();
         for _ in 0..SEARCH_REQUESTS {
-            self.0.with_controls(PagedResults { size: PAGE_ENTRIES, cookie });
+            self.ldap.with_controls(PagedResults { size: PAGE_ENTRIES, cookie });
             let page = self.request(base, Scope::Subtree, filter, &names).await;
             let (found, controls) = page
                 .map_err(|reason| format!("the search stopped after {} entries: {reason}", entries.len()))?;
@@ -116,7 +132,7 @@ impl LdapSearcher {
 
     /// Closes the connection.
     pub async fn close(mut self) {
-        let _ = timeout(CONNECT_TIMEOUT, self.0.unbind()).await;
+        let _ = timeout(CONNECT_TIMEOUT, self.ldap.unbind()).await;
     }
 
     /// Reads the remaining values of attributes that Active Directory returns in parts, such as
@@ -159,12 +175,28 @@ impl LdapSearcher {
         names: &[&str],
     ) -> Result<(Vec<LdapEntry>, Vec<Control>), String> {
         let names: Vec<String> = names.iter().map(|name| (*name).to_owned()).collect();
-        let reply = timeout(PAGE_TIMEOUT, Box::pin(self.0.search(base, scope, filter, names))).await;
-        let SearchResult(found, result) =
-            reply.map_err(|_| "timed out".to_owned())?.map_err(|error| error.to_string())?;
-        let result = result.success().map_err(|error| error.to_string())?;
-        let entries = found.into_iter().filter(|entry| !entry.is_ref()).map(SearchEntry::construct);
-        Ok((entries.map(LdapEntry::from).collect(), result.ctrls))
+        let read = async {
+            let text = |error: ldap3::LdapError| error.to_string();
+            let mut stream = self.ldap.streaming_search(base, scope, filter, names).await.map_err(text)?;
+            let mut entries = Vec::new();
+            while let Some(found) = stream.next().await.map_err(text)? {
+                if found.is_ref() || found.is_intermediate() {
+                    continue;
+                }
+                let entry = LdapEntry::from(SearchEntry::construct(found));
+                self.octets += entry.octets();
+                if self.octets > SYNC_OCTETS || entries.len() == SYNC_ENTRIES {
+                    return Err(format!("more than {SYNC_ENTRIES} entries or {SYNC_OCTETS} octets"));
+                }
+                entries.push(entry);
+            }
+            let result = stream.finish().await;
+            if result.rc == NO_SUCH_OBJECT {
+                return Err(format!("the base {base} does not exist, or search_login may not read it"));
+            }
+            Ok((entries, result.success().map_err(text)?.ctrls))
+        };
+        timeout(PAGE_TIMEOUT, Box::pin(read)).await.map_err(|_| "timed out".to_owned())?
     }
 }
 

@@ -50,7 +50,7 @@ pub struct SyncProblemView {
     pub entry: String,
     /// `no_id`, `repeated_id`, `invalid_address`, `foreign_domain`, `unknown_domain`, `repeated_address`,
     /// `address_of_leaver`, `address_taken`, `group_move`, `over_quota`, `invalid_name`, `too_many_aliases`,
-    /// `no_groups` or `refused`.
+    /// `no_groups`, `edited_group`, `administrator` or `refused`.
     pub reason: String,
     /// The address or value concerned; may be empty.
     pub value: String,

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashMap, HashSet};
 
 use serde_json::Value;
 use sterna_storage_stores::directory::{
-    Holder, Link, LinkEdit, LinkKind, Linked, Occupant, check_display_name,
+    Holder, Link, LinkEdit, LinkKind, Linked, Occupant, check_display_name, interim_address,
 };
 use sterna_storage_types::{AccountId, Address, DomainId};
 
@@ -57,6 +57,8 @@ pub struct Plan {
     /// Why entries are not followed in full.
     pub problems: Vec<Problem>,
     pub(crate) changes: Vec<Change>,
+    /// Changes that need approval although they may be few.
+    pub(crate) concerns: Vec<Problem>,
 }
 
 impl Plan {
@@ -71,13 +73,19 @@ impl Plan {
             problems,
         };
         let mut changes = Vec::new();
+        let mut concerns = Vec::new();
         for (link, holder) in &matching.gone {
-            changes.extend(planner.departure(link, holder));
+            let Some(change) = planner.departure(link, holder) else { continue };
+            let members = present.members.get(&link.object).map_or(0, Vec::len);
+            if present.configured.contains(&link.object) || members > change.leaving.len() {
+                concerns.push(Reason::EditedGroup.of(&change.label, &holder.address));
+            }
+            changes.push(change);
         }
         for matched in &matching.matched {
             changes.extend(planner.change(matched)?);
         }
-        Ok(Self { problems: planner.problems, changes })
+        Ok(Self { problems: planner.problems, changes, concerns })
     }
 
     /// Returns whether there is nothing to write.
@@ -108,6 +116,38 @@ impl Plan {
         }
         let account = |object| if let Linked::Account(id) = object { Some(id) } else { None };
         objects.into_iter().filter_map(account).collect()
+    }
+
+    /// Returns the number of groups that are deleted or renamed.
+    pub(crate) fn changed_groups(&self) -> u64 {
+        let groups = self.changes.iter().filter(|change| change.edit.link.object.kind() == LinkKind::Group);
+        groups.filter(|change| change.fate == Fate::Deleted || change.edit.address.is_some()).count() as u64
+    }
+
+    /// Returns the part that finishes an interrupted run: the changes of the accounts that are at interim
+    /// addresses, and of the accounts whose addresses these take.
+    pub(crate) fn interrupted_part(self) -> Self {
+        let mut rest: HashMap<String, Change> = HashMap::new();
+        let mut changes = Vec::new();
+        for change in self.changes {
+            match change.edit.link.object {
+                Linked::Account(id) if change.address == interim_address(id, &change.address) => {
+                    changes.push(change)
+                }
+                Linked::Account(_) if change.fate == Fate::Kept => {
+                    drop(rest.insert(change.address.lookup_key(), change))
+                }
+                _ => {}
+            }
+        }
+        let mut next = 0;
+        while let Some(change) = changes.get(next) {
+            let taken: Vec<String> =
+                change.edit.freed.iter().map(|(address, _)| address.lookup_key()).collect();
+            changes.extend(taken.iter().filter_map(|address| rest.remove(address)));
+            next += 1;
+        }
+        Self { changes, ..Self::default() }
     }
 
     /// Returns the number of accounts that are created or changed, or that leave a group.

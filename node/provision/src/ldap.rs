@@ -1,21 +1,40 @@
 //! Reads the users and groups of an LDAP directory, and turns them into entries.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
+use std::panic::AssertUnwindSafe;
+use std::time::Duration;
 
+use futures::FutureExt as _;
 use sterna_gateway_login::{LdapEntry, LdapSearcher, ldap_id_text};
 use sterna_node_api::TypedAddress;
 use sterna_node_config::{LdapSource, LdapSyncSection};
-use sterna_storage_types::Address;
+use sterna_storage_types::{Address, DomainName};
 
 use crate::problem::{Problem, Reason};
 use crate::source::{Entry, Wanted};
+
+/// Maximum members of all groups of an LDAP source together. A nested group counts for each group that has it.
+const SYNC_MEMBERSHIPS: usize = 2_000_000;
+/// Time limit for reading one LDAP directory.
+const SYNC_READ_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 
 /// Attributes of groups with the DNs of their members.
 const MEMBER_ATTRIBUTES: [&str; 2] = ["member", "uniqueMember"];
 
 /// Returns all that the directory wants. Fails if a search is incomplete, or finds no users.
 pub(crate) async fn read(source: &LdapSource) -> Result<Wanted, String> {
+    // The LDAP library panics on a malformed reply.
+    let reading = AssertUnwindSafe(Box::pin(search(source))).catch_unwind();
+    match tokio::time::timeout(SYNC_READ_TIMEOUT, reading).await {
+        Ok(Ok(result)) => result,
+        Ok(Err(_)) => Err("the LDAP server has sent a malformed reply".into()),
+        Err(_) => Err(format!("the searches take more than {} seconds", SYNC_READ_TIMEOUT.as_secs())),
+    }
+}
+
+async fn search(source: &LdapSource) -> Result<Wanted, String> {
     let sync = source.sync.clone();
+    let domains = source.connection.domains.clone();
     let of_users = attributes(&sync, &["uid"]);
     let of_groups = attributes(&sync, &["cn", "memberUid", MEMBER_ATTRIBUTES[0], MEMBER_ATTRIBUTES[1]]);
     let mut searcher = LdapSearcher::connect(&source.connection, source.reader.as_ref()).await?;
@@ -30,8 +49,8 @@ pub(crate) async fn read(source: &LdapSource) -> Result<Wanted, String> {
             "the search finds no users: check user_base, user_filter and the rights of search_login".into()
         );
     }
-    let convert = tokio::task::spawn_blocking(move || wanted(&sync, &users, &groups));
-    convert.await.map_err(|error| error.to_string())
+    let convert = tokio::task::spawn_blocking(move || wanted(&sync, &domains, &users, &groups));
+    convert.await.map_err(|error| error.to_string())?
 }
 
 fn attributes<'a>(sync: &'a LdapSyncSection, more: &[&'a str]) -> Vec<&'a str> {
@@ -40,7 +59,12 @@ fn attributes<'a>(sync: &'a LdapSyncSection, more: &[&'a str]) -> Vec<&'a str> {
     Vec::from_iter(names.collect::<BTreeSet<_>>())
 }
 
-fn wanted(sync: &LdapSyncSection, users: &[LdapEntry], groups: &[LdapEntry]) -> Wanted {
+fn wanted(
+    sync: &LdapSyncSection,
+    domains: &[DomainName],
+    users: &[LdapEntry],
+    groups: &[LdapEntry],
+) -> Result<Wanted, String> {
     let mut problems = Vec::new();
     let entries: Vec<Entry> = users.iter().map(|user| entry(sync, user, &mut problems)).collect();
     let mut membership = Membership::default();
@@ -61,16 +85,18 @@ fn wanted(sync: &LdapSyncSection, users: &[LdapEntry], groups: &[LdapEntry]) -> 
             let local_part = name.split_whitespace().collect::<Vec<_>>().join("-").to_lowercase();
             entry.address = parse(&sync.group_address.replace("{cn}", &local_part), &group.dn, &mut problems);
         }
-        listed.push(Entry { members: Some(membership.of(group)), is_disabled: false, ..entry });
+        let is_own = entry.address.as_ref().is_some_and(|address| domains.contains(address.domain()));
+        let members = if is_own { Some(membership.of(group)?) } else { None };
+        listed.push(Entry { members, is_disabled: false, ..entry });
     }
-    Wanted {
+    Ok(Wanted {
         users: entries,
         has_all_groups: !listed.is_empty(),
         groups: listed,
         gone: Vec::new(),
         is_complete: true,
         problems,
-    }
+    })
 }
 
 fn entry(sync: &LdapSyncSection, found: &LdapEntry, problems: &mut Vec<Problem>) -> Entry {
@@ -123,15 +149,24 @@ struct Membership<'a> {
     logins: HashMap<&'a str, &'a str>,
     /// By normalized DN.
     groups: HashMap<String, &'a LdapEntry>,
+    /// Members that were looked at so far.
+    visited: usize,
 }
 
 impl<'a> Membership<'a> {
     /// Returns the users in a group, and in the groups that it contains.
-    fn of(&self, group: &'a LdapEntry) -> BTreeSet<String> {
+    fn of(&mut self, group: &'a LdapEntry) -> Result<BTreeSet<String>, String> {
         let mut ids = BTreeSet::new();
         let mut seen = HashSet::from([normalized(&group.dn)]);
         let mut work = vec![group];
         while let Some(group) = work.pop() {
+            let lists = MEMBER_ATTRIBUTES.into_iter().chain(["memberUid"]);
+            self.visited += lists.map(|attribute| group.values(attribute).len()).sum::<usize>();
+            if self.visited > SYNC_MEMBERSHIPS {
+                return Err(format!(
+                    "the groups have more than {SYNC_MEMBERSHIPS} members: narrow group_filter"
+                ));
+            }
             ids.extend(group.texts("memberUid").into_iter().filter_map(|uid| self.logins.get(uid).copied()));
             for dn in
                 MEMBER_ATTRIBUTES.into_iter().flat_map(|attribute| group.texts(attribute)).map(normalized)
@@ -140,6 +175,6 @@ impl<'a> Membership<'a> {
                 work.extend(self.groups.get(&dn).copied().filter(|_| seen.insert(dn.clone())));
             }
         }
-        ids.into_iter().map(str::to_owned).collect()
+        Ok(ids.into_iter().map(str::to_owned).collect())
     }
 }

@@ -81,8 +81,12 @@ impl<'a> Matching<'a> {
                 && is_gone
                 && !ids.contains_key(&(kind, link.id.as_str()))
                 && !matching.spared.contains(&link.object)
-                && source.has(&holder.address)
             {
+                if !source.has(&holder.address) {
+                    let problem = Reason::ForeignDomain.of(&link.id, &holder.address);
+                    matching.problems.extend(holder.is_enabled.then_some(problem));
+                    continue;
+                }
                 matching.gone.push((link, holder));
                 matching.planned.insert(link.object);
                 matching.leavers.insert(link.object);

@@ -22,6 +22,8 @@ pub(crate) struct Present {
     pub(crate) occupants: HashMap<String, Occupant>,
     /// The members of the groups whose members may change.
     pub(crate) members: HashMap<Linked, Vec<Address>>,
+    /// Those of these groups that are mailing lists, or accept only some senders.
+    pub(crate) configured: HashSet<Linked>,
     /// Accounts whose mail does not fit into the domain that they are to move to.
     pub(crate) over_quota: HashSet<Linked>,
 }
@@ -121,10 +123,13 @@ impl Present {
         Ok(())
     }
 
-    async fn read_members(&self, directory: &Directory, group: Linked) -> Result<Vec<Address>> {
+    async fn read_members(&mut self, directory: &Directory, group: Linked) -> Result<Vec<Address>> {
         let mut members = Vec::new();
         let Linked::Group(domain, id) = group else { return Ok(members) };
         let Some(group) = directory.group_by_id(domain, id).await? else { return Ok(members) };
+        if group.is_list || group.is_restricted() {
+            self.configured.insert(Linked::Group(domain, id));
+        }
         let mut after: Option<String> = None;
         loop {
             let page = directory.group_members(&group, after.as_deref(), DIRECTORY_PAGE_ITEMS).await?;

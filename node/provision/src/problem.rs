@@ -44,6 +44,8 @@ pub(crate) enum Reason {
     InvalidName,
     TooManyAliases,
     NoGroups,
+    EditedGroup,
+    Administrator,
 }
 
 impl Reason {
@@ -69,6 +71,16 @@ impl Reason {
             }
             Self::InvalidName => (Invalid, "invalid_name", "the name is too long or has control characters"),
             Self::TooManyAliases => (Invalid, "too_many_aliases", "only the first {} aliases are used"),
+            Self::EditedGroup => (
+                Invalid,
+                "edited_group",
+                "the deletion of {} needs approval: it has settings or members of its own",
+            ),
+            Self::Administrator => (
+                Invalid,
+                "administrator",
+                "the change of {} needs approval: it administers more than this source",
+            ),
             Self::NoGroups => {
                 (Invalid, "no_groups", "the search finds no groups, so groups stay as they are")
             }

@@ -1,6 +1,7 @@
 //! Runs the syncs with LDAP directories, on their intervals and on command. One node runs them all. Other nodes
 //! pass commands on through the stored status.
 
+use std::collections::{BTreeSet, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -10,7 +11,7 @@ use sterna_node_api::{SyncPreviewView, SyncSourceView};
 use sterna_node_config::LdapSource;
 use sterna_storage_kv::shards::{Duty, Shard, Shards};
 use sterna_storage_stores::auxiliary::sync_status::{SourceStatus, SyncRun, SyncStore, WaitingPlan};
-use sterna_storage_stores::directory::LinkKind;
+use sterna_storage_stores::directory::{DIRECTORY_PAGE_ITEMS, LinkKind, Linked};
 use sterna_storage_types::{Error, Result};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -18,8 +19,9 @@ use tokio::time::Instant;
 use crate::changes::Plan;
 use crate::execute::Provisioner;
 use crate::ldap;
-use crate::problem::Reason;
-use crate::source::{Guard, Source};
+use crate::plan::{Action, Step};
+use crate::problem::{Problem, Reason};
+use crate::source::{Guard, Source, Wanted};
 use crate::status::{finished_run, first_steps, is_scim, plan_view, problem_view, source_view, waiting_plan};
 
 /// How often each node reads the status of a source.
@@ -136,10 +138,13 @@ impl SyncService {
         let Ok(_previewing) = self.0.previewing.try_lock() else {
             return Err(Error::Overloaded("another preview is being made".into()));
         };
-        let (plan, summary) = self.plan(ldap).await.map_err(|reason| Error::Invalid(reason.into()))?;
+        let Review { plan, summary, needs_approval, mut left_out } =
+            self.plan(ldap).await.map_err(|reason| Error::Invalid(reason.into()))?;
+        left_out.retain(|problem| !plan.problems.contains(problem));
+        let problems = plan.concerns.iter().chain(&plan.problems).chain(&left_out);
         Ok(SyncPreviewView {
-            needs_approval: !is_allowed(ldap, &summary),
-            problems: plan.problems.iter().take(PREVIEW_ITEMS).map(problem_view).collect(),
+            needs_approval,
+            problems: problems.take(PREVIEW_ITEMS).map(problem_view).collect(),
             plan: plan_view(WaitingPlan { steps: first_steps(&plan.steps(), PREVIEW_ITEMS), ..summary }),
         })
     }
@@ -228,19 +233,20 @@ impl SyncService {
         Ok(())
     }
 
-    /// Makes a plan, and applies it if it is small or approved. Otherwise returns it.
+    /// Makes a plan, and applies it if it is small or approved. Otherwise returns it, and only finishes what an interrupted run has begun.
     async fn run_once(
         &self,
         ldap: &LdapSource,
         approved: Option<&str>,
     ) -> Result<(SyncRun, Option<WaitingPlan>), String> {
         let name = &ldap.sync.name;
-        let (mut plan, summary) = self.plan(ldap).await?;
+        let Review { mut plan, summary, needs_approval, .. } = self.plan(ldap).await?;
         let mut problems = std::mem::take(&mut plan.problems);
-        if !is_allowed(ldap, &summary) && approved != Some(summary.id.as_str()) {
-            let accounts = summary.changed;
-            tracing::warn!(source = name, accounts, plan = summary.id, "directory sync waits for approval");
-            return Ok((finished_run(0, &problems, None), Some(summary)));
+        let waiting = (needs_approval && approved != Some(summary.id.as_str())).then_some(summary);
+        if let Some(WaitingPlan { changed: accounts, id, .. }) = &waiting {
+            tracing::warn!(source = name, accounts, plan = id, "directory sync waits for approval");
+            problems = [std::mem::take(&mut plan.concerns), problems].concat();
+            plan = plan.interrupted_part();
         }
         let source = source_of(ldap);
         let outcome = self.provisioner().execute(&source, plan).await.map_err(|error| error.to_string())?;
@@ -250,11 +256,11 @@ impl SyncService {
         if changes > 0 {
             tracing::info!(source = name, changes, problems = problems.len(), "directory sync complete");
         }
-        Ok((finished_run(changes, &problems, None), None))
+        Ok((finished_run(changes, &problems, None), waiting))
     }
 
-    /// Reads the LDAP directory. Returns the plan, and its summary.
-    async fn plan(&self, ldap: &LdapSource) -> Result<(Plan, WaitingPlan), String> {
+    /// Reads the LDAP directory, makes the plan, and decides whether it needs approval.
+    async fn plan(&self, ldap: &LdapSource) -> Result<Review, String> {
         let text = |error: Error| error.to_string();
         let source = source_of(ldap);
         let directory = self.provisioner().directory();
@@ -263,19 +269,65 @@ impl SyncService {
         if ldap.sync.groups && !wanted.has_all_groups && groups > 0 {
             wanted.problems.push(Reason::NoGroups.of(&ldap.sync.group_base, ""));
         }
-        let plan = self.provisioner().plan(&source, wanted).await.map_err(text)?;
+        let left_out = left_out(&source, &wanted);
+        let mut plan = self.provisioner().plan(&source, wanted).await.map_err(text)?;
         let managed = directory.count_links(&source.name, LinkKind::Account).await.map_err(text)?;
+        let administrators = Box::pin(self.wider_administrators(&source)).await.map_err(text)?;
+        let is_weighty = |step: &Step| {
+            matches!(step.action, Action::Adopt | Action::Rename | Action::Suspend | Action::Resume)
+        };
+        for change in &plan.changes {
+            if administrators.contains(&change.edit.link.object) && change.steps.iter().any(is_weighty) {
+                plan.concerns.push(Reason::Administrator.of(&change.label, &change.address));
+            }
+        }
         let summary = waiting_plan(plan.id(), plan.changed_accounts(), managed, &plan.steps());
-        Ok((plan, summary))
+        let guard = Guard { percent: ldap.sync.max_changes_percent };
+        let is_small = guard.allows(summary.changed, managed) && guard.allows(plan.changed_groups(), groups);
+        Ok(Review { needs_approval: !is_small || !plan.concerns.is_empty(), plan, summary, left_out })
     }
+
+    /// Returns the accounts that administer the server, or a domain that is not the source's.
+    async fn wider_administrators(&self, source: &Source) -> Result<HashSet<Linked>> {
+        let directory = self.provisioner().directory();
+        let mut own = BTreeSet::new();
+        for name in &source.domains {
+            own.extend(directory.domain(name).await?.map(|domain| domain.id));
+        }
+        let mut found = HashSet::new();
+        let mut after = None;
+        loop {
+            let roles = directory.admin_roles(after, DIRECTORY_PAGE_ITEMS).await?;
+            let Some((last, _)) = roles.last() else { return Ok(found) };
+            after = Some(*last);
+            for (account, role) in roles {
+                found.extend(
+                    (role.server || !role.domains.is_subset(&own)).then_some(Linked::Account(account)),
+                );
+            }
+        }
+    }
+}
+
+/// A plan for an LDAP source, with what an administrator needs to judge it.
+struct Review {
+    plan: Plan,
+    summary: WaitingPlan,
+    needs_approval: bool,
+    /// Entries in other domains. They are normal in a large directory, so only a preview lists them.
+    left_out: Vec<Problem>,
+}
+
+fn left_out(source: &Source, wanted: &Wanted) -> Vec<Problem> {
+    let foreign = wanted.entries().filter_map(|(_, entry)| {
+        let address = entry.address.as_ref().filter(|address| !source.has(address))?;
+        Some(Reason::ForeignDomain.of(&entry.label, address))
+    });
+    foreign.take(PREVIEW_ITEMS).collect()
 }
 
 fn source_of(ldap: &LdapSource) -> Source {
     Source { name: ldap.sync.name.clone(), domains: ldap.connection.domains.clone(), creates_inactive: false }
-}
-
-fn is_allowed(ldap: &LdapSource, plan: &WaitingPlan) -> bool {
-    Guard { percent: ldap.sync.max_changes_percent }.allows(plan.changed, plan.managed)
 }
 
 /// Waits until the duty has passed from this node to another.

@@ -5,7 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use proptest::prelude::*;
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-use sterna_storage_stores::directory::{Directory, Holder, LinkKind, Linked, NewDomain, Occupant};
+use sterna_storage_stores::directory::{
+    Directory, Holder, LinkKind, Linked, NewDomain, Occupant, interim_address,
+};
 use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_types::{Address, Secret};
 use tempfile::TempDir;
@@ -142,6 +144,22 @@ proptest! {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().expect("a runtime");
         runtime.block_on(Box::pin(follow(states)));
     }
+}
+
+#[tokio::test]
+async fn interrupted_swap_is_finished_alone() {
+    let fixture = Fixture::new().await;
+    let user = |id: usize, own| Entry { id: id.to_string(), address: Some(address(own)), ..Entry::default() };
+    fixture.sync(&[user(0, 0), user(1, 1), user(2, 2)]).await;
+    let Linked::Account(id) = fixture.accounts().await["0"].object else { panic!("an account") };
+    let interim = interim_address(id, &address(0));
+    fixture.provisioner.directory().rename_account(&address(0), &interim).await.expect("renamed");
+    let wanted =
+        Wanted { users: vec![user(0, 1), user(1, 0), user(2, 3)], is_complete: true, ..Wanted::default() };
+    let plan = fixture.provisioner.plan(&fixture.source, wanted).await.expect("a plan");
+    fixture.provisioner.execute(&fixture.source, plan.interrupted_part()).await.expect("runs");
+    let addresses: Vec<Address> = fixture.accounts().await.into_values().map(|one| one.address).collect();
+    assert_eq!(addresses, [1, 0, 2].map(address));
 }
 
 #[test]

@@ -3,6 +3,10 @@
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{SyncSourceView, Text, text};
 use sterna_node_provision::SyncService;
+use sterna_storage_types::Timestamp;
+
+/// A sync is reported if its next run is late by more than this time, in seconds.
+const SYNC_LATE_SECONDS: u64 = 60 * 60;
 
 fn finding(state: State, text: Text) -> Finding {
     Finding::new(SERVER, &text!("directory sync"), state, text)
@@ -27,6 +31,13 @@ fn judge(source: &SyncSourceView) -> Option<Finding> {
         );
     }
     let cure = text!("see `sterna sync status`");
+    if let (Some(run), Some(interval @ 1..)) = (run, source.interval_seconds)
+        && Timestamp::now().since(Timestamp::from_millis(run.at)).as_secs()
+            > interval.saturating_add(SYNC_LATE_SECONDS)
+    {
+        let text = text!("the sync with {source} is more than an hour late", source = name);
+        return Some(problem(text, "late").with_cure(cure));
+    }
     if source.waiting.is_some() {
         let text = text!("changes from {source} wait for approval", source = name);
         return Some(problem(text, "waiting").with_cure(cure));

@@ -3,7 +3,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{Address, Error, Result};
+use sterna_storage_types::{Address, DomainId, DomainName, Error, Result};
 
 use super::alias_index::retarget;
 use super::change_log::CacheKey;
@@ -38,7 +38,7 @@ pub(super) async fn remove_alias(
         }
         tx.clear(former);
     }
-    let mut touched = redirect(tx, alias, target).await?;
+    let mut touched = redirect(tx, &Redirection { domain, from: alias, to: target, owner }).await?;
     disown(tx, domain, alias).await?;
     tx.clear(keys::address_of(domain, alias));
     touched.push(CacheKey::Address(domain, keys::folded(alias.local_part())));
@@ -46,44 +46,83 @@ pub(super) async fn remove_alias(
     Ok(touched)
 }
 
-/// Replaces the target `from` by `to` in all aliases.
-async fn redirect(tx: &mut Transaction, from: &Address, to: &Address) -> Result<Vec<CacheKey>> {
+/// The replacement of the address `from` of `domain` by `to`. Both lead to `owner`.
+struct Redirection<'a> {
+    domain: DomainId,
+    from: &'a Address,
+    to: &'a Address,
+    owner: Linked,
+}
+
+/// Replaces the target in all aliases, under each name of its domain.
+async fn redirect(tx: &mut Transaction, redirection: &Redirection<'_>) -> Result<Vec<CacheKey>> {
+    let Redirection { domain, from, .. } = *redirection;
+    let mut names = vec![from.domain().clone()];
+    for (key, _) in tx.range(keys::alias_domains(domain), RangeOptions::default()).collect().await? {
+        names.push(keys::read_alias_domain(&key)?);
+    }
     let mut touched = Vec::new();
-    let index = keys::aliases_by_target(from.local_part(), from.domain(), None);
-    for (_, key) in tx.range(index, RangeOptions::default()).collect().await? {
-        let record = tx.get(&key).await?.map(|value| AddressRecord::decode(&value)).transpose()?;
-        let Some(AddressRecord::Alias(alias, old)) = record else { continue };
-        let mut new = Vec::with_capacity(old.len());
-        for target in &old {
-            let target = redirected(target, from, to);
-            if !new.contains(&target) {
-                new.push(target);
-            }
+    for name in &names {
+        let index = keys::aliases_by_target(from.local_part(), name, None);
+        for (_, key) in tx.range(index, RangeOptions::default()).collect().await? {
+            touched.extend(redirect_alias(tx, key, name, redirection).await?);
         }
-        if new == old {
-            continue;
-        }
-        let domain = keys::read_address_domain(&key)?;
-        follow_target(tx, domain, &alias, &old, &new).await?;
-        touched.extend(retarget(tx, domain, &alias, &old, &new).await?);
-        touched.push(CacheKey::Address(domain, keys::folded(alias.local_part())));
-        tx.set(key, encode_bounded(&AddressRecord::Alias(alias, new))?);
     }
     Ok(touched)
 }
 
-/// Returns `to`, with the `+detail` of `target`, if `target` is a spelling of `from`. Otherwise returns `target`.
-fn redirected(target: &Address, from: &Address, to: &Address) -> Address {
-    if target.lookup_key() == from.lookup_key() {
-        return to.clone();
-    }
-    match target.local_part().split_once('+') {
-        Some((base, detail))
-            if target.domain() == from.domain() && keys::folded(base) == keys::folded(from.local_part()) =>
-        {
-            Address::new(&format!("{}+{detail}", to.local_part()), to.domain().clone())
-                .unwrap_or_else(|_| to.clone())
+/// Replaces the targets with the domain name `name` in the alias that is stored under `key`.
+async fn redirect_alias(
+    tx: &mut Transaction,
+    key: bytes::Bytes,
+    name: &DomainName,
+    redirection: &Redirection<'_>,
+) -> Result<Vec<CacheKey>> {
+    let record = tx.get(&key).await?.map(|value| AddressRecord::decode(&value)).transpose()?;
+    let Some(AddressRecord::Alias(alias, old)) = record else { return Ok(Vec::new()) };
+    let mut new = Vec::with_capacity(old.len());
+    for target in &old {
+        let replaced =
+            if target.domain() == name { redirected(tx, target, redirection).await? } else { None };
+        let target = replaced.unwrap_or_else(|| target.clone());
+        if !new.contains(&target) {
+            new.push(target);
         }
-        _ => target.clone(),
     }
+    if new == old {
+        return Ok(Vec::new());
+    }
+    // The key that marks a former address depends on the domain of the alias's target.
+    if let (Linked::Account(id), [old], [new]) = (redirection.owner, &old[..], &new[..])
+        && let Some(mark) = tx.get(&keys::former_address(id, &alias, old)).await?
+    {
+        tx.clear(keys::former_address(id, &alias, old));
+        tx.set(keys::former_address(id, &alias, new), mark);
+    }
+    let domain = keys::read_address_domain(&key)?;
+    follow_target(tx, domain, &alias, &old, &new).await?;
+    let mut touched = retarget(tx, domain, &alias, &old, &new).await?;
+    touched.push(CacheKey::Address(domain, keys::folded(alias.local_part())));
+    tx.set(key, encode_bounded(&AddressRecord::Alias(alias, new))?);
+    Ok(touched)
+}
+
+/// Returns the new target, with the `+detail` of `target`, if `target` is a spelling of the old one. An address with
+/// a detail is no such spelling if it has a record of its own.
+async fn redirected(
+    tx: &mut Transaction,
+    target: &Address,
+    redirection: &Redirection<'_>,
+) -> Result<Option<Address>> {
+    let Redirection { domain, from, to, .. } = *redirection;
+    let old = keys::folded(from.local_part());
+    if keys::folded(target.local_part()) == old {
+        return Ok(Some(to.clone()));
+    }
+    let Some((base, detail)) = target.local_part().split_once('+') else { return Ok(None) };
+    if keys::folded(base) != old || address_record(tx, domain, target).await?.is_some() {
+        return Ok(None);
+    }
+    let detailed = Address::new(&format!("{}+{detail}", to.local_part()), to.domain().clone());
+    Ok(Some(detailed.unwrap_or_else(|_| to.clone())))
 }

@@ -414,6 +414,8 @@ export const chinese = {
   'Accounts that would change: {changed}, while the source manages {managed}. Until you approve, nothing from this source applies.': '将更改 {changed} 个账户，而该来源管理 {managed} 个。在您批准之前，该来源的任何更改都不会生效。',
   'Accounts that the first run would create or adopt: {changed}. Until you approve, nothing from this source applies.': '首次运行将创建或接管 {changed} 个账户。在您批准之前，该来源的任何更改都不会生效。',
   'The provider may repeat these suspensions after your approval. Its other changes go on.': '您批准后，身份提供方可以重试这些停用操作。它的其他更改照常进行。',
+  'The deletion of {value} needs approval: it has settings or members of its own.': '删除 {value} 需要批准：它有自己的设置或成员。',
+  'The change of {value} needs approval: it administers more than this source.': '更改 {value} 需要批准：其管理权限超出了该来源。',
   'Approve': '批准',
   'If they are a mistake, correct the source.': '如果这些更改有误，请更正来源。',
   'Runs': '运行',

@@ -2,6 +2,7 @@
 
 /** @type {Record<string, string>} */
 export const chinesePhrases = {
+  "the sync with {source} is more than an hour late": "与 {source} 的同步已延迟一小时以上",
   "directory sync": "目录同步",
   "the last sync with {source} failed: {reason}": "与 {source} 的上次同步失败：{reason}",
   "remove the cause, then run `sterna sync run`": "排除原因后运行 `sterna sync run`",

@@ -72,6 +72,8 @@ function problemText({ reason, value, text }) {
     over_quota: t('The mail of the account exceeds the quota of the domain of {value}.', { value }),
     invalid_name: t('The name is too long or has control characters.'),
     too_many_aliases: t('Only the first {value} aliases are used.', { value }),
+    edited_group: t('The deletion of {value} needs approval: it has settings or members of its own.', { value }),
+    administrator: t('The change of {value} needs approval: it administers more than this source.', { value }),
     no_groups: t('The search finds no groups, so groups stay as they are.'),
   };
   return texts[reason] ?? text;
