@@ -24,17 +24,15 @@ fn counts([received, sent, junk, refused, deferred, failed]: [u64; 6]) -> Value 
     })
 }
 
-/// Waits until the totals are the expected ones.
+/// Waits until as much is counted as expected, and compares the totals.
+#[track_caller]
 fn await_total(caller: &ApiCaller, query: &str, expected: [u64; 6]) {
-    let mut last = Value::Null;
-    wait_for(&format!("{expected:?} for {query:?}"), || {
+    let total = wait_for(&format!("{expected:?} for {query:?}"), || {
         let total = caller.get(&format!("/statistics?{query}"))["total"].clone();
-        if total != last {
-            eprintln!("{query}: {total}");
-            last = total;
-        }
-        (last == counts(expected)).then_some(())
+        let sum: u64 = total.as_object()?.values().filter_map(Value::as_u64).sum();
+        (sum >= expected.iter().sum::<u64>()).then_some(total)
     });
+    assert_eq!(total, counts(expected), "{query}");
 }
 
 /// Returns the values of a field in the rows of an answer.
