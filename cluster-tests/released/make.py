@@ -44,6 +44,8 @@ listen = ["127.0.0.1:{HTTP}"]
 servers = ["127.0.0.1:9"]
 [login]
 trusted_networks = ["127.0.0.1"]
+[webhooks]
+domain_private_networks = ["127.0.0.1"]
 [log]
 level = "info,sterna=debug"
 """
@@ -198,6 +200,27 @@ def filter_mail(command):
     command("recall", "--sender", "phish.example", "--since", "1d", "--reason", "sample")
 
 
+def administer(command):
+    """Stores DKIM keys in each state, login networks, a shared mailbox, a webhook, and a user and a group of SCIM."""
+    command("domain", "activate-key", "example.net", "rsa1")
+    command("domain", "add-key", "example.net", "rsa2", "--activate")
+    command("domain", "retire-key", "example.net", "rsa1")
+    command("account", "set", BOB, "--login-networks", "127.0.0.0/8")
+    command("account", "add", "desk@example.net", "--shared")
+    command("webhook", "add", "https://127.0.0.1:9/", "--domain", "example.net")
+    token = json.loads(command("account", "token", BOB, "--add", "provider", "--mail-access", "--json").stdout)["token"]
+    headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/scim+json"}
+
+    def create(kind, **resource):
+        resource["schemas"] = [f"urn:ietf:params:scim:schemas:core:2.0:{kind}"]
+        url = f"http://127.0.0.1:{HTTP}/scim/v2/example.net/{kind}s"
+        return json.load(urllib.request.urlopen(urllib.request.Request(url, json.dumps(resource).encode(), headers)))
+
+    user = create("User", userName="joiner@example.net", externalId="sample")
+    create("Group", displayName="staff@example.net", members=[{"value": user["id"]}])
+    command("account", "list", "--sort", "storage")
+
+
 def make(sterna, target, engine, bodies):
     with tempfile.TemporaryDirectory() as folder:
         folder = pathlib.Path(folder)
@@ -221,6 +244,7 @@ def make(sterna, target, engine, bodies):
             sort()
             submit()
             filter_mail(command)
+            administer(command)
             emails = jmap("Email/get", properties=["threadId", "blobId", "mailboxIds", "keywords"])
             wait_for("garbage collection", lambda: "garbage collected" in log.read_text())
             state = [sys.executable, HERE / "state.py", "127.0.0.1", str(IMAP)]

@@ -53,7 +53,9 @@ async function checkBackups(page) {
 }
 
 async function checkSettings(page) {
+  await button(page, 'Verify').click();
   await visit(page, '#/settings');
+  await page.locator('dialog').waitFor({ state: 'detached' });
   await page.getByLabel('Postmaster').fill('no address');
   await button(page, 'Save').click();
   await page.locator('.field:has([name=postmaster][aria-invalid]) .error').waitFor();

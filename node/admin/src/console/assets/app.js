@@ -67,6 +67,8 @@ async function showPage() {
   }
   const visit = visits += 1;
   const path = location.hash.split('?')[0];
+  // A question belongs to its page. A result, such as a new password, stays until the user has read it.
+  if (path !== lastPath) document.querySelectorAll('dialog').forEach((dialog) => 'asks' in dialog.dataset && dialog.close());
   select(name);
   document.title = `${parts[0] ?? page.title} – Sterna`;
   content.setAttribute('aria-busy', 'true');

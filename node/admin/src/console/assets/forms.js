@@ -61,7 +61,7 @@ export function fieldError(name, message) {
  * @param {HTMLFormElement} element
  * @returns {FormValues}
  */
-export function values(element) {
+function values(element) {
   const inputs = /** @type {HTMLInputElement[]} */ ([...element.elements]);
   /** @param {HTMLInputElement} input */
   const value = (input) => {
@@ -127,7 +127,7 @@ export function form({ content, submit, label, kind = 'primary', others, ...attr
  * @returns {HTMLDialogElement}
  */
 export function dialog({ title, content, submit, label = t('Done'), kind, isWide }) {
-  const element = h('dialog', { 'aria-label': title, class: isWide && 'wide' });
+  const element = h('dialog', { 'aria-label': title, class: isWide && 'wide', 'data-asks': Boolean(submit) });
   const work = async (/** @type {FormValues} */ given) => {
     await submit?.(given);
     element.close();

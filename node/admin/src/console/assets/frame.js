@@ -5,6 +5,7 @@ import { h } from './dom.js';
 import { language, setLanguage, t } from './i18n.js';
 import { readable } from './names.js';
 import { pageGroups } from './navigation.js';
+import { searchBox } from './search_box.js';
 import { isAdmin } from './session.js';
 import { button, choice } from './ui.js';
 
@@ -56,8 +57,7 @@ export function frame(session, { restart, logOut }) {
     event.preventDefault();
     content.querySelector('h1')?.focus();
   };
-  const search = h('div', { class: 'search' });
-  if (isAdmin(session)) import('./search_box.js').then(({ searchBox }) => search.append(searchBox()), () => {});
+  const search = h('div', { class: 'search' }, isAdmin(session) && searchBox(session));
   const element = h('div', { class: 'frame' },
     h('header', { class: 'top' },
       h('a', { class: 'skip', href: '#content', onclick: skip }, t('Skip to the content')),

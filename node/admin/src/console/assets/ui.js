@@ -140,17 +140,3 @@ export function pages({ load, show, empty, least = 40 }) {
   queueMicrotask(run);
   return element;
 }
-
-/** Findings of checks, worst first. `action` may return a button for a finding. */
-export function findings(list, action) {
-  const order = ['problem', 'unknown', 'accepted', 'optional', 'ok'];
-  const kinds = { problem: 'bad', unknown: 'warn', accepted: '', optional: '', ok: 'good' };
-  const names = { problem: t('Problem'), unknown: t('Unknown'), accepted: t('Accepted'), optional: t('Optional'), ok: t('OK') };
-  const state = (one) => (one.accepted ? 'accepted' : one.state);
-  const sorted = [...list].sort((one, other) => order.indexOf(state(one)) - order.indexOf(state(other)));
-  return h('ul', { class: 'findings' }, sorted.map((one) => h('li', {},
-    h('span', {}, badge(names[state(one)], kinds[state(one)])),
-    h('span', { class: 'break' }, h('strong', {}, one.check), ` ${one.text} `, one.alert && badge(t('Alert'), 'bad'),
-      one.cure && h('span', { class: 'cure small' }, one.cure)),
-    action && h('span', { class: 'action' }, action(one)))));
-}
