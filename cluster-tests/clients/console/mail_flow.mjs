@@ -21,9 +21,13 @@ async function checkTranslations() {
   const sources = new URL('../../../node/admin/src/', import.meta.url);
   for (const file of readdirSync(sources, { recursive: true }).filter((name) => name.endsWith('.rs') && !name.includes('tests'))) {
     const text = readFileSync(new URL(file, sources), 'utf8');
-    const found = /summary: "([^"]+)"|\bget\(\s*"[^"]+",\s*Own,\s*(?!Free)\w+,\s*"([^"]+)"/g;
+    const found = /(?:summary: |\.record\()"([^"]+)"|\bget\(\s*"[^"]+",\s*Own,\s*(?!Free)\w+,\s*"([^"]+)"/g;
     recorded.push(...[...text.matchAll(found)].map((match) => match[1] ?? match[2]));
   }
+  // A directory sync and SCIM put a summary together.
+  const verbs = [...readFileSync(new URL('http/provisioning.rs', sources), 'utf8').matchAll(/Action::\w+ => "([A-Z]\w+)"/g)];
+  assert.ok(verbs.length > 0);
+  recorded.push(...verbs.flatMap(([, verb]) => ['an account', 'an alias', 'a group'].map((kind) => `${verb} ${kind}`)));
   const chinese = readFileSync(new URL('console/assets/zh_actions.js', sources), 'utf8');
   const missing = recorded.filter((summary) => !chinese.includes(`'${summary}': `) && !chinese.includes(`"${summary}": `));
   assert.ok(recorded.length > 90, `only ${recorded.length} actions`);

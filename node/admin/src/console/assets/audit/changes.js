@@ -26,9 +26,14 @@ export function described(entry) {
   return h('span', { class: 'break' }, actionOf(entry), names && [': ', h('strong', {}, names)], entry.mail_access && [' ', badge(t('Access to mail'), 'warn')]);
 }
 
+/** Returns the labels of the actors that are no accounts. */
+export function otherActors() {
+  return new Map([['admin token', t('Admin token')], ['server', t('Server')]]);
+}
+
 /** @param {Entry} entry */
 export function actorOf({ actor }) {
-  return actor === 'admin token' ? t('Admin token') : readable(actor);
+  return otherActors().get(actor) ?? readable(actor);
 }
 
 /**

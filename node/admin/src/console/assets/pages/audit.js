@@ -1,7 +1,7 @@
 // @ts-check
 // The audit log: who has changed what.
 
-import { actionOf, actorOf, described, details } from '../audit/changes.js';
+import { actionOf, actorOf, described, details, otherActors } from '../audit/changes.js';
 import { call, unless } from '../client.js';
 import { h } from '../dom.js';
 import { time } from '../format.js';
@@ -47,7 +47,7 @@ export function show() {
 async function load({ object, actor, kind, days }, page) {
   const query = {
     object,
-    actor: actor.toLowerCase() === t('Admin token').toLowerCase() ? 'admin token' : actor,
+    actor: [...otherActors()].find(([, label]) => label === actor)?.[0] ?? actor,
     kind: kind === 'all' ? undefined : /** @type {Schema<'AuditKind'>} */ (kind),
     since: days ? Date.now() - Number(days) * DAY_MS : undefined,
   };
