@@ -15,7 +15,8 @@ import { accountList } from './accounts/list.js';
 export async function show(visit) {
   const { session } = visit;
   const create = () => attempt(() => createAccount(session, place().query.domain || domainOf(session.address)));
-  const actions = [h('a', { class: 'button', href: href(['import']) }, t('Import')), button(t('Create an account'), create, 'primary')];
+  const imports = session.role.mail_access && h('a', { class: 'button', href: href(['import']) }, t('Import'));
+  const actions = [imports, button(t('Create an account'), create, 'primary')];
   return [
     head(t('Accounts'), { actions }),
     await tabs([

@@ -87,7 +87,7 @@ async function summary(domain) {
       kind: share !== undefined && share >= NEARLY_FULL ? 'warn' : undefined,
       link: link({ sort: '-fullness' }),
     }),
-    tile({ label: t('Unused'), value: number(counts.unused), below: t('No login for 90 days'), link: link({ state: 'unused' }) }),
+    tile({ label: t('Unused'), value: number(counts.unused), below: t('No login yet, or none for 90 days'), link: link({ state: 'unused' }) }),
   ];
 }
 
@@ -153,12 +153,12 @@ function actions(session) {
     return { address };
   };
   return [
-    { label: t('Suspend'), text: t('Logins and open sessions end. Mail still arrives.'),
+    { label: t('Suspend'), text: t('Logins and open sessions end. Mail still arrives. Your own account is skipped.'),
       run: async (account) => call('PATCH /accounts/{address}', { path: other(account), body: { enabled: false } }) },
     { label: t('Enable'), run: ({ address }) => call('PATCH /accounts/{address}', { path: { address }, body: { enabled: true } }) },
     { label: t('Set the quota'), fields: () => sizeField({ label: t('Quota'), name: 'quota', hint: t('Empty: no limit') }),
       run: ({ address }, { quota }) => call('PATCH /accounts/{address}', { path: { address }, body: { quota_octets: quota } }) },
-    Boolean(session.role.mail_access) && { label: t('Delete'), text: t('The accounts can be restored with their mail for 14 days.'), isFinal: true,
+    Boolean(session.role.mail_access) && { label: t('Delete'), text: t('The accounts can be restored with their mail for 14 days. Your own account is skipped.'), isFinal: true,
       run: async (account) => call('DELETE /accounts/{address}', { path: other(account) }) },
   ];
 }
