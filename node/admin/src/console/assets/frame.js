@@ -57,7 +57,7 @@ export function frame(session, { restart, logOut }) {
     event.preventDefault();
     content.querySelector('h1')?.focus();
   };
-  const search = h('div', { class: 'search' }, isAdmin(session) && searchBox(session));
+  const search = h('div', { class: 'search' }, isAdmin(session) && searchBox());
   const element = h('div', { class: 'frame' },
     h('header', { class: 'top' },
       h('a', { class: 'skip', href: '#content', onclick: skip }, t('Skip to the content')),
