@@ -107,7 +107,6 @@ impl Server {
         let drain = Drain::new();
         let name_server = own_ports();
         let region = RegionState { cluster: cluster.clone(), backup: None, directory: directory.clone() };
-        let mail = MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default());
         let provisioner = crate::http::provisioner(directory.clone(), mail.clone(), None);
         let status = sterna_storage_stores::auxiliary::sync_status::SyncStore::new(database.clone());
         let state = ApiState::new(ApiServices {
