@@ -9,8 +9,8 @@ import { api, imap, send, waitFor } from './server.mjs';
 
 await createPeople({ staff: 3 });
 await send({ from: 'orders@partner.test', to: hal, subject: 'Large', text: `${'x'.repeat(70)}\r\n`.repeat(300) });
-await api('POST', '/domains', { name: 'bücher.test' });
 await api('POST', '/checks/runs');
+await api('POST', '/domains', { name: 'bücher.test' });
 
 await withBrowser(async (page) => {
   const dialog = page.locator('dialog');
@@ -28,11 +28,11 @@ await withBrowser(async (page) => {
 
   await logIn(page, ann);
   await visit(page, '#/domains');
-  await row('bücher.test').waitFor();
+  await row('bücher.test').getByText(/Problems: \d/).waitFor();
   assert.match(await row(DOMAIN).innerText(), /\b9\b[^]*Problems: \d/);
   await press('Storage');
   await page.locator('tbody tr:first-child', { hasText: OTHER_DOMAIN }).waitFor();
-  await page.getByLabel('Search', { exact: true }).fill('büch');
+  await page.locator('#content [name=search]').fill('büch');
   await page.locator('.count', { hasText: /^1$/ }).waitFor();
 
   await press('Create a domain');

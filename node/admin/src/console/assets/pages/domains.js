@@ -2,7 +2,7 @@
 // The list of domains, and the form that creates a domain with its first administrator.
 
 import { ApiError, call } from '../client.js';
-import { h } from '../dom.js';
+import { fill, h } from '../dom.js';
 import { number, size } from '../format.js';
 import { dialog, fieldError, showSecret, sizeField } from '../forms.js';
 import { t } from '../i18n.js';
@@ -18,6 +18,8 @@ import { badge, button, changed, field } from '../ui.js';
 
 /** Up to this many domains are read at once, so that the browser can sort them. More are searched by the server. */
 const SORTED_DOMAINS = 1000;
+/** Domains that the daily run has not checked yet are checked when they are shown, up to this many. */
+const LIVE_CHECKS = 10;
 
 /** @param {Visit} visit */
 export async function show({ session, query }) {
@@ -70,6 +72,18 @@ async function readAll() {
 
 /** @returns {import('../list.js').Column<Summary>[]} */
 function columns() {
+  /** @type {Map<string, Promise<number | undefined>>} */
+  const live = new Map();
+  const dns = (/** @type {Summary} */ domain) => {
+    const element = h('span', {}, dnsState(domain.dns_problems));
+    if (typeof domain.dns_problems === 'number') return element;
+    if (!live.has(domain.name) && live.size < LIVE_CHECKS) live.set(domain.name, countProblems(domain.name));
+    live.get(domain.name)?.then((count) => {
+      domain.dns_problems = count;
+      fill(element, dnsState(count));
+    });
+    return element;
+  };
   return [
     { title: t('Domain'), sort: 'name', value: (domain) => readable(domain.name), cell: (domain) => [
       h('a', { class: 'break', href: href(['domains', domain.name]) }, readable(domain.name)), ' ',
@@ -81,9 +95,18 @@ function columns() {
       cell: (domain) => [size(domain.used_octets), !!domain.quota_octets && h('span', { class: 'muted' }, ` / ${size(domain.quota_octets)}`)] },
     { title: t('Quota'), kind: 'export', value: (domain) => domain.quota_octets },
     { title: t('DNS at the last check'), sort: 'dns', isDescending: true, value: (domain) => domain.dns_problems, cell: (domain) => [
-      dnsState(domain.dns_problems), ' ', domain.pending_keys > 0 && !domain.relays && badge(t('Keys that wait'), 'warn'),
+      dns(domain), ' ', domain.pending_keys > 0 && !domain.relays && badge(t('Keys that wait'), 'warn'),
     ] },
   ];
+}
+
+/**
+ * Checks a domain now. Returns `undefined` if that fails.
+ * @param {string} name
+ */
+async function countProblems(name) {
+  const findings = await call('GET /domains/{name}/checks', { path: { name } }).catch(() => undefined);
+  return findings?.filter((one) => one.state === 'problem' && !one.accepted).length;
 }
 
 /** @param {Summary['dns_problems']} problems */
