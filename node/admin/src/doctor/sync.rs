@@ -30,7 +30,7 @@ fn judge(source: &SyncSourceView) -> Option<Finding> {
             problem(text, "failed").with_cure(text!("remove the cause, then run `sterna sync run`")),
         );
     }
-    let cure = text!("see `sterna sync status`");
+    let cure = text!("see the page Directory, or `sterna sync status`");
     if let (Some(run), Some(interval @ 1..)) = (run, source.interval_seconds)
         && Timestamp::now().since(Timestamp::from_millis(run.at)).as_secs()
             > interval.saturating_add(SYNC_LATE_SECONDS)
@@ -44,6 +44,8 @@ fn judge(source: &SyncSourceView) -> Option<Finding> {
     }
     Some(match run?.problem_count {
         0 => finding(State::Ok, text!("accounts follow {source}", source = name)).with_values([name, "ok"]),
+        // A SCIM client gets its refusals as replies, and they are no problem of the server.
+        _ if source.kind == "scim" => return None,
         count => {
             let text = text!("problems with entries of {source}: {count}", source = name, count = count);
             problem(text, "entries").with_cure(cure)

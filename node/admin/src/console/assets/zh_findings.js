@@ -6,7 +6,7 @@ export const chinesePhrases = {
   "directory sync": "目录同步",
   "the last sync with {source} failed: {reason}": "与 {source} 的上次同步失败：{reason}",
   "remove the cause, then run `sterna sync run`": "排除原因后运行 `sterna sync run`",
-  "see `sterna sync status`": "请查看 `sterna sync status`",
+  "see the page Directory, or `sterna sync status`": "请查看“目录”页面，或运行 `sterna sync status`",
   "changes from {source} wait for approval": "来自 {source} 的更改正在等待批准",
   "accounts follow {source}": "账户与 {source} 保持同步",
   "problems with entries of {source}: {count}": "{source} 中条目的问题：{count}",
