@@ -80,7 +80,6 @@ async function showPage() {
   fill(content, groupsWarning(session), shown).removeAttribute('aria-busy');
   /** @type {HTMLElement | null} */
   const tab = content.querySelector('.tabs [aria-current]');
-  tab?.scrollIntoView({ block: 'nearest', inline: 'center' });
   if (path !== lastPath) scrollTo(0, 0);
   const isBusyElsewhere = document.activeElement?.closest('dialog, .search:has(input:not(:placeholder-shown))');
   if (!isBusyElsewhere) ((path === lastPath && tab) || content.querySelector('h1'))?.focus({ preventScroll: true });

@@ -1,6 +1,7 @@
 // @ts-check
 // Shows the findings of the doctor in the user's language.
 
+import { call } from './client.js';
 import { h } from './dom.js';
 import { number } from './format.js';
 import { language, t } from './i18n.js';
@@ -67,4 +68,13 @@ export function findingList(findings, { subject, action } = {}) {
     urgent.length ? h('ul', { class: 'findings' }, urgent.map(item)) : h('p', { class: 'body' }, badge(t('No problems'), 'good')),
     rest.length > 0 && h('details', { class: 'further-findings' },
       h('summary', {}, t('Further results: {count}', { count: number(rest.length) })), h('ul', { class: 'findings' }, rest.map(item))));
+}
+
+/**
+ * Checks the DNS records of a domain now. Leaves out accepted findings, and those about its mail hosts.
+ * @param {string} name
+ */
+export async function recordFindings(name) {
+  const found = await call('GET /domains/{name}/checks', { path: { name } });
+  return found.filter((one) => one.subject === name && !one.accepted);
 }

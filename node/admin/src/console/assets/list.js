@@ -85,7 +85,7 @@ class List {
     this.selection = actions.length ? new Selection({ actions, matches: () => this.#matches(), hasMore, done: () => this.reload() }) : undefined;
     const fields = this.filters.map((filter) => this.#filterField(filter, query[filter.name]));
     const exported = this.columns.flatMap(({ title: heading, value }) => (value ? [{ title: heading, value }] : []));
-    const save = exported.length > 1 && button(t('Export'), () => attempt(() => exportAll(title, exported, this.#matches())), 'plain');
+    const save = exported.length > 1 && button(t('Export'), () => attempt(() => exportAll(title, exported, this.#matches())), 'plain export');
     /** @type {HTMLElement} */
     this.element = h('section', { class: 'card list' },
       h('div', { class: 'title' }, h('h2', {}, title), this.#count, h('span', { class: 'push' }), save, options.buttons),
@@ -145,7 +145,7 @@ class List {
   /** @param {T} item */
   #row(item) {
     const cells = this.shown.map(({ title, cell, value, kind }, index) => {
-      const content = cell ? cell(item) : h('span', { class: 'break' }, value?.(item));
+      const content = cell ? cell(item) : h('span', { class: 'break' }, value?.(item) === '' ? null : value?.(item));
       return h('td', { class: kind, 'data-label': index > 0 && title ? title : undefined }, h('div', {}, content));
     });
     return h('tr', {}, this.selection && h('td', { class: 'select' }, this.selection.box(item)), cells);

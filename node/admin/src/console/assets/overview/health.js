@@ -3,7 +3,7 @@
 
 import { call, messageOf } from '../client.js';
 import { fill, h } from '../dom.js';
-import { findingList } from '../findings.js';
+import { findingList, recordFindings } from '../findings.js';
 import { t } from '../i18n.js';
 import { href } from '../location.js';
 import { readable } from '../names.js';
@@ -53,7 +53,7 @@ function zone(name) {
 /** @param {string} name */
 async function check(name) {
   try {
-    const found = (await call('GET /domains/{name}/checks', { path: { name } })).filter((one) => !one.accepted);
+    const found = await recordFindings(name);
     const problems = found.filter((one) => one.state === 'problem').length;
     const unknown = found.filter((one) => one.state === 'unknown').length;
     if (problems) return { kind: 'bad', label: t('Problem'), detail: t('Records to correct: {count}', { count: problems }) };

@@ -3,6 +3,7 @@
 
 import { ApiError, call } from '../client.js';
 import { fill, h } from '../dom.js';
+import { recordFindings } from '../findings.js';
 import { number, size } from '../format.js';
 import { dialog, fieldError, showSecret, sizeField } from '../forms.js';
 import { t } from '../i18n.js';
@@ -105,8 +106,8 @@ function columns() {
  * @param {string} name
  */
 async function countProblems(name) {
-  const findings = await call('GET /domains/{name}/checks', { path: { name } }).catch(() => undefined);
-  return findings?.filter((one) => one.state === 'problem' && !one.accepted).length;
+  const findings = await recordFindings(name).catch(() => undefined);
+  return findings?.filter((one) => one.state === 'problem').length;
 }
 
 /** @param {Summary['dns_problems']} problems */

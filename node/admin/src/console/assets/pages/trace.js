@@ -65,8 +65,7 @@ function columns() {
 
 /** @param {Message} message */
 function summary(message) {
-  const { sender, recipients, subject } = envelopeOf(message);
-  const route = `${sender} → ${recipients}`;
+  const { route, subject } = envelopeOf(message);
   return [h('a', { class: 'break', href: href(['trace', message.id]) }, subject || route), subject && h('span', { class: 'sub' }, route)];
 }
 

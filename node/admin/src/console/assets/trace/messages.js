@@ -23,12 +23,12 @@ export function messages(terms) {
 
 /** @param {Schema<'TraceView'>} message */
 function row(message) {
-  const { sender, recipients, subject } = envelopeOf(message);
+  const { route, subject } = envelopeOf(message);
   const { what, why } = explain(message);
   return h('details', { class: 'message-row' },
     h('summary', {},
       h('span', { class: 'muted' }, time(message.created)),
-      h('span', { class: 'break' }, subject, h('span', { class: subject && 'sub' }, `${sender} → ${recipients}`)),
+      h('span', { class: 'break' }, subject, h('span', { class: subject && 'sub' }, route)),
       badge(...outcomes()[message.outcome])),
     h('p', { class: 'body break' }, what, ' ', why),
     timeline(message));

@@ -25,6 +25,9 @@ export function outcomes() {
   };
 }
 
+/** Recipients that the summary of a message names. Its steps have the others. */
+const NAMED_RECIPIENTS = 3;
+
 /**
  * Returns who has sent a message to whom, and its subject.
  * @param {Message} message
@@ -32,7 +35,10 @@ export function outcomes() {
 export function envelopeOf({ steps }) {
   const first = (steps.find(({ step }) => step === 'accepted' || step === 'refused') ?? steps[0]).details;
   const recipients = first.recipients || steps.find(({ details }) => details.recipient)?.details.recipient || '';
-  return { sender: first.author || first.sender || t('Report'), recipients, subject: first.subject, messageId: first.message_id };
+  const sender = first.author || first.sender || t('Report');
+  const named = recipients.split(', ', NAMED_RECIPIENTS).join(', ');
+  const route = `${sender} → ${named}${named === recipients ? '' : ', …'}`;
+  return { sender, recipients, route, subject: first.subject, messageId: first.message_id };
 }
 
 /**
