@@ -165,7 +165,11 @@ impl<'a> Matching<'a> {
         let is_new = holder.is_none();
         let is_unwanted = match occupant {
             None => is_complete,
-            Some(Occupant::Object(_)) => false,
+            Some(Occupant::Object(object))
+                if present.managers.get(object).is_none_or(|one| Some(one) == link) =>
+            {
+                false
+            }
             Some(_) => entry.is_disabled && !self.source.creates_inactive,
         };
         if is_new && is_unwanted {
