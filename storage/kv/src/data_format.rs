@@ -186,7 +186,7 @@ mod tests {
         common.set_listed([NEW, DataFormat::stated(None)]);
         assert!(!common.includes(NEW), "a stopped node has an older release");
         let common = CommonFormat::without_node_list();
-        common.set_running([DataFormat::stated(Some(&9)), NEW]);
+        common.set_running([DataFormat::stated(Some(&u8::MAX)), NEW]);
         assert!(common.includes(NEW));
         common.set_running([]);
         assert!(!common.includes(NEW), "without any heartbeat, only the first format is allowed");
