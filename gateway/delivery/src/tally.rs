@@ -25,7 +25,7 @@ const PENDING_SUMS: usize = 100_000;
 const PENDING_NAMED_SUMS: usize = 5_000;
 /// Sums in one transaction.
 const BATCH_SUMS: usize = 500;
-/// How long a batch is retried. The store knows a repeated batch for twice as long.
+/// How long a batch is retried. The store detects a repeated batch for twice as long.
 const BATCH_LIFE: Duration = Duration::from_secs(12 * 60 * 60);
 
 /// Identifies the domain for which something counts. Everything also counts for the server.

@@ -1,5 +1,6 @@
-//! Finds the account or group of each entry, and decides which entry gets which address. An address that several
-//! entries want stays where it is. The address of an account goes to another entry only if that account moves on.
+//! Finds the account or group of each entry, and decides which entry gets which address. An address that
+//! several entries list stays where it is. The address of an account goes to another entry only if that
+//! account gets another address.
 
 use std::collections::{HashMap, HashSet};
 

@@ -122,7 +122,7 @@ impl KeyLookup<'_> {
         Ok(if missing.is_empty() { Visibility::Shown { negative_ttl } } else { Visibility::Missing(missing) })
     }
 
-    /// Looks for a key that no other key stands in for. Its signatures can do no harm, so aliases do
+    /// Looks for a key for which no active key signs meanwhile. Signing early has no cost, so aliases do
     /// not delay it, and the resolver's answer suffices if the name servers cannot be asked directly.
     async fn find_first(&self, key: &DkimKey) -> Result<Visibility, AuthorityError> {
         let error = match self.find_below(&self.domain.name, key).await {

@@ -4,7 +4,8 @@
 //! Reading order: `utf8` (the encoding), `text_file`, `words` (names of columns, NULL), `table` (CSV),
 //! `json_table`, `address_column`; the fields `quota`, `password`, `expiry`, `state` and `further_addresses`;
 //! `role`, `account_line`; the formats `account_table`, `lines`, `json`, `passwd`, `address_list` and `ldif`;
-//! `accounts` (tells them apart), `remarks`; `alias_map`, `alias_table`, `aliases`, `forwarding`; `recipients`.
+//! `accounts` (detects the form), `remarks`; `alias_map`, `alias_table`, `aliases`, `forwarding`;
+//! `recipients`.
 
 pub mod account_line;
 pub mod account_table;

@@ -16,7 +16,7 @@ use super::store::AccountIndex;
 const ACTIVITY_INTERVAL: Duration = Duration::from_secs(60);
 /// Interval at which a node looks for other marks. A change of the directory makes it look earlier.
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
-/// Shortest pause between two rounds, so that a series of changes is refreshed in batches.
+/// Shortest interval between two rounds, so that a series of changes is refreshed in batches.
 const LEAST_PAUSE: Duration = Duration::from_millis(500);
 /// How long a read waits for the refresh of marked accounts.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);

@@ -1,5 +1,5 @@
-//! Decides who sees the subject in the trace of a message. A subject is part of the mail, so a caller sees it
-//! only if the message has come from its scope or has arrived there.
+//! Decides which callers see the subject in the trace of a message. A subject is part of the mail, so a
+//! caller sees it only if the message has come from its scope or has arrived there.
 
 use sterna_storage_stores::auxiliary::trace::Step;
 use sterna_storage_types::Result;
