@@ -104,7 +104,7 @@ missing["/move"] = 400
 missing["/quarantine/{id}"] = 404
 missing["/webhooks/{id}"] = 404
 samples["source"] = "ldap"
-missing["/sources/{source}"] = 404
+missing["/sync/sources/{source}"] = missing["/sync/sources/{source}/preview"] = 404
 missing["/backups"] = (200, 400)
 for route, path in document["paths"].items():
     if "get" not in path or route == "/openapi.json" or route.endswith("/{mailbox}/messages"):

@@ -1,4 +1,4 @@
-//! Sends the events of webhooks (`docs/develop/decisions/0038`). The admin API's `webhook_events` creates
+//! Sends the events of webhooks (`docs/develop/decisions/0036`). The admin API's `webhook_events` creates
 //! them, with the rules by which the API shows the trace and the audit log.
 //!
 //! Reading order: `metrics`, `message` (body and signature), `service` (single requests), `worker` (backlogs).

@@ -1,3 +1,4 @@
+// @ts-check
 // Chinese texts of the phrases that the server sends, keyed as in its `text!` calls.
 
 /** @type {Record<string, string>} */

@@ -1,4 +1,4 @@
-//! Webhooks, and the events that wait for them (`docs/develop/decisions/0038`).
+//! Webhooks, and the events that wait for them (`docs/develop/decisions/0036`).
 //!
 //! Reading order: `records`, `keys`, `store` (creates, changes and lists webhooks), `backlog` (adds and removes
 //! events).
