@@ -5,7 +5,7 @@ import { messageOf } from './client.js';
 import { fill, h } from './dom.js';
 import { number } from './format.js';
 import { t } from './i18n.js';
-import { button, choice, copy, field } from './ui.js';
+import { button, choice, copy, field, notice } from './ui.js';
 
 const UNITS = { MB: 1e6, GB: 1e9, TB: 1e12 };
 
@@ -114,7 +114,9 @@ export function form({ content, submit, label, kind = 'primary', others, ...attr
     try {
       await submit(values(element), element);
     } catch (error) {
-      clear = showError(element, problem, error);
+      // The user may have closed the dialog, or left the page, while the request ran.
+      if (element.isConnected) clear = showError(element, problem, error);
+      else notice(messageOf(error));
     }
     send.disabled = false;
   });

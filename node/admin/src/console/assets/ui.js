@@ -90,8 +90,13 @@ export async function attempt(work) {
 
 /** Copies a text to the clipboard. */
 export async function copy(text) {
-  await navigator.clipboard.writeText(text);
-  notice(t('Copied.'));
+  try {
+    await navigator.clipboard.writeText(text);
+    notice(t('Copied.'));
+  } catch {
+    // Browsers offer the clipboard only to secure origins, and the user can deny it.
+    notice(t('The browser does not allow copying. Select the text, and copy it yourself.'));
+  }
 }
 
 /**

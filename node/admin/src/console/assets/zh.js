@@ -965,6 +965,7 @@ export const chinese = {
   'The address of a person or a group': '个人或群组的地址',
   'The allowed and blocked senders stay.': '允许和屏蔽的发件人会保留。',
   'The backup is complete.': '备份已完成。',
+  'The browser does not allow copying. Select the text, and copy it yourself.': '浏览器不允许复制。请选中文本后手动复制。',
   'The certificate has expired': '证书已过期',
   'The certificate is for another name': '证书的名称不匹配',
   'The certificate is not trusted': '证书不受信任',
