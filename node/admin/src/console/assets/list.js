@@ -168,6 +168,8 @@ class List {
     const generation = this.#generation;
     this.#content.setAttribute('aria-busy', 'true');
     if (!isFirst || !this.#rows.children.length) this.#footer(h('span', { class: 'muted' }, t('Loading …')));
+    // The old rows stay until the new ones arrive, but their "Show more" would add the first page twice.
+    else this.#more.querySelector('button')?.setAttribute('disabled', '');
     /** @type {T[]} */
     const items = [];
     let after = this.#next;

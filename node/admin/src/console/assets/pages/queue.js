@@ -24,8 +24,15 @@ export async function show({ session, parts: [id] }) {
   if (id) return one(id, mayRedirect);
   const filter = () => filterOf(messages.state);
   const actOnAll = () => attempt(async () => {
-    const { matches, complete } = await call('GET /queue/matches', { query: filter() });
-    actOnMatches({ filter: filter(), count: number(matches) + (complete ? '' : '+'), mayRedirect, done: messages.reload });
+    // A search field applies its text after a pause, so the filter can change while the matches are counted.
+    let query;
+    let counted;
+    do {
+      query = filter();
+      counted = await call('GET /queue/matches', { query });
+    } while (JSON.stringify(query) !== JSON.stringify(filter()));
+    const { matches, complete } = counted;
+    actOnMatches({ filter: query, count: number(matches) + (complete ? '' : '+'), mayRedirect, done: messages.reload });
   });
   /** @type {ReturnType<typeof list<Message>>} */
   const messages = list({

@@ -24,10 +24,13 @@ export async function dnsRecords(name, session) {
   if (typeof records === 'string') return card(t('DNS records'), h('p', { class: 'body' }, records));
   const content = h('div', { class: 'records' });
   const further = h('div', { hidden: true });
+  let checks = 0;
   const check = async () => {
+    const own = checks += 1;
     content.setAttribute('aria-busy', 'true');
     fill(content, recordTable(records, () => h('span', { class: 'muted small' }, t('Checking'))));
     const found = await call('GET /domains/{name}/checks', { path }).catch(messageOf);
+    if (own !== checks) return;
     const findings = typeof found === 'string' ? [] : found;
     const findingOf = (/** @type {DnsRecord} */ record) => findings.find((one) => isAbout(one, record));
     fill(content, typeof found === 'string' && h('p', { class: 'body message bad' }, found),
