@@ -38,6 +38,7 @@ async function checkBackups(page) {
   });
   await visit(page, `#/backups?account=${bob}`);
   await inspect(page, 'backups-restore');
+  assert.ok(!page.url().includes('account='), 'a reload would ask again');
   await button(top(page), 'Restore').click();
   await page.getByText('Messages restored: 1').waitFor();
   assert.equal(await inbox(bob), 1);

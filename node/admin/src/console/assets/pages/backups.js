@@ -8,7 +8,7 @@ import { dialog, withProgress } from '../forms.js';
 import { t } from '../i18n.js';
 import { facts, head, tile } from '../layout.js';
 import { list } from '../list.js';
-import { reloadPage } from '../location.js';
+import { reloadPage, remember } from '../location.js';
 import { attempt, badge, button, card, checkbox, choice, field, notice, table } from '../ui.js';
 
 /** @typedef {Schema<'StoredBackupView'>} Backup */
@@ -26,7 +26,10 @@ export async function show({ session, query }) {
   const { items, failure, store } = backups;
   const usable = items.filter((backup) => backup.state !== 'damaged').reverse();
   const mayRestore = usable.length > 0 && session.role.mail_access;
-  if (mayRestore && query.account) askToRestore(usable, query.account);
+  if (mayRestore && query.account) {
+    remember({ account: '' });
+    askToRestore(usable, query.account);
+  }
   const actions = [
     mayRestore && button(t('Restore'), () => askToRestore(usable, '')),
     items.length > 0 && button(t('Verify'), askToVerify),
