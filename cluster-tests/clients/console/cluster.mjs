@@ -18,6 +18,7 @@ await withBrowser(async (page) => {
   await page.getByText('sterna cluster join').waitFor();
   await button('Done').click();
   await button('Revoke invitations').click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Revoke', exact: true }).click();
   await page.getByText(/Invitations revoked: [1-9]/).waitFor();
 
   const leader = nodes.find(({ id }) => id !== groups[0].leader).id;

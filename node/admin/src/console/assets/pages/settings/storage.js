@@ -84,10 +84,16 @@ function moveCard({ to, stage, keys, problem }) {
   const stages = { prepared: t('Prepared'), copying: t('Copying'), held: t('Copied, and kept current'), switching: t('Switching'), moved: t('Complete') };
   const start = (/** @type {boolean} */ hold) => call('POST /move', { body: { hold } }).then(reloadPage);
   const text = t('When the copy is complete, all nodes switch to the new engine. That cannot be undone.');
+  const cancel = () => confirm({
+    title: t('Cancel the move'),
+    text: t('The copying stops, and the nodes keep their present engine.'),
+    label: t('Cancel the move'),
+    submit: () => call('DELETE /move').then(reloadPage),
+  });
   const actions = !['switching', 'moved'].includes(stage) && [
     stage === 'prepared'
       ? button(t('Only copy'), () => attempt(() => start(true)))
-      : button(t('Cancel the move'), () => attempt(() => call('DELETE /move').then(reloadPage))),
+      : button(t('Cancel the move'), cancel),
     button(t('Copy and switch'), () => confirm({ title: t('Copy and switch'), text, word: to, label: t('Start'), submit: () => start(false) })),
   ];
   return card(cardTitle(t('Move of the metadata to {engine}', { engine: to }), actions),
