@@ -394,7 +394,6 @@ export const chinese = {
   'Give each phone or program its own password, so that you can revoke it separately.': '为每部手机或每个程序单独设置密码，可以单独撤销。',
   'Give the mail to a colleague': '将邮件交给同事',
   'Give the provider this URL and an API token with access to mail. It appears above after its first change.': '请将此 URL 和一个具有邮件访问权限的 API 令牌提供给身份提供方。它首次做出更改后会显示在上方。',
-  'Give this link to the user. It works once, until {date}.': '请将此链接交给用户。链接只能使用一次，有效期至 {date}。',
   'Given up': '已放弃',
   'Good': '完好',
   'Greylisting: the first attempt is always deferred.': '灰名单：首次尝试总是被推迟。',

@@ -1,6 +1,7 @@
 // @ts-check
 // Gives the mail of a suspended or deleted account to a colleague, and shows a deleted account.
 
+import { domainOf } from '../address_fields.js';
 import { call, unless } from '../client.js';
 import { fill, h } from '../dom.js';
 import { date } from '../format.js';
@@ -11,9 +12,6 @@ import { href, reloadPage } from '../location.js';
 import { readable } from '../names.js';
 import { attempt, badge, button, card, changed, choice, field, notice, searchInput } from '../ui.js';
 import { RIGHTS, addMembers } from './members.js';
-
-/** @param {string} address */
-const domainOf = (address) => address.slice(address.lastIndexOf('@') + 1);
 
 /**
  * Opens the page of an account, also if it is the current one.

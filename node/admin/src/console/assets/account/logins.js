@@ -29,8 +29,11 @@ function setPassword(address) {
   dialog({ title: t('Set a password'), content, submit, label: t('Save') });
 }
 
-/** @param {string} address */
-async function showPasswordLink(address) {
+/**
+ * Creates a link with which the user sets a password, and shows it.
+ * @param {string} address
+ */
+export async function showPasswordLink(address) {
   const link = await call('POST /accounts/{address}/password-link', { path: { address } });
   const text = t('With this link the user sets a password. It works once, until {date}.', { date: date(link.expires) });
   showSecret(address, text, link.url ?? new URL(`.${link.path}`, location.href).href);

@@ -1,11 +1,11 @@
 // @ts-check
 // The dialog that creates an account or a shared mailbox.
 
+import { showPasswordLink } from '../../account/logins.js';
 import { addMembers, membersField } from '../../account/members.js';
 import { addressField, addressOf } from '../../address_fields.js';
 import { call } from '../../client.js';
 import { h } from '../../dom.js';
-import { date } from '../../format.js';
 import { dialog, showSecret, sizeField } from '../../forms.js';
 import { t } from '../../i18n.js';
 import { href, reloadPage } from '../../location.js';
@@ -35,7 +35,7 @@ export async function createAccount(session, domain) {
       location.hash = href(['accounts', made.address]);
     }
     if (login === 'random') showSecret(made.address, t('This is the password. It is not shown again.'), password);
-    if (login === 'link') await attempt(() => showLink(address));
+    if (login === 'link') await attempt(() => showPasswordLink(address));
   };
   dialog({ title: t('Create an account'), content: await fields(Boolean(session.role.mail_access), domain), submit, label: t('Create') });
 }
@@ -74,10 +74,4 @@ function announce(account) {
   changed(t('{name} is created.', { name: account.address }), account);
   const names = (account.references ?? []).map((reference) => reference.object).filter(Boolean);
   if (names.length) notice(t('These already lead to the address: {names}', { names: names.slice(0, 5).join(', ') }));
-}
-
-/** @param {string} address */
-async function showLink(address) {
-  const { url, path, expires } = await call('POST /accounts/{address}/password-link', { path: { address } });
-  showSecret(address, t('Give this link to the user. It works once, until {date}.', { date: date(expires) }), url ?? location.origin + path);
 }
