@@ -9,7 +9,7 @@ import { badge, card, table } from '../ui.js';
 import { invitationButtons, nodeButtons } from './cluster/node_actions.js';
 import { regions } from './regions.js';
 
-export async function show() {
+export async function show({ session }) {
   let cluster;
   try {
     cluster = await call('GET /cluster');
@@ -35,7 +35,7 @@ export async function show() {
     [t('This node'), (group) => (group.trouble ? badge(group.trouble, 'bad') : role(group))],
   ];
   return [
-    head(t('Cluster'), { below: h('p', { class: 'small muted code break' }, cluster.id), actions: invitationButtons() }),
+    head(t('Cluster'), { below: h('p', { class: 'small muted code break' }, cluster.id), actions: invitationButtons(session) }),
     cluster.warning && h('p', { class: 'message warn', role: 'alert' }, cluster.warning),
     card(t('Nodes'), table(nodes, cluster.nodes, t('Nodes'))),
     regions(cluster, region),

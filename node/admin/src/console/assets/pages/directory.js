@@ -29,10 +29,10 @@ search_password_file = "/etc/sterna/ldap.password"
 [login.ldap.sync]`;
 
 /** @param {Visit} visit */
-export async function show({ parts, query }) {
+export async function show({ session, parts, query }) {
   if (!parts[0]) return overview();
   const source = await call('GET /sync/sources/{source}', { path: { source: parts[0] } });
-  return query.view === 'preview' ? preview(source) : details(source);
+  return query.view === 'preview' ? preview(source) : details(source, Boolean(session.role.mail_access));
 }
 
 async function overview() {
@@ -102,8 +102,11 @@ async function awaitRun(requested) {
   reloadPage();
 }
 
-/** @param {Source} source */
-function details(source) {
+/**
+ * @param {Source} source
+ * @param {boolean} mayRelease
+ */
+function details(source, mayRelease) {
   const { name, last_run: run, waiting } = source;
   const previewLink = canRun(source) && h('a', { class: 'button', href: href(['directory', name], { view: 'preview' }) }, t('Preview'));
   return [
@@ -116,7 +119,7 @@ function details(source) {
       tile({ label: t('Last run'), value: run ? ago(run.at) : t('Never'), below: run && t('Changes made: {count}', { count: number(run.changes) }) })),
     run && run.problems.length > 0 && problemList(run.problems, run.problem_count),
     waiting && stepList(waiting),
-    settings(source),
+    settings(source, mayRelease),
   ];
 }
 
@@ -150,8 +153,11 @@ function approval(source, plan) {
       h('span', { class: 'small muted' }, t('If they are a mistake, correct the source.')))));
 }
 
-/** @param {Source} source */
-function settings(source) {
+/**
+ * @param {Source} source
+ * @param {boolean} mayRelease
+ */
+function settings(source, mayRelease) {
   const seconds = source.interval_seconds;
   // The actor of a SCIM request is the account of its token. Its source is named after the domain.
   const changes = source.kind === 'scim' ? { object: source.name.replace('scim:', '') } : { actor: `sync ${source.name}` };
@@ -164,8 +170,8 @@ function settings(source) {
     ]),
     h('div', { class: 'row' },
       h('a', { class: 'button', href: href(['audit'], changes) }, t('Show its changes')),
-      button(t('Release an account'), release),
-      source.kind === 'ldap' && button(t('Release all accounts'), () => forget(source), 'danger'))));
+      mayRelease && button(t('Release an account'), release),
+      mayRelease && source.kind === 'ldap' && button(t('Release all accounts'), () => forget(source), 'danger'))));
 }
 
 function release() {

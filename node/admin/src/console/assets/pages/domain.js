@@ -36,7 +36,7 @@ export async function show({ session, parts }) {
   const links = [['accounts', t('Accounts')], ['aliases', t('Aliases')], ['groups', t('Groups')]];
   const actions = [
     links.map(([page, text]) => h('a', { class: 'button', href: href([page], { domain: name }) }, text)),
-    isServerAdmin(session) && button(t('Delete'), () => deleteDomain(name), 'danger'),
+    isServerAdmin(session) && session.role.mail_access && button(t('Delete'), () => deleteDomain(name), 'danger'),
   ];
   return [
     head(readable(name), { crumb: [t('Domains'), '#/domains'], below, actions }),

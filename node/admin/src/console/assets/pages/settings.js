@@ -15,13 +15,14 @@ import { storage } from './settings/storage.js';
 /** @param {Visit} visit */
 export async function show({ session }) {
   return [head(t('Settings')), await tabs([
-    { name: 'general', title: t('General'), show: general },
+    { name: 'general', title: t('General'), show: () => general(session) },
     { name: 'administrators', title: t('Administrators'), show: administrators },
     { name: 'storage', title: t('Storage'), show: () => storage(session) },
   ])];
 }
 
-async function general() {
+/** @param {Visit['session']} session */
+async function general({ role }) {
   const settings = await call('GET /settings');
   const domain = await domainChoice({ value: settings.default_domain ?? undefined });
   domain.name = 'default_domain';
@@ -33,6 +34,11 @@ async function general() {
       field(t('Postmaster'), postmaster, t('Gets the mail to postmaster without a domain'))),
     h('p', { class: 'muted small' }, t('Ports, limits and connections to other services are set in the configuration file.')),
   ];
+  if (!role.mail_access) {
+    domain.disabled = true;
+    postmaster.disabled = true;
+    return card(t('General'), h('div', { class: 'body stack' }, content, h('p', {}, t('Changing this needs the right to access mail.'))));
+  }
   const submit = async (/** @type {FormValues} */ given) => {
     const body = { default_domain: given.default_domain || undefined, postmaster: given.postmaster || null };
     changed(t('Saved.'), await call('PATCH /settings', { body, unchanged: settings }));

@@ -9,15 +9,18 @@ import { t } from '../../i18n.js';
 import { reloadPage } from '../../location.js';
 import { attempt, button, field, notice } from '../../ui.js';
 
-/** Returns the buttons that create and revoke join tokens. */
-export function invitationButtons() {
+/**
+ * Returns the buttons that create and revoke join tokens.
+ * @param {Visit['session']} session
+ */
+export function invitationButtons({ role }) {
   const submit = async () => {
     const { tokens } = await call('DELETE /cluster/tokens');
     notice(t('Invitations revoked: {count}', { count: number(tokens) }));
   };
   const text = t('Nodes that have not joined yet need a new invitation.');
   const revoke = () => confirm({ title: t('Revoke invitations'), text, label: t('Revoke'), submit });
-  return [button(t('Revoke invitations'), revoke), button(t('Invite nodes'), invite, 'primary')];
+  return [button(t('Revoke invitations'), revoke), role.mail_access && button(t('Invite nodes'), invite, 'primary')];
 }
 
 function invite() {

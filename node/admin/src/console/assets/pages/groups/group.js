@@ -54,13 +54,16 @@ export async function showGroup(address, { role, address: own }) {
     head(readable(group.address), { crumb, below, actions: mayChange && button(t('Delete'), drop, 'danger') }),
     await tabs([
       { name: 'members', title: t('Members'), show: () => members(group, mayChange) },
-      { name: 'settings', title: t('Settings'), show: () => settings(group) },
+      { name: 'settings', title: t('Settings'), show: () => settings(group, mayChange) },
     ]),
   ];
 }
 
-/** @param {Group} group */
-function settings(group) {
+/**
+ * @param {Group} group
+ * @param {boolean} mayChange whether the user may change more than the name
+ */
+function settings(group, mayChange) {
   const lines = (/** @type {string} */ name, /** @type {string[]} */ all) => h('textarea', { name, rows: 3, value: all.join('\n') });
   const sendAs = [['none', t('Nobody')], ['owners', t('Owners')], ['members', t('Members')]];
   const content = [
@@ -72,6 +75,10 @@ function settings(group) {
       field(t('Further senders'), lines('named_senders', group.named_senders), t('One address on each line')),
       field(t('Owners'), lines('owners', group.owners), t('Owners manage the group and receive its bounces'))),
   ];
+  if (!mayChange) {
+    for (const input of content.flatMap((part) => [...part.querySelectorAll('select, textarea')])) input.disabled = true;
+    content.push(h('p', { class: 'small muted' }, t('Changing this needs the right to access mail.')));
+  }
   const submit = async (/** @type {FormValues} */ given) => {
     const body = { ...given, owners: words(given.owners), named_senders: words(given.named_senders) };
     changed(t('Saved.'), await call('PATCH /groups/{address}', { path: { address: group.address }, body, unchanged: group }));
