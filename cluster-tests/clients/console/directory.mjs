@@ -28,7 +28,7 @@ await withBrowser(async (page) => {
 
   await button('Release an account').click();
   await page.locator('dialog [name=address]').fill(FIRST);
-  await button('Release').click();
+  await button('Release from the source').click();
   await page.getByText('Released.').waitFor();
   await settled(page);
   await page.getByRole('link', { name: 'Preview' }).click();
@@ -38,7 +38,7 @@ await withBrowser(async (page) => {
   await visit(page, '#/directory/ldap');
   await button('Release all accounts').click();
   await page.locator('dialog [name=word]').fill('ldap');
-  await button('Release').click();
+  await button('Release from the source').click();
   await page.getByText('No run yet').waitFor();
   assert.equal((await api('GET', '/sync/sources/ldap')).accounts, 0);
   await inspect(page, 'directory');

@@ -24,7 +24,7 @@ function newPassword() {
   return [
     field(t('Name'), h('input', { name: 'name', required: true, placeholder: t('My phone') })),
     h('div', { role: 'group', 'aria-label': t('Works for') }, Object.entries(PROTOCOLS).map(([key, name]) => checkbox(`${name}: ${uses[key]}`, key, true))),
-    field(t('Expires'), choice('days', [['', t('Never')], ...times])),
+    field(t('Expires'), choice('days', [['', t('No limit')], ...times])),
   ];
 }
 

@@ -24,7 +24,7 @@ function createAlias(address, allowed) {
     content: [
       h('p', {}, t('An extra address for one shop or list. Each account can have up to {count}.', { count: allowed })),
       field(t('Begins with'), start, t('Letters and digits. A random part follows.')),
-      field(t('Expires'), choice('days', [['', t('Never')], ...[1, 7, 30, 365].map((days) => [days, date(Date.now() + days * 86_400_000)])])),
+      field(t('Expires'), choice('days', [['', t('No limit')], ...[1, 7, 30, 365].map((days) => [days, date(Date.now() + days * 86_400_000)])])),
     ],
     label: t('Create'),
     submit: async ({ name, days }) => {

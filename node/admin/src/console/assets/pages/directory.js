@@ -179,7 +179,7 @@ function release() {
   dialog({
     title: t('Release an account'),
     content: [h('p', {}, text), field(t('Address'), h('input', { name: 'address', required: true, autocomplete: 'off' }))],
-    label: t('Release'),
+    label: t('Release from the source'),
     submit: async ({ address }) => {
       await call('DELETE /accounts/{address}/source', { path: { address } });
       notice(t('Released.'));
@@ -193,7 +193,7 @@ function forget({ name }) {
   confirm({
     title: t('Release all accounts'),
     text: t('Accounts and groups stay as they are. If the source is still configured, it adopts them again by address, also those of users who have left.'),
-    label: t('Release'),
+    label: t('Release from the source'),
     word: name,
     submit: async () => {
       await call('DELETE /sync/sources/{source}', { path: { source: name } });

@@ -72,7 +72,7 @@ function acceptances() {
     items: () => all('GET /checks/accepted'),
     columns: [
       { title: t('Domain or host'), value: (one) => readable(one.subject), sort: 'subject' },
-      { title: t('Checked item'), value: (one) => one.check },
+      { title: t('Checked item'), value: ({ check }) => translate(check, [{ key: check, values: {} }]) },
       { title: t('Reason'), value: (one) => one.note },
       { title: '', cell: (one) => button(t('Reopen'), () => reopen(one.id), 'plain'), kind: 'actions' },
     ],

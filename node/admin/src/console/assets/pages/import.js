@@ -92,7 +92,7 @@ class Import {
         fill(text, t('{done} of {total}', { done: number(done), total: number(total) }));
       });
       const link = h('a', { href: href([kind]) }, kind === 'aliases' ? t('Show the aliases') : t('Show the accounts'));
-      this.#show(h('p', { class: 'message good', role: 'status' }, t('The import has finished.'), ' ', link), totals(view, kind, t('Created')), problems(view));
+      this.#show(h('p', { class: 'message good', role: 'status' }, t('The import has finished.'), ' ', link), totals(view, kind, t('Imported')), problems(view));
       // The same file can be chosen again after it has been corrected.
       this.#file.value = '';
     } catch (error) {
