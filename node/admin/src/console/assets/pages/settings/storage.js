@@ -46,7 +46,7 @@ function askToVerify() {
       content: [
         h('p', { class: `message ${count ? 'bad' : 'good'}` }, count ? t('Problems: {count}', { count: number(count) }) : t('No problem was found.')),
         facts([[t('Message bodies'), `${number(result.bodies)} (${size(result.octets)})`]]),
-        count > 0 && h('ul', { class: 'break' }, result.problems.map((problem) => h('li', {}, problem))),
+        count > 0 && h('ul', { class: 'break' }, result.problems.map((/** @type {string} */ problem) => h('li', {}, problem))),
       ],
     });
   };
