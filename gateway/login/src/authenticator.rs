@@ -23,7 +23,7 @@ use tokio::time::timeout;
 
 use super::app_password;
 use super::error::LoginError;
-use super::external::ExternalDirectories;
+use super::external::{ExternalDirectories, GivenPassword};
 use super::identity_provider::{IdentityProvider, IdentityProviderConfig};
 use super::ldap::LdapConfig;
 use super::password::{CheckPriority, HashCost, PasswordError, PasswordPool, normalize};
@@ -33,7 +33,7 @@ use super::sasl::{Accepted, Credentials, Mechanisms, Proof};
 use super::single_sign_on::ConsoleProvider;
 use super::sql::SqlConfig;
 use super::throttle::{AttemptKeys, Decision, Key, Throttle, Verification};
-use crate::external::LOGIN_CACHE_ENTRIES;
+use crate::external::{GivenPassword, LOGIN_CACHE_ENTRIES};
 use crate::metrics;
 
 /// Maximum login name length, in octets: the longest address.
@@ -489,9 +489,8 @@ impl Shared {
         let hash = attempt.account.as_ref().and_then(|account| account.password_hash.clone());
         let external = match attempt.account.as_ref().filter(|_| hash.is_none()) {
             Some(account) => {
-                self.external
-                    .check(&self.directory, account, &attempt.prepared, &self.passwords, priority)
-                    .await?
+                let given = GivenPassword { password: &attempt.prepared, pool: &self.passwords, priority };
+                self.external.check(&self.directory, account, given).await?
             }
             None => None,
         };

@@ -76,9 +76,7 @@ impl ExternalDirectories {
         &self,
         directory: &Directory,
         account: &Account,
-        password: &Secret<String>,
-        pool: &PasswordPool,
-        priority: CheckPriority,
+        GivenPassword { password, pool, priority }: GivenPassword<'_>,
     ) -> Result<Option<bool>, PasswordError> {
         let address = &account.address;
         let serves = |domains: &[DomainName]| includes(domains, address.domain());
@@ -113,6 +111,13 @@ impl ExternalDirectories {
         }
         Ok(Some(false))
     }
+}
+
+/// A password to check, and where its hash is computed.
+pub(super) struct GivenPassword<'a> {
+    pub(super) password: &'a Secret<String>,
+    pub(super) pool: &'a PasswordPool,
+    pub(super) priority: CheckPriority,
 }
 
 /// An empty list of domains includes all domains.
