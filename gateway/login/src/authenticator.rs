@@ -23,7 +23,7 @@ use tokio::time::timeout;
 
 use super::app_password;
 use super::error::LoginError;
-use super::external::{ExternalDirectories, GivenPassword};
+use super::external::{ExternalDirectories, GivenPassword, LOGIN_CACHE_ENTRIES};
 use super::identity_provider::{IdentityProvider, IdentityProviderConfig};
 use super::ldap::LdapConfig;
 use super::password::{CheckPriority, HashCost, PasswordError, PasswordPool, normalize};
@@ -33,7 +33,6 @@ use super::sasl::{Accepted, Credentials, Mechanisms, Proof};
 use super::single_sign_on::ConsoleProvider;
 use super::sql::SqlConfig;
 use super::throttle::{AttemptKeys, Decision, Key, Throttle, Verification};
-use crate::external::{GivenPassword, LOGIN_CACHE_ENTRIES};
 use crate::metrics;
 
 /// Maximum login name length, in octets: the longest address.
