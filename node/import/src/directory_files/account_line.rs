@@ -1,4 +1,4 @@
-//! One account in an import file. Every format gathers its [`Fields`], so that the same rules apply to all.
+//! One account in an import file. Every format gathers its `Fields`, so that the same rules apply to all.
 
 use sterna_node_api::{ImportedAccountView, TypedAddress};
 use sterna_storage_types::{DomainName, Secret};
