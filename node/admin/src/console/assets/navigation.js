@@ -6,7 +6,7 @@ import { isAdmin, isServerAdmin } from './session.js';
 
 /**
  * `name` is the first part of the URL's fragment. `load` imports the page's module; `loadOne` that for a URL with
- * further parts, if it is another. `isFor` says who sees the page in the navigation, and `isOpenTo` who may open it, if
+ * further parts, if it is another. `isFor` selects the users that see it in the navigation, and `isOpenTo` those that may open it, if
  * that differs. `icon` is an SVG path.
  * @typedef {() => Promise<{show: (visit: Visit) => Child | Promise<Child>}>} Loader
  * @typedef {(session: Visit['session']) => boolean} Audience

@@ -30,7 +30,7 @@ function dayOf(time) {
 }
 
 /**
- * Returns the midnight that lies `days` after the start of a day, in this browser's zone.
+ * Returns the midnight `days` after the start of a day, in this browser's zone.
  * @param {string} day
  * @param {number} days
  */

@@ -29,7 +29,7 @@ export function outcomes() {
 const NAMED_RECIPIENTS = 3;
 
 /**
- * Returns who has sent a message to whom, and its subject.
+ * Returns the sender, the recipients and the subject of a message.
  * @param {Message} message
  */
 export function envelopeOf({ steps }) {
