@@ -59,6 +59,8 @@ fn writes_are_spread_and_transactions_are_small() {
     work(&nodes, &accounts);
     double.reset_counters(64);
     work(&nodes, &accounts);
+    // The index of accounts follows once a minute, or when it is read. So its writes are always counted.
+    nodes[0].cli(&["account", "list", "--sort", "storage"]);
     let counters = double.counters();
     let [writes, octets] = [&counters.writes, &counters.written_octets].map(|counts| largest_percent(counts));
 

@@ -24,7 +24,9 @@ pub(super) fn selecting_offset(key: &[u8]) -> usize {
         [ACCOUNT | MAILBOX | MAILBOX_NAME | COUNTERS | MESSAGE | SUMMARY | CHANGE | EXPUNGED, ..]
         | [OUTLINE | IMPORTED | KEYWORD | ACL | SENT, ..] => ACCOUNT_OFFSET,
         [ACCOUNT_OBJECT | EMAIL_INDEX, ..] => ACCOUNT_OFFSET,
-        // Entries and marks by account, lists and counters by domain.
+        // Lists, by an octet that follows from their domain and order.
+        [ACCOUNT_INDEX, b'o', ..] => 2,
+        // Entries and marks by account, counters by domain.
         [ACCOUNT_INDEX, ..] => 9,
         [SEARCH, b'p', ..] | [DOMAIN_USAGE, ..] => 9,
         [SEARCH, b'n', ..] | [QUEUE, ..] => 10,

@@ -3,12 +3,15 @@
 //! | key | value |
 //! | --- | --- |
 //! | `z e account` | what is indexed of the account |
-//! | `z o scope class order position` | empty. The position is the sorted value, then the account |
-//! | `z o scope class 0 position` | empty. The position is a search term, then the account |
+//! | `z o spread scope class order position` | empty. The position is the sorted value, then the account |
+//! | `z o spread scope class 0 position` | empty. The position is a search term, then the account |
 //! | `z n scope class` | number of accounts |
 //! | `z n scope FF` | their used storage |
 //! | `z d account`, `z w account`, `z b account` | empty; see [`Mark`] |
 //! | `z s` | progress of the build |
+//!
+//! `spread` is an octet that follows from scope and order. It selects the stripe on FoundationDB, so that the lists of a
+//! large scope are in different ranges, while each list is still read from one.
 
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace::ACCOUNT_INDEX;
@@ -16,7 +19,7 @@ use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::{KeyRange, KeyWriter};
 use sterna_storage_types::{AccountId, Error, Result};
 
-use super::model::Class;
+use super::model::{AccountOrder, Class};
 use crate::mailstore::ACTIVITY_MARK;
 
 /// The scope that has all accounts. No domain has this id.
@@ -24,7 +27,7 @@ pub(super) const SERVER: u64 = 0;
 /// The number that stands in place of an order in the keys of search terms.
 pub(super) const TERMS: u8 = 0;
 /// Length of a key's part before the position.
-pub(super) const LIST_OCTETS: usize = 12;
+pub(super) const LIST_OCTETS: usize = 13;
 /// The number that stands in place of a class in the key of the used storage.
 pub(super) const STORAGE: u8 = 0xff;
 
@@ -89,7 +92,10 @@ pub(super) fn read_account(key: &[u8]) -> Result<AccountId> {
 
 /// Returns the key of a position in one list. `order` is the number of an order, or [`TERMS`].
 pub(super) fn listed(scope: u64, class: Class, order: u8, position: &[u8]) -> Bytes {
-    [&writer(b'o').u64(scope).u8(class.0).u8(order).finish()[..], position].concat().into()
+    let lists_per_scope = AccountOrder::ALL.len() as u8 + 1;
+    // The server's lists avoid the first stripes, which have all keys without a rule.
+    let spread = (scope as u8).wrapping_add(1).wrapping_mul(lists_per_scope).wrapping_add(order);
+    [&writer(b'o').u8(spread).u64(scope).u8(class.0).u8(order).finish()[..], position].concat().into()
 }
 
 pub(super) fn number_position(value: u64, account: AccountId) -> Bytes {
