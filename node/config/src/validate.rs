@@ -42,7 +42,10 @@ const MIB: u64 = 1 << 20;
 const GIB: u64 = 1 << 30;
 const DAY_SECONDS: u64 = 24 * 60 * 60;
 
-fn numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>)> {
+/// The name, value and allowed range of a numeric setting.
+type Number = (&'static str, u64, RangeInclusive<u64>);
+
+fn numbers(config: &Config) -> Vec<Number> {
     let FiltersConfig { rspamd, spamd, clamd, milter, outgoing: _, learning: _ } = &config.filters;
     let filters = [
         ("filters.rspamd.timeout_seconds", rspamd),
@@ -55,18 +58,15 @@ fn numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>)> {
     let pauses = config.outbound.reply.iter().filter_map(|reply| reply.pause_seconds);
     let pauses = pauses.map(|seconds| ("outbound.reply.pause_seconds", seconds, 1..=DAY_SECONDS));
     let filters = filters.into_iter().filter_map(timeout).chain(milters);
-    filters.chain(pauses).chain(fixed_numbers(config)).collect()
+    filters.chain(pauses).chain(service_numbers(config)).chain(storage_numbers(config)).collect()
 }
 
-/// Returns the name, value and allowed range of each numeric setting that is present in every configuration.
-fn fixed_numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>)> {
+/// Returns the numeric settings of protocols, logins and keys.
+fn service_numbers(config: &Config) -> Vec<Number> {
     let smtp = &config.smtp;
     let imap = &config.imap;
     let pop3 = &config.pop3;
     let login = &config.login;
-    let queue = &config.queue;
-    let bodies = &config.bodies;
-    let limits = &config.limits;
     let connections = 1..=1_000_000;
     vec![
         ("server.shutdown_grace_seconds", config.server.shutdown_grace_seconds, 0..=3600),
@@ -109,6 +109,15 @@ fn fixed_numbers(config: &Config) -> Vec<(&'static str, u64, RangeInclusive<u64>
             config.outbound.connections_per_destination as u64,
             1..=1000,
         ),
+    ]
+}
+
+/// Returns the numeric settings of the queue, the stores, the backups and `[limits]`.
+fn storage_numbers(config: &Config) -> Vec<Number> {
+    let queue = &config.queue;
+    let bodies = &config.bodies;
+    let limits = &config.limits;
+    vec![
         ("queue.first_retry_seconds", queue.first_retry_seconds, 1..=DAY_SECONDS),
         ("queue.longest_retry_seconds", queue.longest_retry_seconds, 1..=DAY_SECONDS),
         ("queue.delay_notice_seconds", queue.delay_notice_seconds, 1..=30 * DAY_SECONDS),

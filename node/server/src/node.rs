@@ -443,14 +443,23 @@ impl Workers {
             );
             tasks.spawn(worker.run(context.drain.clone()));
         }
+        let workers = Self { sharing, tasks, stop };
+        workers.spawn_operations(config, context, is_backup);
+        workers
+    }
+
+    /// Starts the tasks for certificates, the cluster, readiness, the directory sync, backups and metrics.
+    fn spawn_operations(&self, config: &Config, context: &NodeContext, is_backup: bool) {
+        let Self { sharing, tasks, stop } = self;
+        let stores = &context.stores;
         let watching = tls_files::watch(context.tls.clone());
         let stopped = stop.clone();
         tasks.spawn(async move { stopped.run_until_cancelled(watching).await });
         if let Some(acme) = &context.acme {
-            acme.spawn(&tasks, &stop);
+            acme.spawn(tasks, stop);
         }
         if let Some(cluster) = &context.cluster {
-            cluster.spawn_workers(&tasks, &stop);
+            cluster.spawn_workers(tasks, stop);
             let merge = RegionMerge::new(config, stores.clone(), cluster.clone(), context.trace.clone());
             tasks.spawn(stop.clone().run_until_cancelled_owned(merge.merge_own_past()));
         }
@@ -464,14 +473,13 @@ impl Workers {
         let syncing = Box::pin(context.sync.clone().run(sharing.shards(Duty::DirectorySync)));
         tasks.spawn(stop.clone().run_until_cancelled_owned(syncing));
         if let Some(backups) = &context.backups {
-            backups::spawn(backups.clone(), sharing.shards(Duty::Backup), &tasks, stop.clone());
+            backups::spawn(backups.clone(), sharing.shards(Duty::Backup), tasks, stop.clone());
         }
         if !config.monitoring.listen.is_empty() {
             let counting = metrics::watch_queue(stores.queue.clone());
             let token = stop.clone();
             tasks.spawn(async move { token.run_until_cancelled(counting).await });
         }
-        Self { sharing, tasks, stop }
     }
 
     async fn shutdown(self) {

@@ -12,7 +12,7 @@ use sterna_node_api::{
     WithPropagation, WithReferences, into_addresses,
 };
 use sterna_storage_stores::directory::{
-    Account, Linked, NewAccount, TemporaryPassword, check_display_name, check_targets, held_error,
+    Account, Linked, NewAccount, ScramKeys, TemporaryPassword, check_display_name, check_targets, held_error,
 };
 use sterna_storage_stores::mailstore::Usage;
 use sterna_storage_types::{AccountId, Address, DomainName, Error, Result, Secret, Timestamp};
@@ -129,46 +129,20 @@ pub(in crate::http) async fn update(
     let account = load_or_404(&state, &address.0).await?;
     let change = change.0;
     let fields = changed_fields(&change);
-    if !caller.is_server_admin() && change.recipients_per_day.is_some() {
-        let text = "only server administrators may change recipients_per_day";
-        return Err(ApiError::forbidden(text).in_field("recipients_per_day"));
-    }
-    if change.password.is_some() || matches!(change.temporary_password, Some(Some(_))) {
-        let field = if change.password.is_some() { "password" } else { "temporary_password" };
-        caller.check_password_reset(&state, &account).await.in_field(field)?;
-    }
-    // A shared mailbox loses its password. Made personal again, it would take the one in LDAP or SQL.
-    if change.shared.is_some_and(|shared| shared != account.shared) {
-        caller.check_login_change(&state, &account).await.in_field("shared")?;
-    }
-    change.name.as_deref().map(check_display_name).transpose().in_field("name")?;
+    check_change(&state, &caller, &account, &change).await?;
     let forward = change.forward.map(into_addresses);
     check_targets(&account.address, forward.as_deref().unwrap_or_default()).in_field("forward")?;
     caller.check_targets(&state, forward.iter().flatten(), &account.forward).await.in_field("forward")?;
     let networks = change.login_networks.as_deref();
     let networks = super::login_networks::of_account(&state, &caller, &account, networks).await?;
     let mut scram = Vec::new();
-    let password_hash = match change.password {
-        None => None,
-        Some(None) => Some(None),
-        Some(Some(password)) => {
-            let stored = store(&state, &account.address, Secret::new(password)).await.in_field("password")?;
-            scram.extend(stored.scram);
-            Some(Some(stored.hash))
-        }
-    };
-    let temporary_password = match change.temporary_password {
-        None => None,
-        Some(None) => Some(None),
-        Some(Some(password)) => {
-            let stored = store(&state, &account.address, Secret::new(password))
-                .await
-                .in_field("temporary_password")?;
-            scram.extend(stored.scram);
-            let expires = Timestamp::now().plus(TEMPORARY_PASSWORD_LIFETIME);
-            Some(Some(TemporaryPassword { hash: stored.hash, expires }))
-        }
-    };
+    let password_hash =
+        store_change(&state, &account, change.password, &mut scram).await.in_field("password")?;
+    let temporary_hash = store_change(&state, &account, change.temporary_password, &mut scram)
+        .await
+        .in_field("temporary_password")?;
+    let expires = Timestamp::now().plus(TEMPORARY_PASSWORD_LIFETIME);
+    let temporary_password = temporary_hash.map(|hash| hash.map(|hash| TemporaryPassword { hash, expires }));
     let apply = |account: &mut Account| -> Result<()> {
         if let Some(name) = &change.name {
             account.name.clone_from(name);
@@ -209,6 +183,43 @@ pub(in crate::http) async fn update(
         tracing::info!(account = %account.address, "temporary password created");
     }
     Ok(Tagged::new(&*account, state.changed(AccountView::from(&account)).await))
+}
+
+/// Checks the name in a change, and the caller's right to change limits and logins.
+async fn check_change(
+    state: &ApiState,
+    caller: &Caller,
+    account: &Account,
+    change: &AccountChange,
+) -> ApiResult<()> {
+    if !caller.is_server_admin() && change.recipients_per_day.is_some() {
+        let text = "only server administrators may change recipients_per_day";
+        return Err(ApiError::forbidden(text).in_field("recipients_per_day"));
+    }
+    if change.password.is_some() || matches!(change.temporary_password, Some(Some(_))) {
+        let field = if change.password.is_some() { "password" } else { "temporary_password" };
+        caller.check_password_reset(state, account).await.in_field(field)?;
+    }
+    // A shared mailbox loses its password. Made personal again, it would take the one in LDAP or SQL.
+    if change.shared.is_some_and(|shared| shared != account.shared) {
+        caller.check_login_change(state, account).await.in_field("shared")?;
+    }
+    change.name.as_deref().map(check_display_name).transpose().in_field("name")?;
+    Ok(())
+}
+
+/// Replaces a new password by its hash, and adds its keys to `scram`. `Some(None)` removes the password.
+async fn store_change(
+    state: &ApiState,
+    account: &Account,
+    change: Option<Option<String>>,
+    scram: &mut Vec<ScramKeys>,
+) -> ApiResult<Option<Option<Secret<String>>>> {
+    let Some(new) = change else { return Ok(None) };
+    let Some(password) = new else { return Ok(Some(None)) };
+    let stored = store(state, &account.address, Secret::new(password)).await?;
+    scram.extend(stored.scram);
+    Ok(Some(Some(stored.hash)))
 }
 
 pub(in crate::http) async fn rename(

@@ -198,22 +198,27 @@ pub(in crate::http) async fn update(
             None if change.any_recipient == Some(true) => return Err(Error::Invalid(NOT_RELAYED.into())),
             None => {}
         }
-        if let Some(rules) = &change.rules {
-            domain.rules = rules.clone().unwrap_or_default();
-        }
-        let policy = &mut domain.policy;
-        policy.dmarc_fail = change.dmarc_fail.unwrap_or(policy.dmarc_fail);
-        let own_domain = change.own_domain_unauthenticated;
-        policy.own_domain_unauthenticated = own_domain.unwrap_or(policy.own_domain_unauthenticated);
-        policy.listed_clients = change.listed_clients.unwrap_or(policy.listed_clients);
-        if let Some(score) = change.junk_score {
-            policy.junk_score_tenths = score.map(junk_score_tenths).transpose()?;
-        }
-        Ok(())
+        apply_spam_policy(domain, &content)
     };
     let domain = state.directory.only_if(if_match.0).update_domain(&name.0, apply).await?;
     tracing::info!(domain = %domain.name, fields, "domain changed");
     Ok(Tagged::new(&*domain, state.changed(DomainView::from(&domain)).await))
+}
+
+/// Applies the rules and the spam policy.
+fn apply_spam_policy(domain: &mut Domain, change: &DomainChange) -> Result<()> {
+    if let Some(rules) = &change.rules {
+        domain.rules = rules.clone().unwrap_or_default();
+    }
+    let policy = &mut domain.policy;
+    policy.dmarc_fail = change.dmarc_fail.unwrap_or(policy.dmarc_fail);
+    let own_domain = change.own_domain_unauthenticated;
+    policy.own_domain_unauthenticated = own_domain.unwrap_or(policy.own_domain_unauthenticated);
+    policy.listed_clients = change.listed_clients.unwrap_or(policy.listed_clients);
+    if let Some(score) = change.junk_score {
+        policy.junk_score_tenths = score.map(junk_score_tenths).transpose()?;
+    }
+    Ok(())
 }
 
 /// Applies the settings for age limits, quarantine, phishing and the footer.

@@ -1,6 +1,6 @@
 //! Routes for domains and domain aliases.
 
-use super::route::{Section, delete, get, patch, post};
+use super::route::{Route, Section, delete, get, patch, post};
 use crate::http::access::Access::{Admins, Domain, Server};
 use crate::http::api::{
     checks, dkim, dns_publish, dns_records, domain, domain_alias, domain_summary, relay_recipients,
@@ -30,7 +30,7 @@ const DOMAIN_POLICY: &[&str] = &[
 ];
 
 pub(super) fn domains() -> Section {
-    let routes = vec![
+    let mut routes = vec![
         get("/domains", Admins, Free, "Lists domains", domain::list),
         get("/domain-summaries", Admins, Free, "Lists domains with their figures", domain_summary::list)
             .details("A page has at most 200 domains."),
@@ -81,6 +81,13 @@ pub(super) fn domains() -> Section {
             relay_recipients::change,
         )
         .errors("400 if the domain does not relay its mail; 413 above 500 addresses in a list."),
+    ];
+    routes.extend(dkim_keys());
+    Section { title: "Domains", introduction: "", routes }
+}
+
+fn dkim_keys() -> Vec<Route> {
+    vec![
         get("/domains/{name}/dkim", Domain, Free, "Lists DKIM keys with their states", dkim::list),
         post("/domains/{name}/dkim", Domain, Free, "Creates a DKIM key", dkim::create)
             .details("The key is pending until DNS shows it.")
@@ -103,8 +110,7 @@ pub(super) fn domains() -> Section {
         post("/domains/{name}/dkim/{selector}/retire", Domain, Free, "Retires a DKIM key", dkim::retire)
             .errors("400 for the last active key, and for the last active RSA key."),
         delete("/domains/{name}/dkim/{selector}", Domain, Free, "Deletes a DKIM key", dkim::delete),
-    ];
-    Section { title: "Domains", introduction: "", routes }
+    ]
 }
 
 pub(super) fn domain_aliases() -> Section {

@@ -1,12 +1,18 @@
 //! Routes for stored mail and mail filters.
 
-use super::route::{Section, delete, get, patch, post, put};
+use super::route::{Route, Section, delete, get, patch, post, put};
 use crate::http::access::Access::{Account, Address, Domain, Own, Server, Unattended};
 use crate::http::api::{deleted, filter, hold, mail_export, mail_import, mailbox, scripts, search};
 use crate::http::mail_access::MailAccess::{Always, ForOthers, Free};
 
 pub(super) fn scripts() -> Section {
-    let routes = vec![
+    let mut routes = scripts_of_domains();
+    routes.extend(scripts_of_accounts());
+    Section { title: "Mail filters", introduction: "", routes }
+}
+
+fn scripts_of_domains() -> Vec<Route> {
+    vec![
         get(
             "/domains/{name}/scripts",
             Domain,
@@ -48,6 +54,11 @@ pub(super) fn scripts() -> Section {
             "Selects the active scripts of a domain",
             scripts::activate_of_domain,
         ),
+    ]
+}
+
+fn scripts_of_accounts() -> Vec<Route> {
+    vec![
         get("/accounts/{address}/scripts", Account, Free, "Lists mail filter scripts", scripts::list),
         get(
             "/accounts/{address}/scripts/{name}",
@@ -100,8 +111,7 @@ pub(super) fn scripts() -> Section {
              runs after the rules.",
         )
         .errors("403 for an address to which the domain allows no forwarding; 413 if the script is too long."),
-    ];
-    Section { title: "Mail filters", introduction: "", routes }
+    ]
 }
 
 pub(super) fn messages() -> Section {
