@@ -10,6 +10,7 @@ use sterna_storage_types::{AccountId, DomainId, Error, Result};
 use super::account::check_exists;
 use super::change_log::mark_changed;
 use super::keys;
+use super::revision::{self, Revised};
 use super::store::{DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
 
 /// Maximum domains that one account administers. An account that must administer more can be made an
@@ -58,6 +59,15 @@ impl AdminRole {
     fn add_scope(&mut self, other: &Self) {
         self.server |= other.server;
         self.domains.extend(&other.domains);
+    }
+}
+
+impl Revised for AdminRole {
+    fn revision(&self) -> String {
+        // A role that allows nothing is not stored, so its `mail_access` does not count.
+        let mut content = vec![u8::from(self.server), u8::from(self.mail_access && self.is_any())];
+        content.extend(self.domains.iter().flat_map(|id| id.0.to_be_bytes()));
+        revision::of_octets(&content)
     }
 }
 
@@ -181,6 +191,10 @@ impl Directory {
             check_exists(tx, account).await?;
             let mut parts = decode_parts(tx.get(&keys::admin_role(account)).await?.as_deref())?;
             let before = std::mem::replace(part(&mut parts), role.clone());
+            // A retry after an unknown result may find the new role.
+            if before.revision() != role.revision() {
+                self.precondition.check("the role", &before)?;
+            }
             // Whoever has created the link may lack the new rights.
             if !before.covers(role) {
                 tx.clear(keys::password_link(account));

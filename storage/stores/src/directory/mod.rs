@@ -110,6 +110,7 @@ pub use prefix_search::{AddressKind, FoundAddresses};
 pub use references::{Reference, ReferenceKind};
 pub use relay_recipients::RELAY_RECIPIENTS_BATCH;
 pub use resolve::{ExternalForwards, Resolution, is_role};
+pub(crate) use revision::of_octets as revision_of;
 pub use revision::{Precondition, Revised};
 pub use scim::{HeldSuspensions, ScimId, ScimKind, ScimResource, ScimStore};
 pub use script_set::{ScriptId, ScriptSet, StoredScript};

@@ -1,4 +1,4 @@
-//! Revisions of accounts, domains, aliases, groups and settings. A caller uses a revision to avoid
+//! Revisions of the objects that administrators and users edit. A caller uses a revision to avoid
 //! overwriting a concurrent change. A revision is a hash of the object. All nodes therefore compute the same
 //! revision, and revisions need not be stored.
 
@@ -7,17 +7,22 @@ use std::sync::Arc;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{Error, Result, Secret};
 
-use super::model::{Account, Alias, Domain, Settings, TemporaryPassword};
+use super::model::{Account, Alias, Domain, FilterScript, Settings, TemporaryPassword};
 use super::records::{AccountRecord, AddressRecord, DomainRecord, SettingsRecord};
 
-/// An object of the directory that has a revision.
+/// An object that has a revision.
 pub trait Revised {
     /// Returns 32 hexadecimal digits that change whenever the object changes.
     fn revision(&self) -> String;
 }
 
 pub(super) fn of_record(record: &impl Record) -> String {
-    blake3::hash(&record.encode()).to_hex()[..32].to_owned()
+    of_octets(&record.encode())
+}
+
+/// Returns the revision of an object with this content.
+pub(crate) fn of_octets(content: &[u8]) -> String {
+    blake3::hash(content).to_hex()[..32].to_owned()
 }
 
 impl Revised for Account {
@@ -52,6 +57,12 @@ impl Revised for Alias {
     }
 }
 
+impl Revised for FilterScript {
+    fn revision(&self) -> String {
+        of_octets(self.text.as_bytes())
+    }
+}
+
 impl Revised for Settings {
     fn revision(&self) -> String {
         of_record(&SettingsRecord::from(self))
@@ -73,7 +84,7 @@ impl Precondition {
     }
 
     /// Fails with `Changed` if the object's revision is not accepted. `what` names the object in the error.
-    pub(super) fn check(&self, what: &'static str, object: &impl Revised) -> Result<()> {
+    pub fn check(&self, what: &'static str, object: &impl Revised) -> Result<()> {
         match &self.0 {
             Some(accepted) if !accepted.contains(&object.revision()) => Err(Error::Changed(what.into())),
             _ => Ok(()),

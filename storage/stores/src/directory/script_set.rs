@@ -9,6 +9,7 @@ use sterna_storage_types::{AccountId, Error, Result};
 use super::account::check_exists;
 use super::change_log::{self, CacheKey};
 use super::keys;
+use super::revision::{self, Revised};
 use super::scripts::{ACCOUNT_SCRIPTS, ActiveScriptRecord, ScriptRecord, check_script_name};
 use super::store::{Directory, encode_bounded};
 
@@ -31,6 +32,17 @@ pub struct ScriptSet {
     pub scripts: BTreeMap<String, StoredScript>,
     /// Name of the script that filters the account's mail.
     pub active: Option<String>,
+}
+
+impl Revised for ScriptSet {
+    fn revision(&self) -> String {
+        // A name is not empty, and has no control characters.
+        let mut lines = vec![self.active.clone().unwrap_or_default()];
+        for (name, script) in &self.scripts {
+            lines.extend([name.clone(), revision::of_octets(script.text.as_bytes())]);
+        }
+        revision::of_octets(lines.join("\n").as_bytes())
+    }
 }
 
 impl Directory {

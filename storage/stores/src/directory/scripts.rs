@@ -126,13 +126,21 @@ impl Directory {
             }
             let key = keys::script(owner, &script.name);
             let id = match tx.get(&key).await? {
-                Some(value) => ScriptRecord::decode(&value)?.id,
+                Some(value) => self.checked_script(&script.name, &value)?,
+                None if self.precondition.is_set() => return Err(Error::Changed("the script".into())),
                 None => check_count(tx, owner).await.map(|()| Some(rand::random()))?,
             };
             tx.set(key, encode_bounded(&ScriptRecord { text: script.text.clone(), id })?);
             change_log::append(tx, vec![touched(owner)]).await
         })
         .await
+    }
+
+    /// Checks a stored script against the precondition, and returns its stored id.
+    fn checked_script(&self, name: &str, value: &[u8]) -> Result<Option<[u8; 8]>> {
+        let ScriptRecord { text, id } = ScriptRecord::decode(value)?;
+        self.precondition.check("the script", &FilterScript { name: name.to_owned(), text })?;
+        Ok(id)
     }
 
     /// Makes a script the active one; with `None`, no script is active. Fails with `NotFound` if there is no
@@ -174,9 +182,8 @@ impl Directory {
         let owner = owner.into();
         self.change(async |tx| {
             let key = keys::script(owner, name);
-            if tx.get(&key).await?.is_none() {
-                return Err(missing(name));
-            }
+            let value = tx.get(&key).await?.ok_or_else(|| missing(name))?;
+            self.checked_script(name, &value)?;
             if active_in(tx, owner).await?.iter().flatten().any(|active| active == name) {
                 return Err(Error::Invalid("the active script cannot be deleted".into()));
             }

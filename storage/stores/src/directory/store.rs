@@ -133,10 +133,10 @@ impl Directory {
         }
     }
 
-    /// Returns a handle for conditional changes to an account, domain, alias, group or the settings. An
-    /// update, rename or deletion through this handle fails with `Changed` unless the object meets the
-    /// precondition. Every method except [`Directory::delete_group`] checks the precondition in the same
-    /// transaction that makes the change.
+    /// Returns a handle for conditional changes to an account, role, script, domain, alias, group or the
+    /// settings. An update, rename or deletion through this handle fails with `Changed` unless the object
+    /// meets the precondition. Every method except [`Directory::delete_group`] checks the precondition in the
+    /// same transaction that makes the change.
     pub fn only_if(&self, precondition: Precondition) -> Self {
         Self { shared: self.shared.clone(), precondition }
     }

@@ -16,6 +16,7 @@ use sterna_storage_stores::mailstore::MailboxName;
 use sterna_storage_types::{Address, Error, Timestamp};
 
 use super::account::load_or_404;
+use crate::http::entity_tag::{IfMatch, Tagged};
 use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::{ApiState, Context};
@@ -72,10 +73,13 @@ pub(in crate::http) struct FilterChange {
     include: Option<String>,
 }
 
-pub(in crate::http) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<FilterView>> {
+pub(in crate::http) async fn show(
+    state: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Tagged<Json<FilterView>>> {
     let account = load_or_404(&state, &address.0).await?;
     let set = state.directory.script_set(account.id).await?;
-    Ok(Json(view(&state, &account, &set).await?))
+    Ok(Tagged::new(&set, Json(view(&state, &account, &set).await?)))
 }
 
 async fn view(state: &ApiState, account: &Account, set: &ScriptSet) -> ApiResult<FilterView> {
@@ -96,10 +100,13 @@ async fn view(state: &ApiState, account: &Account, set: &ScriptSet) -> ApiResult
 pub(in crate::http) async fn update(
     state: Context,
     address: ApiPath<Address>,
+    if_match: IfMatch,
     change: ApiJson<FilterChange>,
-) -> ApiResult<Json<WithPropagation<FilterView>>> {
+) -> ApiResult<Tagged<Json<WithPropagation<FilterView>>>> {
     let account = load_or_404(&state, &address.0).await?;
     let before = state.directory.script_set(account.id).await?;
+    // `replace_scripts` fails if the scripts change after this check.
+    if_match.0.check("the set of scripts", &before)?;
     let mut script = ConsoleScript::current(&before);
     let known: Vec<String> = targets(&mut script).into_iter().map(|(_, target)| target.clone()).collect();
     apply(&mut script, change.0, &before)?;
@@ -121,7 +128,7 @@ pub(in crate::http) async fn update(
     state.directory.replace_scripts(account.id, &before, &after).await?;
     tracing::info!(account = %account.address, "mail filter scripts changed");
     let changed = view(&state, &account, &after).await?;
-    Ok(state.changed(changed).await)
+    Ok(Tagged::new(&after, state.changed(changed).await))
 }
 
 fn apply(script: &mut ConsoleScript, change: FilterChange, set: &ScriptSet) -> ApiResult<()> {

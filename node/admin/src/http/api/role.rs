@@ -8,6 +8,7 @@ use sterna_storage_types::{AccountId, Address};
 
 use super::account::{ADMIN_PAGE_ITEMS, load_or_404};
 use crate::http::caller::Caller;
+use crate::http::entity_tag::{IfMatch, Tagged};
 use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::state::{ApiState, Context};
@@ -36,10 +37,13 @@ pub(in crate::http) async fn list(
     Ok(Json(Page { items, next }))
 }
 
-pub(in crate::http) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<RoleView>> {
+pub(in crate::http) async fn show(
+    state: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Tagged<Json<RoleView>>> {
     let account = load_or_404(&state, &address.0).await?;
     let role = state.directory.admin_role_parts(account.id).await?.manual;
-    Ok(Json(RoleView::new(&state.directory, &role).await?))
+    Ok(Tagged::new(&role, Json(RoleView::new(&state.directory, &role).await?)))
 }
 
 /// Replaces the role of an account. Callers cannot grant more rights than they have themselves. A token can
@@ -48,8 +52,9 @@ pub(in crate::http) async fn update(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
+    if_match: IfMatch,
     given: ApiJson<RoleView>,
-) -> ApiResult<Json<RoleView>> {
+) -> ApiResult<Tagged<Json<RoleView>>> {
     let account = load_or_404(&state, &address.0).await?;
     let before = state.directory.admin_role_parts(account.id).await?.manual;
     let usual = if before.is_any() { before.mail_access } else { caller.has_mail_access() };
@@ -69,10 +74,10 @@ pub(in crate::http) async fn update(
         }
         check_may_grant(&state, &caller).await?;
     }
-    state.directory.set_admin_role(account.id, &role).await?;
+    state.directory.only_if(if_match.0).set_admin_role(account.id, &role).await?;
     let view = RoleView::new(&state.directory, &role).await?;
     tracing::info!(account = %account.address, server = role.server, domains = ?view.domains, mail_access, "role changed");
-    Ok(Json(view))
+    Ok(Tagged::new(&role, Json(view)))
 }
 
 /// Fails if the caller's own access is about to end: it uses a token, or its user is gone from LDAP or SQL.

@@ -11,6 +11,7 @@ use sterna_storage_types::{AccountId, Address, DomainId, DomainName};
 
 use super::domain::load_or_404;
 use crate::http::caller::Caller;
+use crate::http::entity_tag::{IfMatch, Tagged};
 use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::{ApiState, Context};
@@ -28,10 +29,15 @@ async fn list_of(state: &ApiState, owner: impl Into<ScriptOwner>) -> ApiResult<J
     Ok(Json(state.directory.scripts(owner).await?.into_iter().map(Into::into).collect()))
 }
 
-async fn show_of(state: &ApiState, owner: impl Into<ScriptOwner>, name: &str) -> ApiResult<Json<ScriptView>> {
+async fn show_of(
+    state: &ApiState,
+    owner: impl Into<ScriptOwner>,
+    name: &str,
+) -> ApiResult<Tagged<Json<ScriptView>>> {
     let text = state.directory.script(owner, name).await?;
     let text = text.ok_or_else(|| ApiError::not_found(format!("script {name:?}")))?;
-    Ok(Json(ScriptView { text }))
+    let script = FilterScript { name: name.to_owned(), text: text.clone() };
+    Ok(Tagged::new(&script, Json(ScriptView { text })))
 }
 
 pub(in crate::http) async fn list(
@@ -51,30 +57,32 @@ pub(in crate::http) async fn list_of_domain(
 pub(in crate::http) async fn show(
     state: Context,
     path: ApiPath<(Address, String)>,
-) -> ApiResult<Json<ScriptView>> {
+) -> ApiResult<Tagged<Json<ScriptView>>> {
     show_of(&state, account(&state, &path.0.0).await?, &path.0.1).await
 }
 
 pub(in crate::http) async fn show_of_domain(
     state: Context,
     path: ApiPath<(DomainName, String)>,
-) -> ApiResult<Json<ScriptView>> {
+) -> ApiResult<Tagged<Json<ScriptView>>> {
     show_of(&state, domain(&state, &path.0.0).await?, &path.0.1).await
 }
 
 pub(in crate::http) async fn store(
     state: Context,
     path: ApiPath<(Address, String)>,
+    if_match: IfMatch,
     given: ApiJson<ScriptView>,
-) -> ApiResult<Json<WithPropagation<Empty>>> {
+) -> ApiResult<Tagged<Json<WithPropagation<Empty>>>> {
     let (address, name) = path.0;
     let text = given.0.text;
     let parsed = parse_within_budget(&text, || Script::parse(&text).map(drop)).await?;
     parsed.map_err(|error| ApiError::invalid(format!("{name}: {error}"))).in_field("text")?;
     let account = account(&state, &address).await?;
-    state.directory.put_script(account, &FilterScript { name: name.clone(), text }).await?;
+    let script = FilterScript { name: name.clone(), text };
+    state.directory.only_if(if_match.0).put_script(account, &script).await?;
     tracing::info!(account = %address, script = name, "mail filter script stored");
-    Ok(state.changed(Empty {}).await)
+    Ok(Tagged::new(&script, state.changed(Empty {}).await))
 }
 
 /// Stores a script of a domain. Domain administrators may not read the mail of other accounts. So a script
@@ -83,25 +91,29 @@ pub(in crate::http) async fn store_of_domain(
     state: Context,
     caller: Caller,
     path: ApiPath<(DomainName, String)>,
+    if_match: IfMatch,
     given: ApiJson<ScriptView>,
-) -> ApiResult<Json<WithPropagation<Empty>>> {
+) -> ApiResult<Tagged<Json<WithPropagation<Empty>>>> {
     let (domain_name, name) = path.0;
     let text = given.0.text;
     let parse = if caller.is_server_admin() { Script::parse } else { Script::parse_for_domain };
     let parsed = parse_within_budget(&text, || parse(&text).map(drop)).await?;
     parsed.map_err(|error| ApiError::invalid(format!("{name}: {error}"))).in_field("text")?;
     let domain = domain(&state, &domain_name).await?;
-    state.directory.put_script(domain, &FilterScript { name: name.clone(), text }).await?;
+    let script = FilterScript { name: name.clone(), text };
+    state.directory.only_if(if_match.0).put_script(domain, &script).await?;
     tracing::info!(domain = %domain_name, script = name, "mail filter script stored");
-    Ok(state.changed(Empty {}).await)
+    Ok(Tagged::new(&script, state.changed(Empty {}).await))
 }
 
 pub(in crate::http) async fn delete(
     state: Context,
     path: ApiPath<(Address, String)>,
+    if_match: IfMatch,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let (address, name) = path.0;
-    state.directory.delete_script(account(&state, &address).await?, &name).await?;
+    let account = account(&state, &address).await?;
+    state.directory.only_if(if_match.0).delete_script(account, &name).await?;
     tracing::info!(account = %address, script = name, "mail filter script deleted");
     Ok(state.changed(Empty {}).await)
 }
@@ -109,9 +121,11 @@ pub(in crate::http) async fn delete(
 pub(in crate::http) async fn delete_of_domain(
     state: Context,
     path: ApiPath<(DomainName, String)>,
+    if_match: IfMatch,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let (domain_name, name) = path.0;
-    state.directory.delete_script(domain(&state, &domain_name).await?, &name).await?;
+    let domain = domain(&state, &domain_name).await?;
+    state.directory.only_if(if_match.0).delete_script(domain, &name).await?;
     tracing::info!(domain = %domain_name, script = name, "mail filter script deleted");
     Ok(state.changed(Empty {}).await)
 }

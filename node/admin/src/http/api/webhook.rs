@@ -11,6 +11,7 @@ use sterna_storage_types::{DomainId, DomainName};
 
 use super::account::ADMIN_PAGE_ITEMS;
 use crate::http::caller::Caller;
+use crate::http::entity_tag::{IfMatch, Tagged};
 use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::reply::{AuditObjects, Created, Naming};
@@ -86,16 +87,18 @@ pub(in crate::http) async fn show(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
-) -> ApiResult<Json<WebhookView>> {
-    Ok(Json(view(&state, load_or_404(&state, &caller, &id.0).await?).await?))
+) -> ApiResult<Tagged<Json<WebhookView>>> {
+    let webhook = load_or_404(&state, &caller, &id.0).await?;
+    Ok(Tagged::new(&webhook, Json(view(&state, webhook.clone()).await?)))
 }
 
 pub(in crate::http) async fn update(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
+    if_match: IfMatch,
     change: ApiJson<WebhookChange>,
-) -> ApiResult<Naming<Json<WebhookView>>> {
+) -> ApiResult<Naming<Tagged<Json<WebhookView>>>> {
     let id = load_or_404(&state, &caller, &id.0).await?.id;
     let WebhookChange { url, description, events, paused } = change.0;
     description.as_deref().map(check_description).transpose()?;
@@ -109,17 +112,20 @@ pub(in crate::http) async fn update(
         webhook.events = events.as_ref().unwrap_or(&webhook.events).clone();
         webhook.is_paused = paused.unwrap_or(webhook.is_paused);
     };
-    let webhook = view(&state, state.webhooks.store.update(id, apply).await?).await?;
+    let stored = state.webhooks.store.update_if(id, &if_match.0, apply).await?;
+    let webhook = view(&state, stored.clone()).await?;
     state.webhooks.due.notify_one();
-    Ok(Naming(objects(&webhook), Json(webhook)))
+    Ok(Naming(objects(&webhook), Tagged::new(&stored, Json(webhook))))
 }
 
 pub(in crate::http) async fn delete(
     state: Context,
     caller: Caller,
     id: ApiPath<String>,
+    if_match: IfMatch,
 ) -> ApiResult<Naming<Json<Empty>>> {
     let webhook = load_or_404(&state, &caller, &id.0).await?;
+    if_match.0.check("the webhook", &webhook)?;
     state.webhooks.store.delete(webhook.id).await?;
     let webhook = view(&state, webhook).await?;
     tracing::info!(webhook = webhook.id, "webhook deleted");

@@ -6,6 +6,8 @@ use sterna_storage_kv::fuzzing::{Check, record};
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{DomainId, Timestamp};
 
+use crate::directory::{Revised, revision_of};
+
 /// Fuzz checks of the stored forms. The order is part of the fuzz corpus, so only append.
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub const CHECKS: &[Check] = &[record::<Webhook>, record::<DeliveryState>, record::<EventRecord>];
@@ -65,6 +67,13 @@ impl Webhook {
     pub fn wants(&self, kind: &str) -> bool {
         let family = kind.split('.').next();
         self.events.iter().any(|wanted| wanted == kind || Some(wanted.as_str()) == family)
+    }
+}
+
+impl Revised for Webhook {
+    /// The revision leaves out the secret, because a rotation of the cluster key encrypts it again.
+    fn revision(&self) -> String {
+        revision_of(&Record::encode(&Self { sealed_secret: Vec::new(), ..self.clone() }))
     }
 }
 

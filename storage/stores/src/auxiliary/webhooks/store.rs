@@ -11,6 +11,7 @@ use sterna_storage_types::{ClusterKey, DomainId, Error, Result, Secret, Timestam
 use super::keys::{self, Counter};
 use super::records::{DeliveryState, Webhook, WebhookId};
 use crate::auxiliary::trace::has_subscribers;
+use crate::directory::Precondition;
 
 /// Maximum webhooks of one domain, and of the server itself. Each gets its own copy of an event.
 const WEBHOOKS: usize = 10;
@@ -128,9 +129,24 @@ impl WebhookStore {
         id: WebhookId,
         change: impl Fn(&mut Webhook) + Send + Sync,
     ) -> Result<Webhook> {
+        self.update_if(id, &Precondition::default(), change).await
+    }
+
+    /// Like [`Self::update`]. Fails with `Changed` unless the webhook meets the precondition.
+    pub async fn update_if(
+        &self,
+        id: WebhookId,
+        precondition: &Precondition,
+        change: impl Fn(&mut Webhook) + Send + Sync,
+    ) -> Result<Webhook> {
         let update = self.database.run_idempotent(async |tx| {
             let mut webhook = webhook_in(tx, id).await?.ok_or_else(|| Error::NotFound("webhook".into()))?;
+            let before = webhook.clone();
             change(&mut webhook);
+            // A retry after an unknown result may find the changed webhook.
+            if webhook != before {
+                precondition.check("the webhook", &before)?;
+            }
             tx.set(keys::webhook(id), webhook.encode());
             set_due(tx, id);
             Ok(webhook)
