@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::Address;
 
+use super::statistics::LastBackupView;
 use super::text_schemas::AddressText;
 
 /// The backups of this installation.
@@ -14,6 +15,9 @@ pub struct BackupsView {
     /// Why the last backup failed; absent if it succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub failure: Option<FailedBackupView>,
+    /// Whether the last backup is good and recent, as in the statistics.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub last: Option<LastBackupView>,
     /// All complete backups, oldest first.
     pub items: Vec<StoredBackupView>,
 }

@@ -17,6 +17,7 @@ use sterna_storage_transfer::backup::{
 use sterna_storage_types::Timestamp;
 use tokio::sync::watch;
 
+use super::statistics::last_backup;
 use crate::backups::BackupService;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiQuery;
@@ -56,7 +57,8 @@ pub(in crate::http) async fn list(state: Context) -> ApiResult<Json<BackupsView>
         Ok(summary) => view(&summary),
         Err(_) => damaged(at),
     });
-    Ok(Json(BackupsView { store, failure, items: items.collect() }))
+    let last = Some(last_backup(&backups).await?);
+    Ok(Json(BackupsView { store, failure, last, items: items.collect() }))
 }
 
 /// Makes a backup.

@@ -86,7 +86,7 @@ fn mail(rows: &[Row]) -> MailCountsView {
 }
 
 /// Judges the last backup by the stored state. It does not contact the place of the backups.
-async fn last_backup(backups: &BackupService) -> Result<LastBackupView> {
+pub(super) async fn last_backup(backups: &BackupService) -> Result<LastBackupView> {
     let stored = backups.state().await?;
     let is_late = check_backups(backups).await.state == State::Problem;
     let state = match &stored.last {
