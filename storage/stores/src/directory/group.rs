@@ -374,6 +374,7 @@ impl Directory {
         let mut groups = Vec::<AddressGroup>::new();
         let mut addresses = 0;
         let mut tx = self.shared.database.begin();
+        tx.read_ahead(|| items.iter().map(|group| keys::group(id, *group)));
         for group in items {
             if addresses >= PAGE_ADDRESSES {
                 next = groups.last().map(|last| keys::folded(last.address.local_part()));

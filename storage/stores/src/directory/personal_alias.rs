@@ -126,6 +126,7 @@ impl Directory {
     ) -> Result<Vec<Option<PersonalAlias>>> {
         let mut found = Vec::with_capacity(aliases.len());
         let mut tx = self.shared.database.begin();
+        tx.read_ahead(|| aliases.iter().map(|alias| keys::personal_alias(domain, &alias.address)));
         for alias in aliases {
             let record =
                 PersonalAliasRecord::read(&mut tx, &keys::personal_alias(domain, &alias.address)).await?;
