@@ -74,6 +74,24 @@ fn backups_and_settings_are_operated() {
 }
 
 #[test]
+fn two_tabs_keep_each_others_changes() {
+    require!(script::needs());
+    run("two_tabs");
+}
+
+#[test]
+fn long_lists_are_sorted_and_counted() {
+    require!(script::needs());
+    run("long_lists");
+}
+
+#[test]
+fn chinese_console_translates_server_texts() {
+    require!(script::needs());
+    run("chinese");
+}
+
+#[test]
 fn console_changes_leader_and_removes_node() {
     require!(script::needs());
     let cluster = TestCluster::start(&["ann"]);

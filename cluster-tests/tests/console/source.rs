@@ -4,9 +4,12 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::io::Write as _;
 use std::path::Path;
+use std::process::Command;
 
 use serde_json::Value;
+use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Service, TestServer};
+use sterna_cluster_tests::{needs, require};
 
 const ASSETS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../node/admin/src/console/assets");
 const UNCALLED_ROUTES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/console/uncalled_routes.txt");
@@ -68,4 +71,12 @@ fn console_texts_and_translations_match() {
     assert!(missing.is_empty() && used.len() > 100, "not translated: {missing:#?}");
     assert!(unused.is_empty(), "not used: {unused:#?}");
     assert_eq!(keys.len(), translated.len(), "a text has two translations");
+}
+
+#[test]
+fn server_texts_and_translations_match() {
+    require!(needs::program("node"));
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/clients/console/server_texts.mjs");
+    let output = run(Command::new("node").arg(script)).succeeded().stdout;
+    let _ = std::io::stdout().write_all(output.as_bytes());
 }
