@@ -138,6 +138,7 @@ impl Registrar {
             address: asking.address.clone(),
             key: request.fingerprint(),
             certified_until: certified_until(now, certificate_lifetime(false)),
+            data_format: asking.hello.data_format,
         };
         let node = self.roster.add_node(&admission, now).await?;
         self.certify(node, &request, now, certificate_lifetime(false)).await

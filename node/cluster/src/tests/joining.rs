@@ -244,6 +244,7 @@ async fn new_data_format_waits_for_every_listed_node() {
         address: address("two.example:8426"),
         key: Fingerprint::of(b"two"),
         certified_until: now,
+        data_format: DataFormat::FIRST,
     };
     let other = roster.add_node(&joining, now).await.expect("added");
     let stated = async || {

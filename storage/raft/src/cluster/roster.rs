@@ -42,6 +42,8 @@ pub struct NewNode {
     pub key: Fingerprint,
     /// Expiry of the certificate that it will get.
     pub certified_until: Timestamp,
+    /// Highest data format that the release running on this node can read.
+    pub data_format: DataFormat,
 }
 
 /// A node that joins without a token, because it has proven that it knows the cluster's shared secret
@@ -221,9 +223,7 @@ impl Roster {
         let operation = admission_operation(&admission.token, &admission.key);
         let admit = async |tx: &mut Transaction| {
             consume_token(tx, &hash, now).await?;
-            let NewNode { token: _, address, key, certified_until } = admission.clone();
-            // The node reports its actual data format when it starts.
-            let data_format = DataFormat::FIRST;
+            let NewNode { token: _, address, key, certified_until, data_format } = admission.clone();
             let is_frontend = false;
             put_new(tx, TrustedNode { address, key, certified_until, data_format, is_frontend }, now).await
         };

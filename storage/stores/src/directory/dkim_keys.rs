@@ -93,17 +93,14 @@ impl Shared {
         if domain.subdomains && !tx.may_write(DataFormat::SUBDOMAINS) {
             return Err(Error::Invalid("cannot accept subdomains until all nodes run this release".into()));
         }
-        let replaced = replaced.map(DomainRecord::decode).transpose()?;
-        // The format falls while a node joins. Every new domain has pending keys, and must stay changeable then.
-        let had_inactive_keys = replaced.as_ref().is_some_and(DomainRecord::has_inactive_keys);
-        if !domain.inactive_dkim.is_empty() && !had_inactive_keys && !tx.may_write(DataFormat::DKIM_STATES) {
+        if !domain.inactive_dkim.is_empty() && !tx.may_write(DataFormat::DKIM_STATES) {
             return Err(Error::Invalid(
                 "pending and retired DKIM keys need all nodes to run this release".into(),
             ));
         }
         let mut record = DomainRecord::from(domain);
         if let Some(replaced) = replaced {
-            record.keep_unknown_rules(replaced);
+            record.keep_unknown_rules(DomainRecord::decode(replaced)?);
         }
         if let Some(cluster_key) = self.cluster_key.get().filter(|_| tx.may_write(DataFormat::DKIM_ENCRYPTED))
         {

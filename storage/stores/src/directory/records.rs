@@ -106,11 +106,6 @@ struct DkimKeyRecord {
 }
 
 impl DomainRecord {
-    /// Returns whether the domain has pending or retired DKIM keys.
-    pub(super) fn has_inactive_keys(&self) -> bool {
-        !self.inactive_dkim.is_empty()
-    }
-
     /// Returns whether a change of the domain may have ended sessions of its accounts.
     pub(super) fn may_end_sessions(&self) -> bool {
         !self.enabled || self.needs_second_factor || self.session_epoch > 0 || !self.login_networks.is_empty()

@@ -82,23 +82,6 @@ async fn pending_keys_are_encrypted_and_need_new_nodes() {
 }
 
 #[tokio::test]
-async fn domain_with_pending_key_changes_while_node_joins() {
-    let current = sterna_storage_kv::DataFormat::CURRENT;
-    let formats = CommonFormat::of_cluster();
-    formats.set_listed([current]);
-    formats.set_running([current]);
-    let directory = open(&Database::shared(MemoryEngine::new(), formats.clone()), 1).await;
-    let created = directory.create_domain(with_pending_key()).await.expect("created");
-    formats.set_listed([current, sterna_storage_kv::DataFormat::FIRST]);
-    let change = directory.update_domain(&created.name, |domain| {
-        domain.quota_octets = Some(5_000_000);
-        Ok(())
-    });
-    let changed = change.await.expect("changed");
-    assert_eq!((changed.quota_octets, changed.inactive_dkim.len()), (Some(5_000_000), 1));
-}
-
-#[tokio::test]
 async fn task_follows_keys_settings_and_domain() {
     let (directory, database) = empty().await;
     let domain = directory.create_domain(with_pending_key()).await.expect("created");
