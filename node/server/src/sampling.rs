@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use sterna_gateway_delivery::deliver::Envelope;
+use sterna_gateway_delivery::deliver::{Envelope, parties};
 use sterna_gateway_delivery::tally::Party;
 use sterna_node_cluster::stores::Stores;
 use sterna_storage_kv::record::Record as _;
@@ -48,7 +48,7 @@ async fn sample_queue(stores: &Stores, store: &StatisticsStore, at: Timestamp) -
     let mut of_parties: HashMap<Party, Duration> = HashMap::new();
     for entry in stores.queue.oldest_waiting().await? {
         let age = stores.queue.now().since(entry.created);
-        let parties = Envelope::decode(&entry.payload).map(|envelope| envelope.waiting_parties());
+        let parties = Envelope::decode(&entry.payload).map(|envelope| parties::waiting(&envelope));
         for party in parties.unwrap_or_default().into_iter().chain([Party::Server]) {
             let highest = of_parties.entry(party).or_default();
             *highest = age.max(*highest);

@@ -5,7 +5,7 @@
 //! them is safe; inserting or reordering them is not.
 
 use std::borrow::Cow;
-use std::collections::{BTreeMap, HashSet};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::net::IpAddr;
 
 use bytes::Bytes;
@@ -27,7 +27,6 @@ use super::marks::{DomainMarks, EXTERNAL_FIELD};
 use super::paths::DeliveryPath;
 use super::routes::{Route, Routes};
 use super::submission::{FutureRelease, TrackedSubmission};
-use crate::tally::Party;
 
 /// A message's envelope and the state of each of its recipients.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -251,9 +250,6 @@ pub struct LastFailure {
 /// Maximum number of recipients in a log line. `sterna queue show` lists all of them.
 const LOGGED_RECIPIENTS: usize = 20;
 
-/// Pending recipients of a message whose domains get a sample of its age.
-const SAMPLED_RECIPIENTS: usize = 20;
-
 impl Record for Envelope {
     const VERSION: u8 = 1;
 }
@@ -323,35 +319,6 @@ impl Envelope {
         self.sending_account().map_or(Payer::Domain(domain), Payer::Account)
     }
 
-    /// Returns the party in whose statistics the delivery to a recipient counts. A sender must not learn from
-    /// them what another domain does with the message, so a recipient in a relay domain counts for that domain, and
-    /// a forwarded copy for the forwarding address.
-    pub(crate) fn party(&self, position: usize) -> Party {
-        let recipient = &self.recipients[position];
-        match (&recipient.target, Party::of_address(&recipient.address)) {
-            (DeliveryTarget::Local { domain, .. }, _) => Party::Domain(*domain),
-            (_, Party::Name(name)) => Party::NameOr(name, Box::new(self.sending_party(position))),
-            _ => self.sending_party(position),
-        }
-    }
-
-    fn sending_party(&self, position: usize) -> Party {
-        if let Some(forward) = self.forwards.iter().find(|one| one.recipients.contains(&(position as u32))) {
-            return Party::of_address(&forward.address);
-        }
-        match self.routes.as_ref().map(|routes| routes.of(position)) {
-            Some(Route { group: Some((_, domain)), .. }) => Party::Domain(*domain),
-            Some(Route { account: Some(account), .. }) => Party::Account(*account),
-            _ => Party::Server,
-        }
-    }
-
-    /// Returns the parties of the first pending recipients.
-    pub fn waiting_parties(&self) -> Vec<Party> {
-        let waiting = (0..self.recipients.len()).filter(|at| !self.recipients[*at].is_final());
-        waiting.take(SAMPLED_RECIPIENTS).map(|at| self.party(at)).collect()
-    }
-
     /// Removes the results of scripts for the recipients that are final.
     pub fn remove_used_filings(&mut self) {
         let pending =
@@ -384,6 +351,17 @@ impl Envelope {
         let position = u32::try_from(recipient).ok()?;
         let found = self.forwards.iter().find(|forward| forward.recipients.contains(&position));
         found.map(|forward| &forward.address)
+    }
+
+    /// Returns [`Self::forwarded_by`] of all recipients at once, by their positions.
+    pub(crate) fn forwarders(&self) -> HashMap<usize, &SmtpAddress> {
+        let mut forwarders = HashMap::new();
+        for forward in &self.forwards {
+            for position in &forward.recipients {
+                forwarders.entry(*position as usize).or_insert(&forward.address);
+            }
+        }
+        forwarders
     }
 
     /// Returns the return path and header fields that are specific to this recipient, if a mailing list has

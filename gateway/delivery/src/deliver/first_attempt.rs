@@ -9,6 +9,7 @@ use sterna_storage_kv::Database;
 use sterna_storage_stores::queue::{Claim, Queue};
 use sterna_storage_types::Timestamp;
 
+use super::parties::count_failures;
 use super::claim_end::EndBackoff;
 use super::envelope::Envelope;
 use super::local::{LocalDelivery, LocalMessage};
@@ -42,9 +43,9 @@ pub(super) async fn attempt(
     let loaded = LocalMessage::new(octets, Some(&claim.entry), memory);
     let failures = local.deliver(id, &mut envelope, all, loaded).await;
     let retry_at = queue.now().plus(LOCAL_RETRY_FIRST);
+    count_failures(local.tally(), &envelope, &failures);
     for (recipient, failure) in failures {
         metrics::not_delivered(&envelope.recipients[recipient].target, failure.is_temporary);
-        local.tally().count_failure(envelope.party(recipient), failure.is_temporary);
         envelope.record_failure(recipient, failure, retry_at);
     }
     end_claim(queue, database, &claim, &envelope).await;

@@ -5,7 +5,7 @@
 //! [`submission`] (scheduled and tracked mail),
 //! [`envelope`] (the payload of a queue entry), [`filing`] (what scripts decide), [`expand`]
 //! (turns resolved addresses into distinct recipients), [`forwarding`] (restricts forwards after the checks),
-//! `submission_status` (what senders see of their deliveries),
+//! `submission_status` (what senders see of their deliveries), [`parties`] (in whose statistics they count),
 //! [`Deliverer`] (takes responsibility for a message), [`AutomaticMail`] (messages that this server
 //! generates), [`journal`] (copies for archives), `queue_id` (reserves queue ids), [`LocalDelivery`] (copies
 //! for local accounts), `first_attempt` (the first delivery of a queued message), `handoff` (passes entries
@@ -31,6 +31,7 @@ mod local;
 pub(crate) mod marking;
 pub mod marks;
 pub mod metrics;
+pub mod parties;
 pub mod paths;
 mod queue_id;
 pub mod redirect;

@@ -2,7 +2,7 @@
 //! are stored with queued mail, so they must never change. Add new data as new fields of the envelope
 //! instead.
 
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
@@ -125,6 +125,15 @@ impl Routes {
     pub fn of(&self, recipient: usize) -> &Route {
         let found = self.others.iter().find(|(_, positions)| positions.contains(&(recipient as u32)));
         found.map_or(&self.usual, |(route, _)| route)
+    }
+
+    /// Returns the routes other than the usual one, by the positions of their recipients.
+    pub(super) fn others(&self) -> HashMap<usize, &Route> {
+        let mut others = HashMap::new();
+        for (route, positions) in &self.others {
+            others.extend(positions.iter().map(|position| (*position as usize, route)));
+        }
+        others
     }
 
     /// Sorts the recipients at these positions by route. Leaves out the routes that have none of them.

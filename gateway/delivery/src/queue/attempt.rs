@@ -26,7 +26,7 @@ use super::slots::Slot;
 use super::worker::{QUEUE_BACKOFF, Worker};
 use crate::deliver::envelope::{Envelope, LastFailure, Recipient, RecipientState};
 use crate::deliver::{EndBackoff, LocalMessage, RecipientFailure, reserve_queue_id};
-use crate::deliver::{forwarding, marking, metrics, submission_status};
+use crate::deliver::{forwarding, marking, metrics, parties, submission_status};
 use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
 use crate::trace::{Trace, steps};
 
@@ -239,13 +239,14 @@ impl Worker {
     ) {
         let now = self.inner.parts.queue.now();
         let jitter = f64::from(id.0[id.0.len() - 1]) / f64::from(u8::MAX);
+        let refused: Vec<_> = refused.into_iter().collect();
+        parties::count_failures(self.trace().tally(), envelope, &refused);
         for (at, failure) in refused {
             let recipient = &envelope.recipients[at];
             let status = &failure.status;
             let text = &failure.text;
             tracing::info!(%id, recipient = %recipient.address, status, text, "not delivered");
             metrics::not_delivered(&recipient.target, failure.is_temporary);
-            self.trace().tally().count_failure(envelope.party(at), failure.is_temporary);
             let next_attempt = self.schedule_for(&envelope.sender, recipient, servers).next_attempt(
                 now,
                 recipient.attempts + 1,
@@ -269,6 +270,7 @@ impl Worker {
             return;
         }
         let now = self.inner.parts.queue.now();
+        let mut expired = Vec::new();
         for at in 0..envelope.recipients.len() {
             let recipient = &mut envelope.recipients[at];
             let schedule = self.schedule_for(&envelope.sender, recipient, servers);
@@ -287,9 +289,10 @@ impl Worker {
             let step = steps::step("expired").with("recipient", recipient.address.to_string());
             self.trace().record(step.with("reply", text).of(claim.entry.id));
             metrics::not_delivered(&recipient.target, false);
-            self.trace().tally().count_failure(envelope.party(at), false);
             envelope.finish_recipient(at, RecipientState::Failed);
+            expired.push(at);
         }
+        parties::count_expired(self.trace().tally(), envelope, &expired);
     }
 
     /// Saves the recipients' state and keeps the claim. Returns `false` if the claim is lost.

@@ -211,6 +211,7 @@ fn compose(
 ) -> Option<Composed> {
     let sender = envelope.sender.as_ref()?.to_string();
     let expiry = facts.schedule.expiry(envelope.origin.received);
+    let forwarders = envelope.forwarders();
     let mut named = HashSet::new();
     let told: Vec<(String, &Recipient, Action, bool)> = due
         .iter()
@@ -218,7 +219,7 @@ fn compose(
             let recipient = envelope.recipients.get(*at)?;
             // A DSN hides forwarding targets, also from local senders. It names the address that the sender
             // wrote to, and names that address only once for each action even if it has several targets.
-            let hidden_by = envelope.forwarded_by(*at);
+            let hidden_by = forwarders.get(at).copied();
             let address = hidden_by.unwrap_or(&recipient.address).to_string();
             let is_new = named.insert((address.clone(), std::mem::discriminant(action)));
             is_new.then_some((address, recipient, *action, hidden_by.is_some()))

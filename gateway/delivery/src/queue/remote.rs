@@ -185,6 +185,7 @@ impl Worker {
     /// same header. The size of a group is limited.
     fn groups(&self, envelope: &Envelope, due: &DueRecipients) -> Vec<Group> {
         let outbound = &self.inner.parts.outbound;
+        let forwarders = envelope.forwarders();
         let mut by_destination: BTreeMap<_, Vec<usize>> = BTreeMap::new();
         for at in &due.positions {
             let recipient = &envelope.recipients[*at];
@@ -193,7 +194,7 @@ impl Worker {
                     Some(server) => server.clone(),
                     None => outbound.router().destination(recipient.address.domain()),
                 };
-                let forwarded_by = envelope.forwarded_by(*at).map(ToString::to_string);
+                let forwarded_by = forwarders.get(at).map(ToString::to_string);
                 let own_copy = envelope.list_copy(*at).map(|_| *at);
                 let edited = envelope.edits_for(*at).map(|edits| edits.recipients.first());
                 by_destination.entry((destination, forwarded_by, own_copy, edited)).or_default().push(*at);
