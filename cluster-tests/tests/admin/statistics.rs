@@ -1,6 +1,7 @@
 //! The counts and samples that the cluster keeps.
 
-use std::time::Duration;
+use std::thread;
+use std::time::{Duration, Instant};
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
@@ -38,6 +39,25 @@ fn await_total(caller: &ApiCaller, query: &str, expected: [u64; 6]) {
 /// Returns the values of a field in the rows of an answer.
 fn column(answer: &Value, field: &str) -> Vec<u64> {
     answer["rows"].as_array().expect("rows").iter().filter_map(|row| row[field].as_u64()).collect()
+}
+
+/// Returns the highest sampled age of the queue, in seconds.
+fn queue_age(caller: &ApiCaller, query: &str) -> u64 {
+    column(&caller.get(&format!("/statistics?{query}")), "queue_age_seconds").into_iter().max().expect("rows")
+}
+
+/// Returns the number of domains in each sample of the storage that a node has logged.
+fn sampled_domains(node: &TestServer) -> Vec<u64> {
+    let count = |rest: &str| rest.split_whitespace().next().and_then(|count| count.parse().ok()).expect("a number");
+    node.log().split("storage of domains sampled domains=").skip(1).map(count).collect()
+}
+
+/// Restarts a server, and waits for the sample of the storage that it then takes. Returns its number of domains.
+fn restart_and_sample(server: &mut TestServer) -> u64 {
+    server.stop();
+    let earlier = sampled_domains(server).len();
+    server.run();
+    wait_within(SAMPLE_TIMEOUT, "a sample of the storage", || sampled_domains(server).get(earlier).copied())
 }
 
 /// Sends two messages and one of junk to `ann` and one to [`EVE`], and has three recipients refused.
@@ -79,8 +99,12 @@ fn counts_of_three_nodes_equal_sent_mail() {
 
     cluster.nodes.iter().for_each(receive_mail);
     // The report of the failure is received mail too.
+    let submitted = Instant::now();
     mail::submit(&cluster.nodes[1], "ann", &[EVE, "friend@later.test", "friend@null.test"], MESSAGE);
     await_total(&token, "", [11, 3, 3, 9, 1, 1]);
+    // A sample can fall into the time in which the message still waits for the other domain.
+    mail::wait_for_queue(&cluster.nodes[1], 1);
+    let delivered_within = submitted.elapsed().as_secs() + 2;
 
     // A node stores its last counts when it stops.
     receive_mail(&cluster.nodes[2]);
@@ -95,11 +119,11 @@ fn counts_of_three_nodes_equal_sent_mail() {
     assert_eq!(boss.call("GET", "/statistics?domain=other.test", &Value::Null).0, 403);
     assert_eq!(boss.get("/statistics")["backup"], Value::Null);
     assert_eq!(token.get("/statistics")["backup"]["state"], "off");
-    let has_waited = |caller: &ApiCaller, query: &str| {
-        column(&caller.get(&format!("/statistics?{query}")), "queue_age_seconds").iter().any(|age| *age > 0)
-    };
-    wait_within(SAMPLE_TIMEOUT, "a sample of the queue", || has_waited(&boss, "").then_some(()));
-    assert!(has_waited(&token, "") && !has_waited(&token, "domain=other.test"));
+    wait_within(SAMPLE_TIMEOUT, "a later sample of the queue", || {
+        (queue_age(&boss, "") > delivered_within).then_some(())
+    });
+    assert!(queue_age(&token, "") > delivered_within);
+    assert!(queue_age(&token, "domain=other.test") <= delivered_within);
     wait_for("the accounts", || (token.get("/statistics")["accounts"] == 3).then_some(()));
     assert_eq!(boss.get("/statistics")["accounts"], 2);
 
@@ -117,19 +141,12 @@ fn earlier_hours_keep_their_counts_and_storage() {
     let path = format!("/statistics?domain={DOMAIN}");
     let token = ApiCaller::token(&server);
     let used = token.get(&path)["storage_octets"].as_u64().filter(|octets| *octets > 0).expect("storage");
-    // A node takes a sample when it starts. The last row shows the present storage even without one.
-    server.stop();
-    server.run();
+    assert_eq!(restart_and_sample(&mut server), 1);
     let token = ApiCaller::token(&server);
-    wait_within(SAMPLE_TIMEOUT, "a sample of the storage", || {
-        clock.set(3 * 3600);
-        let earlier =
-            column(&token.get(&path), "storage_octets").iter().rev().skip(1).any(|one| *one == used);
-        clock.set(0);
-        earlier.then_some(())
-    });
     clock.set(3 * 3600);
     let day = token.get(&path);
+    // The last row shows the present storage even without a sample.
+    assert!(column(&day, "storage_octets").iter().rev().skip(1).any(|one| *one == used), "{day}");
     assert_eq!((column(&day, "at").len(), &day["total"]), (24, &counts([1, 0, 0, 0, 0, 0])));
     assert_eq!(day["rows"][23]["mail"], counts([0; 6]));
     clock.set(25 * 3600);
@@ -146,4 +163,63 @@ fn deferral_in_relay_domain_counts_for_it() {
     let token = ApiCaller::token(&server);
     await_total(&token, "domain=relay.test", [0, 0, 0, 0, 1, 0]);
     await_total(&token, &format!("domain={DOMAIN}"), [0, 1, 0, 0, 0, 0]);
+}
+
+#[test]
+fn samples_follow_new_and_deleted_domains() {
+    let mut server = TestServer::start(&[]);
+    assert_eq!(restart_and_sample(&mut server), 1);
+    for name in ["kept.test", "gone.test"] {
+        server.cli(&["domain", "add", name]);
+    }
+    ApiCaller::token(&server).ok("DELETE", "/domains/gone.test", &Value::Null);
+    assert_eq!(restart_and_sample(&mut server), 2);
+}
+
+#[test]
+fn long_queue_hides_no_age_of_other_domains() {
+    /// As many as one part of a sample reads.
+    const MESSAGES: usize = 2_000;
+    const SENDERS: usize = 8;
+    let settings = "[trace]\ndays = 0\n".to_owned();
+    let mut server = TestServer::start_with(&[], &Options { settings, log_filter: Some("info".into()), ..Options::default() });
+    for domain in ["large.test", "small.test"] {
+        server.cli(&["domain", "add", domain, "--relay-to", &format!("127.0.0.1:{}", free_port())]);
+        server.cli(&["domain", "add-recipient", &format!("bob@{domain}")]);
+    }
+    let port = server.port(Service::Mx);
+    let send = |recipient: &str| drop(mail::send_text(port, recipient, "waits", "Hello.").expect("accepted"));
+    thread::scope(|scope| {
+        for _ in 0..SENDERS {
+            scope.spawn(|| (0..MESSAGES / SENDERS).for_each(|_| send("bob@large.test")));
+        }
+    });
+    // Queue ids of the same millisecond have no order, and this command takes longer.
+    server.cli(&["statistics"]);
+    send("bob@small.test");
+    // A node takes a sample when it starts.
+    server.stop();
+    server.run();
+    let token = ApiCaller::token(&server);
+    wait_for("the age of the last message", || (queue_age(&token, "domain=small.test") > 0).then_some(()));
+    assert!(queue_age(&token, "domain=large.test") > 0);
+}
+
+#[test]
+fn deferred_forward_counts_for_forwarding_domain() {
+    let names = NameServer::start();
+    names.add_mx("later.test", 10, "mx.later.test");
+    names.add_address("mx.later.test", loopback_address());
+    let server = TestServer::start_with(&["ann"], &Options {
+        name_server: Some(names.address()),
+        outbound_port: Some(free_port()),
+        settings: "[queue]\nfirst_retry_seconds = 3600\n".to_owned(),
+        ..Options::default()
+    });
+    let token = ApiCaller::token(&server);
+    token.ok("POST", "/domains", &json!({ "name": "other.test" }));
+    token.ok("POST", "/aliases", &json!({ "address": EVE, "targets": ["one@later.test", "two@later.test"] }));
+    mail::submit(&server, "ann", &["friend@later.test", EVE], MESSAGE);
+    await_total(&token, "domain=other.test", [0, 0, 0, 0, 2, 0]);
+    await_total(&token, &format!("domain={DOMAIN}"), [0, 2, 0, 0, 1, 0]);
 }

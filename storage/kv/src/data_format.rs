@@ -79,6 +79,8 @@ impl DataFormat {
     pub const WEBHOOKS: Self = Self(10);
     /// The console's mail filters have all kinds of rules, and domains can forbid forwarding by filters.
     pub const FILTER_RULES: Self = Self(10);
+    /// Domains are indexed by shard.
+    pub const DOMAIN_SHARDS: Self = Self(10);
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::LOGIN_NETWORKS;
 

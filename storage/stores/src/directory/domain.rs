@@ -112,6 +112,7 @@ impl Directory {
         self.change(async |tx| {
             claim_name(tx, &domain.name, &NameRecord::Domain(id.0)).await?;
             tx.set(keys::domain(id), self.shared.encode_domain(tx, &domain, None)?);
+            super::domain_shards::add(tx, id).await?;
             if has_keys {
                 dkim_tasks::schedule(tx, id, DKIM_FIRST_LOOK).await?;
             }
@@ -185,6 +186,7 @@ impl Directory {
             }
             tx.clear(keys::name(name));
             tx.clear(keys::domain(id));
+            tx.clear(keys::domain_in_shard(id));
             dkim_tasks::cancel(tx, id).await?;
             tx.set(keys::deleted_domain(id), tx.now().await?.as_millis().to_be_bytes().to_vec());
             let mut settings = settings_in(tx).await?;

@@ -2,6 +2,7 @@
 //! the kind of record. `auxiliary::key_arrival` uses `K`.
 
 use bytes::Bytes;
+use sterna_storage_kv::shards::Shard;
 use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Timestamp};
 
@@ -11,6 +12,7 @@ use super::model::{ScriptOwner, ScriptStage};
 const SUBSPACE: u8 = b'd';
 
 const DOMAIN: u8 = b'D';
+const DOMAIN_BY_SHARD: u8 = b'V';
 const NAME: u8 = b'n';
 const ALIAS_DOMAIN: u8 = b'N';
 const ACCOUNT: u8 = b'A';
@@ -97,6 +99,29 @@ pub(super) fn read_domain(key: &[u8]) -> Result<DomainId> {
 /// The records of all domains.
 pub(super) fn all_domains() -> KeyRange {
     rest_of(writer(DOMAIN).finish(), None)
+}
+
+/// The state of the index of domains by shard.
+pub(super) fn domain_shards_state() -> Bytes {
+    writer(DOMAIN_BY_SHARD).u8(0).finish()
+}
+
+/// A domain's entry in that index. The last octet of its id is its shard.
+pub(super) fn domain_in_shard(id: DomainId) -> Bytes {
+    writer(DOMAIN_BY_SHARD).u8(1).u8(id.0 as u8).u64(id.0).finish()
+}
+
+/// Those entries of the shards from `first` to `last`, inclusive.
+pub(super) fn domains_in_shards(first: Shard, last: Shard) -> KeyRange {
+    let prefix = |shard: Shard| writer(DOMAIN_BY_SHARD).u8(1).u8(shard.0).finish();
+    KeyRange::new(prefix(first), KeyRange::prefix(&prefix(last)).end)
+}
+
+/// Reads a key of [`domain_in_shard`].
+pub(super) fn read_domain_in_shard(key: &[u8]) -> Result<DomainId> {
+    let mut reader = reader(key, DOMAIN_BY_SHARD)?;
+    reader.fixed::<2>()?;
+    Ok(DomainId(reader.u64()?))
 }
 
 /// The settings for the rotation of DKIM keys that the tasks follow.

@@ -8,6 +8,7 @@
 //!   in relay domains
 //! - deleted accounts, accounts that change their domain, and what the mail store must learn of both
 //! - DKIM keys with their encryption, states and tasks
+//! - the index of domains by shard
 //! - mail filter scripts, and the secret for tokens in mail
 //! - links to the entries of outside sources, and the changes that such a source makes
 //! - roles of administrators, browser sessions, second factors, app passwords, and their revocation
@@ -35,6 +36,7 @@ mod dkim_states;
 mod dkim_tasks;
 mod domain;
 mod domain_moves;
+mod domain_shards;
 mod former_places;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;

@@ -19,13 +19,13 @@ mod heartbeat;
 mod held_junk;
 mod known_ids;
 mod late_entries;
-mod oldest;
 mod sent;
 mod store;
 mod submitted;
 mod takeover;
 mod unreadable;
 mod wait;
+mod waiting;
 
 #[cfg(test)]
 mod tests;

@@ -1,0 +1,41 @@
+//! Reads the waiting entries in parts, with work for each part that does not grow with the queue.
+
+use sterna_storage_types::{QueueId, Result};
+
+use super::entry::{self, Entry};
+use super::store::Queue;
+
+/// Entries that one part reads.
+const SAMPLED_ENTRIES: usize = 2_000;
+/// Size of the payloads at which a part ends, in octets.
+const SAMPLED_OCTETS: usize = 16 << 20;
+/// Entries that are read in one transaction, because some engines abort long transactions.
+const ENTRIES_PER_TRANSACTION: usize = 100;
+
+impl Queue {
+    /// Returns the oldest entries that follow `after`, except held junk and scheduled mail. Also returns `after`
+    /// for the next part, or `None` at the end of the queue.
+    pub async fn waiting(&self, mut after: Option<QueueId>) -> Result<(Vec<Entry>, Option<QueueId>)> {
+        let mut waiting = Vec::new();
+        let mut octets = 0;
+        for _ in 0..SAMPLED_ENTRIES / ENTRIES_PER_TRANSACTION {
+            let mut tx = self.inner.db.begin();
+            let heads = self.heads(&mut tx, after, ENTRIES_PER_TRANSACTION).await?;
+            for (id, head) in &heads {
+                after = Some(*id);
+                if head.junk_since.is_none() && !head.is_scheduled {
+                    let payload = entry::payload(&mut tx, *id).await?;
+                    octets += payload.len();
+                    waiting.push(head.with(*id, payload));
+                }
+                if octets >= SAMPLED_OCTETS {
+                    return Ok((waiting, after));
+                }
+            }
+            if heads.len() < ENTRIES_PER_TRANSACTION {
+                return Ok((waiting, None));
+            }
+        }
+        Ok((waiting, after))
+    }
+}
