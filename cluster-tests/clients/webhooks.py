@@ -116,6 +116,10 @@ def canonical(items: list[Any]) -> list[str]:
     return sorted(json.dumps(item, sort_keys=True) for item in items)
 
 
+def steps_for(token: str) -> list[dict]:
+    return [{"id": one["id"], **step} for one in api("GET", "/trace", token=token)["items"] for step in one["steps"]]
+
+
 def add_customer(domain: str) -> str:
     """Creates a domain with an administrator, and returns that administrator's token, which lacks `mail_access`."""
     api("POST", "/domains", {"name": domain})
@@ -142,9 +146,8 @@ def check_scopes() -> None:
     released.set()
 
     for domain, token in tokens.items():
-        shown = [{"id": one["id"], **step} for one in api("GET", "/trace", token=token)["items"] for step in one["steps"]]
-        assert {"accepted", "filed"} <= {one["step"] for one in shown}
-        wait_for(f"the trace of {domain}", lambda: canonical(data_of(domain, "trace.")) == canonical(shown))  # noqa: B023
+        assert {"accepted", "filed"} <= {one["step"] for one in steps_for(token)}
+        wait_for(f"the trace of {domain}", lambda: canonical(data_of(domain, "trace.")) == canonical(steps_for(token)))  # noqa: B023
     wait_for("the change", lambda: any(one["action"] == "PATCH /accounts/{address}" for one in data_of("a.test", "audit.")))
     wait_for("the hold", lambda: "A secret case" in str(data_of("server", "audit.")))
     for domain, token in tokens.items():
@@ -194,9 +197,35 @@ def check_failures() -> None:
     assert (len(accepted["flaky"]), api("GET", path)["failures"]) == (2, 0)
 
 
+def check_owners() -> None:
+    """A webhook sends nothing while its owner lacks the role, and continues under a new owner."""
+    api("POST", "/domains", {"name": "c.test"})
+    api("POST", "/accounts", {"address": "user@c.test", "password": password})
+    tokens = {}
+    for name in ("demoted", "suspended", "deleted", "successor"):
+        api("POST", "/accounts", {"address": f"{name}@c.test", "password": password})
+        api("PUT", f"/accounts/{name}@c.test/role", {"domains": ["c.test"]})
+        tokens[name] = api("POST", f"/accounts/{name}@c.test/tokens", {"name": "Tool"})["token"]
+    successor = tokens.pop("successor")
+    paths = {name: create(name, token, domain="c.test", events=["trace.filed"]) for name, token in tokens.items()}
+    api("PUT", "/accounts/demoted@c.test/role", {"domains": ["a.test"]})
+    api("PATCH", "/accounts/suspended@c.test", {"enabled": False})
+    api("DELETE", "/accounts/deleted@c.test")
+    api("PATCH", paths["demoted"], {"description": "A note makes no owner"}, successor)
+    send(["user@c.test"])
+    for name, path in paths.items():
+        wait_for(f"an attempt for {name}", lambda: attempts[name] or api("GET", path)["failures"])  # noqa: B023
+        assert not attempts[name], f"the owner is {name}"
+        assert "its owner" in api("GET", path)["last_error"]
+        api("PATCH", path, {"paused": False}, successor)
+        wait_for(f"the event that has waited for {name}", lambda: accepted[name])  # noqa: B023
+        api("DELETE", path)
+
+
 def single() -> None:
     listen()
     check_scopes()
+    check_owners()
     check_failures()
 
 

@@ -107,7 +107,8 @@ pub(crate) fn spawn_webhooks(
     let events = WebhookEvents { webhooks: context.webhooks.clone(), database, directory, mail };
     let shards = sharing.shards(Duty::Webhooks);
     tasks.spawn(stop.clone().run_until_cancelled_owned(in_background(events.run(shards.clone()))));
-    tasks.spawn(stop.clone().run_until_cancelled_owned(context.webhooks.clone().run(shards)));
+    let sending = context.webhooks.clone().run(context.stores.directory.clone(), shards);
+    tasks.spawn(stop.clone().run_until_cancelled_owned(sending));
 }
 
 /// Returns the leases under which releases up to eec89f5c do this work.

@@ -7,7 +7,7 @@ use sterna_node_api::{
 };
 use sterna_storage_stores::auxiliary::webhooks::{Webhook, WebhookId, WebhookStatus};
 use sterna_storage_stores::directory::DIRECTORY_PAGE_ITEMS;
-use sterna_storage_types::{DomainId, DomainName};
+use sterna_storage_types::{AccountId, DomainId, DomainName};
 
 use super::account::ADMIN_PAGE_ITEMS;
 use crate::http::caller::Caller;
@@ -76,7 +76,8 @@ pub(in crate::http) async fn create(
     check_description(&description)?;
     let events = checked_events(events.unwrap_or_else(|| vec!["audit".into(), "trace".into()]))?;
     check_url(&state, domain, &url).await?;
-    let webhook = Webhook::new(domain, url, description, events);
+    let mut webhook = Webhook::new(domain, url, description, events);
+    webhook.owner = owner(&caller);
     let secret = secret_text(&state.webhooks.store.create(&webhook).await?);
     let webhook = view(&state, webhook).await?;
     tracing::info!(webhook = webhook.id, "webhook created");
@@ -111,6 +112,9 @@ pub(in crate::http) async fn update(
         webhook.description = description.as_ref().unwrap_or(&webhook.description).clone();
         webhook.events = events.as_ref().unwrap_or(&webhook.events).clone();
         webhook.is_paused = paused.unwrap_or(webhook.is_paused);
+        if url.is_some() || paused == Some(false) {
+            webhook.owner = owner(&caller);
+        }
     };
     let stored = state.webhooks.store.update_if(id, &if_match.0, apply).await?;
     let webhook = view(&state, stored.clone()).await?;
@@ -183,6 +187,10 @@ async fn view(state: &ApiState, webhook: Webhook) -> ApiResult<WebhookView> {
         last_failure,
         last_error,
     })
+}
+
+fn owner(caller: &Caller) -> Option<AccountId> {
+    caller.signed_in().map(|signed_in| signed_in.account.id)
 }
 
 fn objects(webhook: &WebhookView) -> AuditObjects {

@@ -14,7 +14,7 @@ pub(super) fn webhooks() -> Section {
         get("/webhooks/{id}", Admins, Free, "Shows a webhook", webhook::show),
         patch("/webhooks/{id}", Admins, Free, "Changes a webhook", webhook::update)
             .records_parameter("id")
-            .details("Events that wait are sent again at once."),
+            .details("Events that wait are sent again at once. A caller that sets `url`, or `paused` to `false`, becomes the owner."),
         delete("/webhooks/{id}", Admins, Free, "Deletes a webhook", webhook::delete)
             .records_parameter("id")
             .details("Also deletes the events that wait."),

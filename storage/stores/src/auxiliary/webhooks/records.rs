@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 #[cfg(any(test, fuzzing, feature = "testing"))]
 use sterna_storage_kv::fuzzing::{Check, record};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{DomainId, Timestamp};
+use sterna_storage_types::{AccountId, DomainId, Timestamp};
 
 use crate::directory::{Revised, revision_of};
 
@@ -46,6 +46,9 @@ pub struct Webhook {
     pub created: Timestamp,
     /// The key of the signatures, encrypted with the cluster key.
     pub(super) sealed_secret: Vec<u8>,
+    /// The administrator whose role allows its events to be sent; `None` for the admin token.
+    #[serde(default)]
+    pub owner: Option<AccountId>,
 }
 
 impl Webhook {
@@ -60,6 +63,7 @@ impl Webhook {
             is_paused: false,
             created: Timestamp::now(),
             sealed_secret: Vec::new(),
+            owner: None,
         }
     }
 
