@@ -36,8 +36,8 @@ const KEYS: [&str; 14] = [
     "TEXT \"\"",
 ];
 
-/// Returns 300 messages as the literals of one APPEND. They contain so much text that their index is too
-/// large to be stored with the metadata.
+/// Returns 300 messages as the literals of one APPEND. Each is shorter than 4 KiB, and their index is
+/// much longer.
 fn messages() -> String {
     let mut literals = String::new();
     for number in 0..MESSAGES {
@@ -76,7 +76,9 @@ pub(super) fn wait_for_index(server: &TestServer) {
 
 #[test]
 fn index_changes_no_search_result() {
-    let mut server = TestServer::start(&["ann"]);
+    // On a busy machine the indexer writes several smaller parts. With this setting they are objects too.
+    let settings = "[bodies]\nstaging_octets = 4096\n".to_owned();
+    let mut server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
     let mut client = mail::log_in(&server, "ann");
     mail::command(&mut client, &format!("APPEND INBOX{}", messages()));
     let expected = search(&server);

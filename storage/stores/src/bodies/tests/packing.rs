@@ -202,8 +202,9 @@ async fn staged_bodies_are_read_in_order_concurrently() {
 }
 
 /// Any node may pack, even a node with a high network latency to the Raft voters. The test scales all
-/// durations down by a factor of 50.
-#[tokio::test]
+/// durations down by a factor of 50. The clock is paused, so that only the latency counts, not the speed of the
+/// machine.
+#[tokio::test(start_paused = true)]
 async fn distant_node_packs_and_collects() {
     const BODIES: u32 = 300;
     let lifetime = TRANSACTION_LIFETIME / 50;
