@@ -249,4 +249,16 @@ def recovery() -> None:
     wait_for("empty backlogs", lambda: [one["backlog"] for one in call("GET", "/webhooks")[1].get("items", [])] == [0] * 10)
 
 
-{"single": single, "outage": outage, "recovery": recovery}[step]()
+def spread() -> None:
+    listen()
+    paths = [create(str(number), events=["trace.filed"]) for number in range(4)]
+    for node in range(len(NODES)):
+        send(["ann@example.test"], node)
+    wait_for("all events", lambda: all(len(accepted[name]) == len(NODES) for name in secrets))
+    wait_for("empty backlogs", lambda: [one["backlog"] for one in api("GET", "/webhooks")["items"]] == [0] * len(paths))
+    for path in paths:
+        api("DELETE", path)
+    assert not api("GET", "/webhooks")["items"]
+
+
+{"single": single, "outage": outage, "recovery": recovery, "spread": spread}[step]()

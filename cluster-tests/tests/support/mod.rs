@@ -10,3 +10,4 @@ pub(crate) mod mail;
 pub(crate) mod many_accounts;
 pub(crate) mod moving;
 pub(crate) mod spam;
+pub(crate) mod webhooks;
