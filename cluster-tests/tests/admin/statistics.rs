@@ -48,7 +48,8 @@ fn queue_age(caller: &ApiCaller, query: &str) -> u64 {
 
 /// Returns the number of domains in each sample of the storage that a node has logged.
 fn sampled_domains(node: &TestServer) -> Vec<u64> {
-    let count = |rest: &str| rest.split_whitespace().next().and_then(|count| count.parse().ok()).expect("a number");
+    let count =
+        |rest: &str| rest.split_whitespace().next().and_then(|count| count.parse().ok()).expect("a number");
     node.log().split("storage of domains sampled domains=").skip(1).map(count).collect()
 }
 
@@ -182,7 +183,10 @@ fn long_queue_hides_no_age_of_other_domains() {
     const MESSAGES: usize = 2_000;
     const SENDERS: usize = 8;
     let settings = "[trace]\ndays = 0\n".to_owned();
-    let mut server = TestServer::start_with(&[], &Options { settings, log_filter: Some("info".into()), ..Options::default() });
+    let mut server = TestServer::start_with(
+        &[],
+        &Options { settings, log_filter: Some("info".into()), ..Options::default() },
+    );
     for domain in ["large.test", "small.test"] {
         server.cli(&["domain", "add", domain, "--relay-to", &format!("127.0.0.1:{}", free_port())]);
         server.cli(&["domain", "add-recipient", &format!("bob@{domain}")]);
@@ -210,12 +214,15 @@ fn deferred_forward_counts_for_forwarding_domain() {
     let names = NameServer::start();
     names.add_mx("later.test", 10, "mx.later.test");
     names.add_address("mx.later.test", loopback_address());
-    let server = TestServer::start_with(&["ann"], &Options {
-        name_server: Some(names.address()),
-        outbound_port: Some(free_port()),
-        settings: "[queue]\nfirst_retry_seconds = 3600\n".to_owned(),
-        ..Options::default()
-    });
+    let server = TestServer::start_with(
+        &["ann"],
+        &Options {
+            name_server: Some(names.address()),
+            outbound_port: Some(free_port()),
+            settings: "[queue]\nfirst_retry_seconds = 3600\n".to_owned(),
+            ..Options::default()
+        },
+    );
     let token = ApiCaller::token(&server);
     token.ok("POST", "/domains", &json!({ "name": "other.test" }));
     token.ok("POST", "/aliases", &json!({ "address": EVE, "targets": ["one@later.test", "two@later.test"] }));

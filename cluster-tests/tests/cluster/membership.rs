@@ -11,7 +11,8 @@ use super::support::{assert_has, deliver, shared_bodies};
 #[test]
 fn joining_node_keeps_data_format_of_cluster() {
     let bodies = tempfile::tempdir().expect("a temporary folder");
-    let options = Options { settings: format!("[bodies]\nfolder = {:?}\n", bodies.path()), ..Options::default() };
+    let options =
+        Options { settings: format!("[bodies]\nfolder = {:?}\n", bodies.path()), ..Options::default() };
     let mut first = node(&options);
     first.cli(&["cluster", "init"]);
     first.run();

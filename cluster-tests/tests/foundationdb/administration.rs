@@ -36,7 +36,11 @@ fn statistics_webhooks_and_lists_span_nodes() {
     let nodes: [_; 3] = shared.start(&["cai", "ann", "bob"], &webhooks::options(&receiver, ""));
     let callers = nodes.each_ref().map(ApiCaller::token);
     callers[0].ok("POST", "/domains", &json!({ "name": "other.test" }));
-    callers[0].ok("POST", "/accounts", &json!({ "address": EVE, "password": PASSWORD, "name": "Eve Bobbin" }));
+    callers[0].ok(
+        "POST",
+        "/accounts",
+        &json!({ "address": EVE, "password": PASSWORD, "name": "Eve Bobbin" }),
+    );
     // Each node receives one message for Ann.
     webhooks::step("spread", &receiver, &nodes);
     for (node, account) in nodes.iter().zip(["bob", "cai", "bob"]) {
@@ -58,6 +62,10 @@ fn statistics_webhooks_and_lists_span_nodes() {
             let statistics = callers[1].get(&format!("/statistics?{query}"));
             (statistics["total"]["received"].as_u64() >= Some(received)).then_some(statistics)
         });
-        assert_eq!([&statistics["total"]["received"], &statistics["accounts"]], [received, accounts], "{query}");
+        assert_eq!(
+            [&statistics["total"]["received"], &statistics["accounts"]],
+            [received, accounts],
+            "{query}"
+        );
     }
 }

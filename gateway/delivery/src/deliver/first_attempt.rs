@@ -9,10 +9,10 @@ use sterna_storage_kv::Database;
 use sterna_storage_stores::queue::{Claim, Queue};
 use sterna_storage_types::Timestamp;
 
-use super::parties::count_failures;
 use super::claim_end::EndBackoff;
 use super::envelope::Envelope;
 use super::local::{LocalDelivery, LocalMessage};
+use super::parties::count_failures;
 use super::{metrics, submission_status};
 
 /// Delay before the queue retries a local delivery that failed when the message was accepted.

@@ -32,8 +32,7 @@ const WEBHOOK_FIRST_BACKOFF: Duration = Duration::from_secs(2);
 const WEBHOOK_MAX_BACKOFF: Duration = Duration::from_secs(10 * 60);
 
 /// The error of each attempt while the owner of a webhook may not see its events.
-const NO_OWNER: &str =
-    "its owner is suspended or deleted, or has lost the role: check the URL, then resume or retry it to become its owner";
+const NO_OWNER: &str = "its owner is suspended or deleted, or has lost the role: check the URL, then resume or retry it to become its owner";
 
 /// The running tasks. They are aborted when this is dropped; their events are then sent again.
 #[derive(Default)]

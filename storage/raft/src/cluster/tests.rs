@@ -46,7 +46,13 @@ async fn roster() -> Roster {
 fn admission(token: &JoinSecret, key: &[u8]) -> NewNode {
     let key = Fingerprint::of(key);
     let data_format = DataFormat::FIRST;
-    NewNode { token: token.clone(), address: address("two.example:8426"), key, certified_until: NOW, data_format }
+    NewNode {
+        token: token.clone(),
+        address: address("two.example:8426"),
+        key,
+        certified_until: NOW,
+        data_format,
+    }
 }
 
 async fn token(roster: &Roster, uses: u32, expires: Timestamp, now: Timestamp) -> JoinSecret {

@@ -115,6 +115,9 @@ impl Queue {
         register.await?;
         if queue.inner.config.single_node {
             queue.take_over_all().await?;
+        } else {
+            // The first requests need the common data format. After a failure, the next heartbeat reads it.
+            let _ = queue.read_heartbeats().await;
         }
         Ok(queue)
     }

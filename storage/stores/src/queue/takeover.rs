@@ -86,6 +86,14 @@ impl Queue {
         self.take_over(own, seen).await.map(|_| ())
     }
 
+    /// Reads all heartbeats, and records the data formats that they state.
+    pub(super) async fn read_heartbeats(&self) -> Result<HashMap<Incarnation, Option<Bytes>>> {
+        let heartbeats = heartbeats(&mut self.inner.db.begin()).await?;
+        let formats = heartbeats.values().flatten().map(|value| heartbeat::data_format(value));
+        self.inner.db.formats().set_running(formats);
+        Ok(heartbeats)
+    }
+
     /// Returns the other incarnations whose heartbeat has been unchanged, or missing, for at least `after`.
     async fn expired(
         &self,
@@ -93,12 +101,8 @@ impl Queue {
         after: Duration,
     ) -> Result<Vec<(Incarnation, Option<Bytes>)>> {
         let begun = clock();
-        let heartbeats = heartbeats(&mut self.inner.db.begin()).await?;
+        let heartbeats = self.read_heartbeats().await?;
         let now = clock();
-        self.inner
-            .db
-            .formats()
-            .set_running(heartbeats.values().flatten().map(|value| heartbeat::data_format(value)));
         let mut sightings = self.inner.sightings.lock();
         sightings.retain(|incarnation, _| heartbeats.contains_key(incarnation));
         let mut stopped = Vec::new();
