@@ -51,6 +51,17 @@ fn in_state(keys: &Value, state: &str) -> Vec<Value> {
     keys["keys"].as_array().expect("keys").iter().filter(|key| key["state"] == state).cloned().collect()
 }
 
+/// Returns the TXT records that Knot serves for a selector of a name.
+fn served(knot: &Knot, selector: &str, name: &str) -> String {
+    let mut kdig = Command::new("kdig");
+    kdig.args(["@127.0.0.1", "-p", &knot.address().port().to_string(), "+short", "+tcp"]);
+    run(kdig.args([&format!("{selector}._domainkey.{name}"), "TXT"])).succeeded().stdout
+}
+
+fn is_published(knot: &Knot, selector: &str, name: &str) -> bool {
+    served(knot, selector, name).contains("v=DKIM1")
+}
+
 /// Returns the sorted selectors with which a new message is signed.
 fn signing(server: &TestServer) -> Vec<String> {
     let before = mail::count(server, "bob");
@@ -177,27 +188,38 @@ fn deleted_key_loses_record_after_failed_update() {
     require!(needs::knot(), needs::program("kdig"));
     let (knot, server) = start_with_zone("");
     wait_for("the first keys", || (in_state(&check(&server), "active").len() == 2).then_some(()));
-    let is_published = || {
-        let mut kdig = Command::new("kdig");
-        kdig.args(["@127.0.0.1", "-p", &knot.address().port().to_string(), "+short", "+tcp"]);
-        run(kdig.args(["rsa1._domainkey.example.test", "TXT"])).succeeded().stdout.contains("v=DKIM1")
-    };
     let tsig_key = fs::read(knot.key()).expect("a key");
     fs::write(knot.key(), "hmac-sha256:sterna:d3Jvbmc=").expect("written");
     server.cli(&["domain", "delete-key", DOMAIN, "rsa1"]);
     assert_eq!(signing(&server), ["ed1"]);
-    assert!(is_published());
+    assert!(is_published(&knot, "rsa1", DOMAIN));
     wait_for("the finding", || {
         let findings = ApiCaller::token(&server).get(&format!("/domains/{DOMAIN}/checks")).to_string();
         findings.contains("the zone cannot be changed").then_some(())
     });
     fs::write(knot.key(), tsig_key).expect("written");
     wait_for("the deletion", || (!check(&server)["keys"].to_string().contains("rsa1")).then_some(()));
-    assert!(!is_published());
+    assert!(!is_published(&knot, "rsa1", DOMAIN));
 
     // Ed25519 does not stand in for RSA, so this key does not wait for caches.
     server.cli(&["domain", "add-key", DOMAIN, "rsa2"]);
     assert!(in_state(&check(&server), "pending").is_empty());
+}
+
+#[test]
+fn key_of_customer_stays_out_of_later_zone() {
+    require!(needs::knot(), needs::program("kdig"));
+    let (knot, server) = start_with_zone("");
+    let token = ApiCaller::token(&server);
+    token.ok("POST", "/domains", &json!({ "name": "customer.test" }));
+    token.ok("PUT", &format!("/accounts/{}/role", address("ann")), &json!({ "domains": ["customer.test"] }));
+    let ann = ApiCaller::log_in(&server, &address("ann"));
+    let key = json!({ "selector": "own", "private_key": format!("{}=", "A".repeat(43)), "activate": true });
+    ann.ok("POST", "/domains/customer.test/dkim", &key);
+    server.cli(&["domain", "add-name", ALIAS, "customer.test"]);
+    server.cli(&["domain", "keys", "customer.test", "--check"]);
+    ann.ok("POST", &format!("/domains/{ALIAS}/dns/changes"), &json!({}));
+    assert_eq!(["ed1", "own"].map(|selector| is_published(&knot, selector, ALIAS)), [true, false]);
 }
 
 #[test]

@@ -12,7 +12,7 @@ use mail_auth::common::headers::HeaderWriter;
 use mail_auth::dkim::{DkimSigner, Done};
 use rustls_pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use sterna_gateway_message::header;
-use sterna_storage_stores::directory::{DkimAlgorithm, DkimKey, Domain};
+use sterna_storage_stores::directory::{DkimAlgorithm, DkimKey, DkimOrigin, Domain};
 use sterna_storage_types::{DomainName, Secret, Timestamp};
 
 /// Maximum number of domains with a cached DKIM signer. Each signer takes a few kilobytes.
@@ -44,7 +44,7 @@ pub fn generate(selector: &str, algorithm: DkimAlgorithm, now: Timestamp) -> Res
         }
     };
     let private_key = Secret::new(private_key);
-    Ok(DkimKey { selector: selector.to_owned(), algorithm, private_key, public_key, created: now })
+    Ok(DkimKey { selector: selector.to_owned(), algorithm, private_key, public_key, created: now, origin: DkimOrigin::Generated })
 }
 
 fn generate_rsa() -> Result<(Vec<u8>, Vec<u8>), aws_lc_rs::error::Unspecified> {

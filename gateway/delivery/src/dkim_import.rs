@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustls_pki_types::PrivateKeyDer;
 use rustls_pki_types::pem::PemObject as _;
-use sterna_storage_stores::directory::{DkimAlgorithm, DkimKey};
+use sterna_storage_stores::directory::{DkimAlgorithm, DkimKey, DkimOrigin};
 use sterna_storage_types::{Secret, Timestamp};
 
 use crate::dkim::encode_rsa;
@@ -43,7 +43,7 @@ pub fn parse(selector: &str, text: &str, now: Timestamp) -> Result<DkimKey, KeyE
         None => (DkimAlgorithm::RsaSha256, rsa(octets.expose())?),
     };
     let private_key = Secret::new(private_key);
-    Ok(DkimKey { selector: selector.to_owned(), algorithm, private_key, public_key, created: now })
+    Ok(DkimKey { selector: selector.to_owned(), algorithm, private_key, public_key, created: now, origin: DkimOrigin::Imported })
 }
 
 fn decode(text: &str) -> Result<Secret<Vec<u8>>, KeyError> {

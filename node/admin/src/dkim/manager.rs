@@ -10,7 +10,7 @@ use sterna_gateway_net::dns::{DnsConfig, Resolver};
 use sterna_node_api::DkimState;
 use sterna_node_config::{Config, DkimSection};
 use sterna_storage_stores::directory::{
-    Directory, DkimAlgorithm, DkimKey, DkimTask, DkimWork, Domain, InactiveKey, InactiveState,
+    Directory, DkimAlgorithm, DkimKey, DkimOrigin, DkimTask, DkimWork, Domain, InactiveKey, InactiveState,
 };
 use sterna_storage_types::{DomainId, DomainName, Error, Result, Timestamp};
 use tokio::sync::{Mutex, Semaphore};
@@ -270,9 +270,10 @@ impl KeyManager {
         }
     }
 
-    /// Publishes a key in the configured zones. Takes that back if the key was deleted meanwhile.
+    /// Publishes a key in the configured zones. Takes that back if the key was deleted meanwhile. A customer's key
+    /// is left out: the domain may have got a name in such a zone after the import.
     async fn publish(&self, domain: &Domain, names: &[DomainName], key: &DkimKey, task: &mut DkimTask) {
-        if names.iter().all(|name| self.zones.of(name).is_none()) {
+        if key.origin == DkimOrigin::Customer || names.iter().all(|name| self.zones.of(name).is_none()) {
             return;
         }
         let mut outcome = records::edit(&self.zones, names, key, Edit::Publish).await;

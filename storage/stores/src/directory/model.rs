@@ -149,6 +149,19 @@ pub struct DkimKey {
     pub public_key: Vec<u8>,
     /// When it was created.
     pub created: Timestamp,
+    /// Where it comes from.
+    pub origin: DkimOrigin,
+}
+
+/// Where a DKIM key comes from. This enum is stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum DkimOrigin {
+    /// This installation has generated it, and nothing else has its private key.
+    Generated,
+    /// An administrator of the server has imported it. Another server may still sign with it.
+    Imported,
+    /// An administrator of the domain has imported it, and can sign with it elsewhere.
+    Customer,
 }
 
 /// A DKIM key that does not sign.

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 
 use super::mail_rule::MailRule;
 use super::model::{
-    Account, Alias, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, Domain, DomainPolicy,
+    Account, Alias, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin, Domain, DomainPolicy,
     DomainRelay, ExternalIdentity, FailureAction, InactiveKey, InactiveState, ListedAction, MailGroup,
     ScramKeys, Settings, StsMode, TemporaryPassword,
 };
@@ -94,6 +94,9 @@ pub(super) struct DomainRecord {
     /// [`DataFormat::DKIM_STATES`].
     #[serde(default)]
     inactive_dkim: Vec<(DkimKeyRecord, InactiveState)>,
+    /// Selectors and origins of the keys that are not generated.
+    #[serde(default)]
+    imported_dkim: Vec<(String, DkimOrigin)>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -148,6 +151,11 @@ impl From<&Domain> for DomainRecord {
             contact: domain.contact.clone(),
             quota_octets: domain.quota_octets,
             dkim: domain.dkim.iter().map(key).collect(),
+            imported_dkim: domain
+                .dkim_keys()
+                .filter(|(key, _)| key.origin != DkimOrigin::Generated)
+                .map(|(key, _)| (key.selector.clone(), key.origin))
+                .collect(),
             inactive_dkim: domain
                 .inactive_dkim
                 .iter()
@@ -181,7 +189,12 @@ impl From<&Domain> for DomainRecord {
 
 impl From<DomainRecord> for Domain {
     fn from(record: DomainRecord) -> Self {
+        let imported = record.imported_dkim;
         let key = |key: DkimKeyRecord| DkimKey {
+            origin: imported
+                .iter()
+                .find(|(selector, _)| *selector == key.selector)
+                .map_or(DkimOrigin::Generated, |(_, origin)| *origin),
             selector: key.selector,
             algorithm: key.algorithm,
             private_key: Secret::new(key.private_key),

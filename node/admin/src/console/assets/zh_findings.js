@@ -197,5 +197,6 @@ export const chinesePhrases = {
   "the name has other records": "该名称已有其他记录",
   "that host also receives the domain's mail until you delete the record": "在您删除该记录之前，那台主机也会收到该域名的邮件",
   "not a record of Sterna": "不是 Sterna 的记录",
+  "an administrator of the domain has imported this key: rotate it": "此密钥由域管理员导入：请轮换该密钥",
   "only administrators of the server publish this record": "只有服务器管理员可以发布此记录",
 };

@@ -7,7 +7,7 @@ use sterna_gateway_delivery::{dkim, dkim_import};
 use sterna_gateway_net::budget;
 use sterna_node_api::{DkimKeyView, DkimKeysView, DkimState, DomainView, NewDkimView, WithPropagation};
 use sterna_storage_stores::directory::{
-    DkimAlgorithm, DkimKey, DkimTask, DkimWork, Domain, InactiveKey, InactiveState,
+    DkimAlgorithm, DkimKey, DkimOrigin, DkimTask, DkimWork, Domain, InactiveKey, InactiveState,
 };
 use sterna_storage_types::{DomainName, Error, Result, Timestamp};
 
@@ -120,7 +120,10 @@ pub(in crate::http) async fn create(
         return Err(ApiError::forbidden(text).in_field("private_key"));
     }
     let is_active = given.0.activate || !state.directory.has_dkim_states();
-    let key = requested_key(given.0).await?;
+    let mut key = requested_key(given.0).await?;
+    if key.origin == DkimOrigin::Imported && !caller.is_server_admin() {
+        key.origin = DkimOrigin::Customer;
+    }
     let add = |domain: &mut Domain| {
         match is_active {
             true => domain.dkim.push(key.clone()),

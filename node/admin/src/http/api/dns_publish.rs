@@ -1,8 +1,10 @@
 //! Handlers that publish the DNS records of a domain at the name server of its zone.
 
 use axum::Json;
+use sterna_gateway_delivery::dkim;
 use sterna_gateway_net::dns::{UpdateError, ZoneEditor};
 use sterna_node_api::{DnsRecord, PublishRequest, RecordAction, ZoneChangesView, text};
+use sterna_storage_stores::directory::DkimOrigin;
 use sterna_storage_types::{DomainName, Error};
 
 use super::dns_records;
@@ -38,17 +40,22 @@ async fn read(state: &Context, caller: &Caller, name: &DomainName) -> ApiResult<
     let editor = state.dkim.zones.open(name).await.map_err(failed)?;
     let editor =
         editor.ok_or_else(|| ApiError::invalid(format!("no name server is set for {name} in dns.zone")))?;
+    let domain = load_or_404(state, name).await?;
+    let of_customers = domain.dkim_keys().filter(|(key, _)| key.origin == DkimOrigin::Customer);
+    let of_customers: Vec<String> = of_customers.map(|(key, _)| dkim::dns_record(name, key).0).collect();
     let mut allowed = Vec::new();
     let mut refused = Vec::new();
     for record in needed {
-        match caller.is_server_admin() || is_own(state, name, &record).await? {
-            true => allowed.push(record),
-            false => refused.push(record),
+        if of_customers.contains(&record.name) {
+            refused.push((record, text!("an administrator of the domain has imported this key: rotate it")));
+        } else if caller.is_server_admin() || is_own(state, name, &record).await? {
+            allowed.push(record);
+        } else {
+            refused.push((record, text!("only administrators of the server publish this record")));
         }
     }
     let mut diff = Box::pin(Diff::read(&editor, &allowed)).await.map_err(failed)?;
-    for record in refused {
-        let reason = text!("only administrators of the server publish this record");
+    for (record, reason) in refused {
         diff.note(RecordAction::Omit, &record, std::slice::from_ref(&record.value), &reason);
     }
     Ok((editor, diff))

@@ -7,7 +7,7 @@ use sterna_storage_kv::{CommonFormat, Database, MemoryEngine};
 use sterna_storage_types::{Error, Secret, Timestamp};
 
 use super::fixture::*;
-use crate::directory::{DkimAlgorithm, DkimKey, keys};
+use crate::directory::{DkimAlgorithm, DkimKey, DkimOrigin, keys};
 
 const PRIVATE: &[u8] = b"0 very private key";
 
@@ -18,6 +18,7 @@ fn with_key(domain: &str) -> NewDomain {
         private_key: Secret::new(PRIVATE.to_vec()),
         public_key: b"public".to_vec(),
         created: Timestamp::from_secs(1),
+        origin: DkimOrigin::Generated,
     };
     NewDomain { dkim: vec![key], ..NewDomain::named(name(domain)) }
 }

@@ -14,7 +14,7 @@ use crate::directory::account::ACCOUNT_NAME_OCTETS;
 use crate::directory::domain::{ALIAS_DOMAINS, DKIM_KEYS, MAIL_RULES};
 use crate::directory::mail_rule::MAIL_RULE_OCTETS;
 use crate::directory::store::{DIRECTORY_RECORD_OCTETS, SKIPPED_IDS};
-use crate::directory::{DkimAlgorithm, DkimKey, Domain, keys};
+use crate::directory::{DkimAlgorithm, DkimKey, DkimOrigin, Domain, keys};
 
 fn is_taken<T>(result: Result<T>) -> bool {
     matches!(result, Err(Error::Exists(_)))
@@ -267,6 +267,7 @@ async fn dkim_private_keys_are_never_printed() {
         algorithm: DkimAlgorithm::Ed25519Sha256,
         private_key: Secret::new(b"very private".to_vec()),
         public_key: b"public".to_vec(),
+        origin: DkimOrigin::Generated,
         created: Timestamp::now(),
     };
     let add = |selector: &'static str| {
@@ -320,6 +321,7 @@ async fn oversized_domain_or_account_is_rejected() {
                 algorithm: DkimAlgorithm::Ed25519Sha256,
                 private_key: Secret::new(vec![0; octets]),
                 public_key: b"public".to_vec(),
+                origin: DkimOrigin::Generated,
                 created: Timestamp::now(),
             };
             domain.dkim = (0..count).map(key).collect();
