@@ -223,6 +223,36 @@ fn key_of_customer_stays_out_of_later_zone() {
 }
 
 #[test]
+fn deleted_name_loses_records_or_causes_finding() {
+    require!(needs::knot(), needs::program("kdig"));
+    let (knot, server) = start_with_zone("");
+    let other = "other.example.test";
+    let record_after = |command: &[&str], domain: &str| {
+        server.cli(command);
+        server.cli(&["domain", "keys", domain, "--check"]);
+        served(&knot, "ed1", ALIAS)
+    };
+    server.cli(&["domain", "add", other]);
+    let of_first = record_after(&["domain", "add-name", ALIAS, DOMAIN], DOMAIN);
+    assert_eq!(of_first, served(&knot, "ed1", DOMAIN));
+    let api = ApiCaller::token(&server);
+    api.ok("DELETE", &format!("/alias-domains/{ALIAS}"), &Value::Null);
+    let of_other = record_after(&["domain", "add-name", ALIAS, other], other);
+    assert!(of_other != of_first && of_other == served(&knot, "ed1", other), "{of_other}");
+    api.ok("DELETE", &format!("/domains/{other}"), &Value::Null);
+    assert_eq!([other, ALIAS].map(|name| is_published(&knot, "ed1", name)), [false, false]);
+
+    record_after(&["domain", "add", ALIAS], ALIAS);
+    let tsig_key = fs::read(knot.key()).expect("a key");
+    fs::write(knot.key(), "hmac-sha256:sterna:d3Jvbmc=").expect("written");
+    api.ok("DELETE", &format!("/domains/{ALIAS}"), &Value::Null);
+    fs::write(knot.key(), tsig_key).expect("written");
+    server.cli(&["domain", "add", ALIAS]);
+    let keys = json(&server, &["domain", "keys", ALIAS, "--check"]);
+    assert!(keys["update_error"].to_string().contains("has another record"), "{keys:#}");
+}
+
+#[test]
 fn console_previews_and_publishes_records() {
     require!(needs::knot(), script::needs());
     let (_knot, server) = start_with_zone("");

@@ -22,6 +22,8 @@ use crate::zone::Zones;
 
 /// Timeout for all DNS queries and updates of one look at a domain's DKIM keys.
 const DKIM_DNS_TIMEOUT: Duration = Duration::from_secs(600);
+/// Timeout for deleting the DKIM records of a deleted domain or domain alias.
+const DKIM_WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(20);
 /// Number of DKIM records that are looked up at authoritative name servers at the same time, once for the tasks and
 /// once for the API. One domain takes at most half of them.
 const DKIM_PARALLEL_LOOKUPS: usize = 8;
@@ -147,6 +149,28 @@ impl KeyManager {
     pub(crate) async fn has_zone(&self, domain: &Domain) -> Result<bool> {
         Ok(domain.relay.is_none()
             && self.names(domain).await?.iter().any(|name| self.zones.of(name).is_some()))
+    }
+
+    /// Deletes the records of a domain's generated keys below names that it has lost. Another server may still sign
+    /// with an imported key, so its record stays. A failure is only logged: the next owner of the name gets a finding.
+    pub(crate) async fn withdraw(&self, domain: &Domain, names: &[DomainName]) {
+        if domain.relay.is_some() || names.iter().all(|name| self.zones.of(name).is_none()) {
+            return;
+        }
+        let delete = async {
+            let _guard = self.lock_of(domain.id).lock_owned().await;
+            let mut outcome = Ok(());
+            for (key, _) in domain.dkim_keys().filter(|(key, _)| key.origin == DkimOrigin::Generated) {
+                outcome = outcome.and(records::edit(&self.zones, names, key, Edit::Delete).await);
+            }
+            outcome
+        };
+        let error = match tokio::time::timeout(DKIM_WITHDRAWAL_TIMEOUT, Box::pin(delete)).await {
+            Ok(Ok(())) => return,
+            Ok(Err(error)) => error.to_string(),
+            Err(elapsed) => elapsed.to_string(),
+        };
+        tracing::warn!(error, domain = %domain.name, "cannot delete the DKIM records of a deleted name");
     }
 
     fn lock_of(&self, id: DomainId) -> Arc<Mutex<()>> {
@@ -277,8 +301,10 @@ impl KeyManager {
             return;
         }
         let mut outcome = records::edit(&self.zones, names, key, Edit::Publish).await;
-        if let Ok(Some(work)) = self.directory.dkim_work(domain.id).await
-            && !rules::needs_record(&work.domain, key, work.now)
+        if let Ok(work) = self.directory.dkim_work(domain.id).await
+            && work.map_or(key.origin == DkimOrigin::Generated, |work| {
+                !rules::needs_record(&work.domain, key, work.now)
+            })
         {
             outcome = records::edit(&self.zones, names, key, Edit::Delete).await;
         }
@@ -309,7 +335,7 @@ impl KeyManager {
     }
 
     /// Returns the domain's name and its aliases.
-    async fn names(&self, domain: &Domain) -> Result<Vec<DomainName>> {
+    pub(crate) async fn names(&self, domain: &Domain) -> Result<Vec<DomainName>> {
         let aliases = self.directory.alias_domains_of(domain.id).await?;
         Ok([domain.name.clone()].into_iter().chain(aliases).collect())
     }

@@ -35,7 +35,7 @@ fn is_shown(records: &[Vec<u8>], wanted: &str) -> bool {
 /// A change of a key's record.
 #[derive(Clone, Copy)]
 pub(super) enum Edit {
-    /// Adds the record, unless its name has TXT records.
+    /// Adds the record, unless its name has TXT records. Fails if none of those has this key.
     Publish,
     /// Deletes the records with this key.
     Delete,
@@ -75,10 +75,12 @@ async fn edit_one(zones: &Zones, name: &DomainName, key: &DkimKey, edit: Edit) -
     let (owner, text) = dns_record(name, key);
     let ZoneContent::Records(published) = editor.read(&owner, RecordKind::Text).await? else { return Ok(()) };
     let mut values = published.values();
+    let is_own = |value: &String| p_tag(value.as_bytes()) == p_tag(text.as_bytes());
     let (add, delete) = match edit {
-        Edit::Publish => (Vec::from_iter(values.is_empty().then_some(text)), Vec::new()),
+        Edit::Publish if !values.is_empty() && !values.iter().any(is_own) => return Err(ZoneError::Taken(owner)),
+        Edit::Publish => (Vec::from_iter(values.is_empty().then(|| text.clone())), Vec::new()),
         Edit::Delete => {
-            values.retain(|value| p_tag(value.as_bytes()) == p_tag(text.as_bytes()));
+            values.retain(is_own);
             (Vec::new(), values)
         }
     };

@@ -14,6 +14,9 @@ pub enum ZoneError {
     /// The file with the TSIG key is unusable. The text has no path, because customers see it.
     #[error("dns.zone.key_file: {0}")]
     Key(String),
+    /// The name of a DKIM key's record has another record.
+    #[error("{0} has another record: delete that, or the key")]
+    Taken(String),
     /// The name server failed or refused.
     #[error(transparent)]
     Update(#[from] UpdateError),

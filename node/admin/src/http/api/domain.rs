@@ -308,7 +308,10 @@ async fn delete_empty(
     name: &DomainName,
     accounts: u64,
 ) -> ApiResult<WithPropagation<DeletedView>> {
+    let domain = load_or_404(state, name).await?;
+    let names = state.dkim.names(&domain).await?;
     directory.delete_domain(name).await?;
+    state.dkim.withdraw(&domain, &names).await;
     state.doctor.forget(name).await;
     crate::http::scim::forget_domain(state, name).await;
     tracing::info!(domain = %name, accounts, "domain deleted");

@@ -71,7 +71,11 @@ pub(in crate::http) async fn delete(
     state: Context,
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
+    let domain = state.directory.domain(&name.0).await?;
     state.directory.delete_alias_domain(&name.0).await?;
+    if let Some(domain) = domain {
+        state.dkim.withdraw(&domain, std::slice::from_ref(&name.0)).await;
+    }
     state.doctor.forget(&name.0).await;
     tracing::info!(name = %name.0, "domain alias deleted");
     Ok(state.changed(Empty {}).await)
