@@ -253,6 +253,29 @@ fn deleted_name_loses_records_or_causes_finding() {
 }
 
 #[test]
+fn restored_key_is_published_again() {
+    require!(needs::knot(), needs::program("kdig"));
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let backup = format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", folder.path());
+    let (knot, mut server) = start_with_zone(&backup);
+    wait_for("the first keys", || (in_state(&check(&server), "active").len() == 2).then_some(()));
+    // After this look, the next one is at the rotation.
+    check(&server);
+    server.cli(&["backup", "run"]);
+    server.cli(&["domain", "delete-key", DOMAIN, "rsa1"]);
+    assert!(!is_published(&knot, "rsa1", DOMAIN));
+
+    let key = fs::read(server.data().join("cluster.key")).expect("a key");
+    server.stop();
+    fs::remove_dir_all(server.data()).expect("removed");
+    fs::create_dir(server.data()).expect("created");
+    fs::write(server.data().join("cluster.key"), key).expect("written");
+    server.cli(&["backup", "restore", "--all"]);
+    server.run();
+    wait_for("the record", || is_published(&knot, "rsa1", DOMAIN).then_some(()));
+}
+
+#[test]
 fn console_previews_and_publishes_records() {
     require!(needs::knot(), script::needs());
     let (_knot, server) = start_with_zone("");

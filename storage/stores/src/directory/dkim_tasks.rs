@@ -179,9 +179,15 @@ impl Directory {
     }
 
     /// Makes the tasks of all domains due, unless that was last done for the same `settings`. A change of the
-    /// settings for rotation thus reaches the domains that have no task, or a later one.
+    /// settings for rotation thus reaches the domains that have no task, or a later one. It is also done after
+    /// each data loss, such as a restore, which can bring back keys whose records are deleted.
     pub async fn apply_dkim_settings(&self, settings: &[u8]) -> Result<()> {
         let database = &self.shared.database;
+        let mut settings = settings.to_vec();
+        let losses = self.data_losses().await?;
+        if losses > 0 {
+            settings.extend(losses.to_be_bytes());
+        }
         let applied = database.begin().get_snapshot(&keys::dkim_settings()).await?;
         if applied.unwrap_or_default() == settings {
             return Ok(());
@@ -194,7 +200,7 @@ impl Directory {
             self.wake_dkim_tasks(&domains).await?;
         }
         let record = async |tx: &mut Transaction| {
-            tx.set(keys::dkim_settings(), settings.to_vec());
+            tx.set(keys::dkim_settings(), settings.clone());
             Ok(())
         };
         database.run_idempotent(record).await
