@@ -30,6 +30,15 @@ fn subjects_need_mail_access() {
     }
     token.ok("PUT", &format!("/accounts/{BOSS}/role"), &json!({ "domains": [DOMAIN], "mail_access": false }));
     assert_eq!(subjects(&ApiCaller::log_in(&server, BOSS)), [Value::Null, Value::Null]);
+    let set_role = |role: Value| token.ok("PUT", &format!("/accounts/{ANN}/role"), &role);
+    set_role(json!({ "domains": [DOMAIN] }));
+    let made = token.ok("POST", &format!("/accounts/{ANN}/tokens"), &json!({ "name": "Monitoring" }));
+    let credentials = format!("Authorization: Bearer {}\r\n", made["token"].as_str().expect("a token"));
+    set_role(json!({}));
+    let (_, found) = ApiCaller::with_credentials(&server, credentials).send("GET", "/trace", "");
+    assert!(!found.contains("Grüße"), "{found}");
+
+    let ann = ApiCaller::log_in(&server, ANN);
     server.cli(&["recall", &id]);
     traced(&token, &format!("recipient={ANN}"), "recalled");
     assert_eq!(subjects(&ann), [Value::Null, Value::Null]);

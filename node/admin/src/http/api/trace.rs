@@ -103,7 +103,9 @@ async fn visible(
     id: QueueId,
     mut steps: Vec<Step>,
 ) -> ApiResult<Option<Vec<Step>>> {
-    let mut may_see_subject = !caller.is_admin() || caller.has_mail_access();
+    // An API token has no personal rights, also if its account has lost its role.
+    let is_user = !caller.is_admin() && caller.session().is_some();
+    let mut may_see_subject = is_user || caller.has_mail_access();
     if let Some(scope) = scope {
         let hidden = trace_subject::Hidden::of(caller, &steps);
         let Some(shown) = trace_scope::visible(scope, id, steps).await? else { return Ok(None) };
