@@ -256,7 +256,8 @@ fn deleted_name_loses_records_or_causes_finding() {
 fn restored_key_is_published_again() {
     require!(needs::knot(), needs::program("kdig"));
     let folder = tempfile::tempdir().expect("a temporary folder");
-    let backup = format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", folder.path());
+    let backup =
+        format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", folder.path());
     let (knot, mut server) = start_with_zone(&backup);
     wait_for("the first keys", || (in_state(&check(&server), "active").len() == 2).then_some(()));
     // After this look, the next one is at the rotation.

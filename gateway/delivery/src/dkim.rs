@@ -44,7 +44,14 @@ pub fn generate(selector: &str, algorithm: DkimAlgorithm, now: Timestamp) -> Res
         }
     };
     let private_key = Secret::new(private_key);
-    Ok(DkimKey { selector: selector.to_owned(), algorithm, private_key, public_key, created: now, origin: DkimOrigin::Generated })
+    Ok(DkimKey {
+        selector: selector.to_owned(),
+        algorithm,
+        private_key,
+        public_key,
+        created: now,
+        origin: DkimOrigin::Generated,
+    })
 }
 
 fn generate_rsa() -> Result<(Vec<u8>, Vec<u8>), aws_lc_rs::error::Unspecified> {

@@ -43,7 +43,14 @@ pub fn parse(selector: &str, text: &str, now: Timestamp) -> Result<DkimKey, KeyE
         None => (DkimAlgorithm::RsaSha256, rsa(octets.expose())?),
     };
     let private_key = Secret::new(private_key);
-    Ok(DkimKey { selector: selector.to_owned(), algorithm, private_key, public_key, created: now, origin: DkimOrigin::Imported })
+    Ok(DkimKey {
+        selector: selector.to_owned(),
+        algorithm,
+        private_key,
+        public_key,
+        created: now,
+        origin: DkimOrigin::Imported,
+    })
 }
 
 fn decode(text: &str) -> Result<Secret<Vec<u8>>, KeyError> {

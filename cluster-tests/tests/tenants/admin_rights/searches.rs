@@ -112,6 +112,18 @@ fn trace_is_searched_by_text_and_outcome() {
 }
 
 #[test]
+fn fate_of_other_recipients_changes_no_outcome() {
+    let (server, token) = customers::start();
+    mail::submit(&server, "ann", &[EVE, "one@far.test"], "Subject: one\r\n\r\nHello.\r\n");
+    let id = traced(&token, &format!("recipient={EVE}"), "filed");
+    server.cli(&["queue", "hold", &id]);
+    traced(&token, &format!("recipient={EVE}"), "held");
+    let outcome =
+        |address| ApiCaller::log_in(&server, address).get(&format!("/trace/{id}"))["outcome"].clone();
+    assert_eq!([ANN, EVE].map(outcome), ["held", "delivered"]);
+}
+
+#[test]
 fn audit_log_names_restores_and_separates_logins() {
     let folder = tempfile::tempdir().expect("a temporary folder");
     let settings =

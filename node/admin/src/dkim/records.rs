@@ -77,7 +77,9 @@ async fn edit_one(zones: &Zones, name: &DomainName, key: &DkimKey, edit: Edit) -
     let mut values = published.values();
     let is_own = |value: &String| p_tag(value.as_bytes()) == p_tag(text.as_bytes());
     let (add, delete) = match edit {
-        Edit::Publish if !values.is_empty() && !values.iter().any(is_own) => return Err(ZoneError::Taken(owner)),
+        Edit::Publish if !values.is_empty() && !values.iter().any(is_own) => {
+            return Err(ZoneError::Taken(owner));
+        }
         Edit::Publish => (Vec::from_iter(values.is_empty().then(|| text.clone())), Vec::new()),
         Edit::Delete => {
             values.retain(is_own);

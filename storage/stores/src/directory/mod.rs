@@ -100,8 +100,8 @@ pub use linked::{LinkKind, Linked};
 pub use links::{LINK_ID_OCTETS, Link};
 pub use mail_rule::{MailRule, RuleAction, RuleTest, SenderPattern};
 pub use model::{
-    Account, Alias, AliasDomain, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin, Domain,
-    DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity, FailureAction, FilterScript,
+    Account, Alias, AliasDomain, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin,
+    Domain, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity, FailureAction, FilterScript,
     FilterScriptEntry, ListedAction, MailGroup, MaybeStale, Page, ScramKeys, ScramVerifier, ScriptOwner,
     ScriptStage, Settings, StsMode, TemporaryPassword,
 };

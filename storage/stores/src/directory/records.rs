@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 
 use super::mail_rule::MailRule;
 use super::model::{
-    Account, Alias, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin, Domain, DomainPolicy,
-    DomainRelay, ExternalIdentity, FailureAction, InactiveKey, InactiveState, ListedAction, MailGroup,
-    ScramKeys, Settings, StsMode, TemporaryPassword,
+    Account, Alias, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin, Domain,
+    DomainPolicy, DomainRelay, ExternalIdentity, FailureAction, InactiveKey, InactiveState, ListedAction,
+    MailGroup, ScramKeys, Settings, StsMode, TemporaryPassword,
 };
 #[cfg(doc)]
 use sterna_storage_kv::DataFormat;

@@ -70,6 +70,7 @@ pub(super) async fn visible(
             _ => others.push(step),
         }
     }
+    let is_sender = !shown.is_empty();
     for mut step in others {
         if viewer.restrict(&mut step).await? {
             shown.push(step);
@@ -77,7 +78,26 @@ pub(super) async fn visible(
     }
     show_own_verdict(&mut shown);
     shown.sort_by_key(|step| step.at);
+    if !is_sender {
+        hide_queue_of_others(&mut shown);
+    }
     Ok(viewer.is_concerned.then_some(shown))
+}
+
+/// Removes the actions on a queue entry in which only the recipients of others were left.
+fn hide_queue_of_others(shown: &mut Vec<Step>) {
+    let is = |step: &Step, names: &[&str]| names.contains(&step.name.as_str());
+    if shown.iter().any(|step| is(step, &["queued", "deferred"])) {
+        return;
+    }
+    let Some(last) = shown.iter().rposition(|step| is(step, &["filed", "quarantined", "discarded"])) else {
+        return;
+    };
+    let is_on_entry = |step: &Step| {
+        is(step, &["held", "released", "retried", "cancelled"]) && detail(step, "recipient").is_none()
+    };
+    let later = shown.split_off(last + 1);
+    shown.extend(later.into_iter().filter(|step| !is_on_entry(step)));
 }
 
 /// Replaces an overall verdict that may be another recipient's by the first one that the caller may see.
