@@ -302,6 +302,48 @@ fn newcomer_never_gets_mailbox_of_leaver() {
 }
 
 #[test]
+fn only_the_followed_entry_opens_an_account() {
+    require!(needs::program("slapd"));
+    let search = format!("search_base = \"{BASE}\"\nsearch_filter = \"(mail={{address}})\"\n");
+    let by_dn = format!("user = \"uid={{local}},ou=people,{BASE}\"\n");
+    let person = |number: usize, id: &str| user(number, &format!("u{number}"), id);
+    let staff: String = (1..=3).map(|number| person(number, &format!("employeeNumber: {number}\n"))).collect();
+    // The newcomers have the DNs and addresses of users 2 and 3. One has another id, and one has none.
+    let later = person(1, "employeeNumber: 1\n") + &person(2, "employeeNumber: 4\n") + &person(3, "");
+    for login in [by_dn.as_str(), "user = \"{address}\"\n", search.as_str()] {
+        let mut ldap = OpenLdap::with_entries(&staff);
+        let table = format!("interval_seconds = 0\nuser_base = \"{BASE}\"\nid_attributes = [\"employeeNumber\"]");
+        let mut options = options(&ldap, &table);
+        options.settings = options.settings.replace(&search, login);
+        let server = TestServer::start_with(&[], &options);
+        sync(&server);
+        let app_passwords = ["u1", "u2"]
+            .map(|local| (local, json(&server, &["account", "app-password", &address(local), "--add", "phone"])));
+        ldap.replace_entries(&later);
+        assert_eq!(["u1", "u2", "u3"].map(|local| accepts(&server, local, PASSWORD)), [true, false, false], "{login}");
+        let accepted =
+            app_passwords.map(|(local, app)| accepts(&server, local, app["password"].as_str().expect("text")));
+        assert_eq!(accepted, [true, false], "{login}");
+    }
+}
+
+#[test]
+fn user_past_its_end_date_is_suspended() {
+    require!(needs::program("slapd"));
+    let staff = |ends: [i64; 4]| -> String {
+        let entry = |(number, end)| user(number, &format!("u{number}"), &format!("accountExpires: {end}\n"));
+        ends.into_iter().enumerate().map(entry).collect()
+    };
+    let mut ldap = OpenLdap::with_entries(&staff([0; 4]));
+    let server = start(&ldap, &[], "");
+    sync(&server);
+    // Never, in both forms; in the year 2234; in the year 2022.
+    ldap.replace_entries(&staff([0, i64::MAX, 200_000_000_000_000_000, 133_000_000_000_000_000]));
+    sync(&server);
+    assert_eq!(["u0", "u1", "u2", "u3"].map(|local| account(&server, local)["enabled"] == true), [true, true, true, false]);
+}
+
+#[test]
 fn groups_follow_nested_ranged_and_posix_members() {
     require!(needs::program("slapd"));
     let staff: String = (1..=4).map(|number| user(number, &format!("u{number}"), "")).collect();

@@ -203,6 +203,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("gateway/login/src/authenticator.rs", "temporary passwords"),
     ("gateway/login/src/app_password.rs", "when a password was used, for display; passwords that expire"),
     ("gateway/login/src/session_validity.rs", "credentials that expire"),
+    ("gateway/login/src/ldap.rs", "end dates of users in Active Directory"),
     ("gateway/login/src/introspection.rs", "tokens that expire"),
     ("gateway/login/src/single_sign_on.rs", "compares with a provider's `auth_time`"),
     ("node/admin/src/http/api/login_link.rs", "when a link expires, for display; the age of a login"),

@@ -6,7 +6,7 @@ use std::time::Duration;
 use moka::future::Cache;
 use sterna_gateway_net::TlsError;
 use sterna_storage_stores::directory::{Account, Directory};
-use sterna_storage_types::{Address, DomainName, Secret};
+use sterna_storage_types::{DomainName, Secret};
 
 use super::ldap::{Attempt, LdapAnswer, LdapConfig, LdapDirectory};
 use super::password::{CheckPriority, PasswordError, PasswordPool, is_usable_hash};
@@ -25,7 +25,7 @@ const EXTERNAL_USER_TTL: Duration = Duration::from_secs(30);
 pub(super) struct ExternalDirectories {
     ldap: Vec<LdapDirectory>,
     sql: Vec<SqlDirectory>,
-    /// Results of [`Self::has_user`], by address.
+    /// Results of [`Self::has_user`], by the account's id and address.
     users: Cache<String, bool>,
 }
 
@@ -49,12 +49,14 @@ impl ExternalDirectories {
     }
 
     /// Returns whether the user exists and is not disabled, or `None` if no server answers. An LDAP directory
-    /// without a search cannot be asked, so all its users count as existing.
-    pub(super) async fn has_user(&self, address: &Address) -> Option<bool> {
+    /// without a search can be asked only about accounts that follow it, so the other users count as existing.
+    pub(super) async fn has_user(&self, directory: &Directory, account: &Account) -> Option<bool> {
+        let address = &account.address;
         let serves = |domains: &[DomainName]| includes(domains, address.domain());
         let look_up = async {
             let hashes = if let Some(ldap) = self.ldap.iter().find(|ldap| serves(ldap.domains())) {
-                match ldap.look_up(address).await? {
+                let id = followed_id(ldap, directory, account).await?;
+                match Box::pin(ldap.check(address, Attempt { password: None, id: id.as_deref() })).await? {
                     LdapAnswer::Checked(exists) => return Ok(exists),
                     LdapAnswer::Hashes(hashes) => hashes,
                 }
@@ -65,7 +67,7 @@ impl ExternalDirectories {
             };
             Ok::<_, PasswordError>(hashes.iter().any(|hash| !is_locked(hash.expose())))
         };
-        self.users.try_get_with(address.to_string(), look_up).await.ok()
+        self.users.try_get_with(format!("{} {address}", account.id), look_up).await.ok()
     }
 
     /// Returns `Some(true)` if the password is correct. Returns `Some(false)` if this node has compared the
@@ -81,12 +83,8 @@ impl ExternalDirectories {
         let address = &account.address;
         let serves = |domains: &[DomainName]| includes(domains, address.domain());
         let mut hashes = if let Some(ldap) = self.ldap.iter().find(|ldap| serves(ldap.domains())) {
-            let id = match ldap.source() {
-                Some(source) => Box::pin(directory.id_in_source(account.id, source)).await,
-                None => Ok(None),
-            };
-            let id = id.map_err(|_| PasswordError::Unchecked)?;
-            match ldap.check(address, Attempt { password, id: id.as_deref() }).await? {
+            let id = followed_id(ldap, directory, account).await?;
+            match Box::pin(ldap.check(address, Attempt { password: Some(password), id: id.as_deref() })).await? {
                 LdapAnswer::Checked(is_right) => return Ok(is_right.then_some(true)),
                 LdapAnswer::Hashes(hashes) => hashes,
             }
@@ -118,6 +116,16 @@ pub(super) struct GivenPassword<'a> {
     pub(super) password: &'a Secret<String>,
     pub(super) pool: &'a PasswordPool,
     pub(super) priority: CheckPriority,
+}
+
+/// Returns the id of the entry that the account follows in this LDAP directory, if it follows one.
+async fn followed_id(
+    ldap: &LdapDirectory,
+    directory: &Directory,
+    account: &Account,
+) -> Result<Option<String>, PasswordError> {
+    let Some(source) = ldap.source() else { return Ok(None) };
+    Box::pin(directory.id_in_source(account.id, source)).await.map_err(|_| PasswordError::Unchecked)
 }
 
 /// An empty list of domains includes all domains.

@@ -12,7 +12,7 @@ use ldap3::{
 };
 use rustls::ClientConfig;
 use sterna_gateway_net::{TlsError, client_tls as tls};
-use sterna_storage_types::{Address, DomainName, Secret};
+use sterna_storage_types::{Address, DomainName, Secret, Timestamp};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -33,8 +33,10 @@ const LDAP_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 const LDAP_QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Attributes that mark a user as disabled, in Active Directory, 389 Directory Server and OpenLDAP.
-pub(super) const DISABLING_ATTRIBUTES: [&str; 3] =
-    ["userAccountControl", "nsAccountLock", "pwdAccountLockedTime"];
+pub(super) const DISABLING_ATTRIBUTES: [&str; 4] =
+    ["userAccountControl", "accountExpires", "nsAccountLock", "pwdAccountLockedTime"];
+/// The result code `noSuchObject`.
+pub(super) const NO_SUCH_OBJECT: u32 = 32;
 
 /// An LDAP directory, and the accounts that it checks passwords for.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,7 +56,7 @@ pub struct LdapConfig {
     pub ids: Option<LdapIds>,
 }
 
-/// The stable ids of a directory that accounts follow. A login with a search checks the id, so that an entry that
+/// The stable ids of a directory that accounts follow. A login checks the id, so that an entry that
 /// has taken over an address cannot open the mailbox of the address's former owner.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LdapIds {
@@ -62,6 +64,10 @@ pub struct LdapIds {
     pub source: String,
     /// Attributes with the id. The first that an entry has counts.
     pub attributes: Vec<String>,
+    /// Base DN of the users that accounts follow.
+    pub base: String,
+    /// DN that may read the ids, and a file with its password; `None` for an anonymous search.
+    pub reader: Option<(String, PathBuf)>,
 }
 
 /// Returns an id as text. A binary one, such as `objectGUID`, becomes hexadecimal.
@@ -72,10 +78,12 @@ pub fn ldap_id_text(id: &[u8]) -> String {
     }
 }
 
-/// A password to check, and the id that the user's entry must have.
+/// What to ask an LDAP directory about a user.
 #[derive(Clone, Copy)]
 pub(super) struct Attempt<'a> {
-    pub(super) password: &'a Secret<String>,
+    /// The password to check; `None` asks only whether the user exists and is enabled.
+    pub(super) password: Option<&'a Secret<String>>,
+    /// The id that the user's entry must have.
     pub(super) id: Option<&'a str>,
 }
 
@@ -132,30 +140,16 @@ impl LdapDirectory {
         self.config.ids.as_ref().map(|ids| ids.source.as_str())
     }
 
-    /// Asks the directory to check a password. Tries the next server if one does not answer, and fails if
-    /// none answers.
+    /// Asks the directory about a user. Tries the next server if one does not answer, and fails if none answers.
+    /// Without a search and an id, the directory cannot be asked whether a user exists, so all users do.
     pub(super) async fn check(
         &self,
         address: &Address,
         attempt: Attempt<'_>,
     ) -> Result<LdapAnswer, PasswordError> {
-        self.ask_any(address, Some(attempt)).await
-    }
-
-    /// Like [`Self::check`], without a password: `Checked(true)` means that the search finds an enabled user,
-    /// or that no search is configured.
-    pub(super) async fn look_up(&self, address: &Address) -> Result<LdapAnswer, PasswordError> {
-        match self.config.user {
-            LdapUser::Name(_) => Ok(LdapAnswer::Checked(true)),
-            LdapUser::Search { .. } => self.ask_any(address, None).await,
+        if attempt.password.is_none() && attempt.id.is_none() && matches!(self.config.user, LdapUser::Name(_)) {
+            return Ok(LdapAnswer::Checked(true));
         }
-    }
-
-    async fn ask_any(
-        &self,
-        address: &Address,
-        attempt: Option<Attempt<'_>>,
-    ) -> Result<LdapAnswer, PasswordError> {
         let Ok(Ok(_permit)) = timeout(LDAP_QUEUE_TIMEOUT, self.connections.acquire()).await else {
             tracing::warn!("cannot check a password: all LDAP connections are in use");
             return Err(PasswordError::Unchecked);
@@ -184,57 +178,114 @@ impl LdapDirectory {
         server: &str,
         connect_timeout: Duration,
         address: &Address,
-        attempt: Option<Attempt<'_>>,
+        attempt: Attempt<'_>,
     ) -> Result<LdapAnswer, String> {
         let text = |error: ldap3::LdapError| error.to_string();
         let mut ldap = connect(&self.config, self.tls.clone(), server, connect_timeout).await?;
-        let name = match &self.config.user {
-            // Active Directory accepts an address (the userPrincipalName) in place of a distinguished name.
-            LdapUser::Name(rule) if !rule.contains('=') => fill_in(rule, address, |value| value),
-            LdapUser::Name(rule) => fill_in(rule, address, dn_escape),
-            LdapUser::Search { base, filter, reader, hash_attribute } => {
+        let followed = self.config.ids.as_ref().zip(attempt.id).map(|(ids, id)| Followed { ids, id, address });
+        let name = match (&self.config.user, followed) {
+            (LdapUser::Name(rule), None) => bind_name(rule, address),
+            (LdapUser::Name(rule), Some(followed)) => match Box::pin(followed.find(&mut ldap, rule)).await? {
+                Some(entry) if !is_disabled(&entry) => entry.dn,
+                _ => return Ok(LdapAnswer::Checked(false)),
+            },
+            (LdapUser::Search { base, filter, reader, hash_attribute }, _) => {
                 bind_reader(&mut ldap, reader.as_ref()).await?;
                 let filter = fill_in(filter, address, ldap_escape);
                 ldap.with_search_options(SearchOptions::new().sizelimit(2));
                 let attribute = hash_attribute.as_deref().unwrap_or("1.1");
                 let mut wanted = vec![attribute];
-                if attempt.is_none() {
+                if attempt.password.is_none() {
                     wanted.extend(DISABLING_ATTRIBUTES);
                 }
-                let id = attempt.and_then(|attempt| attempt.id);
-                let id_attributes: Vec<&str> = match (&self.config.ids, id) {
-                    (Some(ids), Some(_)) => ids.attributes.iter().map(String::as_str).collect(),
-                    _ => Vec::new(),
-                };
-                wanted.extend(&id_attributes);
+                wanted.extend(followed.map(Followed::attributes).unwrap_or_default());
                 let found = ldap.search(base, Scope::Subtree, &filter, wanted).await.map_err(text)?;
                 let entries = found.0.into_iter().filter(|entry| !entry.is_ref());
-                let mut entries = entries.map(SearchEntry::construct);
-                let mut first = entries.next();
-                let found_id = first.as_mut().and_then(|entry| take_id(entry, &id_attributes));
-                match (first, entries.next()) {
-                    (Some(entry), None) if found_id.is_some_and(|found| Some(found.as_str()) != id) => {
-                        tracing::warn!(account = %address, entry = entry.dn, "login refused: the account follows another LDAP entry");
-                        return Ok(LdapAnswer::Checked(false));
-                    }
-                    (Some(entry), None) if is_disabled(&entry) => return Ok(LdapAnswer::Checked(false)),
-                    (Some(entry), None) if hash_attribute.is_some() => {
-                        let _ = ldap.unbind().await;
-                        return hashes(entry, attribute);
-                    }
-                    (Some(entry), None) => entry.dn,
-                    (None, _) => return found.1.success().map(|_| LdapAnswer::Checked(false)).map_err(text),
-                    (Some(_), Some(_)) => return Err(format!("{filter} finds more than one entry")),
+                let mut entries: Vec<SearchEntry> = entries.map(SearchEntry::construct).collect();
+                match entries.len() {
+                    0 => return found.1.success().map(|_| LdapAnswer::Checked(false)).map_err(text),
+                    1 => {}
+                    _ => return Err(format!("{filter} finds more than one entry")),
                 }
+                let entry = match followed {
+                    Some(followed) => followed.among(entries),
+                    None => entries.pop(),
+                };
+                let Some(entry) = entry.filter(|entry| !is_disabled(entry)) else {
+                    return Ok(LdapAnswer::Checked(false));
+                };
+                if hash_attribute.is_some() {
+                    let _ = ldap.unbind().await;
+                    return hashes(entry, attribute);
+                }
+                entry.dn
             }
         };
-        let Some(Attempt { password, .. }) = attempt else {
+        let Some(password) = attempt.password else {
             let _ = ldap.unbind().await;
             return Ok(LdapAnswer::Checked(true));
         };
         let bound = ldap.simple_bind(&name, password.expose()).await.map_err(text)?;
         let _ = ldap.unbind().await;
         judge(&bound, &name).map(LdapAnswer::Checked)
+    }
+}
+
+/// Fills in the template of [`LdapUser::Name`]. Active Directory accepts an address (the userPrincipalName) or
+/// `DOMAIN\name` in place of a distinguished name.
+fn bind_name(rule: &str, address: &Address) -> String {
+    match rule.contains('=') {
+        true => fill_in(rule, address, dn_escape),
+        false => fill_in(rule, address, |value| value),
+    }
+}
+
+/// The entry that an account follows. No other entry may open the account.
+#[derive(Clone, Copy)]
+struct Followed<'a> {
+    ids: &'a LdapIds,
+    id: &'a str,
+    /// The account's address.
+    address: &'a Address,
+}
+
+impl<'a> Followed<'a> {
+    fn attributes(self) -> Vec<&'a str> {
+        self.ids.attributes.iter().map(String::as_str).collect()
+    }
+
+    /// Returns the entry, if the template names it. A name that is no DN may stand for several entries, and not
+    /// every server reveals which one a bind has chosen. So the caller binds with this entry's DN.
+    async fn find(self, ldap: &mut Ldap, rule: &str) -> Result<Option<SearchEntry>, String> {
+        bind_reader(ldap, self.ids.reader.as_ref()).await?;
+        let name = bind_name(rule, self.address);
+        let (base, scope, filter) = if rule.contains('=') {
+            (name.as_str(), Scope::Base, "(objectClass=*)".to_owned())
+        } else {
+            let login = name.split_once('\\').map_or(name.as_str(), |(_, login)| login);
+            let login = ldap_escape(login.rsplit_once('@').map_or(login, |(local, _)| local));
+            let whole = ldap_escape(name.as_str());
+            let filter = format!("(|(userPrincipalName={whole})(sAMAccountName={login})(mail={whole}))");
+            (self.ids.base.as_str(), Scope::Subtree, filter)
+        };
+        let mut wanted = self.attributes();
+        wanted.extend(DISABLING_ATTRIBUTES);
+        let found = ldap.search(base, scope, &filter, wanted).await.map_err(|error| error.to_string())?;
+        if found.1.rc != NO_SUCH_OBJECT {
+            found.1.success().map_err(|error| error.to_string())?;
+        }
+        let entries = found.0.into_iter().filter(|entry| !entry.is_ref());
+        Ok(self.among(entries.map(SearchEntry::construct).collect()))
+    }
+
+    /// Returns the entry that has the id, without the attributes for ids.
+    fn among(self, mut entries: Vec<SearchEntry>) -> Option<SearchEntry> {
+        let attributes = self.attributes();
+        let found = entries.iter_mut().position(|entry| take_id(entry, &attributes).as_deref() == Some(self.id));
+        if let (None, Some(other)) = (found, entries.first()) {
+            tracing::warn!(account = %self.address, entry = other.dn, "login refused: the account follows another LDAP entry");
+        }
+        found.map(|position| entries.swap_remove(position))
     }
 }
 
@@ -277,8 +328,8 @@ pub(super) async fn bind_reader(ldap: &mut Ldap, reader: Option<&(String, PathBu
     bound.map(drop).map_err(|error| format!("cannot bind as {name}: {error}"))
 }
 
-/// Returns whether an administrator has disabled the entry. A lockout after wrong passwords does not count,
-/// because anyone can cause one.
+/// Returns whether an administrator has disabled the entry, or has set an end date that has passed. A lockout
+/// after wrong passwords does not count, because anyone can cause one.
 pub(super) fn is_disabled(entry: &SearchEntry) -> bool {
     /// The flag ACCOUNTDISABLE of Active Directory.
     const DISABLED: u32 = 2;
@@ -286,10 +337,17 @@ pub(super) fn is_disabled(entry: &SearchEntry) -> bool {
         entry.attrs.iter().flat_map(|(name, values)| values.iter().map(move |value| (name, value)));
     values.any(|(name, value)| match name.to_ascii_lowercase().as_str() {
         "useraccountcontrol" => value.parse::<u32>().is_ok_and(|flags| flags & DISABLED != 0),
+        "accountexpires" => value.parse().is_ok_and(has_expired),
         "nsaccountlock" => value.eq_ignore_ascii_case("true"),
         "pwdaccountlockedtime" => value == "000001010000Z",
         _ => false,
     })
+}
+
+/// Returns whether a value of `accountExpires` is in the past. It counts 100 ns since 1601; 0 means never.
+fn has_expired(ticks: i64) -> bool {
+    const SECONDS_BEFORE_1970: i64 = 11_644_473_600;
+    ticks > 0 && ticks / 10_000_000 - SECONDS_BEFORE_1970 <= Timestamp::now().as_secs()
 }
 
 /// Returns the password hashes in the entry. A missing attribute is an error and does not count as a wrong
@@ -312,7 +370,6 @@ fn hashes(entry: SearchEntry, attribute: &str) -> Result<LdapAnswer, String> {
 /// neither accept nor refuse the login.
 fn judge(bound: &LdapResult, name: &str) -> Result<bool, String> {
     const CONSTRAINT_VIOLATION: u32 = 19;
-    const NO_SUCH_OBJECT: u32 = 32;
     const INAPPROPRIATE_AUTHENTICATION: u32 = 48;
     const INVALID_CREDENTIALS: u32 = 49;
     const INSUFFICIENT_ACCESS: u32 = 50;
@@ -370,7 +427,7 @@ mod tests {
         let password = Secret::new("secret".to_owned());
         let began = tokio::time::Instant::now();
         let checks = (0..10 * LDAP_CONNECTIONS)
-            .map(|_| directory.check(&address, Attempt { password: &password, id: None }));
+            .map(|_| directory.check(&address, Attempt { password: Some(&password), id: None }));
         let results = futures::future::join_all(checks).await;
         assert!(results.iter().all(|result| matches!(result, Err(PasswordError::Unchecked))));
         assert!(began.elapsed().as_secs() <= 30, "{:?}", began.elapsed());

@@ -10,7 +10,7 @@ use ldap3::{Ldap, Scope, SearchEntry};
 use sterna_gateway_net::client_tls as tls;
 use tokio::time::timeout;
 
-use super::ldap::{DISABLING_ATTRIBUTES, LdapConfig, bind_reader, connect, is_disabled};
+use super::ldap::{DISABLING_ATTRIBUTES, LdapConfig, NO_SUCH_OBJECT, bind_reader, connect, is_disabled};
 
 /// Maximum entries of one LDAP search of a sync. A run keeps them in memory.
 pub const SYNC_ENTRIES: usize = 200_000;
@@ -18,8 +18,6 @@ pub const SYNC_ENTRIES: usize = 200_000;
 const SYNC_OCTETS: usize = 512 << 20;
 /// Memory that a text needs besides its content, in octets.
 const TEXT_OVERHEAD_OCTETS: usize = 64;
-/// The result code `noSuchObject`.
-const NO_SUCH_OBJECT: u32 = 32;
 /// Entries that one page asks for. Active Directory returns at most 1,000.
 const PAGE_ENTRIES: i32 = 500;
 /// Maximum requests for the pages of one search, or for the ranges of one attribute.

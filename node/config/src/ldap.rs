@@ -73,7 +73,8 @@ impl LdapSection {
             LdapUser::Search { reader: Some((_, file)), .. } => Some(file),
             _ => None,
         };
-        let for_sync = self.reader.as_mut().map(|(_, file)| file);
+        let for_ids = self.config.ids.as_mut().and_then(|ids| ids.reader.as_mut());
+        let for_sync = self.reader.iter_mut().chain(for_ids).map(|(_, file)| file);
         reader.into_iter().chain(for_sync).chain(&mut self.config.authority)
     }
 
@@ -117,9 +118,12 @@ impl TryFrom<LdapTable> for LdapSection {
                 "{wrong:?} is not an LDAP URL: write ldaps://HOST or ldap://HOST, with :PORT if needed"
             ));
         }
-        let ids = sync
-            .as_ref()
-            .map(|sync| LdapIds { source: sync.name.clone(), attributes: sync.id_attributes.clone() });
+        let ids = sync.as_ref().map(|sync| LdapIds {
+            source: sync.name.clone(),
+            attributes: sync.id_attributes.clone(),
+            base: sync.user_base.clone(),
+            reader: reader.clone(),
+        });
         let config =
             LdapConfig { ids, domains, servers, starttls: tls == TlsSetting::Required, authority, user };
         Ok(Self { config, reader, sync })

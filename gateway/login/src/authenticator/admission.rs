@@ -80,7 +80,7 @@ impl Authenticator {
         if !self.shared.look_up_external_users || !self.has_external_password(account) {
             return Ok(());
         }
-        match Box::pin(self.shared.external.has_user(&account.address)).await {
+        match Box::pin(self.shared.external.has_user(&self.shared.directory, account)).await {
             Some(true) => Ok(()),
             Some(false) => {
                 tracing::info!(
