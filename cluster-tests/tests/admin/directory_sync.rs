@@ -9,11 +9,13 @@ use std::{fs, thread};
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::cluster::TestCluster;
-use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::openldap::{BASE, LIMITED_READER, OpenLdap, READER, READER_PASSWORD};
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::{needs, require};
 
 use crate::console::script;
@@ -341,6 +343,55 @@ fn user_past_its_end_date_is_suspended() {
     ldap.replace_entries(&staff([0, i64::MAX, 200_000_000_000_000_000, 133_000_000_000_000_000]));
     sync(&server);
     assert_eq!(["u0", "u1", "u2", "u3"].map(|local| account(&server, local)["enabled"] == true), [true, true, true, false]);
+}
+
+#[test]
+fn leavers_forward_no_mail_to_other_systems() {
+    require!(needs::program("slapd"), needs::program("smtp-sink"));
+    let names = NameServer::start();
+    let remote = loopback_address();
+    let port = free_port();
+    names.add_address("far.test", remote);
+    let sink = Sink::accepting(remote, port);
+    let staff = |more: &str| user(1, "ann", more) + &user(2, "bob", more) + &user(3, "cy", "");
+    let mut ldap = OpenLdap::with_entries(&staff(""));
+    let name_server = Some(names.address());
+    let options = Options { name_server, outbound_port: Some(port), ..options(&ldap, "interval_seconds = 0") };
+    let server = TestServer::start_with(&[], &options);
+    sync(&server);
+    let forward = |local: &str, to: &str| {
+        server.cli(&["account", "set", &address(local), "--forward", &format!("{to},{}", address("boss")), "--no-copy"]);
+    };
+    server.add_account("boss");
+    forward("ann", "ann@far.test");
+    forward("cy", "cy@far.test");
+    server.cli(&["account", "set", &address("cy"), "--disable"]);
+    let file = server.data().join("script");
+    let actions = format!("notify \"mailto:pager@far.test\"; redirect \"bob@far.test\"; redirect \"{}\";", address("boss"));
+    fs::write(&file, format!("require \"enotify\"; {actions}")).expect("a writable folder");
+    server.cli(&["sieve", "put", &address("bob"), "main", file.to_str().expect("a path"), "--activate"]);
+    // Sends a message to each of them, and returns how many messages each address of `far.test` has got so far.
+    let send = |locals: &[&str], total: usize| {
+        locals.iter().for_each(|local| mail::deliver(&server, local, "secret"));
+        sink.wait_for(total);
+        mail::wait_for_empty_queue(&server);
+        let sent = sink.messages().concat();
+        ["ann", "bob", "pager", "cy", "heir"].map(|local| sent.matches(&format!("X-Rcpt-Args: <{local}@far.test>")).count())
+    };
+
+    ldap.replace_entries(&staff("userAccountControl: 514\n"));
+    sync(&server);
+    assert_eq!(send(&["ann", "bob", "cy"], 1), [0, 0, 0, 1, 0], "cy has not left");
+    assert_eq!(["ann", "bob", "boss"].map(|local| account(&server, local)["messages"].take()), [1, 1, 3]);
+    wait_for("the reason in the trace", || {
+        server.cli(&["trace", "--since", "1h", "--json"]).stdout.contains("the user has left").then_some(())
+    });
+    forward("ann", "heir@far.test");
+    assert_eq!(send(&["ann"], 2), [0, 0, 0, 1, 1]);
+
+    ldap.replace_entries(&staff(""));
+    sync(&server);
+    assert_eq!(send(&["bob"], 4), [0, 1, 1, 1, 1]);
 }
 
 #[test]

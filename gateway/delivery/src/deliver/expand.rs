@@ -175,6 +175,8 @@ mod tests {
             scram: Vec::new(),
             identity: None,
             login_networks: Vec::new(),
+            has_left: false,
+            is_forward_paused: false,
             login_source: None,
             login: None,
         })

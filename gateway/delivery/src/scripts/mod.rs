@@ -25,4 +25,4 @@ pub mod return_path;
 pub use compiling::parse_within_budget;
 pub use follow_up::FollowUp;
 pub use mail_filter::MailFilter;
-pub use plan::{FORWARDING_FORBIDDEN, may_redirect};
+pub use plan::{forwarding_refusal, may_redirect};

@@ -15,6 +15,7 @@ use super::compose::AutomaticMessage;
 use super::follow_up::{FollowUp, Received, Task};
 use super::mail_filter::MailFilter;
 use super::personal::{Original, is_program};
+use super::plan::may_redirect;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::routes::Route;
 use crate::deliver::{AutomaticMail, signatures};
@@ -205,6 +206,11 @@ impl MailFilter {
         };
         for address in mailto.to.iter().chain(&mailto.cc) {
             let Ok(to) = address.parse::<SmtpAddress>() else { continue };
+            let account = &received.account;
+            // A notification can quote the message.
+            if account.has_left && !may_redirect(&self.directory, account, to.address().as_ref()).await? {
+                continue;
+            }
             self.send(received, DeliveryPath::Notify, &to, &message).await?;
         }
         Ok(())

@@ -26,12 +26,16 @@ use crate::trace::steps::StepBuilder;
 /// Maximum size of the header changes for one redirect, in octets. They stay in the queue entry.
 const REDIRECT_EDITS_OCTETS: usize = 4096;
 
-/// The reason if [`may_redirect`] returns `false`.
-pub const FORWARDING_FORBIDDEN: &str =
-    "the domain allows no forwarding to other domains, or to one's own groups";
+/// Returns the reason why [`may_redirect`] has returned `false`.
+pub fn forwarding_refusal(account: &Account) -> &'static str {
+    match account.has_left {
+        true => "the user has left, so its filter forwards nothing to other domains, or to its own groups",
+        false => "the domain allows no forwarding to other domains, or to one's own groups",
+    }
+}
 
-/// Returns whether the domain of an account lets the account's scripts redirect mail to a target. A group that the
-/// account owns counts as another domain, because the account can add any address to it.
+/// Returns whether an account's scripts may redirect mail to a target. A group that the account owns counts as
+/// another domain, because the account can add any address to it.
 pub async fn may_redirect(
     directory: &Directory,
     account: &Account,
@@ -251,30 +255,20 @@ impl Plan<'_> {
         let Ok(target) = address.parse::<SmtpAddress>() else {
             return Ok(Err(format!("redirect: {address:?} is not a mail address")));
         };
-        let section = &self.message.octets[..header::length(&self.message.octets)];
-        let is_loop = received::was_delivered_to(section, &self.account.address)
-            || self
-                .recipient
-                .directory_address()
-                .is_some_and(|own| received::was_delivered_to(section, &own));
-        let is_own = match target.address() {
-            Some(address) => self.directory.may_send_as(self.account.id, &address).await?,
-            None => false,
-        };
         // Junk is never forwarded, because other servers would regard this server as the source of the junk.
         let is_junk = self.message.envelope.is_junk_for(self.account.id, self.account.domain);
         if is_junk {
             let targets = std::iter::once(target.to_string());
             decision.steps.push(forwarding::not_forwarded(&self.recipient.address, targets));
         }
-        if is_loop || is_own || is_junk {
+        if is_junk || self.leads_back(&target).await? {
             self.add_copy(&mut decision.filing, FiledCopy::usual(edits.len()));
             return Ok(Ok(()));
         }
         let is_allowed =
             is_of_domain || may_redirect(self.directory, self.account, target.address().as_ref()).await?;
         if !is_allowed {
-            self.keep_instead(target.to_string(), FORWARDING_FORBIDDEN, edits.len(), decision);
+            self.keep_instead(target.to_string(), forwarding_refusal(self.account), edits.len(), decision);
             return Ok(Ok(()));
         }
         let resolved = match target.address() {
@@ -314,6 +308,17 @@ impl Plan<'_> {
         };
         self.keep_instead(shown, &obstacle, edits.len(), decision);
         Ok(Ok(()))
+    }
+
+    /// Returns whether the target is an address of the account itself, or the account has had this message before.
+    async fn leads_back(&self, target: &SmtpAddress) -> Result<bool> {
+        let section = &self.message.octets[..header::length(&self.message.octets)];
+        let is_loop = received::was_delivered_to(section, &self.account.address)
+            || self.recipient.directory_address().is_some_and(|own| received::was_delivered_to(section, &own));
+        match target.address() {
+            Some(address) if !is_loop => self.directory.may_send_as(self.account.id, &address).await,
+            _ => Ok(is_loop),
+        }
     }
 
     /// Keeps the message in place of a redirect to `target`, and records why.

@@ -84,6 +84,8 @@ impl NewAccount {
             scram,
             identity: None,
             login_networks: Vec::new(),
+            has_left: false,
+            is_forward_paused: false,
             login_source: None,
             login: None,
         }
@@ -135,6 +137,8 @@ impl Directory {
         };
         let mut account = self.prepare_account(new, init_mailboxes).await?;
         account.enabled = old.enabled;
+        account.has_left = old.has_left;
+        account.is_forward_paused = old.is_forward_paused;
         account.keep_copy = old.keep_copy;
         account.recipients_per_day = old.recipients_per_day;
         account.second_factor = old.second_factor;
@@ -220,6 +224,10 @@ impl Directory {
             let mut account = before.clone();
             update(&mut account)?;
             let ends_sessions = revocation::ends_sessions(&before, &account);
+            account.is_forward_paused &= account.forward == before.forward;
+            if account.may_log_in() {
+                account.set_left(false);
+            }
             account.id = before.id;
             account.domain = before.domain;
             account.address = before.address;

@@ -184,8 +184,7 @@ impl Directory {
                 account.forward.clear();
                 tx.clear(keys::active_script(account.id));
             }
-            account.enabled =
-                account.enabled && (account.shared || !links::suspend_if_inactive(tx, account.id).await?);
+            links::suspend_if_inactive(tx, &mut account).await?;
             let [address, record] = insert_account(tx, &account).await?;
             unsettled::mark(tx, account.id);
             change_log::append(tx, vec![address, record, CacheKey::Members(account.domain)]).await

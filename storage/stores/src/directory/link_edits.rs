@@ -39,7 +39,7 @@ pub struct LinkEdit {
     pub address: Option<Address>,
     /// The new name.
     pub name: Option<String>,
-    /// Enables the account, or disables it and revokes its sessions and credentials.
+    /// Enables the account, or disables it, revokes its sessions and credentials, and pauses its forwarding.
     pub enabled: Option<bool>,
     /// Aliases to create.
     pub aliases: Vec<Address>,
@@ -212,6 +212,7 @@ async fn edit_account(
     }
     if let Some(enabled) = edit.enabled {
         account.enabled = enabled;
+        account.set_left(!enabled);
         account.session_epoch += 1;
         account.revocations += 1;
         tx.clear_range(keys::web_sessions(id));

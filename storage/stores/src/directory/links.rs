@@ -9,7 +9,7 @@ use sterna_storage_types::{AccountId, Address, DomainId, Error, OperationId, Res
 
 use super::keys;
 use super::linked::{LinkKind, Linked};
-use super::model::Page;
+use super::model::{Account, Page};
 use super::store::{Directory, encode_bounded, next_batch};
 
 /// Longest id of an entry in a source, in octets. The id is part of a key.
@@ -188,13 +188,18 @@ pub(super) async fn replace(tx: &mut Transaction, before: Option<&Link>, link: &
     Ok(())
 }
 
-/// Returns whether the user of an enabled account has left its source. If so, the caller must disable the account,
-/// and the source may enable it again.
-pub(super) async fn suspend_if_inactive(tx: &mut Transaction, account: AccountId) -> Result<bool> {
-    let object = Linked::Account(account);
+/// Suspends a restored account if its user has left its source. The caller writes the account's record.
+pub(super) async fn suspend_if_inactive(tx: &mut Transaction, account: &mut Account) -> Result<()> {
+    let object = Linked::Account(account.id);
     let link = last_link(tx, object).await?.filter(|link| link.object == object && !link.is_active);
-    let Some(link) = link else { return Ok(false) };
-    replace(tx, Some(&link), &Link { has_suspended: true, ..link.clone() }).await.map(|()| true)
+    let Some(link) = link.filter(|_| !account.shared) else { return Ok(()) };
+    if !account.has_left {
+        account.set_left(true);
+    }
+    if std::mem::take(&mut account.enabled) {
+        replace(tx, Some(&link), &Link { has_suspended: true, ..link.clone() }).await?;
+    }
+    Ok(())
 }
 
 /// Deletes the link of an account or group, if it has one.

@@ -291,6 +291,11 @@ pub struct Account {
     pub identity: Option<ExternalIdentity>,
     /// IP networks, as text, from which the account may log in; empty: the list of its domain applies.
     pub login_networks: Vec<String>,
+    /// Whether a source has suspended the account because its user has left. Its own mail filter then sends no
+    /// mail out of its domain. This ends when the account may log in again.
+    pub has_left: bool,
+    /// Whether `forward` dates from before the user left. Its addresses at other systems then get no mail.
+    pub is_forward_paused: bool,
     /// The client's address. Like `login`, it is set only in the copy that a session holds.
     pub login_source: Option<IpAddr>,
     /// How a session has logged in. Only the copy of the account that a mail program's session holds has a
@@ -312,6 +317,12 @@ impl Account {
     /// members use their own logins.
     pub fn may_log_in(&self) -> bool {
         self.enabled && !self.shared
+    }
+
+    /// Records that the account's user has left its source, or has returned.
+    pub(super) fn set_left(&mut self, has_left: bool) {
+        self.has_left = has_left;
+        self.is_forward_paused = has_left;
     }
 }
 

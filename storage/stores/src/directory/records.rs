@@ -277,6 +277,11 @@ pub(super) struct AccountRecord {
     /// Requires [`DataFormat::LOGIN_NETWORKS`].
     #[serde(default)]
     login_networks: Vec<String>,
+    /// Only sources set this field and the next, so they require [`DataFormat::SOURCE_LINKS`].
+    #[serde(default)]
+    has_left: bool,
+    #[serde(default)]
+    is_forward_paused: bool,
 }
 
 impl AccountRecord {
@@ -312,6 +317,8 @@ impl From<&Account> for AccountRecord {
             second_factor: account.second_factor,
             scram: account.scram.clone(),
             login_networks: account.login_networks.clone(),
+            has_left: account.has_left,
+            is_forward_paused: account.is_forward_paused,
             identity: account.identity.clone().map(|identity| (identity.issuer, identity.subject)),
         }
     }
@@ -342,6 +349,8 @@ impl From<AccountRecord> for Account {
             second_factor: record.second_factor,
             scram: record.scram,
             login_networks: record.login_networks,
+            has_left: record.has_left,
+            is_forward_paused: record.is_forward_paused,
             login_source: None,
             identity: record.identity.map(|(issuer, subject)| ExternalIdentity { issuer, subject }),
             login: None,

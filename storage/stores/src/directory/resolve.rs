@@ -433,8 +433,10 @@ impl Expansion<'_> {
                 Vec::new()
             }
             ExpansionStep::Account(account) => {
-                self.found.arrive(&place, &account);
-                self.lookup.places(&account.forward).await?
+                let mut next = self.lookup.places(&account.forward).await?;
+                next.retain(|target| !account.is_forward_paused || matches!(target, ExpansionNode::Here(..)));
+                self.found.arrive(&place, &account, next.len() < account.forward.len());
+                next
             }
             ExpansionStep::Alias(record) => self.lookup.places(targets(&record)).await?,
             ExpansionStep::Group(group) => {
@@ -490,8 +492,9 @@ impl ExpansionResult {
         }
     }
 
-    fn arrive(&mut self, place: &ExpansionNode, account: &Arc<Account>) {
-        if account.keep_copy || account.forward.is_empty() {
+    /// Adds an account. It keeps the message in any case if one of its forwards is skipped.
+    fn arrive(&mut self, place: &ExpansionNode, account: &Arc<Account>, skips_forward: bool) {
+        if skips_forward || account.keep_copy || account.forward.is_empty() {
             self.keep(account);
             self.reached.insert(place.clone());
         } else {

@@ -83,10 +83,11 @@ impl Directory {
         }
     }
 
-    /// Returns whether the domain of an account lets the account's mail filters forward mail to a target.
-    /// `None` stands for an address literal.
+    /// Returns whether an account's mail filters may forward mail to a target. They are limited to the account's
+    /// domain if that domain says so, or if the user has left. `None` stands for an address literal.
     pub async fn may_forward(&self, account: &Account, target: Option<&Address>) -> Result<bool> {
-        if self.domain_by_id(account.domain).await?.is_none_or(|domain| domain.external_forwarding) {
+        let domain = self.domain_by_id(account.domain).await?;
+        if !account.has_left && domain.is_none_or(|domain| domain.external_forwarding) {
             return Ok(true);
         }
         let Some(target) = target else { return Ok(false) };

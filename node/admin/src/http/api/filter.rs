@@ -4,7 +4,7 @@
 use axum::Json;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_gateway_delivery::scripts::{FORWARDING_FORBIDDEN, may_redirect, parse_within_budget};
+use sterna_gateway_delivery::scripts::{forwarding_refusal, may_redirect, parse_within_budget};
 use sterna_gateway_sieve::{SIEVE_REDIRECTS, Script};
 use sterna_node_api::{TypedAddress, WithPropagation};
 use sterna_node_jmap::console_script::{
@@ -263,7 +263,7 @@ async fn check_target(state: &ApiState, account: &Account, text: &str) -> ApiRes
         target.map_err(|_| ApiError::invalid(format!("{text:?} is not a mail address")))?.into_inner();
     let directory = &state.directory;
     if !may_redirect(directory, account, Some(&target)).await? {
-        return Err(ApiError::forbidden(FORWARDING_FORBIDDEN));
+        return Err(ApiError::forbidden(forwarding_refusal(account)));
     }
     if directory.may_send_as(account.id, &target).await? {
         return Err(ApiError::invalid(format!("{target} leads back to this account")));
