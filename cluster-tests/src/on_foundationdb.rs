@@ -29,6 +29,13 @@ impl SharedDatabase {
         self.folder.path().join(name)
     }
 
+    /// Returns these options with the sections for a single server, which has no section `[cluster]`.
+    pub fn single_server(&self, options: &Options) -> Options {
+        let metadata = format!("[metadata]\nengine = \"foundationdb\"\n{}", self.database.settings());
+        let settings = format!("{}{metadata}[bodies]\nfolder = {:?}\n", options.settings, self.path("bodies"));
+        Options { settings, ..options.clone() }
+    }
+
     /// Prepares a node. It uses the shared folder unless the options have a section `[bodies]`.
     pub fn node(&self, options: &Options) -> TestServer {
         let mut settings = options.settings.clone();

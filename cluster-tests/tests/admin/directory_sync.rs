@@ -8,15 +8,18 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::{fs, thread};
 
 use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::line_client::LineClient;
+use sterna_cluster_tests::on_foundationdb::SharedDatabase;
 use sterna_cluster_tests::openldap::{BASE, LIMITED_READER, OpenLdap, READER, READER_PASSWORD};
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::{needs, require};
+use sterna_fdb_server::TestDatabase;
 
 use crate::console::script;
 use crate::support::incoming::json;
@@ -244,8 +247,19 @@ fn sync_keeps_what_only_sterna_knows() {
 #[test]
 fn swapped_addresses_keep_mail_aliases_and_groups() {
     require!(needs::program("slapd"));
+    swap_addresses(|options| TestServer::start_with(&[], options));
+}
+
+#[test]
+fn sync_swaps_addresses_on_foundationdb() {
+    require!(needs::program("slapd"));
+    let shared = SharedDatabase::new(TestDatabase::any());
+    swap_addresses(|options| TestServer::start_with(&[], &shared.single_server(options)));
+}
+
+fn swap_addresses(start_server: impl FnOnce(&Options) -> TestServer) {
     let mut ldap = OpenLdap::with_entries(&(user(1, "ann", "") + &user(2, "bob", "")));
-    let server = start(&ldap, &[], "");
+    let server = start_server(&options(&ldap, "interval_seconds = 0"));
     sync(&server);
     mail::deliver(&server, "ann", "for user 1");
     server.cli(&["alias", "add", &address("info"), &address("ann")]);
@@ -260,8 +274,9 @@ fn swapped_addresses_keep_mail_aliases_and_groups() {
     let board = &swapped["groups"][address("board")];
     assert_eq!([&board["members"], &board["owners"]], [&addresses(&["bob"]), &addresses(&["ann"])]);
 
-    // A newcomer takes the address that user 1 gives up.
-    ldap.replace_entries(&(user(1, "cy", "") + &user(2, "ann", "") + &user(3, "bob", "")));
+    // A newcomer takes the address that user 1 gives up. A disabled user without an account has no claim to it.
+    let disabled = user(4, "bob", "userAccountControl: 514\n");
+    ldap.replace_entries(&(user(1, "cy", "") + &user(2, "ann", "") + &user(3, "bob", "") + &disabled));
     assert_eq!(sync(&server), [""; 0]);
     assert_eq!([mail::count(&server, "cy"), mail::count(&server, "bob")], [1, 0]);
     assert_eq!(state(&server)["aliases"], json!({ address("info"): addresses(&["cy"]) }));
@@ -549,6 +564,31 @@ fn another_node_takes_over_the_sync() {
 }
 
 #[test]
+fn nodes_share_the_sources() {
+    require!(needs::program("slapd"));
+    const SOURCES: usize = 20;
+    let ldap = OpenLdap::with_entries(&user(1, "ann", ""));
+    let table = |number| options(&ldap, &format!("interval_seconds = 0\nname = \"s{number}\"")).settings.replace(DOMAIN, &format!("d{number}.test"));
+    let shared = SharedDatabase::new(TestDatabase::any());
+    let nodes: [TestServer; 2] =
+        shared.start(&[], &Options { settings: (0..SOURCES).map(table).collect(), ..Options::default() });
+    let metric = |name: &str| {
+        nodes.each_ref().map(|node| {
+            let (_, metrics) = node.get(Service::Monitoring, "/metrics").expect("the port is open");
+            let start = format!("sterna_background_{name}{{kind=\"directory_sync\"}} ");
+            metrics.lines().find_map(|line| line.strip_prefix(&start)?.parse::<usize>().ok()).expect("the metric")
+        })
+    };
+    wait_for("shards on both nodes", || matches!(metric("shards"), [one @ 1..256, other] if one + other == 256).then_some(()));
+    let admin = ApiCaller::token(&nodes[0]);
+    for number in 0..SOURCES {
+        admin.ok("POST", &format!("/sync/sources/s{number}/runs"), &Value::Null);
+    }
+    let runs = wait_for("all runs", || Some(metric("done_total")).filter(|[one, other]| one + other >= SOURCES));
+    assert!(!runs.contains(&0), "{runs:?}");
+}
+
+#[test]
 fn console_shows_and_approves_a_plan() {
     require!(needs::program("slapd"), script::needs());
     let staff = (0..20).map(|number| user(number, &format!("u{number}"), ""));
@@ -565,8 +605,11 @@ fn weighty_changes_wait_for_approval() {
         user(1, "ann", "") + &(0..count).map(|number| group(number, &lines(number))).collect::<String>()
     };
     let mut ldap = OpenLdap::with_entries(&groups(8));
-    let server = TestServer::start_with(&["root"], &options(&ldap, "interval_seconds = 0"));
+    let server = TestServer::start_with(&["root", "ann", "other"], &options(&ldap, "interval_seconds = 0"));
+    server.cli(&["domain", "add", "other.test"]);
     server.cli(&["account", "role", &address("root"), "--whole-server"]);
+    server.cli(&["account", "role", &address("ann"), "--domains", DOMAIN]);
+    server.cli(&["account", "role", &address("other"), "--domains", "other.test"]);
     sync(&server);
     server.cli(&["group", "add-member", &address("g1"), "guest@elsewhere.test"]);
     let before = state(&server);
@@ -575,6 +618,7 @@ fn weighty_changes_wait_for_approval() {
         (groups(2), Value::Null),
         (without_g1, "edited_group".into()),
         (groups(8) + &user(2, "root", ""), "administrator".into()),
+        (groups(8) + &user(2, "other", ""), "administrator".into()),
     ] {
         ldap.replace_entries(&entries);
         waiting_plan(&server);

@@ -10,9 +10,7 @@ use sterna_fdb_server::TestDatabase;
 use crate::support::{mail, moving};
 
 fn options(shared: &SharedDatabase) -> Options {
-    let metadata = moving::engine("foundationdb") + &shared.database.settings();
-    let settings = format!("[metadata]\n{metadata}[bodies]\nfolder = {:?}\n", shared.path("bodies"));
-    Options { settings, ..Options::default() }
+    shared.single_server(&Options::default())
 }
 
 fn start(shared: &SharedDatabase, accounts: &[&str]) -> TestServer {

@@ -1,7 +1,7 @@
-//! Runs the syncs with LDAP directories, on their intervals and on command. One node runs them all. Other nodes
-//! pass commands on through the stored status.
+//! Runs the syncs with LDAP directories, on their intervals and on command. The nodes share the sources by name,
+//! and pass commands on through the stored status.
 
-use std::collections::{BTreeSet, HashSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -11,12 +11,12 @@ use sterna_node_api::{SyncPreviewView, SyncSourceView};
 use sterna_node_config::LdapSource;
 use sterna_storage_kv::shards::{Duty, Shard, Shards};
 use sterna_storage_stores::auxiliary::sync_status::{SourceStatus, SyncRun, SyncStore, WaitingPlan};
-use sterna_storage_stores::directory::{DIRECTORY_PAGE_ITEMS, LinkKind, Linked};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_stores::directory::{LinkKind, Linked};
+use sterna_storage_types::{Error, Result, Timestamp};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
-use crate::changes::Plan;
+use crate::changes::{Fate, Plan};
 use crate::execute::Provisioner;
 use crate::ldap;
 use crate::plan::{Action, Step};
@@ -24,12 +24,14 @@ use crate::problem::{Problem, Reason};
 use crate::source::{Guard, Source, Wanted};
 use crate::status::{finished_run, first_steps, is_scim, plan_view, problem_view, source_view, waiting_plan};
 
-/// How often each node reads the status of a source.
-const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// Longest time for which a node relies on its watch of a source's status.
+const CHECK_INTERVAL: Duration = Duration::from_secs(30);
+/// Shortest wait for a run that is not due yet. The store clock may advance in steps.
+const SHORTEST_WAIT: Duration = Duration::from_millis(200);
+/// Delay after an error of the store.
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 /// Steps, and problems, that the preview of a sync lists.
 const PREVIEW_ITEMS: usize = 10_000;
-/// The job whose shard decides which node runs the syncs.
-const JOB: &str = "directory sync";
 
 const LAST_SUCCESS: &str = "sterna_sync_last_success_timestamp_seconds";
 const FAILED: &str = "sterna_sync_failed";
@@ -149,7 +151,7 @@ impl SyncService {
         })
     }
 
-    /// Runs the syncs while this node has the duty, and publishes their status as metrics.
+    /// Runs the syncs whose shards this node owns, and publishes the status of all as metrics.
     pub async fn run(self, shards: Shards) {
         let mut loops = Vec::new();
         for source in &self.0.sources {
@@ -185,51 +187,62 @@ impl SyncService {
     }
 
     async fn follow(&self, source: &LdapSource, shards: &Shards) {
+        let shard = Shard::of_job(&format!("directory sync {}", source.sync.name));
         loop {
+            let is_owner = shards.owned().contains(shard);
             tokio::select! {
-                checked = Box::pin(self.run_if_due(source, shards)) => if let Err(error) = checked {
+                result = Box::pin(self.run_or_wait(source, shards, is_owner)) => if let Err(error) = result {
                     tracing::debug!(%error, "cannot read or write the status of a sync, will retry");
+                    tokio::time::sleep(RETRY_DELAY).await;
                 },
-                () = duty_lost(shards) => {}
+                () = owner_changed(shards, shard, is_owner) => {}
             }
-            tokio::time::sleep(CHECK_INTERVAL).await;
         }
     }
 
-    async fn run_if_due(&self, source: &LdapSource, shards: &Shards) -> Result<()> {
-        let name = &source.sync.name;
-        let status = self.store().get(name).await?;
+    /// Runs the sync if it is due on this node. Otherwise waits until it may be due, or its status changes.
+    async fn run_or_wait(&self, source: &LdapSource, shards: &Shards, is_owner: bool) -> Result<()> {
+        let (status, changed) = self.store().watch(&source.sync.name).await?;
         publish(&status);
-        if !shards.owned().contains(Shard::of_job(JOB)) {
-            return Ok(());
-        }
-        let now = self.store().now().await?;
-        let interval = Duration::from_secs(source.sync.interval_seconds);
-        let is_due =
-            !interval.is_zero() && status.began_in_store.is_none_or(|began| now.since(began) >= interval);
-        if is_due || status.requested > status.served {
-            let (run, waiting) = match Box::pin(self.run_once(source, status.approved.as_deref())).await {
-                Ok(result) => result,
-                Err(reason) => {
-                    tracing::warn!(source = name, reason, "directory sync failed");
-                    (finished_run(0, &[], Some(&reason)), None)
-                }
-            };
-            let finish = self.store().update(name, |stored, _| {
-                stored.began_in_store = Some(now);
-                stored.served = status.requested;
-                stored.last_run = Some(run.clone());
-                // An approval that has arrived during the run is for the next one.
-                if run.failure.is_none() && stored.approved == status.approved {
-                    stored.approved = None;
-                    stored.waiting.clone_from(&waiting);
-                    stored.last_success = stored.last_success.max(waiting.is_none().then_some(run.at));
-                }
-            });
-            publish(&finish.await?);
-            Duty::DirectorySync.count_done(1);
+        let mut wait = CHECK_INTERVAL;
+        if is_owner {
+            let now = self.store().now().await?;
+            let interval = Duration::from_secs(source.sync.interval_seconds);
+            if !interval.is_zero() {
+                let elapsed = status.began_in_store.map_or(interval, |began| now.since(began));
+                wait = wait.min(interval.saturating_sub(elapsed));
+            }
+            if wait.is_zero() || status.requested > status.served {
+                return self.run_and_record(source, &status, now).await;
+            }
         }
         shards.caught_up(Instant::now());
+        tokio::time::timeout(wait.max(SHORTEST_WAIT), changed).await.unwrap_or(Ok(()))
+    }
+
+    /// Runs the sync, and stores its result. `status` was read at `now`, by the store clock.
+    async fn run_and_record(&self, source: &LdapSource, status: &SourceStatus, now: Timestamp) -> Result<()> {
+        let name = &source.sync.name;
+        let (run, waiting) = match Box::pin(self.run_once(source, status.approved.as_deref())).await {
+            Ok(result) => result,
+            Err(reason) => {
+                tracing::warn!(source = name, reason, "directory sync failed");
+                (finished_run(0, &[], Some(&reason)), None)
+            }
+        };
+        Duty::DirectorySync.count_done(1);
+        let finish = self.store().update(name, |stored, _| {
+            stored.began_in_store = Some(now);
+            stored.served = status.requested;
+            stored.last_run = Some(run.clone());
+            // An approval that has arrived during the run is for the next one.
+            if run.failure.is_none() && stored.approved == status.approved {
+                stored.approved = None;
+                stored.waiting.clone_from(&waiting);
+                stored.last_success = stored.last_success.max(waiting.is_none().then_some(run.at));
+            }
+        });
+        publish(&finish.await?);
         Ok(())
     }
 
@@ -272,40 +285,37 @@ impl SyncService {
         let left_out = left_out(&source, &wanted);
         let mut plan = self.provisioner().plan(&source, wanted).await.map_err(text)?;
         let managed = directory.count_links(&source.name, LinkKind::Account).await.map_err(text)?;
-        let administrators = Box::pin(self.wider_administrators(&source)).await.map_err(text)?;
-        let is_weighty = |step: &Step| {
-            matches!(step.action, Action::Adopt | Action::Rename | Action::Suspend | Action::Resume)
-        };
-        for change in &plan.changes {
-            if administrators.contains(&change.edit.link.object) && change.steps.iter().any(is_weighty) {
-                plan.concerns.push(Reason::Administrator.of(&change.label, &change.address));
-            }
-        }
+        let administrators = Box::pin(self.changed_administrators(&source, &plan)).await.map_err(text)?;
+        plan.concerns.extend(administrators);
         let summary = waiting_plan(plan.id(), plan.changed_accounts(), managed, &plan.steps());
         let guard = Guard { percent: ldap.sync.max_changes_percent };
         let is_small = guard.allows(summary.changed, managed) && guard.allows(plan.changed_groups(), groups);
         Ok(Review { needs_approval: !is_small || !plan.concerns.is_empty(), plan, summary, left_out })
     }
 
-    /// Returns the accounts that administer the server, or a domain that is not the source's.
-    async fn wider_administrators(&self, source: &Source) -> Result<HashSet<Linked>> {
+    /// Returns a concern for each account that the plan adopts, renames, suspends or resumes, and that administers
+    /// the server or a domain that is not the source's.
+    async fn changed_administrators(&self, source: &Source, plan: &Plan) -> Result<Vec<Problem>> {
         let directory = self.provisioner().directory();
         let mut own = BTreeSet::new();
         for name in &source.domains {
             own.extend(directory.domain(name).await?.map(|domain| domain.id));
         }
-        let mut found = HashSet::new();
-        let mut after = None;
-        loop {
-            let roles = directory.admin_roles(after, DIRECTORY_PAGE_ITEMS).await?;
-            let Some((last, _)) = roles.last() else { return Ok(found) };
-            after = Some(*last);
-            for (account, role) in roles {
-                found.extend(
-                    (role.server || !role.domains.is_subset(&own)).then_some(Linked::Account(account)),
-                );
+        let is_weighty = |step: &Step| {
+            matches!(step.action, Action::Adopt | Action::Rename | Action::Suspend | Action::Resume)
+        };
+        let mut concerns = Vec::new();
+        for change in &plan.changes {
+            if let (Fate::Kept, Linked::Account(account)) = (change.fate, change.edit.link.object)
+                && change.steps.iter().any(is_weighty)
+            {
+                let role = directory.effective_admin_role(account).await?;
+                if role.server || !role.domains.is_subset(&own) {
+                    concerns.push(Reason::Administrator.of(&change.label, &change.address));
+                }
             }
         }
+        Ok(concerns)
     }
 }
 
@@ -330,16 +340,12 @@ fn source_of(ldap: &LdapSource) -> Source {
     Source { name: ldap.sync.name.clone(), domains: ldap.connection.domains.clone(), creates_inactive: false }
 }
 
-/// Waits until the duty has passed from this node to another.
-async fn duty_lost(shards: &Shards) {
+/// Waits until this node has gained the shard, or has lost it if it `is_owner`.
+async fn owner_changed(shards: &Shards, shard: Shard, is_owner: bool) {
     let mut owned = shards.owned();
-    loop {
-        let had_duty = owned.contains(Shard::of_job(JOB));
+    while owned.contains(shard) == is_owner {
         shards.changed_from(owned).await;
         owned = shards.owned();
-        if had_duty && !owned.contains(Shard::of_job(JOB)) {
-            return;
-        }
     }
 }
 

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, KeyRange, KeyWriter, RangeOptions, Transaction};
+use sterna_storage_kv::{Database, KeyRange, KeyWriter, RangeOptions, Transaction, Watch};
 use sterna_storage_types::{OperationId, Result, Timestamp};
 
 /// Checks of this module's decoders.
@@ -119,6 +119,13 @@ impl SyncStore {
     /// Like [`SyncStore::find`], with an empty status if none is stored.
     pub async fn get(&self, name: &str) -> Result<SourceStatus> {
         Ok(self.find(name).await?.unwrap_or_else(|| empty(name)))
+    }
+
+    /// Like [`SyncStore::get`], and returns a watch that completes once the status may have changed.
+    pub async fn watch(&self, name: &str) -> Result<(SourceStatus, Watch)> {
+        let mut tx = self.database.begin();
+        let status = read(&mut tx, name).await?.unwrap_or_else(|| empty(name));
+        Ok((status, tx.watch(&key(name)).await?))
     }
 
     /// Lists all sources, sorted by name.

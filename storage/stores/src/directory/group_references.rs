@@ -4,8 +4,8 @@
 
 use std::collections::HashSet;
 
-use sterna_storage_kv::RangeOptions;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{Address, DomainId, Error, Result};
 
 use super::group::{AddressGroup, GroupRecord};
@@ -13,6 +13,9 @@ use super::group_members::{GroupMember, GroupMemberRecord};
 use super::keys;
 use super::revision::Precondition;
 use super::store::{Directory, next_batch};
+
+/// Members of a group that cost as much to read as the search for one address among them.
+const MEMBERS_PER_SEARCH: usize = 20;
 
 /// The spellings of one address: in any case, in any alias domain, and with any `+detail`.
 pub(super) struct Spellings<'d> {
@@ -43,20 +46,36 @@ impl<'d> Spellings<'d> {
         }
         Ok(found)
     }
+}
 
-    /// Returns the spellings among the members of a group.
-    async fn among_members(&self, group: &AddressGroup) -> Result<Vec<Address>> {
-        let mut tx = self.directory.shared.database.begin();
-        let mut similar = Vec::new();
-        for next in ['@', '+'].into_iter().filter(|_| group.members > 0) {
-            let start = format!("{}{next}", self.local_part);
-            let range = keys::group_members_starting(group.domain, group.id, &start);
-            for (_, value) in tx.range(range, RangeOptions::SNAPSHOT).collect().await? {
-                similar.push(GroupMember::from(GroupMemberRecord::decode(&value)?).address);
+/// Returns the members of a group whose local part is one of `local_parts`, with or without a `+detail`.
+async fn similar_members(
+    tx: &mut Transaction,
+    group: &AddressGroup,
+    local_parts: &HashSet<&str>,
+) -> Result<Vec<Address>> {
+    let mut ranges = Vec::new();
+    if group.members as usize > MEMBERS_PER_SEARCH * local_parts.len() {
+        for local_part in local_parts {
+            for next in ['@', '+'] {
+                ranges.push(keys::group_members_starting(group.domain, group.id, &format!("{local_part}{next}")));
             }
         }
-        self.among(&similar).await
+    } else if group.members > 0 {
+        ranges.push(keys::group_members(group.domain, group.id, None));
     }
+    let mut similar = Vec::new();
+    for range in ranges {
+        for (_, value) in tx.range(range, RangeOptions::SNAPSHOT).collect().await? {
+            let address = GroupMember::from(GroupMemberRecord::decode(&value)?).address;
+            let whole = keys::folded(address.local_part());
+            let base = whole.split_once('+').map_or(whole.as_str(), |(base, _)| base);
+            if (local_parts.contains(whole.as_str()) || local_parts.contains(base)) && !similar.contains(&address) {
+                similar.push(address);
+            }
+        }
+    }
+    Ok(similar)
 }
 
 /// The places at which a group names an address, each with the spellings that it uses.
@@ -74,7 +93,17 @@ pub(super) struct GroupPlaces {
 impl Directory {
     /// Returns the groups of all domains that name an address, as they are stored.
     pub(super) async fn places_in_groups(&self, spellings: &Spellings<'_>) -> Result<Vec<GroupPlaces>> {
+        Ok(self.places_of_each(std::slice::from_ref(spellings)).await?.pop().unwrap_or_default())
+    }
+
+    /// Like [`Self::places_in_groups`], for each of several addresses. Reads the groups once.
+    pub(super) async fn places_of_each(&self, addresses: &[Spellings<'_>]) -> Result<Vec<Vec<GroupPlaces>>> {
+        let mut local_parts = HashSet::new();
         let mut found = Vec::new();
+        for spellings in addresses {
+            local_parts.insert(spellings.local_part.as_str());
+            found.push(Vec::new());
+        }
         let mut rest = keys::all_groups();
         loop {
             let pairs = next_batch(&mut self.shared.database.begin(), &mut rest).await?;
@@ -83,19 +112,22 @@ impl Directory {
             }
             for (_, value) in pairs {
                 let group = AddressGroup::from(GroupRecord::decode(&value)?);
-                let owners = spellings.among(&group.owners).await?;
-                let senders = spellings.among(&group.named_senders).await?;
-                let members = spellings.among_members(&group).await?;
-                if !(owners.is_empty() && senders.is_empty() && members.is_empty()) {
-                    found.push(GroupPlaces {
-                        group: group.address,
-                        id: group.id,
-                        is_only_owner: owners.len() == group.owners.len(),
-                        domain: group.domain,
-                        owners,
-                        senders,
-                        members,
-                    });
+                let similar = similar_members(&mut self.shared.database.begin(), &group, &local_parts).await?;
+                for (spellings, places) in addresses.iter().zip(&mut found) {
+                    let owners = spellings.among(&group.owners).await?;
+                    let senders = spellings.among(&group.named_senders).await?;
+                    let members = spellings.among(&similar).await?;
+                    if !(owners.is_empty() && senders.is_empty() && members.is_empty()) {
+                        places.push(GroupPlaces {
+                            group: group.address.clone(),
+                            id: group.id,
+                            is_only_owner: owners.len() == group.owners.len(),
+                            domain: group.domain,
+                            owners,
+                            senders,
+                            members,
+                        });
+                    }
                 }
             }
         }

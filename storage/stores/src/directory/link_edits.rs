@@ -14,6 +14,7 @@ use super::alias_removal::remove_alias;
 use super::change_log::{self, CacheKey};
 use super::domain::domain_in;
 use super::group::{self, AddressGroup, GroupRecord};
+use super::group_references::Spellings;
 use super::linked::Linked;
 use super::links::{self, Link};
 use super::model::Account;
@@ -23,6 +24,8 @@ use super::rename::readdress;
 use super::store::{Directory, encode_bounded, next_batch};
 use super::{keys, revocation};
 
+/// Renamed accounts for which the groups are read once.
+const RENAME_BATCH: usize = 100;
 /// Renamed accounts whose places in groups are updated at the same time.
 const CONCURRENT_RENAMES: usize = 32;
 
@@ -125,12 +128,8 @@ impl Directory {
             if pairs.is_empty() {
                 return Ok(());
             }
-            for pairs in pairs.chunks(CONCURRENT_RENAMES) {
-                let mut updates = Vec::new();
-                for (_, value) in pairs {
-                    updates.push(Box::pin(self.update_groups(PendingRename::decode(value)?)));
-                }
-                try_join_all(updates).await?;
+            for pairs in pairs.chunks(RENAME_BATCH) {
+                Box::pin(self.update_groups(pairs)).await?;
                 self.change(async |tx| {
                     let mut touched = Vec::new();
                     for (key, _) in pairs {
@@ -143,9 +142,26 @@ impl Directory {
         }
     }
 
-    async fn update_groups(&self, rename: PendingRename) -> Result<()> {
-        let Some(account) = self.account(rename.account).await? else { return Ok(()) };
-        self.replace_in_groups(rename.old_domain, &rename.old, Some(&account.address)).await
+    /// Updates the groups for the [`PendingRename`] in each pair's value.
+    async fn update_groups(&self, pairs: &[(Bytes, Bytes)]) -> Result<()> {
+        let mut old = Vec::new();
+        let mut new = Vec::new();
+        for (_, value) in pairs {
+            let rename = PendingRename::decode(value)?;
+            if let Some(account) = self.account(rename.account).await? {
+                old.push(Spellings::new(self, rename.old_domain, &rename.old));
+                new.push(account.address.clone());
+            }
+        }
+        let found: Vec<_> = self.places_of_each(&old).await?.into_iter().zip(new).collect();
+        for renames in found.chunks(CONCURRENT_RENAMES) {
+            let mut updates = Vec::new();
+            for (places, address) in renames {
+                updates.push(Box::pin(self.replace_places(places, Some(address))));
+            }
+            try_join_all(updates).await?;
+        }
+        Ok(())
     }
 }
 
