@@ -60,7 +60,7 @@ def entra_users() -> None:
     same([receivers("ann@entra.example"), receivers("sales@entra.example")], [[address], [address]])
 
     # A user in the recycle bin gets the object's id in front of its name.
-    bob = entra.add_user("bob@entra.example", active="True")
+    bob = entra.add_user("bob@entra.example", active="True", externalId="0c1b7a52-3f0e-4b7e-9d53-5d0e6e1c2a90")
     recycled = {"op": "Replace", "path": "userName", "value": "0c1b7a523f0e4b7ebob@entra.example"}
     same(entra.patch(200, bob, {"op": "Replace", "path": "active", "value": "False"}, recycled)["active"], False)
     same(account("bob@entra.example")["enabled"], False)
@@ -119,6 +119,9 @@ def okta() -> None:
     user = okta.call(200, "GET", paths[1])
     okta.call(200, "PUT", paths[1], {**user, "displayName": "Una", "active": False})
     same(account("user0@okta.example")["enabled"], False)
+    # A new person with this name would cause the same request, so an administrator confirms the return.
+    okta.set_active(409, paths[1], True)
+    api("PATCH", "/accounts/user0@okta.example", {"enabled": True})
     okta.set_active(200, paths[1], True)
     same([account("user0@okta.example")[field] for field in ["enabled", "name"]], [True, "Una"])
 

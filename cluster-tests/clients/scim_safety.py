@@ -78,6 +78,50 @@ def leavers() -> None:
     provider.call(404, "GET", cid)
 
 
+def newcomers() -> None:
+    provider = Provider.of_new_customer("new.example")
+    # No id, Entra ID's mail nickname, and an id of Okta. Each provider finds the leaver by name, and activates it.
+    for name, known in [("ann", {}), ("bob", {"externalId": "bob"}), ("cid", {"externalId": "00u1234567le5T6Aj0h7"})]:
+        address = f"{name}@new.example"
+        user = provider.add_user(name, **known)
+        provider.set_active(200, user, False)
+        assert "enable the account" in provider.set_active(409, user, True)["detail"]
+        provider.call(409, "PUT", user, {"userName": name, "active": True, **known})
+        provider.call(409, "PUT", user, {"userName": name, "active": True, "externalId": SECOND_ID})
+        same([account(address)["enabled"], provider.call(200, "GET", user)["active"]], [False, False])
+    assert "cid@new.example is the account of a user that has left" in json.dumps(api("GET", "/sync/sources"))
+
+    # An administrator decides that Ann has returned, and that Bob is new.
+    for name, method, body, is_same in [("ann", "PATCH", {"enabled": True}, True), ("bob", "DELETE", None, False)]:
+        address = f"{name}@new.example"
+        before = account(address)["id"]
+        api(method, f"/accounts/{address}", body)
+        provider.set_active(200, "/Users/" + provider.find("/Users", f'userName eq "{name}"')[0]["id"], True)
+        same([account(address)["enabled"], account(address)["id"] == before], [True, is_same])
+
+    # The newcomer arrives before the leaver's suspension.
+    dan = provider.add_user("dan", externalId=FIRST_ID)
+    provider.call(200, "PUT", dan, {"userName": "dan"})
+    assert "release" in provider.call(409, "PUT", dan, {"userName": "dan", "externalId": SECOND_ID})["detail"]
+    api("DELETE", "/accounts/dan@new.example/source")
+    provider.call(200, "PUT", dan, {"userName": "dan", "externalId": SECOND_ID})
+    provider.set_active(200, dan, False)
+    provider.call(409, "PUT", dan, {"userName": "dan", "active": True})
+    provider.set_active(200, dan, True)
+    same(account("dan@new.example")["enabled"], True)
+
+
+def trusted_names() -> None:
+    provider = Provider.of_new_customer("trusted.example")
+    ann = provider.add_user("ann")
+    before = account("ann@trusted.example")["id"]
+    provider.set_active(200, ann, False)
+    provider.set_active(200, ann, True)
+    provider.call(204, "DELETE", ann)
+    provider.add_user("ann", externalId=FIRST_ID)
+    same([account("ann@trusted.example")[field] for field in ["id", "enabled"]], [before, True])
+
+
 def leavers_with_changed_aliases() -> None:
     provider = Provider.of_new_customer("offboard.example", "sold.example")
     emails = [{"value": address} for address in ["ann@offboard.example", "sales@offboard.example", "ceo@sold.example"]]
@@ -97,7 +141,7 @@ def leavers_with_changed_aliases() -> None:
 def restored_leavers() -> None:
     provider = Provider.of_new_customer("restore.example")
     ann = provider.add_user("ann")
-    bob = provider.add_user("bob")
+    bob = provider.add_user("bob", externalId=FIRST_ID)
     for name in ["ann", "bob"]:
         api("DELETE", f"/accounts/{name}@restore.example")
     provider.call(204, "DELETE", ann)
@@ -184,6 +228,14 @@ def rights() -> None:
     one.set_active(403, itself, False)
     one.patch(403, itself, {"op": "replace", "path": "userName", "value": "other"})
     same([account(f"{name}@one.example")["enabled"] for name in ["ann", "it"]], [True, True])
+
+    # An account that has moved to another customer is out of reach, and so is that customer's alias.
+    eve = one.add_user("eve")
+    api("POST", "/accounts/eve@one.example/rename", {"address": "eve@two.example"})
+    assert "two.example" not in one.set_active(403, eve, False)["detail"]
+    one.call(403, "DELETE", eve)
+    one.add_user("fay", emails=[{"value": "fay@one.example"}, {"value": "billing@two.example"}])
+    same([account("eve@two.example")["enabled"], receivers("billing@two.example")], [True, []])
 
     # A token for one of two domains must not read the users of the other.
     narrow = Provider("one.example", new_token("it@one.example", domains=["one.example"]))

@@ -5,21 +5,32 @@ use std::fs;
 use serde_json::json;
 use sterna_cluster_tests::host::free_port;
 use sterna_cluster_tests::line_client::LineClient;
+use sterna_cluster_tests::on_foundationdb::SharedDatabase;
 use sterna_cluster_tests::programs::{python, run};
 use sterna_cluster_tests::server::{DOMAIN, Options, Service, TestServer};
 use sterna_cluster_tests::test_env::print_uncaptured;
 use sterna_cluster_tests::{needs, require};
+use sterna_fdb_server::TestDatabase;
 
-/// Starts a server with further settings of `[scim]`. Returns it with its HTTPS port.
-fn start(scim: &str) -> (TestServer, u16) {
+/// Returns the options of a server with further settings of `[scim]`, and its HTTPS port.
+fn options(scim: &str) -> (Options, u16) {
     let https = free_port();
     let settings = format!("[public]\nhttps = [\"127.0.0.1:{https}\"]\n[scim]\npublic = true\n{scim}");
-    (TestServer::start_with(&[], &Options { settings, ..Options::default() }), https)
+    (Options { settings, ..Options::default() }, https)
+}
+
+fn start(scim: &str) -> (TestServer, u16) {
+    let (options, https) = options(scim);
+    (TestServer::start_with(&[], &options), https)
 }
 
 /// Runs these scenarios of a script against a new server, and returns what it prints.
 fn run_script(scim: &str, script: &str, scenarios: &[&str]) -> String {
     let (server, https) = start(scim);
+    run_against(&server, https, script, scenarios)
+}
+
+fn run_against(server: &TestServer, https: u16, script: &str, scenarios: &[&str]) -> String {
     let setup = json!({
         "http": server.port(Service::Http),
         "https": https,
@@ -35,8 +46,9 @@ fn run_script(scim: &str, script: &str, scenarios: &[&str]) -> String {
 #[test]
 fn scim2_tester_passes_every_check() {
     require!(needs::python_module("scim2_tester"));
-    // The tester deletes every user that it creates.
-    let printed = run_script("max_suspensions_percent = 100\n", "scim_conformance.py", &[]);
+    // The tester deletes every user that it creates, and gives its users random ids.
+    let settings = "max_suspensions_percent = 100\ntrust_user_names = [\"tester.example\"]\n";
+    let printed = run_script(settings, "scim_conformance.py", &[]);
     assert!(printed.contains("SUCCESS"), "{printed}");
     print_uncaptured(printed.trim());
 }
@@ -55,6 +67,24 @@ fn scim_leavers_lose_access_and_keep_mail() {
         "scim_safety.py",
         &["leavers", "leavers_with_changed_aliases", "restored_leavers", "concurrent_requests"],
     );
+}
+
+#[test]
+fn scim_newcomer_never_gets_mailbox_of_leaver() {
+    require!(needs::program("python3"));
+    let (mut server, https) = start("");
+    run_against(&server, https, "scim_safety.py", &["newcomers"]);
+    server.restart_with("[scim]\n", "[scim]\ntrust_user_names = [\"trusted.example\"]\n");
+    run_against(&server, https, "scim_safety.py", &["trusted_names"]);
+}
+
+#[test]
+fn scim_serves_users_and_groups_on_foundationdb() {
+    require!(needs::program("python3"));
+    let shared = SharedDatabase::new(TestDatabase::any());
+    let (options, https) = options("");
+    let server = TestServer::start_with(&[], &shared.single_server(&options));
+    run_against(&server, https, "scim_providers.py", &["entra_groups", "authentik"]);
 }
 
 #[test]

@@ -114,6 +114,8 @@ pub struct ApiServices {
     pub trusted_networks: Vec<Network>,
     /// Share of its users that a SCIM provider may suspend within an hour without approval.
     pub scim_suspensions_percent: u8,
+    /// Domains whose SCIM providers never give a user's name to another person.
+    pub scim_trusted_names: Vec<DomainName>,
     /// Shortest password that may be set, in characters.
     pub password_characters: usize,
     /// Whether accounts may log in with a password.

@@ -23,10 +23,9 @@ impl Endpoint {
         let mut changes = 0;
         // The link is left from an interrupted request, or from a deleted user that returns.
         if let Some((id, link)) = self.orphan_at(USER, &address).await?
-            && link.data == entry.data
             && match link.is_gone {
-                true => new.text("externalId").is_some_and(is_generated),
-                false => link.is_active == is_active,
+                true => self.is_same_person(&link, &entry),
+                false => link.data == entry.data && link.is_active == is_active,
             }
         {
             if link.is_gone && is_active {
@@ -56,7 +55,13 @@ impl Endpoint {
         let mut entry = self.entry(id, new).await?;
         let changes = match (active.unwrap_or(was_active), &link, &holder) {
             (true, ..) => {
-                check_same_person(link.as_ref().filter(|_| holder.is_some()), &entry)?;
+                if let (Some(link), Some(holder)) = (&link, &holder) {
+                    self.check_person(link, holder, &entry)?;
+                    // A request without `externalId` must not clear the way for another one.
+                    if entry.data.is_empty() {
+                        entry.data.clone_from(&link.data);
+                    }
+                }
                 let is_renamed =
                     old.unique_name() != new.unique_name() && self.entry(id, &old).await?.address.is_none();
                 let named = self.home_address(new.unique_name()).filter(|_| is_renamed || holder.is_none());
@@ -111,6 +116,35 @@ impl Endpoint {
         self.store.delete(USER, user.id).await?;
         self.note(document(USER, user)?.unique_name(), changes, None).await;
         Ok(())
+    }
+
+    /// Returns whether an entry is known to be the person for which a link was stored.
+    fn is_same_person(&self, link: &Link, entry: &Entry) -> bool {
+        self.state.scim_trusted_names.contains(&self.home.name) || (link.data == entry.data && is_generated(&link.data))
+    }
+
+    /// Fails if an active user may be another person than its account's. Providers match users by `userName`, so
+    /// a new person with a leaver's name arrives as a change of the leaver. An administrator confirms a return
+    /// by enabling the account.
+    fn check_person(&self, link: &Link, holder: &Holder, entry: &Entry) -> Result<(), ScimError> {
+        let address = &holder.address;
+        let text = if self.is_same_person(link, entry) {
+            return Ok(());
+        } else if !link.is_active && !holder.is_enabled {
+            format!(
+                "{address} is the account of a user that has left, and no generated externalId shows that this is the \
+                 same person. If it is, enable the account in Sterna. For a new person, delete the old account. Then \
+                 repeat the request"
+            )
+        } else if link.is_active && is_generated(&link.data) && !entry.data.is_empty() {
+            format!(
+                "{address} is the account of a user with another externalId. If this is the same person, release the \
+                 account in Sterna. For a new person, delete the old account. Then repeat the request"
+            )
+        } else {
+            return Ok(());
+        };
+        Err(ScimError::in_use(text))
     }
 
     /// Returns the entry of an active user. Its address is the first one in the caller's domains: among `emails`,
@@ -189,30 +223,10 @@ fn no_address(user: &Document) -> ScimError {
     ScimError::invalid_value(format!("{} has no address in the domains of this token", user.unique_name()))
 }
 
-/// Fails if a suspended user comes back with another `externalId`. Providers match users by `userName`, so a new
-/// person with a leaver's name arrives as a change of the leaver.
-fn check_same_person(link: Option<&Link>, entry: &Entry) -> Result<(), ScimError> {
-    match link {
-        Some(link)
-            if !link.is_active
-                && !link.data.is_empty()
-                && !entry.data.is_empty()
-                && link.data != entry.data =>
-        {
-            Err(ScimError::in_use(format!(
-                "{} has left, and had another externalId. For a new person, delete the old account, or rename and \
-                 release it. For the same person, release the account and resume it",
-                entry.label
-            )))
-        }
-        _ => Ok(()),
-    }
-}
-
-/// Returns whether an `externalId` looks generated, like a UUID. Entra ID may send the mail nickname instead, which
-/// the next person with the address has too.
-fn is_generated(id: &str) -> bool {
-    id.len() >= 20
-        && id.bytes().all(|octet| octet.is_ascii_alphanumeric() || octet == b'-')
-        && id.bytes().filter(u8::is_ascii_digit).count() >= 5
+/// Returns whether an `externalId` is a UUID or a hash. Entra ID may send the mail nickname instead, which the next
+/// person with the address has too. Okta's ids have another form and must not count: Okta reactivates the user that
+/// it finds by name, and need not send the new person's id.
+fn is_generated(id: &[u8]) -> bool {
+    let digits = id.iter().filter(|octet| octet.is_ascii_hexdigit()).count();
+    digits >= 32 && id.iter().all(|octet| octet.is_ascii_hexdigit() || *octet == b'-')
 }

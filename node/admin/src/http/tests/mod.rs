@@ -156,6 +156,7 @@ impl Server {
             calendar_host: None,
             trusted_networks: Vec::new(),
             scim_suspensions_percent: 10,
+            scim_trusted_names: Vec::new(),
             password_characters: 12,
             console_passwords: true,
             token: Secret::new(TOKEN.to_owned()),
