@@ -188,6 +188,7 @@ def concurrent_requests() -> None:
 def rights() -> None:
     one = Provider.of_new_customer("one.example", "one-2.example")
     two = Provider.of_new_customer("two.example")
+    Provider.of_new_customer("calm.example").add_user("ann")
     ann = one.add_user("ann")
     same(two.call(200, "GET", "/Users")["totalResults"], 0)
     same(two.find("/Users", 'userName eq "ann"'), [])

@@ -32,7 +32,8 @@ impl SharedDatabase {
     /// Returns these options with the sections for a single server, which has no section `[cluster]`.
     pub fn single_server(&self, options: &Options) -> Options {
         let metadata = format!("[metadata]\nengine = \"foundationdb\"\n{}", self.database.settings());
-        let settings = format!("{}{metadata}[bodies]\nfolder = {:?}\n", options.settings, self.path("bodies"));
+        let settings =
+            format!("{}{metadata}[bodies]\nfolder = {:?}\n", options.settings, self.path("bodies"));
         Options { settings, ..options.clone() }
     }
 

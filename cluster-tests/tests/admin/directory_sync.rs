@@ -324,22 +324,29 @@ fn only_the_followed_entry_opens_an_account() {
     let search = format!("search_base = \"{BASE}\"\nsearch_filter = \"(mail={{address}})\"\n");
     let by_dn = format!("user = \"uid={{local}},ou=people,{BASE}\"\n");
     let person = |number: usize, id: &str| user(number, &format!("u{number}"), id);
-    let staff: String = (1..=3).map(|number| person(number, &format!("employeeNumber: {number}\n"))).collect();
+    let staff: String =
+        (1..=3).map(|number| person(number, &format!("employeeNumber: {number}\n"))).collect();
     // The newcomers have the DNs and addresses of users 2 and 3. One has another id, and one has none.
     let later = person(1, "employeeNumber: 1\n") + &person(2, "employeeNumber: 4\n") + &person(3, "");
     for login in [by_dn.as_str(), "user = \"{address}\"\n", search.as_str()] {
         let mut ldap = OpenLdap::with_entries(&staff);
-        let table = format!("interval_seconds = 0\nuser_base = \"{BASE}\"\nid_attributes = [\"employeeNumber\"]");
+        let table =
+            format!("interval_seconds = 0\nuser_base = \"{BASE}\"\nid_attributes = [\"employeeNumber\"]");
         let mut options = options(&ldap, &table);
         options.settings = options.settings.replace(&search, login);
         let server = TestServer::start_with(&[], &options);
         sync(&server);
-        let app_passwords = ["u1", "u2"]
-            .map(|local| (local, json(&server, &["account", "app-password", &address(local), "--add", "phone"])));
+        let app_passwords = ["u1", "u2"].map(|local| {
+            (local, json(&server, &["account", "app-password", &address(local), "--add", "phone"]))
+        });
         ldap.replace_entries(&later);
-        assert_eq!(["u1", "u2", "u3"].map(|local| accepts(&server, local, PASSWORD)), [true, false, false], "{login}");
-        let accepted =
-            app_passwords.map(|(local, app)| accepts(&server, local, app["password"].as_str().expect("text")));
+        assert_eq!(
+            ["u1", "u2", "u3"].map(|local| accepts(&server, local, PASSWORD)),
+            [true, false, false],
+            "{login}"
+        );
+        let accepted = app_passwords
+            .map(|(local, app)| accepts(&server, local, app["password"].as_str().expect("text")));
         assert_eq!(accepted, [true, false], "{login}");
     }
 }
@@ -357,7 +364,10 @@ fn user_past_its_end_date_is_suspended() {
     // Never, in both forms; in the year 2234; in the year 2022.
     ldap.replace_entries(&staff([0, i64::MAX, 200_000_000_000_000_000, 133_000_000_000_000_000]));
     sync(&server);
-    assert_eq!(["u0", "u1", "u2", "u3"].map(|local| account(&server, local)["enabled"] == true), [true, true, true, false]);
+    assert_eq!(
+        ["u0", "u1", "u2", "u3"].map(|local| account(&server, local)["enabled"] == true),
+        [true, true, true, false]
+    );
 }
 
 #[test]
@@ -371,18 +381,29 @@ fn leavers_forward_no_mail_to_other_systems() {
     let staff = |more: &str| user(1, "ann", more) + &user(2, "bob", more) + &user(3, "cy", "");
     let mut ldap = OpenLdap::with_entries(&staff(""));
     let name_server = Some(names.address());
-    let options = Options { name_server, outbound_port: Some(port), ..options(&ldap, "interval_seconds = 0") };
+    let options =
+        Options { name_server, outbound_port: Some(port), ..options(&ldap, "interval_seconds = 0") };
     let server = TestServer::start_with(&[], &options);
     sync(&server);
     let forward = |local: &str, to: &str| {
-        server.cli(&["account", "set", &address(local), "--forward", &format!("{to},{}", address("boss")), "--no-copy"]);
+        server.cli(&[
+            "account",
+            "set",
+            &address(local),
+            "--forward",
+            &format!("{to},{}", address("boss")),
+            "--no-copy",
+        ]);
     };
     server.add_account("boss");
     forward("ann", "ann@far.test");
     forward("cy", "cy@far.test");
     server.cli(&["account", "set", &address("cy"), "--disable"]);
     let file = server.data().join("script");
-    let actions = format!("notify \"mailto:pager@far.test\"; redirect \"bob@far.test\"; redirect \"{}\";", address("boss"));
+    let actions = format!(
+        "notify \"mailto:pager@far.test\"; redirect \"bob@far.test\"; redirect \"{}\";",
+        address("boss")
+    );
     fs::write(&file, format!("require \"enotify\"; {actions}")).expect("a writable folder");
     server.cli(&["sieve", "put", &address("bob"), "main", file.to_str().expect("a path"), "--activate"]);
     // Sends a message to each of them, and returns how many messages each address of `far.test` has got so far.
@@ -391,7 +412,8 @@ fn leavers_forward_no_mail_to_other_systems() {
         sink.wait_for(total);
         mail::wait_for_empty_queue(&server);
         let sent = sink.messages().concat();
-        ["ann", "bob", "pager", "cy", "heir"].map(|local| sent.matches(&format!("X-Rcpt-Args: <{local}@far.test>")).count())
+        ["ann", "bob", "pager", "cy", "heir"]
+            .map(|local| sent.matches(&format!("X-Rcpt-Args: <{local}@far.test>")).count())
     };
 
     ldap.replace_entries(&staff("userAccountControl: 514\n"));
@@ -568,7 +590,11 @@ fn nodes_share_the_sources() {
     require!(needs::program("slapd"));
     const SOURCES: usize = 20;
     let ldap = OpenLdap::with_entries(&user(1, "ann", ""));
-    let table = |number| options(&ldap, &format!("interval_seconds = 0\nname = \"s{number}\"")).settings.replace(DOMAIN, &format!("d{number}.test"));
+    let table = |number| {
+        options(&ldap, &format!("interval_seconds = 0\nname = \"s{number}\""))
+            .settings
+            .replace(DOMAIN, &format!("d{number}.test"))
+    };
     let shared = SharedDatabase::new(TestDatabase::any());
     let nodes: [TestServer; 2] =
         shared.start(&[], &Options { settings: (0..SOURCES).map(table).collect(), ..Options::default() });
@@ -576,15 +602,21 @@ fn nodes_share_the_sources() {
         nodes.each_ref().map(|node| {
             let (_, metrics) = node.get(Service::Monitoring, "/metrics").expect("the port is open");
             let start = format!("sterna_background_{name}{{kind=\"directory_sync\"}} ");
-            metrics.lines().find_map(|line| line.strip_prefix(&start)?.parse::<usize>().ok()).expect("the metric")
+            metrics
+                .lines()
+                .find_map(|line| line.strip_prefix(&start)?.parse::<usize>().ok())
+                .expect("the metric")
         })
     };
-    wait_for("shards on both nodes", || matches!(metric("shards"), [one @ 1..256, other] if one + other == 256).then_some(()));
+    wait_for("shards on both nodes", || {
+        matches!(metric("shards"), [one @ 1..256, other] if one + other == 256).then_some(())
+    });
     let admin = ApiCaller::token(&nodes[0]);
     for number in 0..SOURCES {
         admin.ok("POST", &format!("/sync/sources/s{number}/runs"), &Value::Null);
     }
-    let runs = wait_for("all runs", || Some(metric("done_total")).filter(|[one, other]| one + other >= SOURCES));
+    let runs =
+        wait_for("all runs", || Some(metric("done_total")).filter(|[one, other]| one + other >= SOURCES));
     assert!(!runs.contains(&0), "{runs:?}");
 }
 

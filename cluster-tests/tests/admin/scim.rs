@@ -54,6 +54,12 @@ fn scim2_tester_passes_every_check() {
 }
 
 #[test]
+fn scim_meets_further_rules_of_the_rfcs() {
+    require!(needs::program("python3"));
+    run_script("", "scim_rules.py", &["filters", "user_names", "changes", "modification_times"]);
+}
+
+#[test]
 fn scim_follows_four_providers() {
     require!(needs::program("python3"));
     run_script("", "scim_providers.py", &["entra_users", "entra_groups", "okta", "keycloak", "authentik"]);
@@ -90,7 +96,15 @@ fn scim_serves_users_and_groups_on_foundationdb() {
 #[test]
 fn scim_stays_within_rights_and_limits() {
     require!(needs::program("python3"));
-    run_script("", "scim_safety.py", &["rights", "limits"]);
+    let (server, https) = start("");
+    run_against(&server, https, "scim_safety.py", &["rights", "limits"]);
+    server.reconfigure(&format!("[public]\nhttps = [\"127.0.0.1:{https}\"]\n[scim]\npublic = true\n"), "");
+    server.direct_doctor_here();
+    let findings = run(&mut server.command(&["doctor"])).all();
+    assert!(
+        findings.contains("accounts follow scim:calm.example") && !findings.contains("problems with entries"),
+        "a customer's refusals are no finding: {findings}"
+    );
 }
 
 #[test]

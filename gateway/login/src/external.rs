@@ -84,7 +84,9 @@ impl ExternalDirectories {
         let serves = |domains: &[DomainName]| includes(domains, address.domain());
         let mut hashes = if let Some(ldap) = self.ldap.iter().find(|ldap| serves(ldap.domains())) {
             let id = followed_id(ldap, directory, account).await?;
-            match Box::pin(ldap.check(address, Attempt { password: Some(password), id: id.as_deref() })).await? {
+            match Box::pin(ldap.check(address, Attempt { password: Some(password), id: id.as_deref() }))
+                .await?
+            {
                 LdapAnswer::Checked(is_right) => return Ok(is_right.then_some(true)),
                 LdapAnswer::Hashes(hashes) => hashes,
             }

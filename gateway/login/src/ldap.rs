@@ -147,7 +147,8 @@ impl LdapDirectory {
         address: &Address,
         attempt: Attempt<'_>,
     ) -> Result<LdapAnswer, PasswordError> {
-        if attempt.password.is_none() && attempt.id.is_none() && matches!(self.config.user, LdapUser::Name(_)) {
+        if attempt.password.is_none() && attempt.id.is_none() && matches!(self.config.user, LdapUser::Name(_))
+        {
             return Ok(LdapAnswer::Checked(true));
         }
         let Ok(Ok(_permit)) = timeout(LDAP_QUEUE_TIMEOUT, self.connections.acquire()).await else {
@@ -182,7 +183,8 @@ impl LdapDirectory {
     ) -> Result<LdapAnswer, String> {
         let text = |error: ldap3::LdapError| error.to_string();
         let mut ldap = connect(&self.config, self.tls.clone(), server, connect_timeout).await?;
-        let followed = self.config.ids.as_ref().zip(attempt.id).map(|(ids, id)| Followed { ids, id, address });
+        let followed =
+            self.config.ids.as_ref().zip(attempt.id).map(|(ids, id)| Followed { ids, id, address });
         let name = match (&self.config.user, followed) {
             (LdapUser::Name(rule), None) => bind_name(rule, address),
             (LdapUser::Name(rule), Some(followed)) => match Box::pin(followed.find(&mut ldap, rule)).await? {
@@ -281,7 +283,8 @@ impl<'a> Followed<'a> {
     /// Returns the entry that has the id, without the attributes for ids.
     fn among(self, mut entries: Vec<SearchEntry>) -> Option<SearchEntry> {
         let attributes = self.attributes();
-        let found = entries.iter_mut().position(|entry| take_id(entry, &attributes).as_deref() == Some(self.id));
+        let found =
+            entries.iter_mut().position(|entry| take_id(entry, &attributes).as_deref() == Some(self.id));
         if let (None, Some(other)) = (found, entries.first()) {
             tracing::warn!(account = %self.address, entry = other.dn, "login refused: the account follows another LDAP entry");
         }

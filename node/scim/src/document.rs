@@ -1,5 +1,6 @@
 //! The attributes of one resource, checked and spelled as in the schema. A group's members are not among them.
 
+use icu_normalizer::ComposingNormalizerBorrowed;
 use serde_json::{Map, Value};
 
 use crate::error::{ScimError, ScimResult};
@@ -115,7 +116,13 @@ impl Document {
 
 /// Returns the term for a value of an attribute.
 pub(crate) fn term(attribute: &str, value: &str) -> String {
-    format!("{attribute} {}", value.trim().to_lowercase())
+    format!("{attribute} {}", folded(value.trim()))
+}
+
+/// Returns the form in which texts are compared without case. For valid user names, it gives the result that
+/// RFC 7644 §5 asks for (RFC 7613 §3.2).
+pub(crate) fn folded(text: &str) -> String {
+    ComposingNormalizerBorrowed::new_nfkc().normalize(text).to_lowercase()
 }
 
 fn text(value: &Value) -> Option<&str> {
@@ -177,7 +184,12 @@ pub(crate) fn checked(attribute: &Attribute, value: &Value) -> ScimResult<Value>
         }
         (Type::List(parts), _) => {
             let item = Attribute { kind: Type::Complex(parts), ..*attribute };
-            let list = items(value).iter().map(|one| checked(&item, one)).collect::<ScimResult<Vec<_>>>()?;
+            let mut list =
+                items(value).iter().map(|one| checked(&item, one)).collect::<ScimResult<Vec<_>>>()?;
+            // At most one value is primary (RFC 7643 §2.4).
+            for later in list.iter_mut().filter(|one| one["primary"] == true).skip(1) {
+                later["primary"] = false.into();
+            }
             Ok(list.into_iter().filter(|one| !is_empty(one)).collect())
         }
         (_, Value::String(text)) if text.len() <= SCIM_TEXT_OCTETS && !text.contains(char::is_control) => {

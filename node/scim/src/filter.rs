@@ -1,8 +1,9 @@
 //! Filters and paths (RFC 7644 §3.4.2.2, §3.5.2): what they match, and which index finds the matches.
 
 use serde_json::Value;
+use sterna_gateway_message::rfc3339;
 
-use crate::document::{field, is_empty, items, term};
+use crate::document::{field, folded, is_empty, items, term};
 use crate::error::{ScimError, ScimResult};
 use crate::schema::{EXTERNAL_ID, MEMBERS, ResourceType};
 
@@ -19,6 +20,7 @@ pub(crate) struct Path {
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Operator {
     Equal,
+    NotEqual,
     Contains,
     StartsWith,
     EndsWith,
@@ -54,6 +56,12 @@ impl Path {
         self.attribute.eq_ignore_ascii_case(attribute)
     }
 
+    /// Returns whether the attribute or sub-attribute at the end of the path has one of these names.
+    pub(crate) fn ends_with(&self, names: &[&str]) -> bool {
+        let last = self.part.as_ref().unwrap_or(&self.attribute);
+        names.iter().any(|name| name.eq_ignore_ascii_case(last))
+    }
+
     /// Returns whether the path names no sub-attribute other than `value`.
     fn is_value(&self) -> bool {
         self.part.as_ref().is_none_or(|part| part.eq_ignore_ascii_case("value"))
@@ -74,10 +82,10 @@ impl Filter {
                 path.values(object).any(|value| !is_empty(value) && value.as_str() != Some(""))
             }
             Self::Compare(path, operator, wanted) => {
-                let is_exact = path.is("id") || path.is(EXTERNAL_ID);
-                let mut plain =
+                let plain =
                     path.values(object).map(|one| if one.is_object() { field(one, "value") } else { one });
-                plain.any(|value| compare(value, *operator, wanted, is_exact))
+                let mut results = plain.map(|value| compare(path, value, *operator, wanted)).peekable();
+                (*operator == Operator::NotEqual && results.peek().is_none()) || results.any(|result| result)
             }
             Self::Not(inner) => !inner.matches(object),
             Self::All(filters) => filters.iter().all(|filter| filter.matches(object)),
@@ -154,16 +162,26 @@ impl Filter {
     }
 }
 
-fn compare(value: &Value, operator: Operator, wanted: &Value, is_exact: bool) -> bool {
+fn compare(path: &Path, value: &Value, operator: Operator, wanted: &Value) -> bool {
     let (Value::String(value), Value::String(wanted)) = (value, wanted) else {
         // Entra ID compares `primary` with "True".
         let text = |value: &Value| value.as_str().map_or_else(|| value.to_string(), str::to_lowercase);
-        return operator == Operator::Equal && value.is_boolean() && text(value) == text(wanted);
+        let is_equal = value.is_boolean() && text(value) == text(wanted);
+        return if is_equal { operator == Operator::Equal } else { operator == Operator::NotEqual };
     };
-    let [value, wanted] =
-        [value, wanted].map(|text| if is_exact { text.clone() } else { text.to_lowercase() });
+    let is_exact = path.is("id") || path.is(EXTERNAL_ID);
+    let is_time = path.ends_with(&["created", "lastModified"]);
+    let [value, wanted] = [value, wanted].map(|text| {
+        // In UTC, the order of the texts is that of the times.
+        match is_time.then_some(text.as_str()).and_then(rfc3339::parse) {
+            Some(time) => folded(&rfc3339::utc(time)),
+            None if is_exact => text.clone(),
+            None => folded(text),
+        }
+    });
     match operator {
         Operator::Equal => value == wanted,
+        Operator::NotEqual => value != wanted,
         Operator::Contains => value.contains(&wanted),
         Operator::StartsWith => value.starts_with(&wanted),
         Operator::EndsWith => value.ends_with(&wanted),

@@ -19,8 +19,9 @@ pub(crate) const SCIM_FILTER_OCTETS: usize = 4096;
 /// Deepest nesting of brackets in a filter.
 pub(crate) const SCIM_FILTER_DEPTH: usize = 16;
 
-const OPERATORS: [(&str, Operator); 8] = [
+const OPERATORS: [(&str, Operator); 9] = [
     ("eq", Operator::Equal),
+    ("ne", Operator::NotEqual),
     ("co", Operator::Contains),
     ("sw", Operator::StartsWith),
     ("ew", Operator::EndsWith),
@@ -90,9 +91,6 @@ impl<'a> Parser<'a> {
             return self.nested(')');
         }
         let path = self.path()?;
-        if self.keyword("ne") {
-            return Ok(Filter::Not(Box::new(self.comparison(path, Operator::Equal)?)));
-        }
         match OPERATORS.into_iter().find(|(name, _)| self.keyword(name)) {
             Some((_, operator)) => self.comparison(path, operator),
             None if self.keyword("pr") || path.selection.is_some() => Ok(Filter::Present(path)),
@@ -103,9 +101,12 @@ impl<'a> Parser<'a> {
     fn comparison(&mut self, path: Path, operator: Operator) -> Parsed<Filter> {
         match self.value()? {
             Value::Null if operator == Operator::Equal => Ok(Filter::Not(Box::new(Filter::Present(path)))),
-            value if operator == Operator::Equal || value.is_string() => {
+            Value::Null if operator == Operator::NotEqual => Ok(Filter::Present(path)),
+            value if matches!(operator, Operator::Equal | Operator::NotEqual) => {
                 Ok(Filter::Compare(path, operator, value))
             }
+            _ if path.ends_with(&["active", "primary"]) => Err("eq or ne for a boolean"),
+            value if value.is_string() => Ok(Filter::Compare(path, operator, value)),
             _ => Err("a text"),
         }
     }

@@ -33,7 +33,16 @@ pub fn apply(document: &Document, body: &Value) -> ScimResult<(Document, MemberC
             Some("remove") => Action::Remove,
             _ => return Err(syntax("op must be add, replace or remove")),
         };
+        let has_value = operation
+            .as_object()
+            .is_some_and(|fields| fields.keys().any(|name| name.eq_ignore_ascii_case("value")));
         match (field(operation, "path"), field(operation, "value")) {
+            _ if action != Action::Remove && !has_value => {
+                return Err(ScimError::invalid_value("add and replace need a value"));
+            }
+            (Value::String(path), _) if is_read_only(path) => {
+                return Err(ScimError::bad("mutability", "id and meta cannot be changed"));
+            }
             (Value::String(path), value) if !path.is_empty() => patch.change(action, path, value)?,
             (Value::Null | Value::String(_), _) if action == Action::Remove => {
                 return Err(ScimError::bad("noTarget", "remove needs a path"));
@@ -50,6 +59,11 @@ pub fn apply(document: &Document, body: &Value) -> ScimResult<(Document, MemberC
     }
     patch.document.check()?;
     Ok((patch.document, patch.members))
+}
+
+fn is_read_only(path: &str) -> bool {
+    let attribute = path.split_once('.').map_or(path, |(attribute, _)| attribute);
+    attribute.eq_ignore_ascii_case("id") || attribute.eq_ignore_ascii_case("meta")
 }
 
 struct Patch {
@@ -84,7 +98,7 @@ impl Patch {
         };
         let new = match attribute.kind {
             Type::List(_) if path.selection.is_some() || path.part.is_some() => {
-                change_selected(attribute, items(old), &path, &given)?
+                change_selected(action, attribute, items(old), &path, &given)?
             }
             Type::List(_) if action == Action::Add => with_added(items(old), &checked(attribute, &given)?),
             Type::List(_) if action == Action::Remove && !value.is_null() => {
@@ -158,12 +172,19 @@ fn with_added(old: &[Value], added: &Value) -> Value {
 }
 
 /// Changes the selected values of a list.
-fn change_selected(attribute: &Attribute, old: &[Value], path: &Path, given: &Value) -> ScimResult<Value> {
+fn change_selected(
+    action: Action,
+    attribute: &Attribute,
+    old: &[Value],
+    path: &Path,
+    given: &Value,
+) -> ScimResult<Value> {
     let mut list = old.to_vec();
     let is_selected = |item: &Value| path.selection.as_ref().is_none_or(|selection| selection.matches(item));
     let mut selected: Vec<usize> = (0..list.len()).filter(|at| is_selected(&list[*at])).collect();
     let removes =
         given.is_null() || given.as_object().is_some_and(|fields| fields.values().all(Value::is_null));
+    let replaces_whole = action == Action::Replace && path.part.is_none() && !selected.is_empty();
     if selected.is_empty() && !removes {
         // Entra ID creates an address by setting `emails[type eq "work"].value`.
         let mut new = Map::new();
@@ -176,7 +197,7 @@ fn change_selected(attribute: &Attribute, old: &[Value], path: &Path, given: &Va
     }
     for at in selected {
         let had_value = !list[at]["value"].is_null();
-        list[at] = merged(attribute, &list[at], given)?;
+        list[at] = merged(attribute, if replaces_whole { &Value::Null } else { &list[at] }, given)?;
         if had_value && list[at]["value"].is_null() {
             list[at] = Value::Null;
         }

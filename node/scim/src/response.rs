@@ -1,8 +1,8 @@
 //! Builds resources and lists for responses (RFC 7643 §3, RFC 7644 §3.4.2). `base` is the URL of the service.
 
 use serde_json::{Value, json};
+use sterna_gateway_message::rfc3339;
 use sterna_storage_types::Timestamp;
-use sterna_storage_types::calendar::DateTime;
 
 use crate::document::Document;
 use crate::schema::{MEMBERS, USER};
@@ -26,8 +26,8 @@ pub fn resource(base: &str, document: Document, meta: &Meta) -> Value {
     resource["id"] = meta.id.as_str().into();
     resource["meta"] = json!({
         "resourceType": kind.name,
-        "created": date_time(meta.created),
-        "lastModified": date_time(meta.modified),
+        "created": rfc3339::utc(meta.created),
+        "lastModified": rfc3339::utc(meta.modified),
         "location": format!("{base}/{}/{}", kind.endpoint, meta.id),
     });
     resource
@@ -49,9 +49,4 @@ pub fn list(resources: Vec<Value>, offset: u64, total: u64) -> Value {
     });
     list["Resources"] = resources.into();
     list
-}
-
-fn date_time(time: Timestamp) -> String {
-    let DateTime { day, hour, minute, second } = DateTime::from_timestamp(time);
-    format!("{:04}-{:02}-{:02}T{hour:02}:{minute:02}:{second:02}Z", day.year, day.month, day.day)
 }

@@ -314,7 +314,10 @@ impl Plan<'_> {
     async fn leads_back(&self, target: &SmtpAddress) -> Result<bool> {
         let section = &self.message.octets[..header::length(&self.message.octets)];
         let is_loop = received::was_delivered_to(section, &self.account.address)
-            || self.recipient.directory_address().is_some_and(|own| received::was_delivered_to(section, &own));
+            || self
+                .recipient
+                .directory_address()
+                .is_some_and(|own| received::was_delivered_to(section, &own));
         match target.address() {
             Some(address) if !is_loop => self.directory.may_send_as(self.account.id, &address).await,
             _ => Ok(is_loop),

@@ -58,7 +58,11 @@ async fn similar_members(
     if group.members as usize > MEMBERS_PER_SEARCH * local_parts.len() {
         for local_part in local_parts {
             for next in ['@', '+'] {
-                ranges.push(keys::group_members_starting(group.domain, group.id, &format!("{local_part}{next}")));
+                ranges.push(keys::group_members_starting(
+                    group.domain,
+                    group.id,
+                    &format!("{local_part}{next}"),
+                ));
             }
         }
     } else if group.members > 0 {
@@ -70,7 +74,9 @@ async fn similar_members(
             let address = GroupMember::from(GroupMemberRecord::decode(&value)?).address;
             let whole = keys::folded(address.local_part());
             let base = whole.split_once('+').map_or(whole.as_str(), |(base, _)| base);
-            if (local_parts.contains(whole.as_str()) || local_parts.contains(base)) && !similar.contains(&address) {
+            if (local_parts.contains(whole.as_str()) || local_parts.contains(base))
+                && !similar.contains(&address)
+            {
                 similar.push(address);
             }
         }
@@ -112,7 +118,8 @@ impl Directory {
             }
             for (_, value) in pairs {
                 let group = AddressGroup::from(GroupRecord::decode(&value)?);
-                let similar = similar_members(&mut self.shared.database.begin(), &group, &local_parts).await?;
+                let similar =
+                    similar_members(&mut self.shared.database.begin(), &group, &local_parts).await?;
                 for (spellings, places) in addresses.iter().zip(&mut found) {
                     let owners = spellings.among(&group.owners).await?;
                     let senders = spellings.among(&group.named_senders).await?;

@@ -96,7 +96,11 @@ impl Endpoint {
         mut resource: ScimResource,
         new: &Document,
     ) -> Outcome<ScimResource> {
-        resource.attributes = new.to_stored();
+        let attributes = new.to_stored();
+        if resource.attributes != attributes {
+            resource.mark_modified();
+        }
+        resource.attributes = attributes;
         resource.terms = new.terms();
         Ok(self.store.put(kind, resource).await?)
     }

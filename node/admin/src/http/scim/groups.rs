@@ -71,7 +71,9 @@ impl Endpoint {
             self.store.add_members(group.id, &moves.joining).await?;
         } else if has_moves || group.attributes != new.to_stored() {
             self.store.remove_members(group.id, &moves.leaving).await?;
-            self.store.add_members(group.id, &moves.joining).await?;
+            if self.store.add_members(group.id, &moves.joining).await? || !moves.leaving.is_empty() {
+                group.mark_modified();
+            }
             group = self.put(GROUP, group, new).await?;
         }
         let problem = unknown

@@ -17,7 +17,7 @@ use sterna_node_api::ErrorView;
 use sterna_node_scim::error::ScimError;
 use sterna_node_scim::query::Query;
 use sterna_node_scim::{discovery, response};
-use sterna_storage_stores::directory::ScimKind;
+use sterna_storage_stores::directory::{ScimKind, ScimResource};
 use sterna_storage_types::DomainName;
 
 use super::change::Change;
@@ -139,6 +139,10 @@ impl Call {
             ["ServiceProviderConfig" | "ResourceTypes" | "Schemas", ..] if self.method != Method::GET => {
                 Err(self.wrong_method())
             }
+            // The client must not take the whole list for the matches (RFC 7644 §4).
+            ["ResourceTypes" | "Schemas", ..] if !self.parameters["filter"].is_null() => {
+                Err(Failure::new(403, "this endpoint has no filters"))
+            }
             ["ServiceProviderConfig"] => {
                 Ok(respond(StatusCode::OK, &discovery::service_provider_config(base)))
             }
@@ -159,10 +163,7 @@ impl Call {
             (_, [".search"]) => return self.search(&[kind]).await,
             ("GET", [id]) => {
                 let resource = self.endpoint.load(kind, id).await?;
-                return Ok(respond(
-                    StatusCode::OK,
-                    &self.endpoint.show(kind, &resource, &query, &mut self.memory).await?,
-                ));
+                return self.show(StatusCode::OK, kind, &resource, &query).await;
             }
             ("POST", []) => Change::Create(&self.body),
             ("PUT", [id]) => Change::Replace(id, &self.body),
@@ -187,12 +188,24 @@ impl Call {
             }
             _ => StatusCode::OK,
         };
+        self.show(status, kind, &resource, &query).await
+    }
+
+    /// Responds with one resource and its URL (RFC 7643 §3.1, RFC 7644 §3.3).
+    async fn show(
+        &mut self,
+        status: StatusCode,
+        kind: ScimKind,
+        resource: &ScimResource,
+        query: &Query,
+    ) -> Outcome<Response> {
         let mut response =
-            respond(status, &self.endpoint.show(kind, &resource, &query, &mut self.memory).await?);
+            respond(status, &self.endpoint.show(kind, resource, query, &mut self.memory).await?);
         let location = format!("{}/{}/{}", self.endpoint.base, resource_type(kind).endpoint, resource.id);
-        response
-            .headers_mut()
-            .extend(HeaderValue::try_from(location).ok().map(|url| (header::LOCATION, url)));
+        if let Ok(url) = HeaderValue::try_from(location) {
+            response.headers_mut().insert(header::LOCATION, url.clone());
+            response.headers_mut().insert(header::CONTENT_LOCATION, url);
+        }
         Ok(response)
     }
 

@@ -120,7 +120,8 @@ impl Endpoint {
 
     /// Returns whether an entry is known to be the person for which a link was stored.
     fn is_same_person(&self, link: &Link, entry: &Entry) -> bool {
-        self.state.scim_trusted_names.contains(&self.home.name) || (link.data == entry.data && is_generated(&link.data))
+        self.state.scim_trusted_names.contains(&self.home.name)
+            || (link.data == entry.data && is_generated(&link.data))
     }
 
     /// Fails if an active user may be another person than its account's. Providers match users by `userName`, so

@@ -26,11 +26,16 @@ impl ScimStore {
         ids(&mut self.database.begin(), self.layout.memberships(user), None).await
     }
 
-    /// Adds members. Skips users that do not exist, and does nothing if the group does not.
-    pub async fn add_members(&self, group: ScimId, users: &[ScimId]) -> Result<()> {
+    /// Adds members. Skips users that do not exist, and does nothing if the group does not. Returns whether
+    /// one of the users was no member before.
+    pub async fn add_members(&self, group: ScimId, users: &[ScimId]) -> Result<bool> {
         let layout = self.layout;
+        let mut has_new = false;
         for batch in users.chunks(GROUP_MEMBERS_BATCH) {
             let keys: Vec<Bytes> = batch.iter().map(|user| layout.order(ScimKind::User, *user)).collect();
+            let members: Vec<Bytes> =
+                batch.iter().map(|user| with_id(layout.members(group), *user)).collect();
+            has_new = has_new || self.database.begin().get_many(&members, true).await?.contains(&None);
             let add = self.database.run_idempotent(async |tx| {
                 check_writable(tx, layout).await?;
                 if tx.get(&layout.order(ScimKind::Group, group)).await?.is_none() {
@@ -47,7 +52,7 @@ impl ScimStore {
             });
             add.await?;
         }
-        Ok(())
+        Ok(has_new)
     }
 
     /// Removes members.

@@ -52,7 +52,7 @@ pub struct ScimResource {
     pub account: Option<u64>,
     /// When it was created, by the wall clock.
     pub created: Timestamp,
-    /// When it was last stored, by the wall clock.
+    /// When it was last changed, by the wall clock.
     pub modified: Timestamp,
     /// How often it has been stored.
     pub(super) revision: u64,
@@ -71,8 +71,15 @@ impl ScimResource {
         self.revision == 0
     }
 
+    /// Sets the time of the last change, unless the resource is new (RFC 7643 §3.1).
+    pub fn mark_modified(&mut self) {
+        if !self.is_new() {
+            self.modified = Timestamp::now();
+        }
+    }
+
     pub(super) fn next_revision(self) -> Self {
-        Self { revision: self.revision + 1, modified: Timestamp::now(), ..self }
+        Self { revision: self.revision + 1, ..self }
     }
 }
 
