@@ -74,6 +74,7 @@ rule = {"name": "", "enabled": True, "any": False, "conditions": [], "actions": 
 check("PATCH", "/accounts/{address}/filter", 200, {"rules": [rule]}, address=ann)
 check("POST", "/accounts/{address}/mailboxes", 200, {"name": "Work"}, address=ann)
 check("POST", "/accounts/{address}/import/lookup", 200, {"ids": ["0" * 32]}, address=ann)
+check("POST", "/accounts/{address}/import/files", 200, address=ann)
 check("POST", "/accounts/{address}/app-passwords", 201, {"name": "Phone"}, address=ann)
 check("POST", "/accounts/{address}/deleted/{mailbox}/restore", 200, {"since": 0}, address=ann, mailbox="1")
 check("POST", "/domains/{name}/spam/learn", 200, name="example.test")
@@ -107,7 +108,7 @@ samples["source"] = "ldap"
 missing["/sync/sources/{source}"] = missing["/sync/sources/{source}/preview"] = 404
 missing["/backups"] = (200, 400)
 for route, path in document["paths"].items():
-    if "get" not in path or route == "/openapi.json" or route.endswith("/{mailbox}/messages"):
+    if "get" not in path or route == "/openapi.json" or route.endswith(("/{mailbox}/messages", "/export")):
         continue
     given = {**samples, "name": "main"} if "/accounts/{address}/scripts" in route else samples
     if route == "/aliases/{address}":

@@ -7,6 +7,8 @@ use std::os::unix::fs::{chown, symlink};
 use std::process::{Command, Stdio};
 
 use serde::Deserialize;
+use serde_json::json;
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::dovecot::{self, Dovecot};
 use sterna_cluster_tests::host::wait_for;
@@ -166,6 +168,51 @@ fn killed_import_continues_without_duplicates() {
     let rest = mail.messages() + 1 - half;
     assert_counts(&import_by_imap(&server, &dovecot, "ann", dovecot.port), rest, half);
     Tree::of_dovecot(&dovecot).assert_moved_to(&server, "ann");
+}
+
+#[test]
+fn import_on_server_continues_after_shutdown() {
+    require!(needs::dovecot(), needs::program("python3"));
+    let dovecot = start_dovecot();
+    let settings =
+        format!("[import]\nprivate_networks = [\"127.0.0.1\"]\nauthority = {:?}\n", dovecot.authority());
+    let mut server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
+    let mail = Tree::of_dovecot(&dovecot);
+    let token = ApiCaller::token(&server);
+    let import = |query: &str, port: u16| {
+        let source =
+            json!({ "host": "localhost", "port": port, "login": "old", "password": dovecot::PASSWORD });
+        token.ok("POST", &format!("/accounts/{}/import/imap{query}", address("ann")), &source)
+    };
+    let preview = import("?dry_run=true", dovecot.port);
+    let folders = preview["result"]["folders"].as_array().unwrap_or_else(|| panic!("{preview}"));
+    let new: u64 = folders.iter().filter_map(|folder| folder["new"].as_u64()).sum();
+    assert_eq!((new as usize, mail::count(&server, "ann")), (mail.messages(), 0));
+
+    // After half of the mail the old server stops responding.
+    let proxy = LimitedProxy::start(dovecot.port, 20_000 + 1_700 * mail.messages(), AtLimit::Stall);
+    let port = proxy.port;
+    let interrupted = std::thread::scope(|scope| {
+        let running = scope.spawn(|| import("", port));
+        wait_for("the import to be half done", || (proxy.limited() > 0).then_some(()));
+        server.stop();
+        running.join().expect("a response")
+    });
+    assert_eq!(interrupted["error"]["message"], "the node shuts down: repeat the import");
+    server.run();
+    let half = Tree::of_sterna(&server, "ann").messages();
+    assert!(0 < half && half < mail.messages(), "{half} of {}", mail.messages());
+    let result = &import("", dovecot.port)["result"];
+    assert_eq!(
+        (&result["copied"], &result["existed"]),
+        (&json!(mail.messages() - half), &json!(half)),
+        "{result}"
+    );
+    mail.assert_moved_to(&server, "ann");
+    assert_counts(&import_by_imap(&server, &dovecot, "ann", dovecot.port), 0, mail.messages());
+    let audit = token.get("/audit").to_string();
+    assert!(audit.contains("/import/imap") && audit.contains("localhost"), "{audit}");
+    assert!(!audit.contains(dovecot::PASSWORD) && !server.log().contains(dovecot::PASSWORD));
 }
 
 #[test]

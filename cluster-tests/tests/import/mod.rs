@@ -7,5 +7,6 @@ mod gaps;
 mod hmailserver;
 mod mail;
 mod mail_files;
+mod on_server;
 mod sql;
 mod uploads;

@@ -164,6 +164,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/stores/src/mailstore/commands/append.rs", "SAVEDATE"),
     ("storage/stores/src/mailstore/commands/copy_move.rs", "SAVEDATE"),
     ("storage/stores/src/mailstore/commands/deleted.rs", "SAVEDATE"),
+    ("node/admin/src/http/api/mail_archive.rs", "date of the files in an archive, for display"),
     ("node/admin/src/http/api_token.rs", "validity of tokens"),
     ("node/admin/src/http/api/tokens.rs", "validity of tokens"),
     ("storage/stores/src/mailstore/commands/copy_resealed.rs", "SAVEDATE"),

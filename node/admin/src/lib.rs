@@ -11,6 +11,7 @@ pub mod folder_access;
 pub mod host_records;
 pub mod http;
 pub mod list_pages;
+pub mod mail_imports;
 pub mod metrics;
 pub mod tls_policy;
 pub mod webhooks;

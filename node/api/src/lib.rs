@@ -23,6 +23,7 @@ pub mod finding;
 mod group;
 mod import;
 mod lookup;
+mod mail_import;
 mod mailbox;
 mod message;
 mod moving;
@@ -95,6 +96,10 @@ pub use group::{
 };
 pub use import::{ImportView, ImportedAccountView, RefusedView};
 pub use lookup::{FoundKind, FoundView, LookupQuery, LookupView};
+pub use mail_import::{
+    ImapImportView, ImportFailureView, ImportFolderView, MailImportQuery, MailImportView, NextPartView,
+    ResumeView, UploadView, UploadedFileView,
+};
 pub use mailbox::{MailboxView, NewMailboxView};
 pub use message::{
     ExportedMessageView, ImportIdView, ImportLookup, ImportOutcomeView, ImportOutcomesView, ImportTargetView,

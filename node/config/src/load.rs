@@ -68,6 +68,7 @@ impl Config {
             &mut self.doctor.authority,
             &mut self.push.authority,
             &mut self.webhooks.authority,
+            &mut self.import.authority,
             &mut self.filters.learning.rspamd_password_file,
         ];
         let paths = paths.into_iter().flatten().chain([&mut self.server.data]);

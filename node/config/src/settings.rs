@@ -15,6 +15,7 @@ use super::bodies::BodiesSection;
 use super::dkim::DkimSection;
 use super::doctor::DoctorSection;
 use super::failover::FailoverSection;
+use super::import::ImportSection;
 use super::ldap::LdapSection;
 use super::metadata::{MetadataEngine, MetadataSection};
 use super::oidc::OidcSection;
@@ -64,6 +65,8 @@ pub struct Config {
     pub scim: ScimSection,
     /// Push notifications for JMAP clients.
     pub push: PushSection,
+    /// Sources of imports in the console.
+    pub import: ImportSection,
     /// Receivers of webhooks.
     pub webhooks: WebhooksSection,
     /// Load balancers that announce the client's address.

@@ -1,10 +1,11 @@
-//! Sources from which `sterna import` takes mail, and files with accounts and aliases. The import never changes
+//! Sources from which imports take mail, and files with accounts and aliases. The import never changes
 //! a source.
 //!
 //! Reading order: `source` (the interface that each source implements), `text` (the form in which messages
 //! are compared and stored), `links` (which symbolic links may be followed), `signature` (binary formats),
-//! then `maildir`, `mbox`, `imap`, `hmailserver` and `directory_files`.
+//! then `maildir`, `mbox`, `imap`, `hmailserver`, `copy` (the import itself) and `directory_files`.
 
+pub mod copy;
 pub mod directory_files;
 pub mod hmailserver;
 pub mod imap;

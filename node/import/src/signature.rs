@@ -7,7 +7,7 @@ use std::path::Path;
 use anyhow::Context as _;
 
 /// Octets at the start of a file from which its kind is told.
-const START_OCTETS: u64 = 4096;
+pub(crate) const START_OCTETS: u64 = 4096;
 
 /// A binary file format.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

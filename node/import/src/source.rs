@@ -1,6 +1,8 @@
 //! The interface of a mail source: it lists its folders and their messages, and reads the text of selected
 //! messages.
 
+use std::collections::HashMap;
+
 use async_trait::async_trait;
 use sterna_storage_types::{ImportId, Timestamp};
 
@@ -83,6 +85,12 @@ pub trait MailSource {
     /// such ids.
     fn account_wide_id(&self, _message: &ListedMessage) -> Option<u64> {
         None
+    }
+
+    /// Returns how often each text has occurred in the open folder before its listed messages, if the source is
+    /// only a part of the folder.
+    fn earlier_copies(&self) -> HashMap<ImportId, u32> {
+        HashMap::new()
     }
 
     /// Reads messages of the open folder. Returns one result per message, in order, or `None` for a message

@@ -10,6 +10,7 @@ use sterna_node_admin::dkim::KeyManager;
 use sterna_node_admin::doctor::{CheckSettings, Doctor, run_daily};
 use sterna_node_admin::host_records::HostRecords;
 use sterna_node_admin::http::{ApiServices, ApiState, RegionState, auth};
+use sterna_node_admin::mail_imports::MailImports;
 use sterna_node_cluster::key_rotation::KeyRotation;
 use sterna_node_cluster::region_merge::RegionMerge;
 use sterna_node_config::Config;
@@ -83,6 +84,7 @@ pub(super) fn api_state(
         scim_trusted_names: config.scim.trust_user_names.clone(),
         password_characters: config.login.password_characters,
         console_passwords: config.login.console_passwords,
+        imports: MailImports::new(config, context.stores.mail_db.clone(), context.drain.clone())?,
         webhooks: context.webhooks.clone(),
         token: admin_token(config)?,
     }))

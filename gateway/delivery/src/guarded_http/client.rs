@@ -57,13 +57,19 @@ impl PostError {
 /// Resolves names to allowed addresses only. The client connects to exactly those addresses, so DNS rebinding
 /// cannot change the address between the check and the connection.
 #[derive(Clone)]
-struct GuardedResolver {
+pub struct GuardedResolver {
     dns: Resolver,
     destinations: Arc<Destinations>,
 }
 
 impl GuardedResolver {
-    async fn addresses(&self, name: &str) -> Result<Vec<IpAddr>, &'static str> {
+    /// Creates a resolver that allows public addresses and addresses in `private_networks`.
+    pub fn new(dns: Resolver, private_networks: Vec<Network>) -> Self {
+        Self { dns, destinations: Arc::new(Destinations::new(private_networks)) }
+    }
+
+    /// Returns the allowed addresses of a name or an IP address. Fails if there is none.
+    pub async fn addresses(&self, name: &str) -> Result<Vec<IpAddr>, &'static str> {
         let mut addresses = self.dns.host(name).await.map(|host| host.addresses).unwrap_or_default();
         addresses.retain(|address| self.destinations.allows(*address));
         if addresses.is_empty() { Err(NO_ADDRESS) } else { Ok(addresses) }
@@ -84,7 +90,7 @@ impl Resolve for GuardedResolver {
 impl GuardedClient {
     /// Creates a client that may connect to public addresses and to addresses in `private_networks`.
     pub fn new(dns: Resolver, tls: &ClientConfig, private_networks: Vec<Network>) -> reqwest::Result<Self> {
-        let resolver = GuardedResolver { dns, destinations: Arc::new(Destinations::new(private_networks)) };
+        let resolver = GuardedResolver::new(dns, private_networks);
         let client = reqwest::Client::builder()
             .dns_resolver(resolver.clone())
             .redirect(redirect::Policy::none())

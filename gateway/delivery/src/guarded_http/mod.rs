@@ -1,8 +1,9 @@
-//! The HTTPS client for URLs that users choose: those of push services and of webhooks.
+//! The HTTPS client for URLs that users choose: those of push services and of webhooks. Imports from IMAP servers
+//! use its resolver.
 //!
 //! Reading order: `destination` (where requests may go), `client`.
 
 mod client;
 mod destination;
 
-pub use client::{GuardedClient, PostError};
+pub use client::{GuardedClient, GuardedResolver, PostError};

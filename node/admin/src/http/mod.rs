@@ -50,7 +50,6 @@ mod tests;
 mod views;
 mod write_timeout;
 
-pub use api::mail_import::{IMPORT_REQUEST_MESSAGES, IMPORT_REQUEST_OCTETS};
 pub use api::webhook_events::WebhookEvents;
 pub use dkim_tasks::run_dkim_tasks;
 pub use metering::ADMIN_REQUEST_OCTETS;

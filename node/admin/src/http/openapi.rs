@@ -4,7 +4,7 @@
 use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
-use sterna_node_api::{ErrorReply, ExportedMessageView, ImportedMessageView, ProblemView};
+use sterna_node_api::{ErrorReply, ExportedMessageView, ImportedMessageView, ProblemView, UploadView};
 
 use super::access::Access;
 use super::mail_access::MailAccess;
@@ -25,6 +25,7 @@ pub fn document() -> Value {
     // The lines within a stream of messages have no place in an operation, so only its text names them.
     generator.subschema_for::<ImportedMessageView>();
     generator.subschema_for::<ExportedMessageView>();
+    generator.subschema_for::<UploadView>();
     let open = Section { title: OPEN, introduction: "", routes: routes::open(Entrance::Private) };
     let mut paths = Map::new();
     let mut tags = Vec::new();

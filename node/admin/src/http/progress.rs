@@ -29,6 +29,11 @@ impl Progress {
         self.line(&ProgressLine::<()>::Done(things)).await;
     }
 
+    /// Waits until the client has disconnected.
+    pub(super) async fn closed(&self) {
+        self.lines.closed().await;
+    }
+
     /// Waits until the work is done. Meanwhile, sends the counts that arrive on `seen` to the client as
     /// progress.
     pub(super) async fn follow<T>(

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use axum::Router;
 use axum::extract::{DefaultBodyLimit, Extension, Request};
-use axum::http::{StatusCode, header};
+use axum::http::{Method, StatusCode, header};
 use axum::middleware::{self, Next};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -27,6 +27,8 @@ use crate::metrics::MetricsExporter;
 
 /// Time limit for an admin request, from reading its body to the start of the response.
 const ADMIN_REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
+/// The same for a part of a file with mail, which may be a large message on a slow line.
+const ADMIN_UPLOAD_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 
 /// Returns the routes of a port that serves the whole API.
 pub(super) fn router(state: Arc<ApiState>) -> Router {
@@ -160,8 +162,9 @@ pub(super) fn monitoring(readiness: Readiness, metrics: MetricsExporter) -> Rout
 /// Fails a request if its response has not started within the timeout. A progress response that has started
 /// is not subject to the timeout.
 async fn request_timeout(request: Request, next: Next) -> Response {
-    const TIMEOUT: Duration = ADMIN_REQUEST_TIMEOUT;
-    match tokio::time::timeout(TIMEOUT, next.run(request)).await {
+    let is_upload = request.method() == Method::POST && request.uri().path().ends_with("/import/files");
+    let limit = if is_upload { ADMIN_UPLOAD_TIMEOUT } else { ADMIN_REQUEST_TIMEOUT };
+    match tokio::time::timeout(limit, next.run(request)).await {
         Ok(response) => response,
         Err(_) => ApiError::new(StatusCode::REQUEST_TIMEOUT, "unavailable", "the request took too long")
             .into_response(),

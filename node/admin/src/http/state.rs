@@ -120,6 +120,8 @@ pub struct ApiServices {
     pub password_characters: usize,
     /// Whether accounts may log in with a password.
     pub console_passwords: bool,
+    /// The imports of mail that this node runs.
+    pub imports: crate::mail_imports::MailImports,
     /// Webhooks.
     pub webhooks: crate::webhooks::Webhooks,
     /// The admin token. It grants access to everything.

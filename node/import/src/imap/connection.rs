@@ -1,7 +1,8 @@
 //! A connection to an IMAP server: TLS, login, and commands one after the other.
 
 use std::io;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
+use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -20,6 +21,7 @@ use tokio_rustls::TlsConnector;
 use zeroize::Zeroizing;
 
 use super::backoff::is_temporary;
+use super::guard::Guard;
 use super::response::{Response, Value, announced_literal};
 
 /// Timeout for connecting to an IMAP server from which mail is imported, and for its TLS handshake.
@@ -30,6 +32,13 @@ const IMPORT_RESPONSE_TIMEOUT: Duration = Duration::from_secs(180);
 /// Maximum length of a response line from an IMAP server from which mail is imported, in octets, not counting
 /// literals.
 const IMPORT_RESPONSE_OCTETS: u64 = 1 << 20;
+
+/// Most responses to a command such as LIST, if the import has a guard.
+const IMPORT_RESPONSES: usize = 10_000;
+/// Memory for a parsed line, as a multiple of its length. Atoms of one letter take the most.
+const PARSED_EXPANSION: usize = 64;
+/// Octets of a FETCH response that need no memory for their parsed form, because it is dropped at once.
+const USUAL_FETCH_OCTETS: usize = 160;
 
 /// How the connection is protected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, ValueEnum)]
@@ -61,6 +70,8 @@ pub struct ImapServer {
     pub proof: LoginProof,
     /// Whether temporary failures are retried without a time limit.
     pub keeps_trying: bool,
+    /// The restrictions of an import that a node runs; `None` on the command line.
+    pub guard: Option<Arc<dyn Guard>>,
 }
 
 /// The credential with which the user logs in.
@@ -68,6 +79,8 @@ pub struct ImapServer {
 pub enum LoginProof {
     /// The password of the user.
     Password(Secret<String>),
+    /// An OAuth 2.0 access token.
+    Token(Secret<String>),
     /// A file with an OAuth 2.0 access token. The file is read again for each connection, because tokens
     /// expire within an hour.
     TokenFile(PathBuf),
@@ -102,6 +115,7 @@ pub(super) struct Connection {
     tag: u32,
     pub(super) capabilities: Vec<String>,
     limit_octets: u64,
+    guard: Option<Arc<dyn Guard>>,
     /// Counts the messages that were received completely.
     pub(super) texts: u64,
 }
@@ -114,7 +128,13 @@ impl Connection {
     pub(super) async fn open(server: &ImapServer, limit_octets: u64) -> Result<Self, ImapError> {
         let context = format!("cannot connect to {}, port {}", server.host, server.port);
         let lost = |error: &dyn std::fmt::Display| ImapError::Lost(format!("{context}: {error}"));
-        let connect = TcpStream::connect((server.host.as_str(), server.port));
+        let connect = async {
+            let Some(guard) = &server.guard else {
+                return TcpStream::connect((server.host.as_str(), server.port)).await;
+            };
+            let addresses = guard.addresses(&server.host, server.port).await.map_err(io::Error::other)?;
+            TcpStream::connect(addresses.as_slice()).await
+        };
         let socket = timeout(IMPORT_CONNECT_TIMEOUT, connect).await;
         let socket = socket.map_err(|_| lost(&"timed out"))?.map_err(|error| lost(&error))?;
         socket.set_nodelay(true)?;
@@ -123,6 +143,7 @@ impl Connection {
             tag: 0,
             capabilities: Vec::new(),
             limit_octets,
+            guard: server.guard.clone(),
             texts: 0,
         };
         if server.security == Security::Tls {
@@ -162,6 +183,9 @@ impl Connection {
         let stream = stream.map_err(|_| ImapError::Lost("the TLS handshake timed out".into()))?;
         let stream = stream.map_err(|error| match error.get_ref() {
             // A retry would find the same invalid certificate.
+            Some(_) if server.guard.is_some() => {
+                ImapError::Final(format!("TLS with {}: {error}", server.host))
+            }
             Some(_) => ImapError::Final(format!(
                 "TLS with {}: {error}. Use --authority to trust another CA, or --any-certificate",
                 server.host
@@ -187,7 +211,11 @@ impl Connection {
         let ImapServer { login, proof, host, .. } = server;
         let done = match proof {
             LoginProof::Password(password) => self.send_password(login, password).await,
-            LoginProof::TokenFile(file) => self.send_token(login, file).await,
+            LoginProof::Token(token) => self.send_token(login, token.expose().as_bytes()).await,
+            LoginProof::TokenFile(file) => {
+                let unreadable = |error| ImapError::Final(format!("reading {}: {error}", file.display()));
+                self.send_token(login, &Zeroizing::new(std::fs::read(file).map_err(unreadable)?)).await
+            }
         };
         match done {
             Ok(_) => Ok(()),
@@ -226,12 +254,10 @@ impl Connection {
     }
 
     /// Logs in by XOAUTH2, the only mechanism that both Gmail and Microsoft 365 accept.
-    async fn send_token(&mut self, login: &str, file: &Path) -> Result<Untagged, ImapError> {
+    async fn send_token(&mut self, login: &str, octets: &[u8]) -> Result<Untagged, ImapError> {
         if !self.can("AUTH=XOAUTH2") {
             return Err(ImapError::Final("the server does not support XOAUTH2: use a password".into()));
         }
-        let unreadable = |error| ImapError::Final(format!("reading {}: {error}", file.display()));
-        let octets = Zeroizing::new(std::fs::read(file).map_err(unreadable)?);
         // A token is ASCII, but PowerShell writes the file in UTF-16 with a byte order mark and a line end.
         // So only printable ASCII octets are kept.
         let token = Zeroizing::new(octets.iter().copied().filter(u8::is_ascii_graphic).collect::<Vec<_>>());
@@ -290,6 +316,9 @@ impl Connection {
     async fn finish(&mut self, name: &'static str) -> Result<Untagged, ImapError> {
         let mut responses = Vec::new();
         self.finish_each(name, |values| responses.push(values)).await?;
+        if self.guard.is_some() && responses.len() > IMPORT_RESPONSES {
+            return Err(ImapError::Final(format!("more than {IMPORT_RESPONSES} responses to {name}")));
+        }
         Ok(responses)
     }
 
@@ -310,6 +339,8 @@ impl Connection {
                     )));
                 }
                 self.texts += u64::from(name == "FETCH" && !response.literals.is_empty());
+                let free_octets = if name == "FETCH" { USUAL_FETCH_OCTETS } else { 0 };
+                self.reserve(response.line.len().saturating_sub(free_octets) * PARSED_EXPANSION).await?;
                 each(response.values());
             } else if let Some(result) = response.text().strip_prefix(&tag) {
                 return match result.get(..2).is_some_and(|start| start.eq_ignore_ascii_case("OK")) {
@@ -331,6 +362,7 @@ impl Connection {
             if !response.line.ends_with(b"\n") {
                 return Err(ImapError::Lost("the server closed the connection".into()));
             }
+            self.reserve(64 + 2 * (response.line.len() - start)).await?;
             let line = response.line[start..].trim_ascii_end();
             let Some(octets) = announced_literal(line) else {
                 response.line.truncate(start + line.len());
@@ -338,6 +370,13 @@ impl Connection {
             };
             let literal = self.literal(octets).await?;
             response.literals.push(literal);
+        }
+    }
+
+    async fn reserve(&self, octets: usize) -> Result<(), ImapError> {
+        match &self.guard {
+            Some(guard) => guard.reserve(octets).await.map_err(ImapError::Final),
+            None => Ok(()),
         }
     }
 
@@ -355,6 +394,8 @@ impl Connection {
                 literal.extend_from_slice(&available[..here]);
             }
             self.stream.consume(here);
+            // A message is copied twice on its way into the form that is stored.
+            self.reserve(if octets <= self.limit_octets { 3 * here } else { 0 }).await?;
             left -= here as u64;
         }
         Ok(literal)

@@ -1,12 +1,13 @@
 //! Any IMAP server as a source of mail. Mailboxes are opened by EXAMINE, so nothing changes on that server.
 //!
-//! Reading order: `response` (parses what servers send), `connection` (one connection: TLS, login, commands),
+//! Reading order: `guard`, `response` (parses what servers send), `connection` (one connection: TLS, login, commands),
 //! `session` (reconnects when a server closes the connection or asks to try again later), `folders`,
 //! `notice` (texts that stand in for a message), `source`.
 
 pub(crate) mod backoff;
 mod connection;
 mod folders;
+mod guard;
 mod notice;
 mod response;
 pub(crate) mod session;
@@ -17,4 +18,5 @@ mod tests;
 pub use connection::ImapServer;
 pub use connection::LoginProof;
 pub use connection::Security;
+pub use guard::Guard;
 pub use source::ImapSource;

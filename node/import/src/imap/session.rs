@@ -3,7 +3,7 @@
 
 use std::io::{self, Write as _};
 
-use anyhow::bail;
+use anyhow::{bail, ensure};
 use sterna_node_mailbox::printable;
 
 use super::backoff::{Backoff, NOT_CONNECTED, is_temporary};
@@ -31,7 +31,9 @@ impl Session {
         let mut backoff = Backoff::new(server.keeps_trying);
         loop {
             match Connection::open(&server, limit_octets).await {
-                Err(ImapError::Lost(text)) if is_temporary(&text) => pause(&mut backoff, &text).await?,
+                Err(ImapError::Lost(text)) if is_temporary(&text) => {
+                    pause(&server, &mut backoff, &text).await?
+                }
                 opened => return Ok(Self { server, limit_octets, connection: Some(opened?), opened: None }),
             }
         }
@@ -39,6 +41,12 @@ impl Session {
 
     pub(super) fn server(&self) -> &ImapServer {
         &self.server
+    }
+
+    pub(super) fn begin_step(&self) {
+        if let Some(guard) = &self.server.guard {
+            guard.begin_step();
+        }
     }
 
     /// Opens a mailbox read-only. Returns its UIDVALIDITY and the number of its messages, if the server
@@ -76,7 +84,7 @@ impl Session {
                 ImapError::Refused { text, .. } if is_temporary(text) => {}
                 _ => return Err(error.into()),
             }
-            pause(&mut backoff, &error.to_string()).await?;
+            pause(&self.server, &mut backoff, &error.to_string()).await?;
         }
     }
 
@@ -88,7 +96,7 @@ impl Session {
             if let Some(opened) = &self.opened {
                 let (uid_validity, _) = examine(&mut connection, &opened.name).await?;
                 if uid_validity != opened.uid_validity {
-                    let text = format!("UIDVALIDITY of {} changed: run the command again", opened.name);
+                    let text = format!("UIDVALIDITY of {} changed: run the import again", opened.name);
                     return Err(ImapError::Final(text));
                 }
             }
@@ -99,12 +107,15 @@ impl Session {
 }
 
 /// Waits before the next attempt. Fails if there is none.
-async fn pause(backoff: &mut Backoff, failure: &str) -> anyhow::Result<()> {
+async fn pause(server: &ImapServer, backoff: &mut Backoff, failure: &str) -> anyhow::Result<()> {
     let Some(wait) = backoff.after(failure) else {
+        ensure!(server.guard.is_none(), "{failure}");
         bail!("{failure}. Run the command again later to resume the import, or now with --keep-trying");
     };
-    // If standard error is closed, there is nowhere to report the failure.
-    let _ = writeln!(io::stderr(), "{}: trying again in {} s", printable::line(failure), wait.as_secs());
+    if server.guard.is_none() {
+        // If standard error is closed, there is nowhere to report the failure.
+        let _ = writeln!(io::stderr(), "{}: trying again in {} s", printable::line(failure), wait.as_secs());
+    }
     tokio::time::sleep(wait).await;
     Ok(())
 }

@@ -88,7 +88,7 @@ impl ImapSource {
     /// Reads messages with one command. After a lost connection, only the messages that have not arrived yet
     /// are requested. Messages that were deleted after they were listed are missing from the result.
     async fn fetch(&mut self, messages: &[ListedMessage]) -> anyhow::Result<HashMap<u32, SourceMessage>> {
-        let mut found = HashMap::new();
+        let mut found: HashMap<u32, SourceMessage> = HashMap::new();
         let fetch = async |connection: &mut Connection| {
             let uids = messages.iter().map(|message| message.position as u32);
             let uids = sequence_set(uids.filter(|uid| !found.contains_key(uid)));
@@ -96,7 +96,10 @@ impl ImapSource {
                 return Ok(());
             }
             let command = format!("UID FETCH {uids} (UID FLAGS INTERNALDATE BODY.PEEK[])");
-            connection.command_each("FETCH", &command, |values| found.extend(message(&values))).await
+            let is_requested = |uid: u32| messages.iter().any(|one| one.position == u64::from(uid));
+            let each =
+                |values: Vec<Value>| found.extend(message(&values).filter(|(uid, _)| is_requested(*uid)));
+            connection.command_each("FETCH", &command, each).await
         };
         self.session.run(fetch).await?;
         Ok(found)
@@ -174,6 +177,7 @@ impl MailSource for ImapSource {
     }
 
     async fn open(&mut self, folder: usize) -> anyhow::Result<Vec<ListedMessage>> {
+        self.session.begin_step();
         self.opened = self.folders.own.get(folder).context("no such folder")?.name.clone();
         let mut uid_validity = 0;
         for _ in 0..LIST_ATTEMPTS {
@@ -211,6 +215,7 @@ impl MailSource for ImapSource {
         &mut self,
         messages: &[ListedMessage],
     ) -> anyhow::Result<Vec<Option<Result<SourceMessage, Unreadable>>>> {
+        self.session.begin_step();
         let all = self.fetch(messages).await;
         let mut found = match all {
             Ok(found) => found,

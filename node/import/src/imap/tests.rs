@@ -73,6 +73,7 @@ fn login(address: SocketAddr) -> ImapServer {
         authority: None,
         any_certificate: false,
         keeps_trying: false,
+        guard: None,
         login: "ann".to_owned(),
         proof: super::LoginProof::Password(Secret::new("pass word".to_owned())),
     }

@@ -1,6 +1,7 @@
 //! Lists the messages of a file, and reads each of them again when its turn comes.
 
 use std::fs::{self, File};
+use std::io::{self, Cursor, Read, Seek};
 use std::rc::Rc;
 use std::time::UNIX_EPOCH;
 
@@ -31,6 +32,21 @@ pub(super) struct Entry {
     pub(super) labels: String,
 }
 
+impl Entry {
+    /// Returns where the message is.
+    pub(super) fn name(&self) -> String {
+        let path = self.file.path.display();
+        match self.file.content {
+            Content::Single => path.to_string(),
+            _ => format!("{path}, octet {}", self.file.skipped_octets() + self.offset),
+        }
+    }
+}
+
+/// An open file, or the uploaded part of one.
+pub(super) trait Input: Read + Seek {}
+impl<T: Read + Seek> Input for T {}
+
 /// How files are read.
 #[derive(Debug, Clone, Copy)]
 pub(super) struct Scanner {
@@ -44,8 +60,7 @@ impl Scanner {
         let (Content::Mbox(first) | Content::Takeout(first)) = file.content else {
             // `read` reports a damaged file, so that it does not end the import.
             let empty = || RawMessage { offset: 0, date: None, size_octets: 0, text: Vec::new() };
-            let (raw, flags) =
-                single::read(&file.path, self.limit_octets).unwrap_or_else(|_| (empty(), Vec::new()));
+            let (raw, flags) = self.single(file).unwrap_or_else(|_| (empty(), Vec::new()));
             let (mut entry, _) = self.finish(file, raw);
             entry.status.flags.extend(flags);
             return Ok(vec![entry]);
@@ -54,24 +69,30 @@ impl Scanner {
         let mut reader = self.reader(file, first).with_context(context)?;
         let mut entries = Vec::new();
         while let Some(raw) = reader.next().with_context(context)? {
-            let (entry, text) = self.finish(file, raw);
-            if !(entry.status.is_removed || entry.offset == first && is_internal(&text)) {
-                entries.push(entry);
-            }
+            entries.extend(self.entry(file, raw, first));
         }
         Ok(entries)
+    }
+
+    /// Returns the entry of a message of an mbox file, unless it is removed or is no mail. `first` is the offset
+    /// of the first message.
+    pub(super) fn entry(self, file: &Rc<MailFile>, raw: RawMessage, first: u64) -> Option<Entry> {
+        let (entry, text) = self.finish(file, raw);
+        let is_first = entry.offset == first && file.skipped_octets() == 0;
+        let is_left_out = entry.status.is_removed || is_first && is_internal(&text);
+        (!is_left_out).then_some(entry)
     }
 
     pub(super) fn read(self, entry: &Entry) -> anyhow::Result<SourceMessage> {
         const CHANGED: &str = "the file changed during the import: run the import again";
         let file = &entry.file;
         let raw = match file.content {
-            Content::Single => single::read(&file.path, self.limit_octets)?.0,
+            Content::Single => self.single(file)?.0,
             _ => self.reader(file, entry.offset)?.next()?.context(CHANGED)?,
         };
         let (found, text) = self.finish(file, raw);
         ensure!(found.id == entry.id, CHANGED);
-        let internal_date = match entry.date {
+        let internal_date = match entry.date.or(file.part.as_ref().map(|part| part.modified)) {
             Some(date) => date,
             None => {
                 let since = fs::metadata(&file.path)?.modified()?.duration_since(UNIX_EPOCH);
@@ -81,8 +102,19 @@ impl Scanner {
         Ok(SourceMessage { flags: entry.status.flags.clone(), internal_date, text })
     }
 
-    fn reader(self, file: &MailFile, offset: u64) -> std::io::Result<Reader<File>> {
-        Reader::new(File::open(&file.path)?, offset, self.quoting, self.limit_octets)
+    pub(super) fn reader(self, file: &MailFile, offset: u64) -> io::Result<Reader<Box<dyn Input>>> {
+        let input: Box<dyn Input> = match &file.part {
+            Some(part) => Box::new(Cursor::new(part.octets.clone())),
+            None => Box::new(File::open(&file.path)?),
+        };
+        Reader::new(input, offset, self.quoting, self.limit_octets)
+    }
+
+    fn single(self, file: &MailFile) -> anyhow::Result<(RawMessage, Vec<String>)> {
+        match &file.part {
+            Some(part) => single::parse(&file.path, &part.octets),
+            None => single::read(&file.path, self.limit_octets),
+        }
     }
 
     /// Returns the entry of a message, and the text that is stored.

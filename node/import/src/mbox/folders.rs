@@ -6,7 +6,9 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
+use bytes::Bytes;
 use sterna_storage_stores::mailstore::MAILBOX_NAME_LEVELS;
+use sterna_storage_types::Timestamp;
 
 use super::content::{self, Content};
 use super::single;
@@ -33,9 +35,25 @@ pub(super) struct MailFile {
     pub(super) levels: Vec<String>,
     pub(super) path: PathBuf,
     pub(super) content: Content,
+    /// What has arrived of an uploaded file. Its path is then only a name, and is never opened.
+    pub(super) part: Option<Part>,
+}
+
+/// A part of an uploaded file.
+#[derive(Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Part {
+    /// Where it begins in the file.
+    pub(super) offset: u64,
+    pub(super) octets: Bytes,
+    pub(super) modified: Timestamp,
 }
 
 impl MailFile {
+    /// Returns the number of octets in the file before those that can be read.
+    pub(super) fn skipped_octets(&self) -> u64 {
+        self.part.as_ref().map_or(0, |part| part.offset)
+    }
+
     pub(super) fn unreadable(&self) -> Option<&str> {
         match &self.content {
             Content::Unreadable(reason) => Some(reason),
@@ -60,7 +78,7 @@ pub(super) fn find(path: &Path) -> anyhow::Result<Vec<MailFile>> {
             Some(folder) if is_apple(folder) && path.ends_with("mbox") => level(folder, true),
             _ => level(path, true),
         };
-        found.push(MailFile { levels: vec![name], path: path.into(), content });
+        found.push(MailFile { levels: vec![name], path: path.into(), content, part: None });
     }
     for file in found.iter_mut().filter(|file| file.unreadable().is_none()) {
         links::resolve(&real_root, &file.path).with_context(|| format!("reading {}", file.path.display()))?;
@@ -83,7 +101,7 @@ pub(super) fn find(path: &Path) -> anyhow::Result<Vec<MailFile>> {
 fn add(folder: &Path, above: &[String], found: &mut Vec<MailFile>) -> anyhow::Result<()> {
     if folder.join("cur").is_dir() && folder.join("new").is_dir() {
         let content = Content::Unreadable("it is a Maildir: use `sterna import maildir`".to_owned());
-        found.push(MailFile { levels: above.to_vec(), path: folder.into(), content });
+        found.push(MailFile { levels: above.to_vec(), path: folder.into(), content, part: None });
         return Ok(());
     }
     for entry in fs::read_dir(folder).with_context(|| format!("reading {}", folder.display()))? {
@@ -105,13 +123,13 @@ fn add(folder: &Path, above: &[String], found: &mut Vec<MailFile>) -> anyhow::Re
             } else if path.is_file() && start(&path).is_ok_and(is_mail) {
                 let content =
                     Content::Unreadable("hidden files are not read: import this one by its path".into());
-                found.push(MailFile { levels, path, content });
+                found.push(MailFile { levels, path, content, part: None });
             }
         } else if path.is_dir() {
             add(&path, &levels, found)?;
         } else if let Some(content) = content::of(&path, &start(&path)?) {
             let kept = levels.len() - surplus_levels(&path, &content, above.len());
-            found.push(MailFile { levels: levels[..kept].to_vec(), path, content });
+            found.push(MailFile { levels: levels[..kept].to_vec(), path, content, part: None });
         }
     }
     Ok(())
@@ -156,14 +174,48 @@ pub(super) fn is_inbox(name: &str) -> bool {
     INBOX.contains(&name.to_lowercase().as_str())
 }
 
+/// Returns whether a file with this name contains the INBOX if it is at the top level.
+pub(super) fn is_spool(name: &str) -> bool {
+    SPOOLS.iter().any(|spool| name.eq_ignore_ascii_case(spool))
+}
+
+/// Returns the mail folder of an uploaded file, as [`find`] names it for the file, or for the first folder of
+/// its path. Returns `None` for a file with copies or metadata.
+pub(super) fn of_upload(path: &str, content: &Content) -> Option<Vec<String>> {
+    let names: Vec<&str> = path.split('/').collect();
+    let (file, above) = names.split_last()?;
+    let is_of_apple = |name: &&str| name.ends_with(".mbox") || name.ends_with(".imapmbox");
+    let apple = above.iter().rposition(is_of_apple);
+    if names.iter().any(|name| name.ends_with(".mozmsgs") || name.starts_with("._"))
+        || apple.is_some_and(|at| *file == "table_of_contents" || above[at..].contains(&"Attachments"))
+    {
+        return None;
+    }
+    let is_named_by_folder = (above.len() > 1 || apple.is_some())
+        && *file == "mbox"
+        && above.last().is_some_and(|name| !name.ends_with(".sbd"));
+    let kept = match content {
+        Content::Single if single::is_emlx(Path::new(file)) => apple.map_or(above.len(), |at| at + 1),
+        Content::Single => above.len(),
+        Content::Mbox(_) if is_named_by_folder => above.len(),
+        _ => names.len(),
+    };
+    let first = usize::from(kept > 1 && !is_of_apple(&names[0]));
+    let levels = (first..kept).take(MAILBOX_NAME_LEVELS);
+    let levels: Vec<_> = levels.map(|at| named_level(names[at], at == first, || at < above.len())).collect();
+    Some(if levels.is_empty() { vec!["INBOX".to_owned()] } else { levels })
+}
+
 fn level(path: &Path, is_top: bool) -> String {
-    let whole = path.file_name().unwrap_or_default().to_string_lossy();
+    named_level(&path.file_name().unwrap_or_default().to_string_lossy(), is_top, || path.is_dir())
+}
+
+fn named_level(whole: &str, is_top: bool, is_directory: impl FnOnce() -> bool) -> String {
     let name = [".mbox", ".imapmbox", ".sbd", ".mbx"]
         .iter()
         .find_map(|end| whole.strip_suffix(end))
-        .unwrap_or(&whole);
-    let is_spool = SPOOLS.iter().any(|spool| name.eq_ignore_ascii_case(spool))
-        && (whole.ends_with(".sbd") || !path.is_dir());
+        .unwrap_or(whole);
+    let is_spool = is_spool(name) && (whole.ends_with(".sbd") || !is_directory());
     match is_top && (is_inbox(name) || is_spool) {
         true => "INBOX".to_owned(),
         false => name.to_owned(),

@@ -2,11 +2,13 @@
 //!
 //! Reading order: `separator` (the lines between messages), `status` (flags in header fields), `quoting`
 //! (lines that look like separators), `reader` (splits a file into messages), `single`, `takeout`, `content`
-//! (tells these apart), `folders` (finds the files), `archive`, `entry`, `source`.
+//! (tells these apart), `folders` (finds the files), `archive`, `entry`, `source`, `upload` (files that
+//! arrive in parts), `export` (writes files).
 
 mod archive;
 mod content;
 mod entry;
+mod export;
 mod folders;
 mod quoting;
 mod reader;
@@ -15,6 +17,9 @@ mod single;
 mod source;
 mod status;
 mod takeout;
+mod upload;
 
+pub use export::ExportArchive;
 pub use quoting::Quoting;
 pub use source::Mbox;
+pub use upload::{UPLOAD_ITEMS, UploadedMail};

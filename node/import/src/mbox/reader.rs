@@ -27,7 +27,9 @@ pub(super) struct RawMessage {
 pub(super) struct Reader<R> {
     input: BufReader<R>,
     /// Offset of the next line in the file. The lines in `pending` count as not read yet.
-    offset: u64,
+    pub(super) offset: u64,
+    /// Whether the end of the input has had a part in deciding where a message ends.
+    pub(super) has_reached_end: bool,
     /// Lines that were read ahead, in reverse order: the last element is the next line.
     pending: Vec<Vec<u8>>,
     quoting: Quoting,
@@ -38,7 +40,8 @@ impl<R: Read + Seek> Reader<R> {
     /// Creates a reader that starts at `offset`, which must be the start of a separator line.
     pub(super) fn new(mut input: R, offset: u64, quoting: Quoting, limit_octets: u64) -> io::Result<Self> {
         input.seek(SeekFrom::Start(offset))?;
-        Ok(Self { input: BufReader::new(input), offset, pending: Vec::new(), quoting, limit_octets })
+        let input = BufReader::new(input);
+        Ok(Self { input, offset, has_reached_end: false, pending: Vec::new(), quoting, limit_octets })
     }
 
     /// Returns the next message, or `None` at the end of the file.
@@ -81,6 +84,7 @@ impl<R: Read + Seek> Reader<R> {
             None => {
                 let mut line = Vec::new();
                 (&mut self.input).take(PIECE_OCTETS).read_until(b'\n', &mut line)?;
+                self.has_reached_end |= !line.ends_with(b"\n") && (line.len() as u64) < PIECE_OCTETS;
                 line
             }
         };

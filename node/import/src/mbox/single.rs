@@ -29,8 +29,12 @@ pub(super) fn read(path: &Path, limit_octets: u64) -> anyhow::Result<(RawMessage
     if size_octets > limit_octets {
         return Ok((RawMessage { offset: 0, date: None, size_octets, text: Vec::new() }, Vec::new()));
     }
-    let octets = fs::read(path)?;
-    let all = without_padding(&octets);
+    parse(path, &fs::read(path)?)
+}
+
+/// Like [`read`], for the octets of a file.
+pub(super) fn parse(path: &Path, octets: &[u8]) -> anyhow::Result<(RawMessage, Vec<String>)> {
+    let all = without_padding(octets);
     let (first, rest) = all.split_at(memchr::memchr(b'\n', all).map_or(0, |end| end + 1));
     let message = |text: &[u8], date| RawMessage {
         offset: 0,

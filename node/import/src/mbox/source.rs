@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use anyhow::Context as _;
 use async_trait::async_trait;
+use sterna_storage_types::ImportId;
 
 use super::archive::{self, Unpacked};
 use super::content::Content;
@@ -14,6 +15,7 @@ use super::folders::{self, MailFile};
 use super::quoting::Quoting;
 use super::takeout::{self, Language};
 use crate::source::{Identity, ListedMessage, MailSource, SourceFolder, SourceMessage, Unreadable};
+use crate::text;
 
 /// One or more files with mail.
 pub struct Mbox {
@@ -22,6 +24,10 @@ pub struct Mbox {
     folders: BTreeMap<(Vec<String>, Option<String>), Folder>,
     /// The messages of the open folder. A message's position is its index here.
     opened: Vec<Rc<Entry>>,
+    /// How often each `mark` has occurred in earlier parts of an upload.
+    pub(super) earlier: HashMap<ImportId, u32>,
+    /// The same for the texts of the open folder.
+    earlier_in_opened: HashMap<ImportId, u32>,
     warnings: Vec<String>,
     _unpacked: Option<Unpacked>,
 }
@@ -30,8 +36,8 @@ pub struct Mbox {
 struct Folder {
     special_use: Option<String>,
     files: Vec<Rc<MailFile>>,
-    /// The messages from Takeout that have the folder's label.
-    labelled: Vec<Rc<Entry>>,
+    /// Messages that are listed already: uploaded ones, and those from Takeout that have the folder's label.
+    listed: Vec<Rc<Entry>>,
 }
 
 impl Mbox {
@@ -46,13 +52,7 @@ impl Mbox {
             None => folders::find(path)?,
         };
         let scanner = Scanner { quoting, limit_octets };
-        let mut source = Self {
-            scanner,
-            folders: BTreeMap::new(),
-            opened: Vec::new(),
-            warnings: Vec::new(),
-            _unpacked: unpacked,
-        };
+        let mut source = Self::empty(scanner, unpacked);
         let mut labelled = Vec::new();
         for file in files.into_iter().map(Rc::new) {
             if matches!(file.content, Content::Takeout(_)) {
@@ -64,6 +64,43 @@ impl Mbox {
         }
         source.add_labelled(labelled, by_label);
         Ok(source)
+    }
+
+    fn empty(scanner: Scanner, unpacked: Option<Unpacked>) -> Self {
+        Self {
+            scanner,
+            folders: BTreeMap::new(),
+            opened: Vec::new(),
+            earlier: HashMap::new(),
+            earlier_in_opened: HashMap::new(),
+            warnings: Vec::new(),
+            _unpacked: unpacked,
+        }
+    }
+
+    /// Returns a source with these uploaded messages.
+    pub(super) fn of_entries(scanner: Scanner, entries: Vec<Entry>, by_label: bool) -> Self {
+        let mut source = Self::empty(scanner, None);
+        let mut labelled = Vec::new();
+        for entry in entries {
+            if matches!(entry.file.content, Content::Takeout(_)) {
+                labelled.push(entry);
+            } else {
+                let key = (entry.file.levels.clone(), None);
+                source.folders.entry(key).or_default().listed.push(Rc::new(entry));
+            }
+        }
+        source.add_labelled(labelled, by_label);
+        source
+    }
+
+    /// Returns the `mark` of each uploaded message.
+    pub fn marks(&self) -> Vec<ImportId> {
+        let mut marks = Vec::new();
+        for ((levels, _), folder) in &self.folders {
+            marks.extend(folder.listed.iter().map(|entry| mark(levels, entry)));
+        }
+        marks
     }
 
     fn add_labelled(&mut self, mut entries: Vec<Entry>, by_label: bool) {
@@ -79,7 +116,8 @@ impl Mbox {
         let distinct: BTreeSet<&str> = entries.iter().map(|entry| entry.labels.as_str()).collect();
         let language = Language::of(distinct.into_iter());
         let mut categories = BTreeSet::new();
-        let mut is_understood = entries.is_empty();
+        // A later part of an uploaded file may have only a few messages, which say little about the file.
+        let mut is_understood = entries.iter().all(|entry| entry.file.skipped_octets() > 0);
         for mut entry in entries {
             let filing = language.file(&std::mem::take(&mut entry.labels));
             categories.extend(filing.categories);
@@ -91,7 +129,7 @@ impl Mbox {
                 let folder =
                     self.folders.entry((name.split('/').map(str::to_owned).collect(), None)).or_default();
                 folder.special_use = takeout::special_use(&name);
-                folder.labelled.push(entry.clone());
+                folder.listed.push(entry.clone());
             }
         }
         if !categories.is_empty() {
@@ -114,6 +152,16 @@ impl Mbox {
     }
 }
 
+/// Returns a hash that is the same for the identical messages of a folder. Takeout repeats a message in several
+/// files, so there only those in one file count.
+fn mark(levels: &[String], entry: &Entry) -> ImportId {
+    let path: &[u8] = match entry.file.content {
+        Content::Takeout(_) => entry.file.path.as_os_str().as_encoded_bytes(),
+        _ => &[],
+    };
+    text::hash(&[levels.join("/").as_bytes(), &entry.id.0, path])
+}
+
 #[async_trait(?Send)]
 impl MailSource for Mbox {
     async fn folders(&mut self) -> anyhow::Result<Vec<SourceFolder>> {
@@ -131,8 +179,10 @@ impl MailSource for Mbox {
     }
 
     async fn open(&mut self, folder: usize) -> anyhow::Result<Vec<ListedMessage>> {
-        let folder = self.folders.values().nth(folder).context("no such folder")?;
-        self.opened.clone_from(&folder.labelled);
+        let ((levels, _), folder) = self.folders.iter().nth(folder).context("no such folder")?;
+        let earlier = |entry: &Rc<Entry>| Some((entry.id, *self.earlier.get(&mark(levels, entry))?));
+        self.earlier_in_opened = folder.listed.iter().filter_map(earlier).collect();
+        self.opened.clone_from(&folder.listed);
         for file in &folder.files {
             self.opened.extend(self.scanner.list(file)?.into_iter().map(Rc::new));
         }
@@ -144,6 +194,10 @@ impl MailSource for Mbox {
             size_octets: entry.size_octets,
         });
         Ok(listed.collect())
+    }
+
+    fn earlier_copies(&self) -> HashMap<ImportId, u32> {
+        self.earlier_in_opened.clone()
     }
 
     async fn read(
@@ -158,18 +212,14 @@ impl MailSource for Mbox {
     }
 
     fn name(&self, message: &ListedMessage) -> String {
-        match self.opened.get(message.position as usize) {
-            Some(entry) if entry.file.content == Content::Single => entry.file.path.display().to_string(),
-            Some(entry) => format!("{}, octet {}", entry.file.path.display(), entry.offset),
-            None => format!("message {}", message.position),
-        }
+        let entry = self.opened.get(message.position as usize);
+        entry.map_or_else(|| format!("message {}", message.position), |entry| entry.name())
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::text;
 
     #[tokio::test]
     async fn mbox_messages_keep_flags_and_dates() {

@@ -18,6 +18,17 @@ const OF_FILE: [&str; 11] = [
     "X-Evolution",
 ];
 
+/// Flags that are read from one message. The store refuses a message with far fewer.
+const READ_FLAGS: usize = 1_000;
+
+/// The letters of `Status` (the first) and `X-Status`.
+const LETTERS: [(char, &str); 5] =
+    [('R', "\\Seen"), ('A', "\\Answered"), ('F', "\\Flagged"), ('D', "\\Deleted"), ('T', "\\Draft")];
+
+/// The bits of `X-Mozilla-Status`.
+const MOZILLA_BITS: [(u32, &str); 4] =
+    [(1, "\\Seen"), (2, "\\Answered"), (4, "\\Flagged"), (0x1000, "$Forwarded")];
+
 /// The flags of a message, and whether Thunderbird has marked the message as removed. A removed message stays
 /// in the file until the file is compacted.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -49,26 +60,41 @@ pub(super) fn take(text: &mut Vec<u8>) -> Status {
 
 fn read(field: &Field<'_>, status: &mut Status) {
     let value = String::from_utf8_lossy(&field.text()).into_owned();
-    let mut add = |flag: &str| status.flags.push(flag.to_owned());
-    if field.is("Status") || field.is("X-Status") {
-        for letter in value.chars() {
-            match letter {
-                'R' => add("\\Seen"),
-                'A' => add("\\Answered"),
-                'F' => add("\\Flagged"),
-                'D' => add("\\Deleted"),
-                'T' => add("\\Draft"),
-                _ => {}
-            }
+    let mut add = |flag: &str| {
+        if status.flags.len() < READ_FLAGS {
+            status.flags.push(flag.to_owned());
         }
+    };
+    if field.is("Status") || field.is("X-Status") {
+        LETTERS.iter().filter(|(letter, _)| value.contains(*letter)).for_each(|(_, flag)| add(flag));
     } else if field.is("X-Keywords") || field.is("X-Mozilla-Keys") {
         value.split_ascii_whitespace().for_each(add);
     } else if field.is("X-Mozilla-Status") {
         let bits = u32::from_str_radix(value.trim(), 16).unwrap_or(0);
-        let flags = [(1, "\\Seen"), (2, "\\Answered"), (4, "\\Flagged"), (0x1000, "$Forwarded")];
-        flags.iter().filter(|(bit, _)| bits & bit != 0).for_each(|(_, flag)| add(flag));
+        MOZILLA_BITS.iter().filter(|(bit, _)| bits & bit != 0).for_each(|(_, flag)| add(flag));
         status.is_removed = bits & 8 != 0;
     }
+}
+
+/// Returns the header fields from which [`take`] and mail programs read these flags.
+pub(super) fn fields(flags: &[String]) -> String {
+    let has = |name: &str| flags.iter().any(|flag| flag == name);
+    let letters = |known: &[(char, &str)]| -> String {
+        known.iter().filter(|(_, flag)| has(flag)).map(|(letter, _)| *letter).collect()
+    };
+    let bits: u32 = MOZILLA_BITS.iter().filter(|(_, flag)| has(flag)).map(|(bit, _)| bit).sum();
+    let keywords: Vec<&str> =
+        flags.iter().map(String::as_str).filter(|flag| !flag.starts_with('\\')).collect();
+    let keywords = keywords.join(" ");
+    let values = [
+        ("X-Mozilla-Status", format!("{bits:04x}")),
+        ("X-Mozilla-Keys", keywords.clone()),
+        ("Status", letters(&LETTERS[..1]) + "O"),
+        ("X-Status", letters(&LETTERS[1..])),
+        ("X-Keywords", keywords),
+    ];
+    let present = values.iter().filter(|(_, value)| !value.is_empty());
+    present.flat_map(|(name, value)| [*name, ": ", value.as_str(), "\n"]).collect()
 }
 
 #[cfg(test)]

@@ -59,5 +59,6 @@ fn imap_server(given: ImapServerArgs, account: &Address) -> anyhow::Result<ImapS
         authority: given.authority,
         any_certificate: given.any_certificate,
         keeps_trying: given.keep_trying,
+        guard: None,
     })
 }

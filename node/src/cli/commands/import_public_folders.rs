@@ -5,13 +5,13 @@ use std::collections::{BTreeSet, HashMap};
 use anyhow::bail;
 use sterna_node_api::client::{Refusal, requests};
 use sterna_node_api::{NewMailboxView, ShareChange, field};
+use sterna_node_import::copy::mailbox_names;
 use sterna_node_import::hmailserver::backup::Backup;
 use sterna_node_import::hmailserver::{Entries, public_rights, source_folders};
 use sterna_storage_stores::mailstore::{MailboxName, Rights};
 use sterna_storage_types::{Address, DomainName};
 
 use crate::cli::api_commands::ApiCommands;
-use crate::cli::mail_import::mailbox_names;
 
 impl ApiCommands {
     /// Creates the shared mailbox and sets the rights of its folders. Until a folder has rights of its own,

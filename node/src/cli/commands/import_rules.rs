@@ -4,13 +4,13 @@
 use sterna_gateway_sieve::Script;
 use sterna_node_api::client::requests;
 use sterna_node_api::{ActiveScriptChange, ScriptView};
+use sterna_node_import::copy::mailbox_names;
 use sterna_node_import::hmailserver::backup::{Account, Naming};
 use sterna_node_import::hmailserver::{Folders, Translation, source_folders, translate};
 use sterna_node_import::source::SourceFolder;
 use sterna_storage_types::Address;
 
 use crate::cli::api_commands::ApiCommands;
-use crate::cli::mail_import::mailbox_names;
 
 const SCRIPT: &str = "hMailServer";
 

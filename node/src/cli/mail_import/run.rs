@@ -1,22 +1,16 @@
-//! Runs an import: looks at all folders, checks that the new messages fit into the quota, then copies them in
-//! batches. While one batch is stored, the next one is read.
+//! Runs an import, after checking that the new messages fit into the quota.
 
 use anyhow::bail;
 use serde_json::{Value, json};
-use sterna_node_admin::http::{IMPORT_REQUEST_MESSAGES, IMPORT_REQUEST_OCTETS};
 use sterna_node_api::client::Client;
-use sterna_node_api::{ImportIdView, ImportOutcomeView, ImportedMessageView, NewMailboxView, parse_flags};
-use sterna_node_import::source::{ListedMessage, MailSource, SourceMessage, Unreadable};
+use sterna_node_import::copy::{Import, Observer, Progress};
+use sterna_node_import::source::{MailSource, Unreadable};
 use sterna_storage_stores::mailstore::MailboxName;
 use sterna_storage_types::Address;
 
-use super::covered::{Covered, Mark};
-use super::folders::{self, Choice, Folder};
-use super::pending::Pending;
-use super::target::{Target, Upload};
+use super::target::ApiTarget;
 use crate::cli::output::{Column, Output, cell};
 use crate::cli::progress_bar::Bar;
-use sterna_node_api::byte_size::Octets;
 
 /// Options of every import.
 #[derive(Debug, Clone)]
@@ -31,16 +25,6 @@ pub(in crate::cli) struct ImportOptions {
     pub(in crate::cli) dry_run: bool,
 }
 
-/// Number and size of a folder's new messages. `known` counts the messages that were imported before.
-#[derive(Default)]
-struct Amount {
-    messages: u64,
-    known: u64,
-    octets: u64,
-    /// The greatest position of a message in the folder.
-    last_position: u64,
-}
-
 /// Results so far.
 #[derive(Default)]
 pub(in crate::cli) struct Totals {
@@ -48,21 +32,6 @@ pub(in crate::cli) struct Totals {
     pub(in crate::cli) existed: u64,
     /// The folder, message and error of each message that could not be imported.
     pub(in crate::cli) failed: Vec<Value>,
-}
-
-struct Import<'a> {
-    source: &'a mut dyn MailSource,
-    target: Target<'a>,
-    output: &'a Output,
-    message_octets: u64,
-    bar: Bar,
-    done_octets: u64,
-    all_octets: u64,
-    /// The messages that were imported before, or that this import has read.
-    covered: Covered,
-    /// Number of new messages that were gone when their turn came.
-    vanished: u64,
-    totals: Totals,
 }
 
 const COLUMNS: &[Column] = &[
@@ -109,325 +78,52 @@ pub(in crate::cli) async fn copy(
     source: &mut dyn MailSource,
     options: &ImportOptions,
 ) -> anyhow::Result<Totals> {
-    let target = Target::new(client, &options.account);
-    let room = target.limits().await?;
-    let found = source.folders().await?;
-    let mailboxes = target.mailboxes().await?;
-    let Choice { folders, warnings } =
-        folders::choose(found, &mailboxes, &options.exclude, options.into.as_ref())?;
-    source.warnings().iter().chain(&warnings).try_for_each(|warning| output.warn(warning))?;
-    let mut import = Import {
-        source,
-        target,
-        output,
-        message_octets: room.message_octets,
-        bar: Bar::new(),
-        done_octets: 0,
-        all_octets: 0,
-        covered: Covered::new(folders.iter().any(Folder::is_virtual)),
-        vanished: 0,
-        totals: Totals::default(),
-    };
-    let amounts = import.survey(&folders).await?;
-    import.all_octets = amounts.iter().map(|amount| amount.octets).sum();
-    if options.dry_run {
-        return import.print_plan(&folders, &amounts).map(|()| Totals::default());
+    let ImportOptions { account, exclude, into, dry_run } = options;
+    let target = ApiTarget::open(client, account).await?;
+    let mut terminal = Terminal { output, bar: Bar::new(), failed: Vec::new() };
+    let import = Import::prepare(source, &target, &mut terminal, exclude, into.as_ref()).await?;
+    if *dry_run {
+        let rows: Vec<Value> = import.plan().iter().map(|row| json!(row)).collect();
+        output.table(&rows, COLUMNS)?;
+        return Ok(Totals::default());
     }
-    if let Some(free) = room.free_octets.filter(|free| *free < import.all_octets) {
-        let new = Octets(import.all_octets);
-        let free = Octets(free);
+    if let Some(shortage) = import.shortage(target.limits.free_octets) {
         bail!(
-            "nothing is copied: the new messages need {new}, but only {free} are free in the quota of {} or \
-             its domain. Raise the quota with `sterna account set` or `sterna domain set`, or \
-             leave folders out with --exclude",
-            options.account
+            "nothing is copied: {shortage} in the quota of {account} or its domain. Raise the quota with \
+             `sterna account set` or `sterna domain set`, or leave folders out with --exclude"
         );
     }
-    for (folder, amount) in folders.iter().zip(amounts) {
-        import.totals.existed += amount.known;
-        match folder.is_virtual() {
-            _ if folder.source.unreadable.is_some() => {}
-            true => import.copy_virtual_folder(folder, &amount).await?,
-            false => import.copy_folder(folder, &amount).await?,
-        }
-    }
-    import.bar.finish()?;
-    if import.vanished > 0 {
-        output.warn(format!(
-            "{} messages were deleted or moved at the source during the import: run it again to copy those \
-             that were moved",
-            import.vanished
-        ))?;
-    }
-    Ok(import.totals)
+    let totals = import.copy().await?;
+    Ok(Totals { copied: totals.copied, existed: totals.existed, failed: terminal.failed })
 }
 
-impl Import<'_> {
-    /// Counts the new messages of all folders. For a virtual folder of a source without account-wide ids, it
-    /// counts only the messages whose size no other folder has.
-    async fn survey(&mut self, folders: &[Folder]) -> anyhow::Result<Vec<Amount>> {
-        let mut amounts = Vec::with_capacity(folders.len());
-        let mut expected = Covered::new(folders.iter().any(Folder::is_virtual));
-        for folder in folders {
-            let mut amount = Amount::default();
-            if let Some(reason) = folder.source.unreadable.clone() {
-                self.fail(folder, Unreadable { name: folder.name(), reason })?;
-            } else if !folder.source.name_only {
-                self.bar.draw("Looking for new messages", None, folder.mailbox.as_str())?;
-                let listed = self.source.open(folder.index).await?;
-                if let unlisted @ 1.. = self.source.unlisted() {
-                    let reason = format!("the server lists {unlisted} fewer messages than the folder has");
-                    self.fail(folder, Unreadable { name: folder.name(), reason })?;
-                }
-                amount.last_position = listed.iter().map(|one| one.position).max().unwrap_or(0);
-                let Pending { messages, known, .. } = self.pending(folder, listed).await?;
-                let source = &*self.source;
-                let mark = |one: &ListedMessage| Mark::of(source, one, Mark::Size(one.size_octets));
-                for one in messages.iter().filter(|one| !folder.is_virtual() || !expected.contains(mark(one)))
-                {
-                    amount.messages += 1;
-                    amount.octets += if one.size_octets <= self.message_octets { one.size_octets } else { 0 };
-                }
-                amount.known = known.len() as u64;
-                expected.extend(messages.iter().chain(known.iter().map(|(one, _)| one)).map(mark));
-                self.covered.extend(
-                    known.iter().map(|(one, content)| Mark::of(source, one, Mark::Content(*content))),
-                );
-            }
-            amounts.push(amount);
-        }
-        self.bar.finish()?;
-        Ok(amounts)
+/// Prints the reports of an import.
+struct Terminal<'a> {
+    output: &'a Output,
+    bar: Bar,
+    failed: Vec<Value>,
+}
+
+impl Observer for Terminal<'_> {
+    fn warn(&mut self, text: String) -> anyhow::Result<()> {
+        Ok(self.output.warn(text)?)
     }
 
-    /// Finds the new messages among those that the open folder lists.
-    async fn pending(&self, folder: &Folder, listed: Vec<ListedMessage>) -> anyhow::Result<Pending> {
-        let mut pending = Pending::find(&self.target, &folder.mailbox, listed).await?;
-        if folder.is_virtual() {
-            let is_covered = |id| self.covered.contains(Mark::Id(id));
-            pending.messages.retain(|one| !self.source.account_wide_id(one).is_some_and(is_covered));
-        }
-        Ok(pending)
-    }
-
-    async fn copy_folder(&mut self, folder: &Folder, amount: &Amount) -> anyhow::Result<()> {
-        // A later import must not bring back a subscription or mailbox that the user has removed. So only the
-        // first import of a folder subscribes to its mailbox, and a later import creates the mailbox only if
-        // there are messages to copy. An import counts as the first if neither the folder nor any of its
-        // messages was imported before.
-        let id = folder.import_id();
-        let is_first = amount.known == 0 && self.target.imported(&[id]).await?.iter().all(Option::is_none);
-        let new = NewMailboxView {
-            name: folder.mailbox.clone(),
-            // Many mail programs show only subscribed folders, so a folder is subscribed if the source does
-            // not record subscriptions.
-            subscribe: is_first && folder.source.subscribed.unwrap_or(true),
-            create: !folder.source.name_only && (is_first || amount.messages > 0),
-            import_id: Some(ImportIdView(id)),
-        };
-        if new.create || new.subscribe {
-            self.target.create(&new).await?;
-        }
-        if amount.messages == 0 {
-            return Ok(());
-        }
-        let listed = self.source.open(folder.index).await?;
-        let pending = self.pending(folder, listed).await?;
-        self.vanished += amount.messages.saturating_sub(pending.messages.len() as u64);
-        self.copy_messages(folder, pending).await
-    }
-
-    /// Copies the messages that no other folder had. Which these are is known only now, because a message may
-    /// have left its other folder during the import.
-    async fn copy_virtual_folder(&mut self, folder: &Folder, amount: &Amount) -> anyhow::Result<()> {
-        if folder.source.name_only {
-            return Ok(());
-        }
-        let mut listed = self.source.open(folder.index).await?;
-        // Mail that has arrived during the import is left to the next one, which finds it in its real folder.
-        listed.retain(|message| message.position <= amount.last_position);
-        let pending = self.pending(folder, listed).await?;
-        self.copy_messages(folder, pending).await
-    }
-
-    /// Returns the id of the folder's mailbox. The mailbox of a virtual folder is created if it is missing.
-    async fn mailbox_id(&self, folder: &Folder) -> anyhow::Result<u64> {
-        if folder.is_virtual() && !self.target.mailboxes().await?.iter().any(|one| one.name == folder.mailbox)
-        {
-            let name = folder.mailbox.clone();
-            self.target
-                .create(&NewMailboxView { name, subscribe: true, create: true, import_id: None })
-                .await?;
-        }
-        self.target.mailbox_id(&folder.mailbox).await
-    }
-
-    async fn copy_messages(&mut self, folder: &Folder, mut pending: Pending) -> anyhow::Result<()> {
-        let mut mailbox = None;
-        let (new, large): (Vec<_>, Vec<_>) = std::mem::take(&mut pending.messages)
-            .into_iter()
-            .partition(|message| message.size_octets <= self.message_octets);
-        for message in large {
-            self.covered.extend(self.source.account_wide_id(&message).map(Mark::Id));
-            let most = Octets(self.message_octets);
-            let reason = format!(
-                "the message is too large: it has {}, and smtp.message_octets allows {most}",
-                Octets(message.size_octets)
-            );
-            self.fail(folder, Unreadable { name: self.source.name(&message), reason })?;
-        }
-        let mut batches = batches(&new);
-        let mut read = match batches.next() {
-            Some(batch) => Some((batch, self.source.read(batch).await?)),
-            None => None,
-        };
-        while let Some((batch, messages)) = read.take() {
-            let uploads = self.prepare(folder, &mut pending, batch, messages).await?;
-            let names: Vec<String> = uploads.iter().map(|(message, _)| self.source.name(message)).collect();
-            let uploads: Vec<Upload> = uploads.into_iter().map(|(_, upload)| upload).collect();
-            if mailbox.is_none() && !uploads.is_empty() {
-                mailbox = Some(self.mailbox_id(folder).await?);
-            }
-            let next = batches.next();
-            let reading = async {
-                match next {
-                    Some(batch) => self.source.read(batch).await.map(|messages| Some((batch, messages))),
-                    None => Ok(None),
-                }
-            };
-            let storing = async {
-                match mailbox {
-                    Some(mailbox) => self.target.store(mailbox, uploads).await,
-                    None => Ok(Vec::new()),
-                }
-            };
-            let (stored, next) = tokio::join!(storing, reading);
-            self.count(folder, names, stored?)?;
-            self.done_octets += batch.iter().map(|message| message.size_octets).sum::<u64>();
-            let words = format!("{} messages, {}", self.totals.copied, folder.mailbox);
-            self.bar.draw("Import", Some((self.done_octets, self.all_octets)), &words)?;
-            read = next?;
-        }
-        Ok(())
-    }
-
-    /// Returns the uploads for the messages that were read. If the same message was already imported from
-    /// another source, its upload omits the text.
-    async fn prepare(
-        &mut self,
-        folder: &Folder,
-        pending: &mut Pending,
-        batch: &[ListedMessage],
-        messages: Vec<Option<Result<SourceMessage, Unreadable>>>,
-    ) -> anyhow::Result<Vec<(ListedMessage, Upload)>> {
-        let mut uploads = Vec::with_capacity(messages.len());
-        for (listed, message) in batch.iter().zip(messages) {
-            let message = match message {
-                Some(Ok(message)) => message,
-                Some(Err(unreadable)) => {
-                    self.covered.extend(self.source.account_wide_id(listed).map(Mark::Id));
-                    self.fail(folder, unreadable)?;
-                    continue;
-                }
-                None => {
-                    self.vanished += 1;
-                    continue;
-                }
-            };
-            let ids = pending.ids(listed, &message.text);
-            let mark = Mark::of(&*self.source, listed, Mark::Content(ids.content));
-            if folder.is_virtual() && self.covered.contains(mark) {
-                continue;
-            }
-            self.covered.extend([mark]);
-            let (_, invalid) = parse_flags(message.flags.iter().map(String::as_str));
-            if !invalid.is_empty() {
-                let name = self.source.name(listed);
-                self.output
-                    .warn(format!("{name}: copied without the invalid keyword {}", invalid.join(" ")))?;
-            }
-            let head = ImportedMessageView {
-                copy: ImportIdView(ids.copy),
-                source: ImportIdView(ids.source),
-                content: ImportIdView(ids.content),
-                octets: message.text.len() as u64,
-                flags: message.flags,
-                internal_date: message.internal_date,
-            };
-            uploads.push((*listed, Upload { head, text: message.text }));
-        }
-        let copies: Vec<_> = uploads.iter().map(|(_, upload)| upload.head.copy.0).collect();
-        for ((_, upload), known) in uploads.iter_mut().zip(self.target.imported(&copies).await?) {
-            if known.is_some() {
-                (upload.head.octets, upload.text) = (0, Vec::new());
-            }
-        }
-        Ok(uploads)
-    }
-
-    fn count(
-        &mut self,
-        folder: &Folder,
-        names: Vec<String>,
-        outcomes: Vec<ImportOutcomeView>,
-    ) -> anyhow::Result<()> {
-        if outcomes.len() != names.len() {
-            bail!("the server returned {} results for {} messages", outcomes.len(), names.len());
-        }
-        for (name, outcome) in names.into_iter().zip(outcomes) {
-            let reason = match outcome {
-                ImportOutcomeView::Stored => {
-                    self.totals.copied += 1;
-                    continue;
-                }
-                ImportOutcomeView::Existed => {
-                    self.totals.existed += 1;
-                    continue;
-                }
-                ImportOutcomeView::TextNeeded => {
-                    "another command changed this message during the import: run the import again".to_owned()
-                }
-                ImportOutcomeView::Refused(error) => error.message,
-            };
-            self.fail(folder, Unreadable { name, reason })?;
-        }
-        Ok(())
-    }
-
-    fn fail(&mut self, folder: &Folder, Unreadable { name, reason }: Unreadable) -> anyhow::Result<()> {
+    fn fail(&mut self, folder: String, Unreadable { name, reason }: Unreadable) -> anyhow::Result<()> {
         self.output.warn(format!("not copied: {name}: {reason}"))?;
-        self.totals.failed.push(json!({ "folder": folder.name(), "message": name, "reason": reason }));
+        self.failed.push(json!({ "folder": folder, "message": name, "reason": reason }));
         Ok(())
     }
 
-    fn print_plan(&self, folders: &[Folder], amounts: &[Amount]) -> anyhow::Result<()> {
-        let row = |(folder, amount): (&Folder, &Amount)| {
-            json!({
-                "folder": folder.name(),
-                "mailbox": folder.mailbox,
-                "new": amount.messages,
-                "new_octets": amount.octets,
-                "existed": amount.known,
-            })
+    fn progress(&mut self, progress: Progress<'_>) -> anyhow::Result<()> {
+        let drawn = match progress {
+            Progress::Looking(mailbox) => self.bar.draw("Looking for new messages", None, mailbox.as_str()),
+            Progress::Copying { mailbox, copied, done_octets, all_octets } => {
+                let words = format!("{copied} messages, {mailbox}");
+                self.bar.draw("Import", Some((done_octets, all_octets)), &words)
+            }
+            Progress::Finished => self.bar.finish(),
         };
-        let rows: Vec<_> = folders.iter().zip(amounts).map(row).collect();
-        Ok(self.output.table(&rows, COLUMNS)?)
+        Ok(drawn?)
     }
-}
-
-/// Splits messages into batches. Each batch has at most half as many octets, and half as many messages, as
-/// one request allows. A single message that exceeds the octet limit of a batch forms a batch of its own.
-fn batches(mut messages: &[ListedMessage]) -> impl Iterator<Item = &[ListedMessage]> {
-    std::iter::from_fn(move || {
-        let mut octets = 0;
-        let fits = |message: &&ListedMessage| {
-            octets += message.size_octets;
-            octets <= IMPORT_REQUEST_OCTETS as u64 / 2
-        };
-        let most = IMPORT_REQUEST_MESSAGES / 2;
-        let count = messages.iter().take(most).take_while(fits).count().max(1).min(messages.len());
-        let (batch, rest) = messages.split_at(count);
-        messages = rest;
-        (!batch.is_empty()).then_some(batch)
-    })
 }

@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use axum::Json;
-use axum::body::Body;
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::body::{Body, HttpBody as _};
+use axum::http::StatusCode;
 use bytes::{Buf as _, Bytes};
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use sterna_gateway_message::offload;
@@ -14,6 +14,7 @@ use sterna_node_api::{
     Empty, ImportIdView, ImportLookup, ImportOutcomeView, ImportOutcomesView, ImportTargetView,
     ImportedMessageView, ImportedView, parse_flags,
 };
+use sterna_node_import::copy::{IMPORT_REQUEST_MESSAGES, IMPORT_REQUEST_OCTETS};
 use sterna_storage_stores::directory::Account;
 use sterna_storage_stores::mailstore::{ImportOutcome, ImportedMessage, NewMessage, Quota};
 use sterna_storage_types::{Address, DomainId, MailboxId};
@@ -24,11 +25,6 @@ use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::{ApiState, Context};
 
-/// Maximum octets of messages in one request of an import. The server allows one message of maximum size on
-/// top of this.
-pub const IMPORT_REQUEST_OCTETS: usize = 8 << 20;
-/// Maximum messages in one request of an import.
-pub const IMPORT_REQUEST_MESSAGES: usize = 1_000;
 /// How long a request of an import waits for memory from the node's budget.
 pub(super) const IMPORT_MEMORY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Number of bodies that one import request writes at the same time. They are written concurrently because
@@ -42,9 +38,9 @@ const IMPORT_HEAD_OCTETS: usize = 128 * 1024;
 const IMPORT_HEAD_EXPANSION: usize = 24;
 
 /// A message that was received in an import request.
-struct ReceivedMessage {
-    head: ImportedMessageView,
-    text: Bytes,
+pub(super) struct ReceivedMessage {
+    pub(super) head: ImportedMessageView,
+    pub(super) text: Bytes,
 }
 
 /// Returns the limits on what can be imported into the account.
@@ -96,17 +92,26 @@ pub(in crate::http) async fn forget(state: Context, address: ApiPath<Address>) -
 pub(in crate::http) async fn messages(
     state: Context,
     path: ApiPath<(Address, u64)>,
-    headers: HeaderMap,
     body: Body,
 ) -> ApiResult<Json<ImportOutcomesView>> {
     let (address, mailbox) = path.0;
     let account = load_or_404(&state, &address).await?;
-    let quota = quota(&state, &account).await?;
-    let length = content_length(&headers, state.message_octets)?;
+    let length = content_length(&body, state.message_octets)?;
     let mut held = state.budget.empty_reservation();
     let octets = receive(body, length, &mut held).await?;
     let received = budget::compute(|| split(octets, &mut held)).await?;
-    let prepared = received.into_iter().map(|message| prepare(&state, account.domain, message));
+    Ok(Json(ImportOutcomesView { outcomes: store(&state, &account, mailbox, received).await? }))
+}
+
+/// Stores messages in a mailbox, and returns the outcome of each.
+pub(super) async fn store(
+    state: &ApiState,
+    account: &Account,
+    mailbox: u64,
+    received: Vec<ReceivedMessage>,
+) -> ApiResult<Vec<ImportOutcomeView>> {
+    let quota = quota(state, account).await?;
+    let prepared = received.into_iter().map(|message| prepare(state, account.domain, message));
     let prepared = stream::iter(prepared).buffered(IMPORT_CONCURRENT_BODIES).try_collect();
     let prepared: Vec<_> = budget::long_work(prepared).await?;
     let (messages, refused): (Vec<_>, Vec<_>) = prepared.into_iter().unzip();
@@ -125,12 +130,12 @@ pub(in crate::http) async fn messages(
         Some(error) => Some(ImportOutcomeView::Refused(error.into_view())),
         None => outcomes.next(),
     });
-    Ok(Json(ImportOutcomesView { outcomes: in_order.collect() }))
+    Ok(in_order.collect())
 }
 
 /// Returns the length of the request, so that one that is too large is refused before it is read.
-fn content_length(headers: &HeaderMap, message_octets: u64) -> ApiResult<usize> {
-    let length = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
+pub(super) fn content_length(body: &Body, message_octets: u64) -> ApiResult<usize> {
+    let length = body.size_hint().exact().and_then(|length| usize::try_from(length).ok());
     let length: usize = length.ok_or_else(|| {
         ApiError::new(StatusCode::LENGTH_REQUIRED, "invalid", "the request needs a Content-Length")
     })?;
@@ -143,7 +148,7 @@ fn content_length(headers: &HeaderMap, message_octets: u64) -> ApiResult<usize> 
 }
 
 /// Reads the body. Memory is reserved as the data arrives, never for more than twice of what has arrived.
-async fn receive(body: Body, length: usize, held: &mut Reservation) -> ApiResult<Bytes> {
+pub(super) async fn receive(body: Body, length: usize, held: &mut Reservation) -> ApiResult<Bytes> {
     let mut octets = Vec::new();
     let mut stream = body.into_data_stream();
     while let Some(part) = stream.next().await {
@@ -162,7 +167,7 @@ async fn receive(body: Body, length: usize, held: &mut Reservation) -> ApiResult
     Ok(octets.into())
 }
 
-fn exhausted(error: Exhausted) -> ApiError {
+pub(super) fn exhausted(error: Exhausted) -> ApiError {
     ApiError::unavailable(error.to_string())
 }
 

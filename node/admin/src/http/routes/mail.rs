@@ -2,7 +2,9 @@
 
 use super::route::{Route, Section, delete, get, patch, post, put};
 use crate::http::access::Access::{Account, Address, Domain, Own, Server, Unattended};
-use crate::http::api::{deleted, filter, hold, mail_export, mail_import, mailbox, scripts, search};
+use crate::http::api::{
+    deleted, filter, hold, mail_archive, mail_copy, mail_export, mail_import, mailbox, scripts, search,
+};
 use crate::http::mail_access::MailAccess::{Always, ForOthers, Free};
 
 pub(super) fn scripts() -> Section {
@@ -167,6 +169,48 @@ pub(super) fn messages() -> Section {
     let introduction = "`sterna import` and `sterna export` use these routes. Every request can safely be \
         repeated.";
     Section { title: "Mailboxes and messages", introduction, routes }
+}
+
+pub(super) fn whole_accounts() -> Section {
+    let routes = vec![
+        get("/accounts/{address}/export", Own, ForOthers, "Exports mail as an archive", mail_archive::export)
+            .details(
+                "A ZIP archive with an mbox file for each mailbox. The file `NOT EXPORTED.txt` lists messages \
+                 that are damaged. After any other error the response is cut off.",
+            ),
+        post(
+            "/accounts/{address}/import/files",
+            Account,
+            ForOthers,
+            "Imports mail from files",
+            mail_copy::files::import,
+        )
+        .unrecorded()
+        .details(
+            "The body is an `UploadView` on one line, followed by the octets of its files: mbox files, or files \
+             with one message. Send about 4 MiB at a time, and continue at the reply's `next`.",
+        )
+        .errors(
+            "411 without `Content-Length`; 413 above 8 MiB plus the largest message; 503 while too many imports \
+             are running.",
+        ),
+        post(
+            "/accounts/{address}/import/imap",
+            Address,
+            ForOthers,
+            "Imports mail from an IMAP server",
+            mail_copy::imap::import,
+        )
+        .details(
+            "Connects with verified TLS to port 143 or 993 of a public address, or to an address in \
+             `import.private_networks`. Progress counts the copied messages.",
+        )
+        .errors("429 after many failed logins; 503 while too many imports are running."),
+    ];
+    let introduction = "The console uses these routes. An import stops when its client disconnects. It ends with \
+        the error `unavailable` after 30 minutes, or when the node shuts down. Repeat it then, on any node: no \
+        message is copied twice.";
+    Section { title: "Import and export", introduction, routes }
 }
 
 pub(super) fn deleted_mail() -> Section {

@@ -72,6 +72,7 @@ pub(in crate::http) fn sections() -> Vec<Section> {
         mail::scripts(),
         spam::spam_filter(),
         mail::messages(),
+        mail::whole_accounts(),
         mail::deleted_mail(),
         withheld::recalls(),
         withheld::quarantine(),

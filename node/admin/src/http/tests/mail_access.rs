@@ -95,7 +95,8 @@ async fn every_account_route_is_classified() {
 fn only_imports_reserve_their_own_body() {
     let routes = routes::table().into_iter().filter(|route| route.body == BodyKind::Messages);
     let paths: Vec<&str> = routes.map(|route| route.path).collect();
-    assert_eq!(paths, ["/imports", "/accounts/{address}/mailboxes/{mailbox}/messages"]);
+    let messages = "/accounts/{address}/mailboxes/{mailbox}/messages";
+    assert_eq!(paths, ["/imports", messages, "/accounts/{address}/import/files"]);
 }
 
 #[tokio::test]

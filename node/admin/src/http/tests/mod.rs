@@ -15,7 +15,6 @@ mod password;
 mod problems;
 mod roles;
 
-use super::api::mail_import::IMPORT_REQUEST_OCTETS;
 use super::metering::ADMIN_REQUEST_OCTETS;
 use std::net::{TcpListener, UdpSocket};
 use std::sync::Arc;
@@ -120,6 +119,12 @@ impl Server {
             audit: Some(TraceStore::audit(database.clone())),
             doctor: doctor(&database, &name_server),
             dkim: key_manager(&directory, &name_server),
+            imports: {
+                let mut config = Config::default();
+                config.dns.servers = vec![name_server.0.local_addr().expect("bound")];
+                crate::mail_imports::MailImports::new(&config, database.clone(), drain.clone())
+                    .expect("valid")
+            },
             webhooks: {
                 use sterna_storage_stores::auxiliary::webhooks::WebhookStore;
                 let mut config = Config::default();
@@ -546,6 +551,6 @@ async fn messages_are_imported_once_and_exported() {
     for bad in ["no JSON\n", "{}\n", &message(5, text)[..100]] {
         assert_eq!(send(bad.to_owned()).await.0, StatusCode::BAD_REQUEST, "{bad}");
     }
-    let most = IMPORT_REQUEST_OCTETS + (1 << 20);
+    let most = sterna_node_import::copy::IMPORT_REQUEST_OCTETS + (1 << 20);
     assert_eq!(send("x".repeat(most + 1)).await.0, StatusCode::PAYLOAD_TOO_LARGE);
 }

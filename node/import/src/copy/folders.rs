@@ -5,12 +5,12 @@
 
 use anyhow::bail;
 use sterna_node_api::MailboxView;
-use sterna_node_import::source::SourceFolder;
-use sterna_node_import::text;
 use sterna_storage_stores::mailstore::MailboxName;
 use sterna_storage_types::ImportId;
 
 use super::folder_names;
+use crate::source::SourceFolder;
+use crate::text;
 
 /// Special use of the virtual folder that shows all messages.
 const ALL: &str = "\\All";

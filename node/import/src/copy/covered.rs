@@ -2,8 +2,9 @@
 
 use std::collections::HashSet;
 
-use sterna_node_import::source::{ListedMessage, MailSource};
 use sterna_storage_types::ImportId;
+
+use crate::source::{ListedMessage, MailSource};
 
 /// What tells that two folders show the same message.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
@@ -35,6 +36,10 @@ impl Covered {
         if let Some(known) = &mut self.0 {
             known.extend(marks);
         }
+    }
+
+    pub(super) fn count(&self) -> usize {
+        self.0.as_ref().map_or(0, HashSet::len)
     }
 
     pub(super) fn contains(&self, mark: Mark) -> bool {

@@ -2,8 +2,9 @@
 //! drafts, goes to the mailbox with the same special use, whatever the folder's name.
 
 use sterna_node_api::MailboxView;
-use sterna_node_import::source::SourceFolder;
 use sterna_storage_stores::mailstore::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS, MailboxName};
+
+use crate::source::SourceFolder;
 
 /// Usual names of special-use folders. A folder is matched by name if the source does not mark its special
 /// use.
@@ -19,7 +20,7 @@ const USUAL_NAMES: [(&str, &[&str]); 5] = [
 ];
 
 /// Returns the name of the mailbox for each folder, in the same order.
-pub(in crate::cli) fn choose(folders: &[SourceFolder], mailboxes: &[MailboxView]) -> Vec<MailboxName> {
+pub fn choose(folders: &[SourceFolder], mailboxes: &[MailboxView]) -> Vec<MailboxName> {
     let mut moved: Vec<(&[String], &MailboxName)> = Vec::new();
     for mailbox in mailboxes {
         let Some(special_use) = &mailbox.special_use else { continue };

@@ -11,22 +11,23 @@
 
 use std::collections::HashMap;
 
-use sterna_node_import::source::{Identity, ListedMessage};
-use sterna_node_import::text;
-use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_stores::mailstore::{IMPORT_LOOKUPS, MailboxName};
 use sterna_storage_types::ImportId;
 
 use super::target::Target;
+use crate::source::{Identity, ListedMessage, MailSource};
+use crate::text;
 
 /// Counts how often each message text occurs in a folder.
-#[derive(Default)]
+#[derive(Clone)]
 struct Occurrences(HashMap<ImportId, u32>);
 
 impl Occurrences {
     fn next(&mut self, content: ImportId) -> u32 {
         let count = self.0.entry(content).or_default();
-        *count += 1;
-        *count - 1
+        let earlier = *count;
+        *count = earlier.saturating_add(1);
+        earlier
     }
 }
 
@@ -49,11 +50,13 @@ pub(super) struct CopyIds {
 
 impl Pending {
     pub(super) async fn find(
-        target: &Target<'_>,
+        target: &dyn Target,
+        source: &dyn MailSource,
         mailbox: &MailboxName,
         listed: Vec<ListedMessage>,
     ) -> anyhow::Result<Self> {
-        let mut in_list = Occurrences::default();
+        let mut occurrences = Occurrences(source.earlier_copies());
+        let mut in_list = occurrences.clone();
         let ids: Vec<ImportId> = listed
             .iter()
             .map(|message| match message.identity {
@@ -62,10 +65,9 @@ impl Pending {
             })
             .collect();
         drop(in_list);
-        let mut occurrences = Occurrences::default();
         let mut messages = Vec::new();
         let mut known = Vec::new();
-        for (message, content) in listed.into_iter().zip(target.imported(&ids).await?) {
+        for (message, content) in listed.into_iter().zip(imported(target, &ids).await?) {
             match content {
                 Some(content) => {
                     occurrences.next(content);
@@ -87,6 +89,15 @@ impl Pending {
         };
         CopyIds { copy, source, content }
     }
+}
+
+/// Looks up any number of import ids.
+pub(super) async fn imported(target: &dyn Target, ids: &[ImportId]) -> anyhow::Result<Vec<Option<ImportId>>> {
+    let mut contents = Vec::with_capacity(ids.len());
+    for ids in ids.chunks(IMPORT_LOOKUPS) {
+        contents.extend(target.look_up(ids).await?);
+    }
+    Ok(contents)
 }
 
 fn copy_id(mailbox: &MailboxName, content: ImportId, occurrence: u32) -> ImportId {

@@ -1,0 +1,96 @@
+//! Limits the imports of mail that a node runs itself, and the addresses that they connect to.
+
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+use anyhow::Context as _;
+use parking_lot::Mutex;
+use sterna_gateway_delivery::guarded_http::GuardedResolver;
+use sterna_gateway_net::budget::Payer;
+use sterna_gateway_net::dns::Resolver;
+use sterna_gateway_net::{Drain, client_tls};
+use sterna_node_config::{Config, ImportSection};
+use sterna_storage_kv::Database;
+use sterna_storage_stores::auxiliary::counters::SharedCounters;
+use sterna_storage_types::DomainId;
+
+/// Imports that one caller may run on a node at once.
+const PAYER_IMPORTS: usize = 4;
+/// Imports into the accounts of one domain that a node runs at once.
+const DOMAIN_IMPORTS: usize = 8;
+/// Imports that a node runs at once. Each has a thread.
+const NODE_IMPORTS: usize = 64;
+
+/// The ports of IMAP. Other ports of public addresses are refused, so that an import cannot probe them.
+const IMAP_PORTS: [u16; 2] = [143, 993];
+
+type Running = Arc<Mutex<Vec<(Payer, DomainId)>>>;
+
+/// What the imports of a node share.
+pub struct MailImports {
+    pub(crate) settings: ImportSection,
+    pub(crate) counters: SharedCounters,
+    pub(crate) drain: Drain,
+    resolver: GuardedResolver,
+    running: Running,
+}
+
+/// Counts as a running import until it is dropped.
+pub(crate) struct Slot(Running, (Payer, DomainId));
+
+impl Drop for Slot {
+    fn drop(&mut self) {
+        let mut running = self.0.lock();
+        if let Some(index) = running.iter().position(|one| *one == self.1) {
+            running.swap_remove(index);
+        }
+    }
+}
+
+impl MailImports {
+    /// Creates the service. Fails if the resolver or TLS cannot be set up.
+    pub fn new(config: &Config, database: Database, drain: Drain) -> anyhow::Result<Self> {
+        let settings = config.import.clone();
+        if let Some(authority) = &settings.authority {
+            client_tls::verified(Some(authority.as_path())).context("reading import.authority")?;
+        }
+        let dns = Resolver::new(&config.dns.dns_config(&config.outbound))?;
+        let resolver = GuardedResolver::new(dns, settings.private_networks.clone());
+        Ok(Self {
+            settings,
+            counters: SharedCounters::new(database),
+            drain,
+            resolver,
+            running: Arc::default(),
+        })
+    }
+
+    /// Admits an import into an account of `domain`, unless too many are running.
+    pub(crate) fn admit(&self, payer: Payer, domain: DomainId) -> Option<Slot> {
+        let mut running = self.running.lock();
+        let is_free = running.len() < NODE_IMPORTS
+            && running.iter().filter(|one| one.0 == payer).count() < PAYER_IMPORTS
+            && running.iter().filter(|one| one.1 == domain).count() < DOMAIN_IMPORTS;
+        is_free.then(|| {
+            running.push((payer, domain));
+            Slot(self.running.clone(), (payer, domain))
+        })
+    }
+
+    /// Returns the addresses of a server to which an import may connect. An unknown name gives the same error as
+    /// a private one.
+    pub(crate) async fn addresses(&self, host: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
+        let mut addresses = self.resolver.addresses(host).await.unwrap_or_default();
+        let listed = &self.settings.private_networks;
+        addresses
+            .retain(|one| IMAP_PORTS.contains(&port) || listed.iter().any(|network| network.contains(*one)));
+        if addresses.is_empty() {
+            return Err(
+                "the server needs a public address and port 143 or 993, or an address in the setting \
+                        import.private_networks"
+                    .to_owned(),
+            );
+        }
+        Ok(addresses.into_iter().map(|address| SocketAddr::new(address, port)).collect())
+    }
+}

@@ -1,0 +1,44 @@
+//! The interface of the account that receives imported mail.
+
+use async_trait::async_trait;
+use sterna_node_api::{ImportOutcomeView, ImportedMessageView, MailboxView, NewMailboxView};
+use sterna_storage_types::ImportId;
+
+/// Maximum octets of messages in one request of an import. The server allows one message of maximum size on
+/// top of this.
+pub const IMPORT_REQUEST_OCTETS: usize = 8 << 20;
+/// Maximum messages in one request of an import.
+pub const IMPORT_REQUEST_MESSAGES: usize = 1_000;
+
+/// A message to store.
+pub struct Upload {
+    /// Its ids and attributes.
+    pub head: ImportedMessageView,
+    /// Its text; empty if the account has this copy already.
+    pub text: Vec<u8>,
+}
+
+/// An account. Each method can safely be repeated.
+#[async_trait(?Send)]
+pub trait Target {
+    /// Returns the size of the largest message that is accepted.
+    fn message_octets(&self) -> u64;
+
+    /// Returns all mailboxes.
+    async fn mailboxes(&self) -> anyhow::Result<Vec<MailboxView>>;
+
+    /// Creates a missing mailbox, subscribes to the mailbox, or does both. `new` selects the actions.
+    async fn create(&self, new: NewMailboxView) -> anyhow::Result<()>;
+
+    /// Looks up at most `IMPORT_LOOKUPS` import ids. Returns for each id the content hash of its message, or
+    /// `None` if the account has not imported that id.
+    async fn look_up(&self, ids: &[ImportId]) -> anyhow::Result<Vec<Option<ImportId>>>;
+
+    /// Stores messages in a mailbox. Returns a result for each message.
+    async fn store(&self, mailbox: u64, messages: Vec<Upload>) -> anyhow::Result<Vec<ImportOutcomeView>>;
+
+    /// Reserves the memory that the import's lists of folders and messages need from now on.
+    async fn reserve_lists(&self, _octets: usize) -> anyhow::Result<()> {
+        Ok(())
+    }
+}
