@@ -2,6 +2,7 @@
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::process::Process;
 use sterna_cluster_tests::server::{DOMAIN, TestServer, address};
 
 /// Starts a server with a second customer. Returns it with the administrator of [`DOMAIN`].
@@ -106,4 +107,40 @@ fn unreadable_and_excessive_uploads_are_refused() {
     let (_, long) =
         upload(&admin, "kind=aliases", &format!("{}@. {}\n", "x".repeat(100_000), "|p,".repeat(10_000)));
     assert_eq!(counts(&long), [0, 0, 1, 0]);
+}
+
+/// Returns a JSON array with one object of 1,000 fields, followed by `rows` empty values.
+fn sparse_json(rows: usize) -> String {
+    let name = |number: usize| format!("target{number:b}").replace('0', "-").replace('1', "_");
+    let fields: Vec<String> = (0..999).map(|number| format!(r#""{}":"""#, name(number))).collect();
+    format!(r#"[{{"alias":"a@b.c",{}}}{}]"#, fields.join(","), r#","""#.repeat(rows))
+}
+
+#[test]
+fn small_uploads_cause_little_work() {
+    let (server, admin) = start();
+    let process = Process(server.pid());
+    let long = format!("{}@{}example", "a".repeat(64), format!("{}.", "b".repeat(59)).repeat(3));
+    let mut faults = Vec::new();
+    for (kind, file, text) in [
+        ("aliases", format!("address,aliases\n{long},{}\n", "a@b.c|".repeat(200_000)), "20000 entries"),
+        ("aliases", format!("{long} {}\n", "|,".repeat(200_000)), "20000 entries"),
+        ("aliases", "a@b.c d@e.f\n".repeat(20_001), "20000 entries"),
+        ("aliases", sparse_json(2_000), "cells"),
+        ("aliases", format!("alias,target{}\na@b.c,d@e.f\n", ",".repeat(999)), "1000 columns"),
+        ("accounts", format!("address,name{}\na@b.c,A\n", ",".repeat(999)), "1000 columns"),
+    ] {
+        process.reset_peak().expect("the peak is reset");
+        let before = process.resident_octets();
+        let (status, answer) = admin.send("POST", &format!("/imports?dry_run=true&kind={kind}"), &file);
+        let growth = process.peak_octets().saturating_sub(before) >> 20;
+        if status != 413 || !answer.contains(text) || growth > 64 {
+            faults.push(format!("{file:.30}: {status}, {growth} MiB, {answer:.100}"));
+        }
+    }
+    assert!(faults.is_empty(), "{faults:#?}");
+    // The name of this attribute consists of ten prefixes and ten suffixes of a state's name.
+    let attribute = format!("{}{}: 1\n", "ns".repeat(10), "at".repeat(10));
+    let ldif = format!("dn: uid=new\nmail: new@.\n{}userLockedAt: 2020-01-01\n", attribute.repeat(200));
+    assert_eq!(upload(&admin, "dry_run=true", &ldif).1["first"][0]["suspended"], true);
 }

@@ -9,6 +9,7 @@ use sterna_storage_types::DomainName;
 use super::account_line::{AccountLine, FileAccount};
 use super::account_table::{Columns, TableAccounts, heading};
 use super::ldif::{LdifAccounts, is_ldif};
+use super::limits::Limits;
 use super::lines::Lines;
 use super::table::{Table, has_header};
 use super::utf8::{NOT_UTF8, read_all};
@@ -31,17 +32,19 @@ pub struct AccountFile<'a> {
 }
 
 /// Reads a file in any of the supported formats. `domain` is added to names that have no domain.
-/// `address_column` names the column of a table that contains the addresses.
+/// `address_column` names the column of a table that contains the addresses. The caller, which reads
+/// the lines one by one, applies the limit of entries.
 pub fn read<'a>(
     input: impl Read + 'a,
     domain: Option<DomainName>,
     address_column: Option<&str>,
     encoding: Option<&'static Encoding>,
+    limits: Limits,
 ) -> anyhow::Result<AccountFile<'a>> {
     let (input, start) = text_file::open(input, encoding)?;
     let mut warnings = Vec::new();
     let of_table = |format, table: Table<'a>, domain, warnings| {
-        let table = TableAccounts::new(table, domain, address_column)?;
+        let table = TableAccounts::new(table.within(limits)?, domain, address_column)?;
         anyhow::Ok(AccountFile { format, columns: table.columns.clone(), lines: Box::new(table), warnings })
     };
     let mut texts = start.lines().map(str::trim).filter(|line| !line.is_empty());
@@ -96,7 +99,7 @@ mod tests {
 
     fn lines(text: &str) -> Vec<AccountLine> {
         let domain = Some("example.org".parse().expect("a name"));
-        read(text.as_bytes(), domain, None, None)
+        read(text.as_bytes(), domain, None, None, Limits::NONE)
             .expect("reads")
             .lines
             .map(|line| line.expect("a line"))
@@ -191,14 +194,14 @@ mod tests {
             found[1].starts_with("3: not JSON") && found[2].starts_with("4: \"1.234\" is not a size"),
             "{found:?}"
         );
-        let file = read(&b"address,city\na@b.c,x\n"[..], None, None, None).expect("reads");
+        let file = read(&b"address,city\na@b.c,x\n"[..], None, None, None, Limits::NONE).expect("reads");
         assert_eq!(file.columns.ignored(), ["city"]);
     }
 
     #[test]
     fn import_rejects_overlong_lines() {
         let long = [b"{}\n".as_slice(), &vec![b' '; IMPORT_LINE_OCTETS + 1]].concat();
-        let mut lines = read(&long[..], None, None, None).expect("reads").lines;
+        let mut lines = read(&long[..], None, None, None, Limits::NONE).expect("reads").lines;
         assert!(lines.next().expect("a line").is_ok());
         assert!(lines.next().expect("a line").err().expect("too long").to_string().contains("line 2"));
     }

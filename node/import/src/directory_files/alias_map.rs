@@ -4,6 +4,8 @@ use std::collections::HashSet;
 
 use sterna_storage_types::DomainName;
 
+use super::limits::{Exceeded, Limits};
+
 /// Longest text that is taken for an address, in octets. Errors and entries repeat the text for each target.
 pub(super) const ADDRESS_TEXT_OCTETS: usize = 320;
 
@@ -20,7 +22,7 @@ pub(super) struct Entry {
 const FILLERS: [&str; 7] = ["anything", "ok", "domain", "virtual", "whatever", "x", "-"];
 
 /// Reads the entries. A line that begins with white space continues the previous line.
-pub(super) fn read(text: &str, domain: Option<&DomainName>) -> Vec<Entry> {
+pub(super) fn read(text: &str, domain: Option<&DomainName>, limits: Limits) -> Result<Vec<Entry>, Exceeded> {
     let mut entries: Vec<Entry> = Vec::new();
     for (number, line) in (1..).zip(text.lines()) {
         let is_continued = line.starts_with([' ', '\t']);
@@ -33,6 +35,7 @@ pub(super) fn read(text: &str, domain: Option<&DomainName>) -> Vec<Entry> {
                 let (alias, targets) = line.split_once([' ', '\t', ',', ';', ':']).unwrap_or((line, ""));
                 let targets = targets.trim_start().trim_start_matches(": ").to_owned();
                 entries.push(Entry { number, alias: alias.trim_matches('"').to_owned(), targets });
+                limits.check_entries(entries.len())?;
             }
         }
     }
@@ -45,5 +48,5 @@ pub(super) fn read(text: &str, domain: Option<&DomainName>) -> Vec<Entry> {
         is_known && alias.contains('.') && !alias.contains('@') && !targets.contains('@')
     };
     entries.retain(|entry| !declares_domain(entry));
-    entries
+    Ok(entries)
 }

@@ -3,6 +3,7 @@
 use anyhow::bail;
 
 use super::alias_map::{ADDRESS_TEXT_OCTETS, Entry, TOO_LONG};
+use super::limits::Limits;
 use super::role::Role;
 use super::state::{StateField, is_enabled};
 use super::table::{Heading, Row, Table};
@@ -38,7 +39,8 @@ pub(super) struct Rows {
     pub(super) inactive: u64,
 }
 
-pub(super) fn read(table: Table<'_>) -> anyhow::Result<Rows> {
+pub(super) fn read(table: Table<'_>, limits: Limits) -> anyhow::Result<Rows> {
+    let table = table.within(limits)?;
     let header = table.header.clone();
     let sample = table.sample();
     let columns = |test: &dyn Fn(usize) -> bool| (0..header.len()).filter(|at| test(*at)).collect::<Vec<_>>();
@@ -65,7 +67,7 @@ pub(super) fn read(table: Table<'_>) -> anyhow::Result<Rows> {
         }
         let own = with_domain(row.get(address), row.get(domain));
         match targets.is_empty() {
-            true => of_account(row.line, &own, &join(row, &further)).map(Some),
+            true => of_account(row.line, &own, &join(row, &further), limits).map(Some),
             false => Ok(Some(vec![Entry { number: row.line, alias: own, targets: join(row, &targets) }])),
         }
     };
@@ -77,12 +79,13 @@ pub(super) fn read(table: Table<'_>) -> anyhow::Result<Rows> {
             Ok(None) => rows.inactive += 1,
             Err(error) => rows.invalid.push((row.line, error)),
         }
+        limits.check_entries(rows.entries.len() + rows.invalid.len())?;
     }
     Ok(rows)
 }
 
 fn join(row: &Row, columns: &[usize]) -> String {
-    columns.iter().map(|at| value(row.get(*at))).collect::<Vec<_>>().join(",")
+    columns.iter().map(|at| value(row.get(*at))).filter(|text| !text.is_empty()).collect::<Vec<_>>().join(",")
 }
 
 /// Completes a name with the domain of its row. iRedMail writes a catch-all as the bare domain.
@@ -94,12 +97,12 @@ fn with_domain(name: &str, domain: &str) -> String {
     }
 }
 
-fn of_account(number: u64, account: &str, further: &str) -> Result<Vec<Entry>, String> {
+fn of_account(number: u64, account: &str, further: &str, limits: Limits) -> Result<Vec<Entry>, String> {
     let account = further_addresses::primary(further).unwrap_or(account);
     if account.len() > ADDRESS_TEXT_OCTETS {
         return Err(TOO_LONG.to_owned());
     }
     let aliases = further_addresses::parse(further)?.into_iter().map(String::from);
-    let aliases = aliases.filter(|alias| !alias.eq_ignore_ascii_case(account));
+    let aliases = aliases.filter(|alias| !alias.eq_ignore_ascii_case(account)).take(limits.entries_to_read());
     Ok(aliases.map(|alias| Entry { number, alias, targets: account.to_owned() }).collect())
 }

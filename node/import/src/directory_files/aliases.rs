@@ -1,7 +1,7 @@
 //! Files with aliases: JSON, a table, a Postfix map such as `/etc/postfix/virtual`, or `/etc/aliases`.
 
 use std::collections::BTreeMap;
-use std::io::Read;
+use std::io::{BufReader, Read};
 
 use encoding_rs::Encoding;
 use sterna_node_api::AliasView;
@@ -10,8 +10,9 @@ use sterna_storage_types::DomainName;
 use super::account_line::{complete, split_name};
 use super::alias_map::{self, ADDRESS_TEXT_OCTETS, Entry, TOO_LONG};
 use super::alias_table::{self, Rows, heading};
+use super::limits::{Exceeded, Limits};
 use super::table::{Table, has_header};
-use super::utf8::{NOT_UTF8, read_all};
+use super::utf8::{BUFFER_OCTETS, NOT_UTF8, read_all};
 use super::{json_table, text_file};
 
 /// An alias in an import file, with the number of its first line.
@@ -36,8 +37,10 @@ pub fn read(
     input: impl Read,
     domain: Option<&DomainName>,
     encoding: Option<&'static Encoding>,
+    limits: Limits,
 ) -> anyhow::Result<AliasFile> {
-    let text = read_all(text_file::open(input, encoding)?.0, NOT_UTF8)?;
+    let (input, start) = text_file::open(input, encoding)?;
+    let text = read_all(input, NOT_UTF8)?;
     let first = text
         .lines()
         .map(str::trim)
@@ -45,23 +48,26 @@ pub fn read(
         .unwrap_or_default();
     let mut warnings = Vec::new();
     if json_table::is_own_line(first) {
-        return Ok(AliasFile { lines: json(&text), warnings });
+        return Ok(AliasFile { lines: json(&text, limits)?, warnings });
     }
     let Rows { entries, invalid, inactive } = if first.starts_with(['[', '{']) {
         match json_table::objects(&text, &mut warnings)? {
             objects if objects.is_empty() => Rows::default(),
-            objects => alias_table::read(json_table::table(objects)?)?,
+            objects => alias_table::read(json_table::table(objects)?, limits)?,
         }
-    } else if has_header(&text, heading) || !is_map(first) {
-        alias_table::read(Table::open(text.as_bytes(), heading, "address,targets,active")?)?
+    } else if has_header(&start, heading) || !is_map(first) {
+        // The search for the header examines all that is buffered.
+        let input = BufReader::with_capacity(BUFFER_OCTETS, text.as_bytes());
+        alias_table::read(Table::open(input, heading, "address,targets,active")?, limits)?
     } else {
-        Rows { entries: alias_map::read(&text, domain), ..Rows::default() }
+        Rows { entries: alias_map::read(&text, domain, limits)?, ..Rows::default() }
     };
     if inactive > 0 {
         warnings.push(format!("Inactive in the file, and so skipped: {inactive}."));
     }
-    let mut lines = merge(entries, domain);
+    let mut lines = merge(entries, domain, limits)?;
     lines.extend(invalid.into_iter().map(|(number, error)| AliasLine { number, alias: Err(error) }));
+    limits.check_entries(lines.len())?;
     lines.sort_by_key(|line| line.number);
     Ok(AliasFile { lines, warnings })
 }
@@ -77,13 +83,14 @@ fn is_map(first: &str) -> bool {
         || is_pair
 }
 
-fn json(text: &str) -> Vec<AliasLine> {
+fn json(text: &str, limits: Limits) -> Result<Vec<AliasLine>, Exceeded> {
     let lines = (1..).zip(text.lines()).filter(|(_, line)| !line.trim().is_empty());
     let line = |(number, line): (u64, &str)| {
         let alias = serde_json::from_str(line).map_err(|error| error.to_string());
         AliasLine { number, alias }
     };
-    lines.map(line).collect()
+    let lines: Vec<AliasLine> = lines.take(limits.entries_to_read()).map(line).collect();
+    limits.check_entries(lines.len()).map(|()| lines)
 }
 
 /// Splits a list of targets. A command, and an address with a name, may contain spaces.
@@ -108,7 +115,11 @@ fn split_targets(text: &str) -> Vec<&str> {
 }
 
 /// Checks the entries, and merges those that have the same alias.
-fn merge(entries: Vec<Entry>, domain: Option<&DomainName>) -> Vec<AliasLine> {
+fn merge(
+    entries: Vec<Entry>,
+    domain: Option<&DomainName>,
+    limits: Limits,
+) -> Result<Vec<AliasLine>, Exceeded> {
     let (mut lines, mut places): (Vec<AliasLine>, BTreeMap<String, usize>) = (Vec::new(), BTreeMap::new());
     for Entry { number, alias, targets } in entries {
         if alias.len() > ADDRESS_TEXT_OCTETS {
@@ -117,6 +128,7 @@ fn merge(entries: Vec<Entry>, domain: Option<&DomainName>) -> Vec<AliasLine> {
         }
         let (programs, targets): (Vec<&str>, Vec<&str>) =
             split_targets(&targets).into_iter().partition(|one| is_program(&alias, one));
+        limits.check_entries(lines.len() + programs.len())?;
         for program in &programs {
             let error = format!(
                 "{alias}: {program} is left out: it leads to a program, file, absence note or filter of the old server"
@@ -137,7 +149,7 @@ fn merge(entries: Vec<Entry>, domain: Option<&DomainName>) -> Vec<AliasLine> {
             _ => lines.push(AliasLine { number, alias: Ok(alias) }),
         }
     }
-    lines
+    Ok(lines)
 }
 
 /// Returns whether the old server passes mail for this target to a program. PostfixAdmin uses targets such as
@@ -183,7 +195,7 @@ mod tests {
             }
             Err(error) => format!("{}: {error}", line.number),
         };
-        read(text.as_bytes(), None, None).expect("reads").lines.into_iter().map(fact).collect()
+        read(text.as_bytes(), None, None, Limits::NONE).expect("reads").lines.into_iter().map(fact).collect()
     }
 
     #[test]

@@ -69,7 +69,11 @@ pub(super) fn table(objects: Vec<Value>) -> anyhow::Result<Table<'static>> {
     let header: Vec<String> = names.into_iter().cloned().collect();
     let names = header.clone();
     let row = move |(number, object): (u64, Value)| {
-        Ok(Row::new(number, names.iter().map(|name| text(&object[name])).collect()))
+        let mut cells = vec![String::new(); names.len()];
+        for (name, value) in object.as_object().into_iter().flatten() {
+            cells[names.binary_search(name).expect("the header has all names, in order")] = text(value);
+        }
+        Ok(Row::new(number, cells.into_iter().collect()))
     };
     Ok(Table::of_rows(header, (1..).zip(objects).map(row)))
 }

@@ -1,7 +1,7 @@
 //! Reads import files with accounts and aliases. Accepts common variations: byte order marks, UTF-16,
 //! semicolons as separators, and title lines above the header row.
 //!
-//! Reading order: `utf8` (the encoding), `text_file`, `words` (names of columns, NULL), `table` (CSV),
+//! Reading order: `limits`, `utf8` (the encoding), `text_file`, `words` (names of columns, NULL), `table` (CSV),
 //! `json_table`, `address_column`; the fields `quota`, `password`, `expiry`, `state` and `further_addresses`;
 //! `role`, `account_line`; the formats `account_table`, `lines`, `json`, `passwd`, `address_list` and `ldif`;
 //! `accounts` (detects the form), `remarks`; `alias_map`, `alias_table`, `aliases`, `forwarding`;
@@ -21,6 +21,7 @@ mod further_addresses;
 mod json;
 mod json_table;
 mod ldif;
+pub mod limits;
 mod lines;
 mod passwd;
 mod password;

@@ -88,10 +88,20 @@ impl StateField {
         if name.len() > 40 {
             return None;
         }
-        let found = NAMES.iter().find(|(_, names)| has(names, name)).map(|(field, _)| *field);
-        let without_prefix = PREFIXES.split(' ').filter_map(|prefix| name.strip_prefix(prefix));
-        let without_suffix = SUFFIXES.split(' ').filter_map(|suffix| name.strip_suffix(suffix));
-        found.or_else(|| without_prefix.chain(without_suffix).find_map(Self::of_folded))
+        let mut shorter = PREFIXES.split(' ').filter_map(|prefix| name.strip_prefix(prefix));
+        Self::listed(name)
+            .or_else(|| shorter.find_map(Self::of_folded))
+            .or_else(|| Self::before_suffixes(name))
+    }
+
+    /// Removes only suffixes. Trying prefixes and suffixes in every order would take exponential time.
+    fn before_suffixes(name: &str) -> Option<Self> {
+        let mut shorter = SUFFIXES.split(' ').filter_map(|suffix| name.strip_suffix(suffix));
+        shorter.find_map(|name| Self::listed(name).or_else(|| Self::before_suffixes(name)))
+    }
+
+    fn listed(name: &str) -> Option<Self> {
+        NAMES.iter().find(|(_, names)| has(names, name)).map(|(field, _)| *field)
     }
 
     /// Returns whether this value lets the user log in, or `None` if it is not understood.

@@ -7,6 +7,7 @@ use std::io::{BufRead, Read};
 use anyhow::{Context as _, anyhow};
 use csv::{ByteRecord, ReaderBuilder, StringRecord, Terminator};
 
+use super::limits::{Exceeded, Limits};
 use super::utf8::NOT_UTF8;
 
 const DELIMITERS: [u8; 4] = [b',', b';', b'\t', b'|'];
@@ -35,6 +36,8 @@ pub(super) struct Table<'a> {
     pub(super) header: Vec<String>,
     ahead: VecDeque<anyhow::Result<Row>>,
     rows: Box<dyn Iterator<Item = anyhow::Result<Row>> + 'a>,
+    limits: Limits,
+    rows_read: usize,
 }
 
 /// A row that has a value.
@@ -111,7 +114,13 @@ impl<'a> Table<'a> {
     ) -> Self {
         header.iter_mut().for_each(|name| name.truncate(name.floor_char_boundary(COLUMN_NAME_OCTETS)));
         let ahead = rows.by_ref().take(SAMPLE_ROWS).collect();
-        Self { header, ahead, rows: Box::new(rows) }
+        Self { header, ahead, rows: Box::new(rows), limits: Limits::NONE, rows_read: 0 }
+    }
+
+    /// Fails if the table has too many columns. The rows beyond the limit of cells are errors.
+    pub(super) fn within(self, limits: Limits) -> Result<Self, Exceeded> {
+        limits.check_table(self.header.len(), self.ahead.len())?;
+        Ok(Self { limits, ..self })
     }
 
     /// Returns the first rows without consuming them.
@@ -124,7 +133,9 @@ impl Iterator for Table<'_> {
     type Item = anyhow::Result<Row>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.ahead.pop_front().or_else(|| self.rows.next())
+        let row = self.ahead.pop_front().or_else(|| self.rows.next())?;
+        self.rows_read += 1;
+        Some(self.limits.check_table(self.header.len(), self.rows_read).map_err(anyhow::Error::from).and(row))
     }
 }
 

@@ -94,6 +94,13 @@ impl<R: Read> Read for Utf8Reader<R> {
     }
 }
 
+/// Returns the text that the readers of accounts and aliases see in a file. Invalid octets are replaced.
+pub fn decode(file: &[u8], encoding: Option<&'static Encoding>) -> io::Result<String> {
+    let mut octets = Vec::with_capacity(file.len());
+    Utf8Reader::with_encoding(file, encoding)?.read_to_end(&mut octets)?;
+    Ok(String::from_utf8_lossy(&octets).into_owned())
+}
+
 /// Reads a whole file of limited length.
 pub fn read_text(input: impl Read) -> anyhow::Result<String> {
     read_all(Utf8Reader::new(input)?, "is not UTF-8")

@@ -13,6 +13,7 @@ use sterna_node_api::client::requests;
 use sterna_node_api::{AliasView, ImportView, ImportedAccountView, PropagationView, WithPropagation};
 use sterna_node_import::directory_files::account_line::{AccountLine, FileAccount};
 use sterna_node_import::directory_files::accounts::{self, AccountFile};
+use sterna_node_import::directory_files::limits::Limits;
 use sterna_node_import::directory_files::remarks::Remarks;
 use sterna_storage_stores::directory::ACCOUNTS_BATCH;
 
@@ -67,8 +68,13 @@ impl ApiCommands {
         least_characters: usize,
     ) -> anyhow::Result<()> {
         let AccountImportArgs { list, address_column } = given;
-        let file =
-            accounts::read(open(&list.file)?, list.domain.clone(), address_column.as_deref(), list.encoding)?;
+        let file = accounts::read(
+            open(&list.file)?,
+            list.domain.clone(),
+            address_column.as_deref(),
+            list.encoding,
+            Limits::NONE,
+        )?;
         file.warnings.iter().try_for_each(|warning| self.output.warn(warning))?;
         let remarks = Remarks::new(least_characters);
         if list.dry_run {

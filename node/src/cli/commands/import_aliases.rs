@@ -8,6 +8,7 @@ use sterna_node_api::client::{Refusal, Temporary, requests};
 use sterna_node_api::{AccountChange, AccountDetails, AliasView, TypedAddress};
 use sterna_node_import::directory_files::aliases::{self, AliasFile, AliasLine};
 use sterna_node_import::directory_files::forwarding;
+use sterna_node_import::directory_files::limits::Limits;
 use sterna_storage_types::Address;
 
 use super::import::open;
@@ -26,7 +27,7 @@ impl ApiCommands {
     /// Creates the aliases that a file lists, and skips existing aliases. Reports invalid lines.
     pub(super) async fn import_aliases(&self, given: &ListFileArgs) -> anyhow::Result<()> {
         let AliasFile { lines, warnings } =
-            aliases::read(open(&given.file)?, given.domain.as_ref(), given.encoding)?;
+            aliases::read(open(&given.file)?, given.domain.as_ref(), given.encoding, Limits::NONE)?;
         warnings.iter().try_for_each(|warning| self.output.warn(warning))?;
         if given.dry_run {
             return self.preview_aliases(lines);

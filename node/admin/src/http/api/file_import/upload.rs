@@ -7,7 +7,8 @@ use sterna_gateway_net::budget::{self, Reservation};
 use sterna_node_api::{FileImportQuery, FileImportView, ImportColumnView, ImportKind};
 use sterna_node_import::directory_files::account_line::AccountLine;
 use sterna_node_import::directory_files::aliases::AliasLine;
-use sterna_node_import::directory_files::{accounts, aliases};
+use sterna_node_import::directory_files::limits::{Exceeded, Limits};
+use sterna_node_import::directory_files::{accounts, aliases, utf8};
 
 use super::job::reason;
 use crate::http::error::{ApiError, ApiResult};
@@ -18,6 +19,14 @@ use crate::http::state::ApiState;
 const UPLOADED_FILE_OCTETS: usize = 4 << 20;
 /// Most entries in an uploaded file.
 const UPLOADED_FILE_ENTRIES: usize = 20_000;
+/// Most columns of an uploaded table. The exports of Google and Microsoft have up to a few hundred.
+const UPLOADED_FILE_COLUMNS: usize = 1_000;
+/// Most rows times columns of an uploaded table: as many as the largest file can contain.
+const UPLOADED_FILE_CELLS: usize = 4 << 20;
+/// Most cells for each octet of an uploaded table. Rows may omit their empty cells.
+const CELLS_PER_OCTET: usize = 16;
+/// Memory for the copies of one octet of a file while it is decoded or read, in octets.
+const COPY_OCTETS: usize = 12;
 
 /// The entries of a file.
 pub(super) enum Entries {
@@ -51,17 +60,23 @@ pub(super) async fn receive(state: &ApiState, query: &FileImportQuery, body: Bod
             }
         })?;
     let encoding = query.encoding.as_ref().map(encoding).transpose()?;
-    let needed = budget::compute(|| parsed_octets(&octets, query)).await;
-    if needed > state.budget.max_reservation_octets() {
+    reserve(state, &mut memory, COPY_OCTETS * octets.len()).await?;
+    let estimate = || utf8::decode(&octets, encoding).map(|text| parsed_octets(&text, query));
+    let needed = budget::compute(estimate).await.map_err(ApiError::internal)?;
+    reserve(state, &mut memory, needed).await?;
+    let read = budget::compute(|| read(&octets, query, encoding)).await;
+    let (entries, view) = read.map_err(|error| match error.downcast_ref::<Exceeded>() {
+        Some(exceeded) => too_large(&exceeded.to_string()),
+        None => ApiError::invalid(reason(&format!("{error:#}"))),
+    })?;
+    Ok(Upload { entries, view, memory })
+}
+
+async fn reserve(state: &ApiState, memory: &mut Reservation, octets: usize) -> ApiResult<()> {
+    if octets > state.budget.max_reservation_octets() {
         return Err(too_large("needs more memory than one account may use"));
     }
-    metering::grow(&mut memory, needed).await?;
-    let read = budget::compute(|| read(&octets, query, encoding)).await;
-    let (entries, view) = read.map_err(|error| ApiError::invalid(reason(&format!("{error:#}"))))?;
-    if view.total > UPLOADED_FILE_ENTRIES as u64 {
-        return Err(too_large(&format!("has more than {UPLOADED_FILE_ENTRIES} entries")));
-    }
-    Ok(Upload { entries, view, memory })
+    metering::grow(memory, octets).await
 }
 
 fn too_large(what: &str) -> ApiError {
@@ -69,20 +84,31 @@ fn too_large(what: &str) -> ApiError {
     ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", text)
 }
 
-/// Estimates the memory for reading a file. Each word may become an address or a JSON value, and in a file of
-/// aliases an error that names the alias.
-fn parsed_octets(file: &[u8], query: &FileImportQuery) -> usize {
+/// Estimates the memory for reading a file. Each word may become an address or a JSON value, and each separator
+/// a cell.
+fn parsed_octets(text: &str, query: &FileImportQuery) -> usize {
     const CONTAINER_OCTETS: usize = 768;
+    const CELL_OCTETS: usize = 48;
+    /// An entry, with the address or the name of a column that it repeats.
+    const ENTRY_OCTETS: usize = 1024;
     /// The rows that are read ahead, if they have the most columns.
     const SAMPLE_OCTETS: usize = 8 << 20;
-    let word_octets = match query.kind {
-        ImportKind::Accounts => 128 + query.domain.as_ref().map_or(0, |domain| domain.as_str().len()),
-        ImportKind::Aliases => 640,
-    };
-    let words = file.split(|octet| b",; \t\r\n".contains(octet)).filter(|word| !word.is_empty()).count();
-    let containers = file.iter().filter(|octet| b"{[".contains(octet)).count();
-    let sample = SAMPLE_OCTETS.min(file.len() * file.len());
-    12 * file.len() + words * word_octets + containers * CONTAINER_OCTETS + sample
+    let word_octets = 128 + query.domain.as_ref().map_or(0, |domain| domain.as_str().len());
+    // In JSON a backslash can begin any of the others.
+    let is_separator =
+        |one: char| one.is_whitespace() || matches!(one, ',' | ';' | '|' | '+' | '{' | '}' | '\\');
+    let (cells, words) = text
+        .split(is_separator)
+        .fold((0_usize, 0_usize), |(cells, words), word| (cells + 1, words + usize::from(!word.is_empty())));
+    // The base64 of LDIF hides its separators. An address takes at least five of its characters.
+    let has_base64 = query.kind == ImportKind::Accounts && text.contains("::");
+    let words = if has_base64 { words.max(text.len() / 5) } else { words };
+    COPY_OCTETS * text.len()
+        + words * word_octets
+        + cells * CELL_OCTETS
+        + cells.min(UPLOADED_FILE_ENTRIES) * ENTRY_OCTETS
+        + text.matches(['{', '[']).count() * CONTAINER_OCTETS
+        + SAMPLE_OCTETS.min(text.len() * text.len())
 }
 
 fn read(
@@ -90,18 +116,21 @@ fn read(
     query: &FileImportQuery,
     encoding: Option<&'static Encoding>,
 ) -> anyhow::Result<(Entries, FileImportView)> {
+    let cells = UPLOADED_FILE_CELLS.min(CELLS_PER_OCTET * file.len());
+    let limits = Limits { entries: UPLOADED_FILE_ENTRIES, columns: UPLOADED_FILE_COLUMNS, cells };
     if query.kind == ImportKind::Aliases {
-        let file = aliases::read(file, query.domain.as_ref(), encoding)?;
+        let file = aliases::read(file, query.domain.as_ref(), encoding, limits)?;
         let total = file.lines.len() as u64;
         let view = FileImportView { total, warnings: file.warnings, ..FileImportView::default() };
         return Ok((Entries::Aliases(file.lines), view));
     }
-    let file = accounts::read(file, query.domain.clone(), query.address_column.as_deref(), encoding)?;
+    let file = accounts::read(file, query.domain.clone(), query.address_column.as_deref(), encoding, limits)?;
     let read = file.columns.read().into_iter().map(|(name, role)| (name, Some(role.to_owned())));
     let columns = read.chain(file.columns.ignored().into_iter().map(|name| (name, None)));
     let columns =
         columns.map(|(name, read_as)| ImportColumnView { name: name.to_owned(), read_as }).collect();
-    let lines = file.lines.take(UPLOADED_FILE_ENTRIES + 1).collect::<anyhow::Result<Vec<_>>>()?;
+    let lines = file.lines.take(limits.entries_to_read()).collect::<anyhow::Result<Vec<_>>>()?;
+    limits.check_entries(lines.len())?;
     let view = FileImportView {
         format: file.format.to_owned(),
         columns,
