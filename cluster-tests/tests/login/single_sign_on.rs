@@ -54,3 +54,12 @@ fn sign_on_spans_nodes_and_checks_tokens() {
         assert!(log.contains(text), "the log lacks {text:?}");
     }
 }
+
+#[test]
+fn made_up_codes_block_only_their_source() {
+    require!(needs::node_package("oidc-provider"));
+    let provider = HttpsService::prepare();
+    let server = TestServer::start_with(&["ann"], &options(&provider, ""));
+    provider.describe(std::slice::from_ref(&server));
+    script::run(&server, "single_sign_on_limits");
+}

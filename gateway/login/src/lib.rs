@@ -6,8 +6,8 @@
 //! `ranked_slots` and [`password`] (hashing in a bounded pool), [`scram`] (proofs of passwords),
 //! [`app_password`], [`totp`] (codes of authenticator apps), `failover`, `ldap`, `sql` and `external`
 //! (passwords that are kept elsewhere), `provider_client`, `introspection`, `token_claims` and
-//! `identity_provider` (tokens), `console_config`, `id_token` and [`single_sign_on`] (logins to the console),
-//! [`login_networks`], [`Authenticator`] (combines all of the above), [`session_validity`] (when sessions
+//! `identity_provider` (tokens), `console_config`, `id_token`, `sign_on_limits` and [`single_sign_on`] (logins
+//! to the console), [`login_networks`], [`Authenticator`] (combines all of the above), [`session_validity`] (when sessions
 //! end), [`RecentLogins`] (the login history that account owners see).
 
 pub mod app_password;
@@ -35,6 +35,7 @@ mod recent_logins;
 pub mod sasl;
 pub mod scram;
 pub mod session_validity;
+mod sign_on_limits;
 pub mod single_sign_on;
 mod sql;
 mod throttle;

@@ -13,21 +13,20 @@ use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use moka::future::Cache;
 use serde::Deserialize;
+use sterna_gateway_net::ip_network::Network;
 use sterna_storage_stores::directory::{Account, AdminRole};
 use sterna_storage_types::{Secret, Timestamp};
-use tokio::sync::Semaphore;
 use url::Url;
 
 use super::console_config::{ConsoleConfig, GroupRole};
 use super::identity_provider::{IdentityProvider, TokenError};
 use super::provider_client::Discovery;
+use super::sign_on_limits::{Denied, SignOnLimits};
 use super::token_claims::{Claims, TokenUser};
 use super::{id_token, password_file};
 
 /// How long a provider's discovery document is used.
 const DISCOVERY_LIFETIME: Duration = Duration::from_secs(10 * 60);
-/// Maximum logins that one node finishes at one provider at the same time. Any client can start one.
-const CONCURRENT_LOGINS: usize = 32;
 /// `max_age` of an ordinary login: 30 days. The parameter obliges the provider to send `auth_time`.
 const MAX_AGE_SECONDS: &str = "2592000";
 
@@ -40,6 +39,9 @@ pub enum SignOnError {
     /// The provider or the directory gives no usable answer.
     #[error("the login cannot be checked now: {0}")]
     Unavailable(String),
+    /// The provider has refused too many codes from the client's source.
+    #[error("too many failed logins from this address: try again in 15 minutes")]
+    Locked,
 }
 
 fn refused(reason: impl Into<String>) -> SignOnError {
@@ -121,7 +123,7 @@ pub struct ConsoleProvider {
     config: ConsoleConfig,
     id: String,
     discovery: Cache<(), Arc<Discovery>>,
-    logins: Semaphore,
+    limits: SignOnLimits,
 }
 
 impl ConsoleProvider {
@@ -134,7 +136,7 @@ impl ConsoleProvider {
             config,
             id: hash.to_hex()[..16].to_owned(),
             discovery: Cache::builder().time_to_live(DISCOVERY_LIFETIME).build(),
-            logins: Semaphore::new(CONCURRENT_LOGINS),
+            limits: SignOnLimits::new(),
         })
     }
 
@@ -174,20 +176,29 @@ impl ConsoleProvider {
         Ok((flow, url.into()))
     }
 
-    /// Checks the response, redeems its code, and returns the user of the ID token.
+    /// Checks the response, redeems its code, and returns the user of the ID token. The limits of
+    /// `networks` apply.
     pub(super) async fn finish(
         &self,
         flow: &SignOnFlow,
         response: &AuthorizationResponse,
+        networks: &[(Network, usize)],
     ) -> Result<ProviderUser, SignOnError> {
         if verify_slices_are_equal(response.state.as_bytes(), flow.derive("state").as_bytes()).is_err() {
             return Err(refused("the response belongs to another login (state): log in again"));
         }
         let discovery = self.discovery().await?;
         let code = self.code_of(response, &discovery)?;
-        let _permit =
-            self.logins.try_acquire().map_err(|_| SignOnError::Unavailable("too many logins".into()))?;
-        let Tokens { id_token, access_token } = self.redeem(&discovery, flow, code).await?;
+        let mut permit = Box::pin(self.limits.acquire(networks)).await.map_err(|denied| match denied {
+            Denied::Busy => SignOnError::Unavailable("too many logins".into()),
+            Denied::Locked => SignOnError::Locked,
+        })?;
+        let redeemed = self.redeem(&discovery, flow, code).await;
+        // A wrong client secret is no fault of the source (RFC 6749 §5.2).
+        if !matches!(&redeemed, Err(SignOnError::Refused(reason)) if !reason.ends_with("invalid_client")) {
+            permit.uncount();
+        }
+        let Tokens { id_token, access_token } = redeemed?;
         let (_, mut claims) =
             self.provider.decode(&Secret::new(id_token)).await.map_err(|error| match error {
                 TokenError::Invalid(reason) => bad_token(reason),

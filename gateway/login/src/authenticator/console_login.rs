@@ -3,6 +3,7 @@
 
 use std::net::IpAddr;
 
+use sterna_gateway_net::ip_network::source_networks;
 use sterna_storage_stores::directory::AdminRole;
 
 use super::{Authenticator, LoginError};
@@ -33,7 +34,10 @@ impl Authenticator {
         let provider = self.console_provider(flow.provider());
         let provider =
             provider.ok_or_else(|| SignOnError::Refused("unknown provider: log in again".into()))?;
-        let ProviderUser { user, roles, authenticated } = Box::pin(provider.finish(flow, response)).await?;
+        let is_shared = self.shared.shared_sources.iter().any(|network| network.contains(source));
+        let networks: Vec<_> = if is_shared { Vec::new() } else { source_networks(source).collect() };
+        let ProviderUser { user, roles, authenticated } =
+            Box::pin(provider.finish(flow, response, &networks)).await?;
         let name = user.name.clone();
         let account = self.account_of(&provider.provider, user, source).await.map_err(|error| match error {
             LoginError::Unavailable => SignOnError::Unavailable("cannot read the directory".into()),

@@ -120,6 +120,10 @@ fn refusal(peer: IpAddr, error: &SignOnError) -> ApiError {
             metrics::count_login("http", "refused");
             ApiError::new(StatusCode::UNAUTHORIZED, "unauthorized", reason)
         }
+        SignOnError::Locked => {
+            metrics::count_login("http", "locked");
+            ApiError::locked(reason)
+        }
         SignOnError::Unavailable(_) => {
             metrics::count_login("http", "unavailable");
             ApiError::unavailable(reason)

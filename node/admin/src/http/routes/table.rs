@@ -37,7 +37,8 @@ pub(in crate::http) fn open(entrance: Entrance) -> Vec<Route> {
         )
         .details("The response sets the session's cookie.")
         .errors(
-            "401 if the response, its token or its user is refused; 503 if the provider does not answer.",
+            "401 if the response, its token or its user is refused; 429 after too many refused codes; 503 if the \
+             provider does not answer.",
         ),
         post("/login/link", Anyone, Free, "Logs in with a login link", login_link::log_in)
             .details("The response sets the session's cookie.")

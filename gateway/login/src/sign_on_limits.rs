@@ -1,0 +1,99 @@
+//! Limits on the logins that a node finishes at one identity provider. Any client can send a made-up code, and
+//! only the provider can check it. So each source gets a share of the requests, and few refused codes.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
+
+use moka::future::Cache;
+use moka::policy::EvictionPolicy;
+use sterna_gateway_net::ip_network::Network;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+use tokio::time::timeout;
+
+/// Maximum logins that one node finishes at one provider at the same time: twice the share of an IPv6 /48.
+const CONCURRENT_LOGINS: usize = 64;
+/// The same for one source. At 200 ms for each login, 20 users behind one address log in per second.
+const CONCURRENT_SOURCE_LOGINS: usize = 4;
+/// How long a login waits for the earlier ones.
+const SIGN_ON_WAIT: Duration = Duration::from_secs(20);
+/// Number of refused codes after which a source is locked until its [`REFUSAL_PERIOD`] ends.
+const REFUSED_CODES: usize = 50;
+/// Length of the period in which the refused codes of a source are counted.
+const REFUSAL_PERIOD: Duration = Duration::from_secs(15 * 60);
+/// Maximum number of networks in memory. Beyond this limit the least recently used one is evicted.
+const TRACKED_NETWORKS: u64 = 50_000;
+
+/// Why a login may not ask the provider.
+pub(super) enum Denied {
+    /// The earlier logins have taken too long.
+    Busy,
+    /// The provider has refused too many codes of the source.
+    Locked,
+}
+
+/// The state of a source, or of a larger network around it.
+struct Source {
+    logins: Arc<Semaphore>,
+    /// Includes the codes in progress, so that a client cannot avoid the count by closing its connection.
+    refused: AtomicUsize,
+}
+
+/// The limits of one provider.
+pub(super) struct SignOnLimits {
+    logins: Arc<Semaphore>,
+    sources: Cache<Network, Arc<Source>>,
+}
+
+/// The permission to finish one login. Its code counts as refused until [`Self::uncount`] is called.
+pub(super) struct Permit {
+    counted: Vec<Arc<Source>>,
+    _held: Vec<OwnedSemaphorePermit>,
+}
+
+impl Permit {
+    pub(super) fn uncount(&mut self) {
+        for source in self.counted.drain(..) {
+            source.refused.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+}
+
+impl SignOnLimits {
+    pub(super) fn new() -> Self {
+        let sources = Cache::builder()
+            .max_capacity(TRACKED_NETWORKS)
+            .eviction_policy(EvictionPolicy::lru())
+            .time_to_live(REFUSAL_PERIOD)
+            .build();
+        Self { logins: Arc::new(Semaphore::new(CONCURRENT_LOGINS)), sources }
+    }
+
+    /// Waits for a permit. `networks` has the client's networks, smallest first, each with the factor for its
+    /// limits.
+    pub(super) async fn acquire(&self, networks: &[(Network, usize)]) -> Result<Permit, Denied> {
+        timeout(SIGN_ON_WAIT, self.wait(networks)).await.map_err(|_| Denied::Busy)?
+    }
+
+    async fn wait(&self, networks: &[(Network, usize)]) -> Result<Permit, Denied> {
+        let mut counted = Vec::new();
+        let mut held = Vec::new();
+        for &(network, share) in networks {
+            let new = async move {
+                let logins = Arc::new(Semaphore::new(CONCURRENT_SOURCE_LOGINS * share));
+                Arc::new(Source { logins, refused: AtomicUsize::new(0) })
+            };
+            let source = self.sources.get_with(network, new).await;
+            held.push(source.logins.clone().acquire_owned().await.map_err(|_| Denied::Busy)?);
+            if source.refused.load(Ordering::Relaxed) >= REFUSED_CODES * share {
+                return Err(Denied::Locked);
+            }
+            counted.push(source);
+        }
+        held.push(self.logins.clone().acquire_owned().await.map_err(|_| Denied::Busy)?);
+        for source in &counted {
+            source.refused.fetch_add(1, Ordering::Relaxed);
+        }
+        Ok(Permit { counted, _held: held })
+    }
+}
