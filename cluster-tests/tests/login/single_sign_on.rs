@@ -2,7 +2,7 @@
 
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::server::{Options, Service, TestServer};
-use sterna_cluster_tests::{needs, require};
+use sterna_cluster_tests::{binary, needs, require};
 
 use crate::console::script;
 use crate::support::https_service::HttpsService;
@@ -62,4 +62,33 @@ fn made_up_codes_block_only_their_source() {
     let server = TestServer::start_with(&["ann"], &options(&provider, ""));
     provider.describe(std::slice::from_ref(&server));
     script::run(&server, "single_sign_on_limits");
+}
+
+#[test]
+fn each_provider_grants_only_its_own_role() {
+    require!(needs::node_package("oidc-provider"));
+    let provider = HttpsService::prepare();
+    let first = options(&provider, "").settings + "bind_subject = false\n";
+    let second = first.replace("127.0.0.1", "localhost").replace("\"admins\"", "\"others\"");
+    let server =
+        TestServer::start_with(&["ann"], &Options { settings: first + &second, ..Options::default() });
+    provider.describe(std::slice::from_ref(&server));
+    script::run(&server, "single_sign_on_providers");
+}
+
+#[test]
+fn groups_grant_no_role_beside_older_nodes() {
+    require!(needs::node_package("oidc-provider"), needs::last_release());
+    let provider = HttpsService::prepare();
+    let old =
+        Options { settings: provider.shared_bodies(), binary: binary::last_release(), ..Options::default() };
+    let mut cluster = TestCluster::start_with(&["ann"], &old);
+    let upgraded = &mut cluster.nodes[0];
+    upgraded.stop();
+    upgraded.install(binary::sterna());
+    upgraded.reconfigure(&old.settings, &options(&provider, &old.settings).settings);
+    upgraded.run();
+    provider.describe(&cluster.nodes);
+    script::run(&cluster.nodes[0], "single_sign_on_upgrade");
+    assert!(cluster.nodes[0].log().contains("role from groups needs all nodes to run this release"));
 }

@@ -81,6 +81,8 @@ impl DataFormat {
     pub const FILTER_RULES: Self = Self(10);
     /// Domains are indexed by shard.
     pub const DOMAIN_SHARDS: Self = Self(10);
+    /// Roles can have parts from identity providers, which do not apply to every login.
+    pub const PROVIDER_ROLES: Self = Self(10);
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::LOGIN_NETWORKS;
 

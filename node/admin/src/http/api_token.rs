@@ -36,7 +36,11 @@ pub(super) async fn find(state: &ApiState, text: &str) -> ApiResult<Option<Signe
         Err(error @ LoginError::Unavailable) => return Err(ApiError::unavailable(error.to_string())),
         Err(_) => return Ok(None),
     }
-    let proof = Proof::Token { is_read_only: token.is_read_only, expires: token.expires };
+    let proof = Proof::Token {
+        is_read_only: token.is_read_only,
+        expires: token.expires,
+        provider: token.provider.clone(),
+    };
     let signed_in = sign_in(state, account, proof).await?;
     Ok(Some(SignedIn { role: token.restrict(signed_in.role), ..signed_in }))
 }

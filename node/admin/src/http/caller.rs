@@ -45,7 +45,12 @@ pub(in crate::http) enum Proof {
     },
     /// The account has sent one of its API tokens. A token has only administrative rights, and none of the
     /// personal rights of the account's owner.
-    Token { is_read_only: bool, expires: Timestamp },
+    Token {
+        is_read_only: bool,
+        expires: Timestamp,
+        /// Id of the identity provider whose session has created the token.
+        provider: Option<String>,
+    },
 }
 
 impl Caller {

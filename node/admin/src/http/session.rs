@@ -198,19 +198,20 @@ pub(super) async fn enabled_account(state: &ApiState, id: AccountId) -> ApiResul
 /// not its role: an administrator can create credentials that outlast that password.
 ///
 /// The role from a provider's groups does not apply to a login by password, which would keep it after the user
-/// has left the groups. The provider also answers for the second factor of its logins.
+/// has left the groups, nor to a login at another provider. The provider also answers for the second factor of
+/// its logins.
 pub(super) async fn sign_in(state: &ApiState, account: Arc<Account>, proof: Proof) -> ApiResult<SignedIn> {
-    let session = match &proof {
-        Proof::Password { session, .. } => Some(&**session),
-        _ => None,
+    let (session, token_provider) = match &proof {
+        Proof::Password { session, .. } => (Some(&**session), None),
+        Proof::Token { provider, .. } => (None, provider.as_deref()),
     };
     let single_sign_on = session.and_then(|session| session.single_sign_on.as_ref());
-    let role = match session {
-        Some(session) if is_temporary(session) => AdminRole::default(),
-        Some(_) if single_sign_on.is_none_or(|login| login.lacks_groups) => {
-            state.directory.admin_role_parts(account.id).await?.manual
-        }
-        _ => state.directory.admin_role(account.id).await?,
+    let parts = state.directory.admin_role_parts(account.id).await?;
+    let role = match (session, single_sign_on) {
+        (None, _) => parts.through(token_provider),
+        (Some(session), _) if is_temporary(session) => AdminRole::default(),
+        (Some(_), Some(login)) if !login.lacks_groups => parts.through(login.provider.as_deref()),
+        (Some(_), _) => parts.manual,
     };
     let domain = state.directory.domain_by_id(account.domain).await?;
     let needs_second_factor = single_sign_on.is_none()

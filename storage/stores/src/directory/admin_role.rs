@@ -1,10 +1,10 @@
 //! Roles of administrators: what an account may change apart from its own settings.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::RangeOptions;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{DataFormat, RangeOptions};
 use sterna_storage_types::{AccountId, DomainId, Error, Result};
 
 use super::account::check_exists;
@@ -76,14 +76,38 @@ impl Revised for AdminRole {
 pub struct RoleParts {
     /// What an administrator has granted.
     pub manual: AdminRole,
-    /// What the account's groups at an identity provider granted at its last login there.
-    pub provider: AdminRole,
+    /// What the account's groups granted at its last login at each identity provider, by the provider's id. Has
+    /// no empty roles.
+    pub providers: BTreeMap<String, AdminRole>,
 }
 
 impl RoleParts {
-    /// Returns the role that both parts give together.
+    /// Returns the role that all parts give together.
     pub fn combined(&self) -> AdminRole {
-        AdminRole::union([&self.manual, &self.provider])
+        AdminRole::union(std::iter::once(&self.manual).chain(self.providers.values()))
+    }
+
+    /// Returns the role that all providers give together.
+    pub fn of_providers(&self) -> AdminRole {
+        AdminRole::union(self.providers.values())
+    }
+
+    /// Returns the role of a credential from `provider`, which gets nothing from other providers. Without a
+    /// provider, all parts count.
+    pub fn through(&self, provider: Option<&str>) -> AdminRole {
+        match provider {
+            Some(id) => AdminRole::union(std::iter::once(&self.manual).chain(self.providers.get(id))),
+            None => self.combined(),
+        }
+    }
+
+    /// Replaces the part of a provider, or else the manual part. Returns the old part.
+    fn replace(&mut self, provider: Option<&str>, role: AdminRole) -> AdminRole {
+        match provider {
+            Some(id) if role.is_any() => self.providers.insert(id.to_owned(), role).unwrap_or_default(),
+            Some(id) => self.providers.remove(id).unwrap_or_default(),
+            None => std::mem::replace(&mut self.manual, role),
+        }
     }
 }
 
@@ -99,9 +123,10 @@ pub(super) struct AdminRoleRecord {
     /// `false`, so those roles keep their access to mail.
     #[serde(default)]
     lacks_mail_access: bool,
-    /// The manual part and the provider's part, if there is the latter. The fields above are their union.
+    /// The manual part and each provider's part, if there is one of the latter. The fields above are their
+    /// union.
     #[serde(default)]
-    parts: Option<(StoredPart, StoredPart)>,
+    parts: Option<(StoredPart, Vec<(String, StoredPart)>)>,
 }
 
 impl Record for AdminRoleRecord {
@@ -121,7 +146,8 @@ impl AdminRoleRecord {
             (role.server, role.domains.iter().map(|id| id.0).collect(), role.mail_access)
         };
         let (server, domains, mail_access) = stored(&parts.combined());
-        let parts = parts.provider.is_any().then(|| (stored(&parts.manual), stored(&parts.provider)));
+        let providers: Vec<_> = parts.providers.iter().map(|(id, role)| (id.clone(), stored(role))).collect();
+        let parts = (!providers.is_empty()).then(|| (stored(&parts.manual), providers));
         Self { account: account.0, server, domains, lacks_mail_access: !mail_access, parts }
     }
 }
@@ -135,8 +161,11 @@ fn decode_parts(value: Option<&[u8]>) -> Result<RoleParts> {
     };
     let mut record = AdminRoleRecord::decode(value)?;
     Ok(match record.parts.take() {
-        Some((manual, provider)) => RoleParts { manual: role(manual), provider: role(provider) },
-        None => RoleParts { manual: record.into(), provider: AdminRole::default() },
+        Some((manual, providers)) => RoleParts {
+            manual: role(manual),
+            providers: providers.into_iter().map(|(id, part)| (id, role(part))).collect(),
+        },
+        None => RoleParts { manual: record.into(), providers: BTreeMap::new() },
     })
 }
 
@@ -169,20 +198,26 @@ impl Directory {
     /// Replaces the manual part of an account's role. The new role applies from the next request on, on every
     /// node. Can fail with `NotFound` or `TooLarge`.
     pub async fn set_admin_role(&self, account: AccountId, role: &AdminRole) -> Result<()> {
-        self.set_role_part(account, role, |parts| &mut parts.manual).await
+        self.set_role_part(account, None, role).await.map(drop)
     }
 
-    /// Like [`Self::set_admin_role`], for the part that comes from an identity provider.
-    pub async fn set_provider_role(&self, account: AccountId, role: &AdminRole) -> Result<()> {
-        self.set_role_part(account, role, |parts| &mut parts.provider).await
+    /// Like [`Self::set_admin_role`], for the part that comes from the identity provider with this id. Returns
+    /// `false` and stores nothing until all nodes read [`DataFormat::PROVIDER_ROLES`].
+    pub async fn set_provider_role(
+        &self,
+        account: AccountId,
+        provider: &str,
+        role: &AdminRole,
+    ) -> Result<bool> {
+        self.set_role_part(account, Some(provider), role).await
     }
 
     async fn set_role_part(
         &self,
         account: AccountId,
+        provider: Option<&str>,
         role: &AdminRole,
-        part: fn(&mut RoleParts) -> &mut AdminRole,
-    ) -> Result<()> {
+    ) -> Result<bool> {
         if role.domains.len() > ROLE_DOMAINS {
             let text = format!("{} domains, at most {}", role.domains.len(), ROLE_DOMAINS);
             return Err(Error::TooLarge(text.into()));
@@ -190,7 +225,12 @@ impl Directory {
         let write = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, account).await?;
             let mut parts = decode_parts(tx.get(&keys::admin_role(account)).await?.as_deref())?;
-            let before = std::mem::replace(part(&mut parts), role.clone());
+            // Nodes of earlier releases would take the union for a manual role.
+            let is_first = provider.is_some() && role.is_any() && parts.providers.is_empty();
+            if is_first && !tx.may_write(DataFormat::PROVIDER_ROLES) {
+                return Ok(false);
+            }
+            let before = parts.replace(provider, role.clone());
             // A retry after an unknown result may find the new role.
             if before.revision() != role.revision() {
                 self.precondition.check("the role", &before)?;
@@ -206,7 +246,7 @@ impl Directory {
                 false => tx.clear(keys::admin_role(account)),
             }
             mark_changed(tx, account);
-            Ok(())
+            Ok(true)
         });
         write.await
     }

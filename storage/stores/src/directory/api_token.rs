@@ -35,6 +35,9 @@ pub struct ApiToken {
     /// earlier releases created lack this field, and so keep the right.
     #[serde(default)]
     pub lacks_mail_access: bool,
+    /// Id of the identity provider whose session has created the token. It gets no role from other providers.
+    #[serde(default)]
+    pub provider: Option<String>,
 }
 
 impl Record for ApiToken {

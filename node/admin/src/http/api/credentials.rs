@@ -28,7 +28,7 @@ pub(in crate::http) async fn show_identity(
     address: ApiPath<Address>,
 ) -> ApiResult<Json<IdentityView>> {
     let account = load_or_404(&state, &address.0).await?;
-    let role = state.directory.admin_role_parts(account.id).await?.provider;
+    let role = state.directory.admin_role_parts(account.id).await?.of_providers();
     let role = RoleView::unless_empty(&state.directory, &role).await?;
     let (issuer, subject) =
         account.identity.clone().map(|identity| (identity.issuer, identity.subject)).unzip();
@@ -49,7 +49,9 @@ pub(in crate::http) async fn reset_identity(
         Ok(())
     };
     state.directory.update_account(account.id, reset).await?;
-    state.directory.set_provider_role(account.id, &AdminRole::default()).await?;
+    for provider in state.directory.admin_role_parts(account.id).await?.providers.into_keys() {
+        state.directory.set_provider_role(account.id, &provider, &AdminRole::default()).await?;
+    }
     tracing::info!(account = %account.address, "binding to a user of an identity provider removed");
     Ok(state.changed(Empty {}).await)
 }

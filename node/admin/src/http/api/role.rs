@@ -27,7 +27,7 @@ pub(in crate::http) async fn list(
     for (account, _) in roles {
         let parts = state.directory.admin_role_parts(account).await?;
         let role = RoleView::new(&state.directory, &parts.manual).await?;
-        let provider_role = RoleView::unless_empty(&state.directory, &parts.provider).await?;
+        let provider_role = RoleView::unless_empty(&state.directory, &parts.of_providers()).await?;
         if (role.server || !role.domains.is_empty() || provider_role.is_some())
             && let Some(account) = state.directory.account(account).await?
         {

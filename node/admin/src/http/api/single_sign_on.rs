@@ -82,11 +82,13 @@ pub(in crate::http) async fn finish(
         summary: "Logs in at an identity provider".into(),
         ..RecordedChange::default()
     };
-    let stored = state.directory.admin_role_parts(account.id).await?.provider;
+    let stored = Box::pin(stored_role(&state, &account, flow.provider())).await?;
     let lacks_groups = role.is_err() && stored.is_any();
     match role {
         Ok(role) if role == stored => {}
-        Ok(role) => change.values = Box::pin(change_role(&state, &account, &stored, &role)).await?,
+        Ok(role) => {
+            change.values = Box::pin(change_role(&state, &account, flow.provider(), &stored, &role)).await?
+        }
         Err(reason) => {
             tracing::warn!(account = %account.address, reason, "groups unknown, session has no role from them");
             change.values.insert("groups".into(), (None, Some(reason)));
@@ -97,14 +99,32 @@ pub(in crate::http) async fn finish(
     browser.open_session(&state, account, Entry::SingleSignOn(login), change).await
 }
 
-/// Stores the role of the account's groups, and returns the values for the audit log.
+/// Returns the account's role from `provider`. Removes its roles from providers that are no longer configured,
+/// because no login would ever reduce them.
+async fn stored_role(state: &ApiState, account: &Account, provider: &str) -> ApiResult<AdminRole> {
+    let mut stored = AdminRole::default();
+    for (id, role) in state.directory.admin_role_parts(account.id).await?.providers {
+        if id == provider {
+            stored = role;
+        } else if state.authenticator.console_provider(&id).is_none() {
+            change_role(state, account, &id, &role, &AdminRole::default()).await?;
+        }
+    }
+    Ok(stored)
+}
+
+/// Stores the role of the account's groups at `provider`, and returns the values for the audit log.
 async fn change_role(
     state: &ApiState,
     account: &Account,
+    provider: &str,
     old: &AdminRole,
     new: &AdminRole,
 ) -> ApiResult<BTreeMap<String, (Option<String>, Option<String>)>> {
-    state.directory.set_provider_role(account.id, new).await?;
+    if !state.directory.set_provider_role(account.id, provider, new).await? {
+        tracing::warn!(account = %account.address, "role from groups needs all nodes to run this release");
+        return Ok(BTreeMap::new());
+    }
     let text = |view: Option<RoleView>| view.map(|view| serde_json::json!(view).to_string());
     let old = text(RoleView::unless_empty(&state.directory, old).await?);
     let new = text(RoleView::unless_empty(&state.directory, new).await?);

@@ -68,10 +68,12 @@ pub(in crate::http) async fn create(
         is_read_only,
         domains,
         lacks_mail_access: !mail_access,
+        provider: caller.session().and_then(|session| session.single_sign_on.as_ref()?.provider.clone()),
     };
     let confirmation = Confirmation { password, code, source: client.peer.ip(), is_setup: false };
     confirmation.check(&state, &caller, &account).await?;
-    let role = new.restrict(state.directory.admin_role(account.id).await?);
+    let role =
+        new.restrict(state.directory.admin_role_parts(account.id).await?.through(new.provider.as_deref()));
     if !caller.covers(&role) {
         return Err(ApiError::forbidden(
             "the token would have the role of your groups: log in at the provider",

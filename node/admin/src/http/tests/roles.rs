@@ -402,6 +402,7 @@ async fn expired_token_is_refused() {
             is_read_only: false,
             domains: None,
             lacks_mail_access: false,
+            provider: None,
         };
         server.state.directory.put_api_token(root.id, &token).await.expect("stored");
         assert_eq!(server.raw(Method::GET, "/v1/settings", Some(&text), String::new()).await.0, expected);
