@@ -228,7 +228,26 @@ fn audit_log_lacks_texts_of_users_filter() {
     let shares = "/accounts/ann@example.test/shares";
     ann.ok("PUT", shares, &json!({ "mailbox": "hospital", "with": "anyone", "rights": "lr" }));
     token.ok("PUT", shares, &json!({ "mailbox": "INBOX", "with": "anyone", "rights": "l" }));
-    token.ok("PATCH", FILTER, &note("Has left"));
+    let own = rule(&[when("from", "is", "doctor@hospital.test")], &["move Private"]);
+    let forwarding = |to: &[&str]| json!({ "to": to, "keep_copy": true });
+    ann.ok("PATCH", FILTER, &json!({ "rules": [own], "forwarding": forwarding(&["ann@hospital.test"]) }));
+
+    token.ok("PATCH", FILTER, &note("In hospital until May"));
+    token.ok("PATCH", FILTER, &json!({ "rules": [own, rule(&[], &["forward first@far.test"])] }));
+    token.ok(
+        "PATCH",
+        FILTER,
+        &json!({ "forwarding": forwarding(&["ann@hospital.test", "second@far.test"]) }),
+    );
+    token.ok("PUT", "/accounts/ann@example.test/scripts/own", &json!({ "text": "# hospital\r\nkeep;" }));
+    token.ok("PUT", "/accounts/ann@example.test/scripts/new", &json!({ "text": "# Has left" }));
+    token.ok("PATCH", "/accounts/ann@example.test/senders", &json!({ "allow": ["partner.test"] }));
+    // With another active script, the next change disables the rules that forward.
+    ann.ok("PUT", "/accounts/ann@example.test/active-script", &json!({ "name": "own" }));
+    token.ok("PATCH", FILTER, &json!({ "include": "new" }));
     let log = token.get("/audit?object=ann@example.test").to_string();
-    assert!(log.contains("/senders") && log.contains("Has left") && !log.contains("hospital"), "{log}");
+    for text in ["first@far.test", "second@far.test", "Has left", "partner.test"] {
+        assert!(log.contains(text), "the log lacks {text}: {log}");
+    }
+    assert!(!log.contains("hospital"), "{log}");
 }

@@ -1,7 +1,7 @@
 //! Records each change in the audit log, with the values before and after the change. Also records each time
 //! that the admin token is used to read an account's mail.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use axum::extract::{Query, RawPathParams, Request, State};
@@ -10,6 +10,7 @@ use axum::middleware::Next;
 use axum::response::Response;
 use serde_json::{Map, Value};
 use sterna_gateway_net::http_client::Client;
+use sterna_storage_types::Address;
 
 use super::access::OwnObject;
 use super::audit::client_name;
@@ -51,7 +52,7 @@ const QUERY_PARAMETERS: [&str; 21] = [
 const VOLATILE: [&str; 3] = ["used_octets", "messages", "last_used"];
 
 /// Routes whose objects only their account and administrators with `mail_access` may read. All administrators read
-/// the audit log, so it gets only the values that others than the account have set.
+/// the audit log, so it gets no value that may contain something of the account: see [`hide_private`].
 const PRIVATE_ROUTES: [&str; 5] = [
     "/accounts/{address}/shares",
     "/accounts/{address}/shares/repair",
@@ -132,11 +133,8 @@ pub(super) async fn record(
     let actor = actor.unwrap_or_else(|| TOKEN_ACTOR.to_owned());
     let mut values = changed_values(&before, &after, &body.0);
     if PRIVATE_ROUTES.contains(&route.path) {
-        for (field, (old, new)) in &mut values {
-            // The list of shares also has the entries that the request has not named.
-            let new = new.as_mut().filter(|_| is_own || field == "items");
-            old.iter_mut().chain(new).for_each(|value| "(hidden)".clone_into(value));
-        }
+        let sent: &Value = if is_own { &Value::Null } else { &body.0 };
+        hide_private(&mut values, &before, sent);
     }
     // Parameters must not displace changed fields from the entry.
     let free = AUDIT_VALUES.saturating_sub(values.len());
@@ -144,6 +142,40 @@ pub(super) async fn record(
     let summary = route.summary.to_owned();
     store(&audit, RecordedChange { actor, client, action, summary, objects, values, mail_access }).await;
     response
+}
+
+/// Hides the values of a private object. `given` is the body of the request, or `null` if the account itself has
+/// sent it. An administrator's request may repeat what the account has written, so a field stays visible only if it
+/// had no text before. Of the hidden fields, the addresses that the request adds are recorded, since mail may go there.
+fn hide_private(
+    values: &mut BTreeMap<String, (Option<String>, Option<String>)>,
+    before: &Map<String, Value>,
+    given: &Value,
+) {
+    let mut added = BTreeSet::new();
+    for (field, (old, new)) in values.iter_mut() {
+        let known = before.get(field).map(texts).unwrap_or_default();
+        let is_visible = known.is_empty() && given.get(field).is_some();
+        let new = new.as_mut().filter(|_| !is_visible);
+        old.iter_mut().chain(new).for_each(|value| "(hidden)".clone_into(value));
+        if !is_visible {
+            added.extend(texts(&given[field.as_str()]).difference(&known).copied());
+        }
+    }
+    added.retain(|text| !text.contains(char::is_whitespace) && text.parse::<Address>().is_ok());
+    if !added.is_empty() {
+        values.insert("added_addresses".to_owned(), (None, Some(serde_json::json!(added).to_string())));
+    }
+}
+
+/// Returns the strings in a value that are not empty.
+fn texts(value: &Value) -> BTreeSet<&str> {
+    match value {
+        Value::String(text) if !text.is_empty() => BTreeSet::from([text.as_str()]),
+        Value::Array(items) => items.iter().flat_map(texts).collect(),
+        Value::Object(fields) => fields.values().flat_map(texts).collect(),
+        _ => BTreeSet::new(),
+    }
 }
 
 /// Returns the parameters to record, named `{name}` for the path and `?name` for the query. The values of
