@@ -251,3 +251,38 @@ fn audit_log_lacks_texts_of_users_filter() {
     }
     assert!(!log.contains("hospital"), "{log}");
 }
+
+#[test]
+fn accepted_filter_stays_within_limits_of_sieve() {
+    let server = TestServer::start(&["ann", "bob"]);
+    let ann = ApiCaller::log_in(&server, &address("ann"));
+    let refused_field = |change: Value| {
+        let (status, answer) = ann.call("PATCH", FILTER, &change);
+        assert_eq!(status, 400, "{answer}");
+        answer["error"]["field"].clone()
+    };
+    let bob = |number: usize| address(&format!("bob+{number}"));
+    let forwarding =
+        |count: usize| json!({ "to": (0..count).map(bob).collect::<Vec<_>>(), "keep_copy": true });
+    let always = [when("subject", "not_contains", "never")];
+    let forward = |number: usize| rule(&always, &[format!("forward {}", bob(number)).as_str()]);
+    let copies = |count: usize, last: &str| -> Vec<Value> {
+        (0..count).map(|number| rule(&always, &[format!("copy F{number}").as_str(), last])).collect()
+    };
+    let change = json!({ "forwarding": forwarding(10), "rules": [forward(0), forward(10)] });
+    assert_eq!(refused_field(change), "rules[1].actions");
+    ann.ok("PATCH", FILTER, &json!({ "forwarding": forwarding(9), "rules": [forward(10)] }));
+    assert_eq!(refused_field(json!({ "forwarding": forwarding(10) })), "forwarding.to");
+    assert_eq!(refused_field(json!({ "rules": copies(22, "flag") })), "rules[21].actions");
+    ann.ok("PATCH", FILTER, &json!({ "rules": copies(40, "stop") }));
+
+    let note = json!({ "active": true, "subject": "", "text": "Away" });
+    ann.ok(
+        "PATCH",
+        FILTER,
+        &json!({ "note": note, "forwarding": forwarding(10), "rules": copies(20, "flag") }),
+    );
+    send(&server, "Subject: all rules", "Hello.", "250");
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(["F19", "INBOX"].map(|folder| found(&server, folder, "FLAGGED")), [1, 1]);
+}

@@ -41,7 +41,7 @@ pub use address_list::AddressList;
 pub use error::ScriptError;
 pub use facts::{Answers, DuplicateKey, Facts, Folder, ListQuery, Question};
 pub use header_view::{SIEVE_HEADER_EDITS, apply_edits};
-pub use interpreter::actions::SIEVE_REDIRECTS;
+pub use interpreter::actions::{SIEVE_ACTIONS, SIEVE_REDIRECTS};
 pub use interpreter::keys::SIEVE_LIST_VALUES;
 pub use interpreter::{ChainOutcome, ChainRun, PendingQuestion, ScriptResult, run};
 pub use meter::SIEVE_MEMORY_OCTETS;

@@ -18,7 +18,7 @@ use crate::template::{Template, Variable};
 
 /// Maximum actions of a Sieve script for one message, so that a loop in the script cannot file a thousand
 /// copies.
-const SIEVE_ACTIONS: usize = 32;
+pub const SIEVE_ACTIONS: usize = 32;
 /// Maximum addresses to which a Sieve script redirects one message.
 pub const SIEVE_REDIRECTS: usize = 10;
 

@@ -1,7 +1,8 @@
 //! The Sieve script that the server writes for JMAP and the console: an absence note, forwarding and rules.
 //!
-//! In reading order: `note`, `rule`, `script`.
+//! In reading order: `note`, `rule`, `script`, `limits`.
 
+mod limits;
 mod note;
 mod rule;
 mod script;

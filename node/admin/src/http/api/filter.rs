@@ -109,6 +109,7 @@ pub(in crate::http) async fn update(
     if_match.0.check("the set of scripts", &before)?;
     let mut script = ConsoleScript::current(&before);
     let known: Vec<String> = targets(&mut script).into_iter().map(|(_, target)| target.clone()).collect();
+    let has_rules = change.0.rules.is_some();
     apply(&mut script, change.0, &before)?;
     let too_long =
         || ApiError::from(Error::TooLarge("the note and the rules do not fit into a script".into()));
@@ -116,6 +117,10 @@ pub(in crate::http) async fn update(
     script.write_within_limit().ok_or_else(too_long)?;
     for (field, target) in targets(&mut script).into_iter().filter(|(_, target)| !known.contains(target)) {
         *target = check_target(&state, &account, target).await.in_field(&field)?.to_string();
+    }
+    if let Some((position, reason)) = script.excessive_rule() {
+        let field = if has_rules { format!("rules[{position}].actions") } else { "forwarding.to".to_owned() };
+        return Err(invalid(&field, &reason));
     }
     if !script.is_simple() && !state.directory.may_store_filter_rules() {
         return Err(ApiError::invalid("forwarding and these rules need all nodes to run this release"));
