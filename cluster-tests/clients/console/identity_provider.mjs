@@ -29,13 +29,10 @@ async function interact(provider, request, response) {
   return provider.interactionFinished(request, response, { login: { accountId }, consent: { grantId: await grant.save() } });
 }
 
-/**
- * Starts the provider. `users` has the claims by id. The result's `changes` replaces claims of the next ID tokens, and with
- * `isForged` they are signed with an unknown key.
- */
-export async function startProvider(consoleUrl, users) {
+/** Returns the request handler of a provider. */
+function handler(issuer, consoleUrl, users, control) {
   const key = newKey();
-  const provider = new Provider(serviceUrl, {
+  const provider = new Provider(issuer, {
     clients: [{ client_id: 'console', client_secret: "the console's secret", redirect_uris: [consoleUrl] }],
     jwks: { keys: [key.export({ format: 'jwk' })] },
     cookies: { keys: [crypto.randomUUID()] },
@@ -45,14 +42,25 @@ export async function startProvider(consoleUrl, users) {
     ttl: Object.fromEntries(['AccessToken', 'Grant', 'IdToken', 'Interaction', 'Session'].map((name) => [name, 3600])),
     findAccount: (_, sub) => ({ accountId: sub, claims: () => ({ sub, email_verified: true, ...users[sub] }) }),
   });
-  const control = { changes: undefined, isForged: false };
   provider.use(async (context, next) => {
     await next();
+    if (context.path === '/token' && context.body.error) await control.onRefusal?.();
     if (context.path === '/token' && context.body.id_token && control.changes) {
       context.body.id_token = altered(context.body.id_token, control.changes, control.isForged ? newKey() : key);
     }
   });
   const serve = provider.callback();
-  control.stop = await listen((request, response) => (request.url.startsWith('/interaction/') ? interact(provider, request, response) : serve(request, response)));
+  return (request, response) => (request.url.startsWith('/interaction/') ? interact(provider, request, response) : serve(request, response));
+}
+
+/**
+ * Starts the provider, and a second one with the host name `localhost`. `users` has the claims by id. The result's `changes`
+ * replaces claims of the next ID tokens, and with `isForged` they are signed with an unknown key. The refusal of a code waits
+ * for `onRefusal`.
+ */
+export async function startProvider(consoleUrl, users) {
+  const control = { changes: undefined, isForged: false, onRefusal: undefined };
+  const [first, second] = [serviceUrl, serviceUrl.replace('127.0.0.1', 'localhost')].map((issuer) => handler(issuer, consoleUrl, users, control));
+  control.stop = await listen((request, response) => (request.headers.host.startsWith('localhost') ? second : first)(request, response));
   return control;
 }

@@ -3,46 +3,11 @@
 import assert from 'node:assert/strict';
 
 import { startProvider } from './identity_provider.mjs';
-import { api, password, require, waitFor } from './server.mjs';
-import { service, serviceUrl } from './service.mjs';
+import { api, password, waitFor } from './server.mjs';
+import { ANN, CONSOLE_URL, authorize, logIn, newClient, nodeUrl } from './sign_on_client.mjs';
 
-const { request } = require('playwright-core');
-
-const CONSOLE_URL = 'https://console.test/';
-const ANN = 'ann@example.test';
 const users = { ann: { email: ANN, groups: [] }, successor: { email: ANN, groups: ['admins'] }, guest: { email: 'guest@example.test' } };
 const provider = await startProvider(CONSOLE_URL, users);
-const nodeUrl = (node) => `http://127.0.0.1:${service.nodes[node].http}/v1`;
-
-/** Returns a client with cookies of its own. Its `call` returns the reply with the status. */
-async function newClient() {
-  const http = await request.newContext({ ignoreHTTPSErrors: true });
-  let csrfToken = '';
-  const call = async (method, path, data, node = 1) => {
-    const response = await http.fetch(nodeUrl(node) + path, { method, data, headers: { 'X-CSRF-Token': csrfToken } });
-    const reply = await response.json();
-    csrfToken = reply.csrf_token ?? csrfToken;
-    return { ...reply, status: response.status() };
-  };
-  return { http, call };
-}
-
-/** Logs in at the provider, and returns the parameters with which it sends the client back. */
-async function authorize({ http, call }, user) {
-  const { providers } = await call('GET', '/login');
-  let { url } = await call('POST', '/login/start', { provider: providers[0].id }, 0);
-  for (let step = 0; step < 5 && url.startsWith(serviceUrl); step += 1) {
-    const options = url.includes('/interaction/') ? { method: 'POST', form: { user } } : {};
-    url = new URL((await http.fetch(url, { ...options, maxRedirects: 0 })).headers().location, url).href;
-  }
-  assert.ok(url.startsWith(CONSOLE_URL), url);
-  return Object.fromEntries(new URL(url).searchParams);
-}
-
-async function logIn(user, changes = {}) {
-  const client = await newClient();
-  return { ...await client.call('POST', '/login/finish', { ...await authorize(client, user), ...changes }), call: client.call };
-}
 
 function assertRefused(reply, reason) {
   assert.equal(reply.status, 401, `${reason}: ${JSON.stringify(reply)}`);
