@@ -104,17 +104,21 @@ function offline(error) {
 }
 
 /**
- * Sends a request, and returns the reply.
+ * Sends a request, and returns the reply. With `unchanged`, which is an earlier reply, the request fails if the object
+ * was changed elsewhere since.
  * @template {Route} R
  * @param {R} route
  * @param {RouteArguments<R>} request
  * @returns {Promise<Reply<R>>}
  */
 export async function call(route, ...request) {
-  const response = await send(route, /** @type {object} */ (request[0] ?? {}));
+  const given = /** @type {{unchanged?: object}} */ (request[0] ?? {});
+  const response = await send(route, given);
   const reply = await response.json();
   const tag = response.headers.get('ETag');
   if (tag) tags.set(reply, tag);
+  // The next change from the same page follows this one.
+  if (tag && given.unchanged) tags.set(given.unchanged, tag);
   return reply;
 }
 

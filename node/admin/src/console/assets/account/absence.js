@@ -14,7 +14,7 @@ import { card, changed, checkbox, field } from '../ui.js';
  * @param {Schema<'FilterChange'>} body
  */
 async function save(address, filter, body) {
-  const reply = await call('PATCH /accounts/{address}/filter', { path: { address }, body }).catch((error) => {
+  const reply = await call('PATCH /accounts/{address}/filter', { path: { address }, body, unchanged: filter }).catch((error) => {
     throw fieldError(error.field?.split('.')[1] ?? '', messageOf(error));
   });
   Object.assign(filter, reply);

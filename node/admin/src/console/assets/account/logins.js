@@ -93,11 +93,13 @@ export async function identity(address, mayChange) {
  * A card with the networks from which the account may log in.
  * @param {Schema<'AccountView'>} account
  */
-export function loginNetworks({ address, login_networks: networks = [] }) {
+export function loginNetworks(account) {
+  const { address, login_networks: networks = [] } = account;
   const input = h('textarea', { name: 'login_networks', rows: 2, value: networks.join('\n'), placeholder: '192.0.2.0/24', spellcheck: 'false' });
   const content = field(t('Logins only from these networks'), input, t('One on each line. Empty: the setting of the domain applies.'));
   const submit = async (/** @type {FormValues} */ given) => {
-    changed(t('Saved.'), await call('PATCH /accounts/{address}', { path: { address }, body: { login_networks: words(given.login_networks) } }));
+    const change = { login_networks: words(given.login_networks) };
+    changed(t('Saved.'), await call('PATCH /accounts/{address}', { path: { address }, body: change, unchanged: account }));
   };
   return card(t('Networks'), form({ content, submit, label: t('Save'), class: 'body' }));
 }

@@ -36,7 +36,8 @@ export async function roleCard(address, role, session) {
     session.role.mail_access && checkbox(t('May set passwords and forwarding of others, and so read their mail'), 'mail_access', role.mail_access),
   ];
   const submit = async (/** @type {FormValues} */ { server = role.server, domains: names, mail_access }) => {
-    changed(t('Saved.'), await call('PUT /accounts/{address}/role', { path, body: { server, domains: words(names), mail_access } }));
+    const body = { server, domains: words(names), mail_access };
+    changed(t('Saved.'), await call('PUT /accounts/{address}/role', { path, body, unchanged: role }));
     reloadPage();
   };
   return card(t('Role'), form({ content, submit, label: t('Save'), class: 'body readable' }));

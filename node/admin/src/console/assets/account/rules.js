@@ -56,7 +56,7 @@ export function rulesCard(address, filter, isOwn) {
     const wasActive = filter.active;
     content.inert = true;
     try {
-      const reply = await call('PATCH /accounts/{address}/filter', { path, body: { rules } });
+      const reply = await call('PATCH /accounts/{address}/filter', { path, body: { rules }, unchanged: filter });
       Object.assign(filter, reply);
       changed(t('Saved.'), reply);
       // The list of scripts has changed too.

@@ -19,15 +19,16 @@ const CONSOLE_SCRIPT = 'Sterna console';
  * @param {string} [stored] the script's name
  */
 async function edit(address, stored) {
-  const { text } = stored ? await call('GET /accounts/{address}/scripts/{name}', { path: { address, name: stored } }) : { text: '' };
+  const read = stored ? await call('GET /accounts/{address}/scripts/{name}', { path: { address, name: stored } }) : { text: '' };
   const isWritten = stored === CONSOLE_SCRIPT;
   const editor = h('textarea', {
-    name: 'text', class: 'code', rows: 16, wrap: 'off', spellcheck: 'false', autocapitalize: 'none', value: text, readonly: isWritten,
+    name: 'text', class: 'code', rows: 16, wrap: 'off', spellcheck: 'false', autocapitalize: 'none', value: read.text, readonly: isWritten,
   });
   const submit = async (/** @type {FormValues} */ { name = stored }) => {
     const taken = stored ? [] : [{ name: CONSOLE_SCRIPT }, ...await call('GET /accounts/{address}/scripts', { path: { address } })];
     if (taken.some((one) => one.name === name)) throw fieldError('name', t('Another script has this name.'));
-    changed(t('Saved.'), await call('PUT /accounts/{address}/scripts/{name}', { path: { address, name }, body: { text: editor.value } }));
+    const body = { text: editor.value };
+    changed(t('Saved.'), await call('PUT /accounts/{address}/scripts/{name}', { path: { address, name }, body, unchanged: read }));
     reloadPage();
   };
   const hint = isWritten ? t('The server writes this script from the absence note, the forwarding and the rules.') : t('It is checked when you save it.');
@@ -47,7 +48,9 @@ async function edit(address, stored) {
 export function scripts(address, filter) {
   const path = { address };
   const activate = (/** @type {string | null} */ name) => attempt(async () => {
-    changed(t('Saved.'), await (filter.active
+    // Rules that another tab has made since must stay active.
+    const current = await call('GET /accounts/{address}/filter', { path });
+    changed(t('Saved.'), await (current.active
       ? call('PATCH /accounts/{address}/filter', { path, body: { include: name ?? '' } })
       : call('PUT /accounts/{address}/active-script', { path, body: { name } })));
     reloadPage();

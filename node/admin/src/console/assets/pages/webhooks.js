@@ -129,7 +129,7 @@ function actionsOf(one) {
     else notice(t('The receiver has accepted the event.'));
   };
   const change = () => edit({ title: t('Change the webhook'), label: t('Save'), old: one }, async (settings) => {
-    await call('PATCH /webhooks/{id}', { path, body: { ...settings, url: settings.url === one.url ? null : settings.url } });
+    await call('PATCH /webhooks/{id}', { path, body: { ...settings, url: settings.url === one.url ? null : settings.url }, unchanged: one });
     reloadPage();
   });
   const drop = () => confirm({

@@ -4,7 +4,7 @@
 import { call, unless } from '../../client.js';
 import { h } from '../../dom.js';
 import { size } from '../../format.js';
-import { confirm, dialog } from '../../forms.js';
+import { confirm, dialog, fieldError } from '../../forms.js';
 import { t } from '../../i18n.js';
 import { reloadPage } from '../../location.js';
 import { attempt, badge, button, card, cardTitle, changed, checkbox, field, table } from '../../ui.js';
@@ -29,12 +29,12 @@ export async function scripts(name, session) {
     ]],
     [t('Size'), (script) => size(script.octets)],
     ['', (script) => mayChange && [
-      button(t('Change'), () => attempt(() => edit(name, entries ?? [], script)), 'plain'),
+      button(t('Change'), () => attempt(() => edit(name, script)), 'plain'),
       button(t('Delete'), () => remove(name, script), 'plain danger'),
     ], 'actions'],
   ];
   const empty = h('div', { class: 'empty' }, t('A Sieve script of the domain filters the mail of all its accounts.'));
-  return card(cardTitle(t('Scripts'), mayChange && button(t('Create a script'), () => edit(name, entries ?? []), 'primary')),
+  return card(cardTitle(t('Scripts'), mayChange && button(t('Create a script'), () => edit(name), 'primary')),
     entries?.length ? table(columns, entries, t('Scripts')) : empty, locked);
 }
 
@@ -52,17 +52,14 @@ function select(name, script, { before, after }) {
 
 /**
  * @param {string} name
- * @param {Script[]} entries
  * @param {Script} [script]
  */
-async function edit(name, entries, script) {
+async function edit(name, script) {
   const stored = script && await call('GET /domains/{name}/scripts/{script}', { path: { name, script: script.name } });
-  const title = h('input', { name: 'script', required: true });
-  title.addEventListener('input', () => title.setCustomValidity(entries.some((one) => one.name === title.value.trim()) ? t('Already in use') : ''));
   dialog({
     title: script?.name ?? t('Create a script'),
     content: [
-      !script && field(t('Name'), title),
+      !script && field(t('Name'), h('input', { name: 'script', required: true })),
       field(t('Sieve script'), h('textarea', { name: 'text', class: 'code', rows: 14, required: true, spellcheck: 'false', value: stored?.text ?? '' })),
       checkbox(t('Before the scripts of accounts'), 'before', script?.active),
       checkbox(t('After the scripts of accounts'), 'after', script?.active_after),
@@ -70,7 +67,10 @@ async function edit(name, entries, script) {
     isWide: true,
     submit: async (given) => {
       const edited = script ?? { name: given.script };
-      await call('PUT /domains/{name}/scripts/{script}', { path: { name, script: edited.name }, body: { text: `${given.text}\n` } });
+      const taken = script ? [] : await call('GET /domains/{name}/scripts', { path: { name } });
+      if (taken.some((one) => one.name === edited.name)) throw fieldError('script', t('Another script has this name.'));
+      const body = { text: `${given.text}\n` };
+      await call('PUT /domains/{name}/scripts/{script}', { path: { name, script: edited.name }, body, unchanged: stored });
       changed(t('Saved.'), await select(name, edited, given));
       reloadPage();
     },

@@ -81,7 +81,7 @@ export function settingsForm(domain, session, sections) {
   const submit = async (/** @type {FormValues} */ given) => {
     const wanted = open.map((one) => /** @type {const} */ ([one.name, apiValue(one, given[one.name])]));
     const body = Object.fromEntries(wanted.filter(([name, value]) => JSON.stringify(value) !== JSON.stringify(domain[name])));
-    changed(t('Saved.'), await call('PATCH /domains/{name}', { path: { name: domain.name }, body }));
+    changed(t('Saved.'), await call('PATCH /domains/{name}', { path: { name: domain.name }, body, unchanged: domain }));
     reloadPage();
   };
   return card(undefined, form({ content, submit, label: t('Save'), class: 'body' }));
