@@ -5,6 +5,7 @@ import { call, unless } from '../client.js';
 import { h } from '../dom.js';
 import { ago, number, size } from '../format.js';
 import { t } from '../i18n.js';
+import { lastBackupState } from '../last_backup.js';
 import { tile } from '../layout.js';
 import { href } from '../location.js';
 import { mailKinds } from './charts.js';
@@ -61,16 +62,7 @@ async function nodesTile() {
 
 /** @param {Schema<'LastBackupView'>} backup */
 function backupTile({ state, at }) {
-  /** @type {Record<typeof state, [string, 'good' | 'warn' | 'bad']>} */
-  const states = {
-    off: [t('Not set up'), 'warn'],
-    missing: [t('None yet'), 'warn'],
-    failed: [t('Failed'), 'bad'],
-    incomplete: [t('Incomplete'), 'bad'],
-    late: [t('Overdue'), 'bad'],
-    good: [t('Good'), 'good'],
-  };
-  const [value, kind] = states[state];
+  const [value, kind] = lastBackupState(state);
   const age = at ? ago(at) : undefined;
   const below = age && state === 'failed' ? t('last success {age}', { age }) : age;
   return tile({ label: t('Last backup'), value, kind, below, link: href(['backups']) });

@@ -6,15 +6,14 @@ import { h } from '../dom.js';
 import { ago, number, size, time } from '../format.js';
 import { dialog, withProgress } from '../forms.js';
 import { t } from '../i18n.js';
-import { facts, head, tile } from '../layout.js';
+import { lastBackupState } from '../last_backup.js';
+import { head, tile } from '../layout.js';
 import { list } from '../list.js';
 import { reloadPage, remember } from '../location.js';
 import { attempt, badge, button, card, checkbox, choice, field, notice, table } from '../ui.js';
+import { askToVerify } from '../verification.js';
 
 /** @typedef {Schema<'StoredBackupView'>} Backup */
-
-/** A last backup of this age, in milliseconds, is not that of last night. */
-const OUTDATED = 36 * 3_600_000;
 
 /** @param {Visit} visit */
 export async function show({ session, query }) {
@@ -32,14 +31,14 @@ export async function show({ session, query }) {
   }
   const actions = [
     mayRestore && button(t('Restore'), () => askToRestore(usable, '')),
-    items.length > 0 && button(t('Verify'), askToVerify),
+    items.length > 0 && button(t('Verify'), verify),
     button(t('Back up now'), () => askToRun(items.length === 0 && Boolean(failure)), 'primary'),
   ];
   const last = items.at(-1);
   return [
     head(t('Backups'), { below: h('p', { class: 'small muted code break' }, store), actions }),
     failure && h('p', { class: 'message bad' }, t('The last attempt failed {time}: {reason}', { time: ago(failure.at), reason: failure.reason })),
-    last && summary(last),
+    last && summary(last, backups.last?.state),
     backupList(items),
   ];
 }
@@ -54,13 +53,16 @@ function verdict({ state, exact, missing_objects: missing }) {
   return [t('Good'), 'good', exact ? '' : t('Mail that was moved during the backup may be missing.')];
 }
 
-/** @param {Backup} last */
-function summary(last) {
-  const [name, kind, explanation] = verdict(last);
-  const isOutdated = Date.now() - last.at > OUTDATED;
+/**
+ * @param {Backup} last
+ * @param {Schema<'LastBackupState'> | undefined} state as in the overview, which does not read the stored backup
+ */
+function summary(last, state) {
+  const [storedName, storedKind, explanation] = verdict(last);
+  const [name, kind] = last.state !== 'damaged' && state && state !== 'missing' ? lastBackupState(state) : [storedName, storedKind];
   return h('div', { class: 'tiles' },
     tile({ label: t('Last backup'), value: name, kind, below: explanation || t('Verify reads it back.') }),
-    tile({ label: t('Made'), value: ago(last.at), kind: isOutdated ? 'warn' : undefined, below: time(last.at) }),
+    tile({ label: t('Made'), value: ago(last.at), kind: state === 'late' ? 'bad' : undefined, below: time(last.at) }),
     tile({ label: t('Messages'), value: number(last.messages), below: t('Accounts: {count}', { count: number(last.accounts) }) }),
     tile({ label: t('Size'), value: size(last.octets), below: t('New data: {size}', { size: size(last.written_octets) }) }));
 }
@@ -107,25 +109,16 @@ function askToRun(mayBeNewTarget) {
   dialog({ title: t('Back up now'), content, submit: run, label: t('Start') });
 }
 
-function askToVerify() {
-  const content = [
-    h('p', {}, t('Reads all backups, and compares them with their checksums.')),
-    checkbox(t('Quickly: only check that the mail is there, without reading it'), 'quick', false),
-  ];
-  const submit = async (/** @type {FormValues} */ query) => {
-    showVerification(await withProgress(t('Verify'), (report, signal) => follow('POST /backups/verify', { query, signal }, report)));
-  };
-  dialog({ title: t('Verify'), content, submit, label: t('Start') });
-}
-
-/** @param {Schema<'BackupVerificationView'>} result */
-function showVerification({ backups, objects, octets, problem_count: count, problems }) {
-  const content = [
-    h('p', { class: `message ${count ? 'bad' : 'good'}` }, count ? t('Problems: {count}', { count: number(count) }) : t('No problem was found.')),
-    facts([[t('Backups'), number(backups)], [t('Objects'), `${number(objects)} (${size(octets)})`]]),
-    count > 0 && h('ul', { class: 'break' }, problems.map(({ at, problem }) => h('li', {}, `${time(at)}: ${problem}`))),
-  ];
-  dialog({ title: t('Result of the verification'), content });
+function verify() {
+  const option = checkbox(t('Quickly: only check that the mail is there, without reading it'), 'quick', false);
+  askToVerify(t('Reads all backups, and compares them with their checksums.'), option, async (query, signal, report) => {
+    const { backups, objects, octets, problem_count: count, problems } = await follow('POST /backups/verify', { query, signal }, report);
+    return {
+      figures: [[t('Backups'), number(backups)], [t('Objects'), `${number(objects)} (${size(octets)})`]],
+      count,
+      problems: problems.map((/** @type {Schema<'BackupProblemView'>} */ { at, problem }) => `${time(at)}: ${problem}`),
+    };
+  });
 }
 
 /**

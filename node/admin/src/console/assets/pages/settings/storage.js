@@ -9,6 +9,7 @@ import { t } from '../../i18n.js';
 import { body, facts } from '../../layout.js';
 import { reloadPage } from '../../location.js';
 import { attempt, badge, button, card, cardTitle, checkbox, notice, table } from '../../ui.js';
+import { askToVerify } from '../../verification.js';
 
 /** @param {Visit['session']} session */
 export async function storage({ role }) {
@@ -27,7 +28,7 @@ function bodiesCard({ store, away, staged, staged_octets: octets, requests }) {
     [t('Data read'), (one) => size(one.received_octets), 'number right'],
   ];
   const used = requests.filter((one) => one.requests > 0);
-  return card(cardTitle(t('Message bodies'), button(t('Verify'), askToVerify)),
+  return card(cardTitle(t('Message bodies'), button(t('Verify'), verify)),
     body(facts([
       [t('Stored in'), h('span', { class: 'code' }, store)],
       [t('State'), away ? badge(t('Unreachable'), 'bad') : badge(t('Reachable'), 'good')],
@@ -36,21 +37,12 @@ function bodiesCard({ store, away, staged, staged_octets: octets, requests }) {
     used.length > 0 && table(columns, used, t('Requests of this node')));
 }
 
-function askToVerify() {
-  const content = [h('p', {}, t('Checks that every message has its body.')), checkbox(t('Also read and decrypt every body'), 'read', false)];
-  const submit = async (/** @type {FormValues} */ query) => {
-    const result = await withProgress(t('Verify'), (report, signal) => follow('POST /bodies/verify', { query, signal }, report));
-    const count = result.problem_count;
-    dialog({
-      title: t('Result of the verification'),
-      content: [
-        h('p', { class: `message ${count ? 'bad' : 'good'}` }, count ? t('Problems: {count}', { count: number(count) }) : t('No problem was found.')),
-        facts([[t('Message bodies'), `${number(result.bodies)} (${size(result.octets)})`]]),
-        count > 0 && h('ul', { class: 'break' }, result.problems.map((/** @type {string} */ problem) => h('li', {}, problem))),
-      ],
-    });
-  };
-  dialog({ title: t('Verify'), content, submit, label: t('Start') });
+function verify() {
+  const option = checkbox(t('Also read and decrypt every body'), 'read', false);
+  askToVerify(t('Checks that every message has its body.'), option, async (query, signal, report) => {
+    const { bodies, octets, problem_count: count, problems } = await follow('POST /bodies/verify', { query, signal }, report);
+    return { figures: [[t('Message bodies'), `${number(bodies)} (${size(octets)})`]], count, problems };
+  });
 }
 
 /** @param {Schema<'IndexingView'>} index */
