@@ -33,6 +33,7 @@ const PAGE_ITEMS = 50;
  * @property {string} title
  * @property {(Column<T> | false | null | undefined)[]} columns
  * @property {import('./list_source.js').Load<T>} [load] reads a page that the server has sorted and filtered
+ * @property {() => unknown} [forget] drops what `load` has cached, before a reload
  * @property {() => Promise<T[]>} [items] instead of `load`: reads all items, which the browser sorts and filters
  * @property {(Filter<T> | false | null | undefined)[]} [filters]
  * @property {string} [sort] the order at first
@@ -45,11 +46,11 @@ const PAGE_ITEMS = 50;
  * Returns a list. Its filters and order are parameters of the page's URL. The first `value` names an item.
  * @template T
  * @param {ListOptions<T>} options
- * @returns {HTMLElement & {reload: () => void, state: import('./list_source.js').ListState}}
+ * @returns {HTMLElement & {reload: () => void, refresh: () => void, state: import('./list_source.js').ListState}}
  */
 export function list(options) {
   const made = new List(options);
-  return Object.assign(made.element, { reload: () => made.reload(), state: made.state });
+  return Object.assign(made.element, { reload: () => made.reload(), refresh: () => made.refresh(), state: made.state });
 }
 
 /** @template T */
@@ -93,8 +94,15 @@ class List {
     this.#restart();
   }
 
+  /** Reads the items again. */
   reload() {
     this.#cached = undefined;
+    this.options.forget?.();
+    this.#restart();
+  }
+
+  /** Shows the first page again, from cached items if there are any. */
+  refresh() {
     this.#restart();
   }
 

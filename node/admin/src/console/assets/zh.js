@@ -1145,6 +1145,8 @@ export const chinese = {
   'Value': '值',
   'Values': '数值',
   'Verdict': '结论',
+  'Count all': '统计总数',
+  'Reading the whole list': '正在读取整个列表',
   'Verify': '校验',
   'Verify reads it back.': '“校验”会重新读取该备份。',
   'Voters': '投票节点',

@@ -38,7 +38,7 @@ export async function show(visit) {
     button(t('Delete'), () => dropOne(alias), 'plain danger'),
   ];
   const kinds = [['', t('All aliases')], ['unknown', t('With a target that does not exist')], ['personal', t('Personal aliases')]];
-  const aliases = await pagedList((query) => call('GET /domains/{name}/aliases', { path: { name: domain }, query: { ...query, check: true } }), {
+  const aliases = pagedList((query) => call('GET /domains/{name}/aliases', { path: { name: domain }, query: { ...query, check: true } }), {
     title: t('Aliases'),
     columns: [
       { title: t('Address'), sort: 'address', value: (alias) => alias.address, cell: addressCell },

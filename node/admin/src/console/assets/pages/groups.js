@@ -22,7 +22,7 @@ export async function show(visit) {
   const mayChange = Boolean(session.role.mail_access);
   const senders = Object.fromEntries(senderChoices());
   const kinds = [['', t('All kinds')], ['group', t('Group')], ['list', t('Mailing list')]];
-  const groups = await pagedList((query) => call('GET /domains/{name}/groups', { path: { name: domain }, query }), {
+  const groups = pagedList((query) => call('GET /domains/{name}/groups', { path: { name: domain }, query }), {
     title: t('Groups'),
     columns: [
       { title: t('Address'), sort: 'address', value: (group) => group.address,

@@ -52,7 +52,7 @@ export async function deletedAccounts(visit) {
     mayChange && { title: '', kind: 'actions',
       cell: (account) => [button(t('Restore'), () => restoreOne(account), 'plain'), button(t('Remove for good'), () => purgeOne(account), 'plain danger')] },
   ];
-  const accounts = await pagedList((query) => call('GET /domains/{name}/deleted-accounts', { path: { name: domain }, query }), {
+  const accounts = pagedList((query) => call('GET /domains/{name}/deleted-accounts', { path: { name: domain }, query }), {
     title: t('Deleted accounts'),
     columns,
     sort: 'address',

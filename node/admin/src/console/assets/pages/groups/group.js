@@ -91,7 +91,7 @@ function settings(group, mayChange) {
  * @param {Group} group
  * @param {boolean} mayChange
  */
-async function members({ address }, mayChange) {
+function members({ address }, mayChange) {
   const change = (/** @type {Schema<'MembersChange'>} */ body) => call('PATCH /groups/{address}/members', { path: { address }, body });
   const submit = async (/** @type {FormValues} */ given) => {
     const all = words(given.add);
@@ -120,7 +120,7 @@ async function members({ address }, mayChange) {
     mayChange && { title: '', kind: 'actions',
       cell: (member) => [member.suspended && button(t('Enable'), () => enable(member), 'plain'), button(t('Remove'), () => remove(member), 'plain danger')] },
   ];
-  const shown = await pagedList((query) => call('GET /groups/{address}/members', { path: { address }, query }), {
+  const shown = pagedList((query) => call('GET /groups/{address}/members', { path: { address }, query }), {
     title: t('Members'),
     columns,
     sort: 'address',
