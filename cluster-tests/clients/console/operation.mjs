@@ -32,6 +32,13 @@ async function checkBackups(page) {
   });
   await button(page, 'Done').click();
 
+  // The server judges the age by its schedule. Without one, two days are not late.
+  await page.clock.setSystemTime(Date.now() + 48 * 3_600_000);
+  await visit(page, '#/backups');
+  await page.locator('.tile', { hasText: '2 days ago' }).waitFor();
+  assert.equal(await page.locator('.tiles').locator('.warn, .bad').count(), 0);
+  await page.clock.setSystemTime(Date.now());
+
   await imap(bob, async (client) => {
     await client.mailboxOpen('INBOX');
     await client.messageDelete('1:*');

@@ -10,7 +10,8 @@ use super::script::{self, Company};
 use crate::regions::backup_mx::{found, in_region, join};
 
 fn run(name: &str) {
-    script::run(&Company::start("").server, name);
+    let settings = "[webhooks]\nprivate_networks = [\"127.0.0.1\"]\n";
+    script::run(&Company::start(settings).server, name);
 }
 
 #[test]

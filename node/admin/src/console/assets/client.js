@@ -3,6 +3,7 @@
 // `GET /accounts/{address}`: its types come from the OpenAPI document, and a test finds it in the source.
 
 import { language, t } from './i18n.js';
+import { serverText } from './server_text.js';
 
 /** An error response, or a request that got no response. */
 export class ApiError extends Error {
@@ -19,7 +20,7 @@ export class ApiError extends Error {
 }
 
 /**
- * Puts the kind of an error, in the user's language, before the server's English message.
+ * Returns the server's message in the user's language. A message without a translation follows the kind of the error.
  * @param {string} kind
  * @param {string} message
  */
@@ -39,7 +40,9 @@ function translated(kind, message) {
   };
   if (kind === 'changed') return t('This was changed elsewhere in the meantime. Reload the page.');
   if (kind === 'offline') return t('The server is not responding.');
-  return language() === 'en' ? message.replace(/^[a-z]+ /, (word) => word[0].toUpperCase() + word.slice(1)) : `${kinds[kind] ?? t('Error')}: ${message}`;
+  if (language() === 'en') return message.replace(/^[a-z]+ /, (word) => word[0].toUpperCase() + word.slice(1));
+  const text = serverText(message);
+  return text === message ? `${kinds[kind] ?? t('Error')}: ${message}` : text;
 }
 
 let csrfToken = '';

@@ -6,6 +6,7 @@ import { h } from './dom.js';
 import { number } from './format.js';
 import { language, t } from './i18n.js';
 import { readable } from './names.js';
+import { serverText } from './server_text.js';
 import { badge } from './ui.js';
 import { chinesePhrases } from './zh_findings.js';
 
@@ -20,7 +21,10 @@ const ORDER = ['problem', 'unknown', 'accepted', 'optional', 'ok'];
  */
 export function translate(english, phrases) {
   if (language() === 'en' || !phrases?.length) return english;
-  return phrases.map(({ key, values }) => (chinesePhrases[key] ?? key).replace(/\{(\w+)\}/g, (whole, name) => values[name] ?? whole)).join('：');
+  return phrases.map(({ key, values }) => (chinesePhrases[key] ?? key).replace(/\{(\w+)\}/g, (whole, name) => {
+    const value = values[name] ?? whole;
+    return name === 'reason' ? serverText(value) : value;
+  })).join('：');
 }
 
 /** @param {Finding} finding */

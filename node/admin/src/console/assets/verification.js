@@ -24,7 +24,7 @@ export function askToVerify(text, option, run) {
     const content = [
       h('p', { class: `message ${count ? 'bad' : 'good'}` }, count ? t('Problems: {count}', { count: number(count) }) : t('No problem was found.')),
       facts(figures),
-      count > 0 && h('ul', { class: 'break' }, problems.map((problem) => h('li', {}, problem))),
+      count > 0 && h('ul', { class: 'break' }, problems.map((/** @type {string} */ problem) => h('li', {}, problem))),
     ];
     dialog({ title: t('Result of the verification'), content });
   };

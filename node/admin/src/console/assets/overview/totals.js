@@ -8,6 +8,7 @@ import { t } from '../i18n.js';
 import { lastBackupState } from '../last_backup.js';
 import { tile } from '../layout.js';
 import { href } from '../location.js';
+import { serverText } from '../server_text.js';
 import { mailKinds } from './charts.js';
 
 /**
@@ -57,7 +58,7 @@ async function nodesTile() {
   const members = cluster.nodes.filter((node) => node.state !== 'removed');
   const answering = members.filter((node) => node.answers !== false).length;
   const kind = answering < members.length ? 'bad' : undefined;
-  return tile({ label: t('Nodes'), value: `${answering} / ${members.length}`, kind, below: cluster.warning ?? t('can be reached'), link: href(['cluster']) });
+  return tile({ label: t('Nodes'), value: `${answering} / ${members.length}`, kind, below: cluster.warning ? serverText(cluster.warning) : t('can be reached'), link: href(['cluster']) });
 }
 
 /** @param {Schema<'LastBackupView'>} backup */

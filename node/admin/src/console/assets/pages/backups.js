@@ -10,6 +10,7 @@ import { lastBackupState } from '../last_backup.js';
 import { head, tile } from '../layout.js';
 import { list } from '../list.js';
 import { reloadPage, remember } from '../location.js';
+import { serverText } from '../server_text.js';
 import { attempt, badge, button, card, checkbox, choice, field, notice, table } from '../ui.js';
 import { askToVerify } from '../verification.js';
 
@@ -37,7 +38,7 @@ export async function show({ session, query }) {
   const last = items.at(-1);
   return [
     head(t('Backups'), { below: h('p', { class: 'small muted code break' }, store), actions }),
-    failure && h('p', { class: 'message bad' }, t('The last attempt failed {time}: {reason}', { time: ago(failure.at), reason: failure.reason })),
+    failure && h('p', { class: 'message bad' }, t('The last attempt failed {time}: {reason}', { time: ago(failure.at), reason: serverText(failure.reason) })),
     last && summary(last, backups.last?.state),
     backupList(items),
   ];

@@ -5,6 +5,7 @@ import { h } from '../dom.js';
 import { date, number } from '../format.js';
 import { t } from '../i18n.js';
 import { head } from '../layout.js';
+import { serverText } from '../server_text.js';
 import { badge, card, table } from '../ui.js';
 import { invitationButtons, nodeButtons } from './cluster/node_actions.js';
 import { regions } from './regions.js';
@@ -36,7 +37,7 @@ export async function show({ session }) {
   ];
   return [
     head(t('Cluster'), { below: h('p', { class: 'small muted code break' }, cluster.id), actions: invitationButtons(session) }),
-    cluster.warning && h('p', { class: 'message warn', role: 'alert' }, cluster.warning),
+    cluster.warning && h('p', { class: 'message warn', role: 'alert' }, serverText(cluster.warning)),
     card(t('Nodes'), table(nodes, cluster.nodes, t('Nodes'))),
     regions(cluster, region),
     card(t('Metadata'), table(groups, cluster.groups, t('Metadata'))),

@@ -9,6 +9,7 @@ import { t } from '../i18n.js';
 import { body, facts, head, tile } from '../layout.js';
 import { list } from '../list.js';
 import { href, reloadPage } from '../location.js';
+import { serverText } from '../server_text.js';
 import { attempt, badge, button, card, field, notice } from '../ui.js';
 import { problemList, stepList, totals } from './directory/plan.js';
 import { scimSetup } from './directory/scim.js';
@@ -111,7 +112,7 @@ function details(source, mayRelease) {
   const previewLink = canRun(source) && h('a', { class: 'button', href: href(['directory', name], { view: 'preview' }) }, t('Preview'));
   return [
     head(name, { crumb: [t('Directory'), href(['directory'])], below: h('p', {}, stateBadge(source)), actions: [previewLink, runButton(source)] }),
-    run?.failure && h('p', { class: 'message bad break' }, t('The last run has failed: {reason}', { reason: run.failure })),
+    run?.failure && h('p', { class: 'message bad break' }, t('The last run has failed: {reason}', { reason: serverText(run.failure) })),
     waiting && approval(source, waiting),
     h('div', { class: 'tiles' },
       tile({ label: t('Accounts'), value: number(source.accounts) }),

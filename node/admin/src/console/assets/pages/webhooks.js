@@ -11,6 +11,7 @@ import { body, facts, head } from '../layout.js';
 import { list } from '../list.js';
 import { href, reloadPage } from '../location.js';
 import { readable } from '../names.js';
+import { serverText } from '../server_text.js';
 import { isServerAdmin } from '../session.js';
 import { attempt, badge, button, card, checkbox, field, notice } from '../ui.js';
 
@@ -125,7 +126,7 @@ function actionsOf(one) {
   const path = { id: one.id };
   const test = async () => {
     const { error } = await call('POST /webhooks/{id}/test', { path });
-    if (error) dialog({ title: t('The receiver has not accepted the event'), content: h('p', { class: 'message bad break' }, error) });
+    if (error) dialog({ title: t('The receiver has not accepted the event'), content: h('p', { class: 'message bad break' }, serverText(error)) });
     else notice(t('The receiver has accepted the event.'));
   };
   const change = () => edit({ title: t('Change the webhook'), label: t('Save'), old: one }, async (settings) => {
@@ -159,7 +160,7 @@ async function details(id) {
     [t('Waiting events'), number(one.backlog)],
     one.dropped && [t('Dropped events'), number(one.dropped)],
     [t('Last delivery'), one.last_success ? ago(one.last_success) : t('never')],
-    one.last_failure && [t('Last error'), [h('span', { class: 'break' }, one.last_error), h('span', { class: 'sub' }, ago(one.last_failure))]],
+    one.last_failure && [t('Last error'), [h('span', { class: 'break' }, serverText(one.last_error ?? '')), h('span', { class: 'sub' }, ago(one.last_failure))]],
     one.next_attempt && [t('Next attempt'), time(one.next_attempt)],
   ]);
   const settings = facts([

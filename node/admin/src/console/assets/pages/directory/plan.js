@@ -5,6 +5,7 @@ import { h } from '../../dom.js';
 import { number } from '../../format.js';
 import { t } from '../../i18n.js';
 import { list } from '../../list.js';
+import { serverText } from '../../server_text.js';
 import { badge } from '../../ui.js';
 
 /** @type {Record<string, string>} */
@@ -76,7 +77,7 @@ function problemText({ reason, value, text }) {
     administrator: t('The change of {value} needs approval: it administers more than this source.', { value }),
     no_groups: t('The search finds no groups, so groups stay as they are.'),
   };
-  return texts[reason] ?? text;
+  return texts[reason] ?? serverText(text);
 }
 
 /**

@@ -6,6 +6,7 @@ import { number, size } from '../../format.js';
 import { t } from '../../i18n.js';
 import { body, tile } from '../../layout.js';
 import { list } from '../../list.js';
+import { serverText } from '../../server_text.js';
 import { badge, card, cardTitle, table } from '../../ui.js';
 
 /** @typedef {Schema<'FileImportView'>} View */
@@ -29,10 +30,10 @@ export function totals({ made, existed, refused, aliases_made: aliases }, kind, 
  */
 export function problems({ warnings, refused, refused_lines: lines }) {
   /** @type {import('../../list.js').Column<Schema<'RefusedLineView'>>[]} */
-  const shown = [{ title: t('Line'), value: (one) => one.line, kind: 'number' }, { title: t('Reason'), value: (one) => one.message, kind: 'break' }];
+  const shown = [{ title: t('Line'), value: (one) => one.line, kind: 'number' }, { title: t('Reason'), value: (one) => serverText(one.message), kind: 'break' }];
   const title = refused > lines.length ? t('The first {count} rejected lines', { count: number(lines.length) }) : t('Rejected lines');
   return [
-    warnings.length > 0 && h('div', { class: 'message warn' }, warnings.map((text) => h('p', {}, text))),
+    warnings.length > 0 && h('div', { class: 'message warn' }, warnings.map((text) => h('p', {}, serverText(text)))),
     refused > 0 && list({ title, columns: shown, items: async () => lines, empty: '' }),
   ];
 }

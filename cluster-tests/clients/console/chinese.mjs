@@ -1,0 +1,51 @@
+// In Chinese the console translates the server's errors and warnings, and leaves the user's texts in them as they are.
+
+import assert from 'node:assert/strict';
+
+import { MARKUP, logIn, visit, withBrowser } from './browser.mjs';
+import { DOMAIN, bob, createPeople, dan, hal } from './company.mjs';
+
+/** Fills in each template, and returns those whose message gets another translation. It runs in the browser. */
+async function mistranslated() {
+  const { serverText } = await import('/console/server_text.js');
+  const { chineseTemplates } = await import('/console/zh_server.js');
+  // No message has two values without a text between them, except one that the import below checks.
+  return Object.entries(chineseTemplates).filter(([english]) => !english.includes('}{') && english !== '{name}: {error}').flatMap(([english, chinese]) => {
+    const names = [];
+    const message = english.replaceAll(/\{(\w*)(?::[^}]*)?\}/g, (_, name) => `<${names.push(name) - 1}>`);
+    const expected = chinese.replaceAll(/\{\*?(\w+)\}/g, (_, name) => `<${names.includes(name) ? names.indexOf(name) : name}>`);
+    const found = [serverText(message), serverText(`invalid: ${message}`)];
+    return found[0] === expected && found[1] === `无效：${expected}` ? [] : [`${english}: ${found}`];
+  });
+}
+
+await createPeople({ staff: 2 });
+
+await withBrowser(async (page) => {
+  await logIn(page, dan);
+  await visit(page, '#/mine?tab=forwarding');
+  const refusal = async (target) => {
+    await page.locator('[name=to]').fill(target);
+    await page.getByRole('button', { name: '保存' }).click();
+    return page.locator('.field .error').innerText();
+  };
+  assert.equal(await refusal(`nobody@${DOMAIN}`), `nobody@${DOMAIN} 不存在`);
+  assert.equal(await refusal('{0}$&'), '"{0}$&" 不是邮件地址');
+
+  await visit(page, '#/import');
+  const lines = ['Name,Address,Password,Active', `A,a@${DOMAIN},short,no`, `B,${bob},,no`, `C,${hal},,yes`, `D,d@${DOMAIN},,the zone`, `E,e@${DOMAIN},,${MARKUP}`];
+  await page.locator('[name=file]').setInputFiles({ name: 'staff.csv', mimeType: 'text/csv', buffer: Buffer.from(lines.join('\n')) });
+  const result = page.locator('#import-result');
+  await result.locator('.list td').first().waitFor();
+  const shown = await result.innerText();
+  for (const text of [
+    '过短（少于 12 个字符）但仍保留的密码：1（行号：2）。',
+    '在文件中已禁用或锁定，因此将停用：2（行号：2, 3）。',
+    `第 3 行：${bob} 在文件中已锁定`,
+    '您不是域名 harbour.test 的管理员',
+    '"the zone"，无法判断是否启用',
+    `"${MARKUP}"，无法判断是否启用`,
+  ]) assert.ok(shown.includes(text), text);
+
+  assert.deepEqual(await page.evaluate(mistranslated), []);
+}, { locale: 'zh-CN' });
