@@ -52,12 +52,16 @@ fn subjects_need_mail_access() {
 
 #[test]
 fn subject_is_shown_only_where_message_has_arrived() {
-    let (server, token) = customers::start();
+    let names = NameServer::start();
+    let settings = "[policy]\nunchecked_networks = []\n".to_owned();
+    let options = Options { name_server: Some(names.address()), settings, ..Options::default() };
+    let (server, token) = customers::start_with(&options);
     token.ok("POST", "/accounts", &json!({ "address": "hal@other.test", "password": PASSWORD }));
     token.ok("PUT", "/accounts/hal@other.test/role", &json!({ "domains": ["other.test"] }));
     let callers = [ANN, BOSS, EVE, "hal@other.test"].map(|address| ApiCaller::log_in(&server, address));
     let seen = |id: &str| {
-        callers.each_ref().map(|caller| caller.get(&format!("/trace/{id}")).to_string().contains("Dismissal"))
+        let trace = |caller: &ApiCaller| caller.call("GET", &format!("/trace/{id}"), NONE).1.to_string();
+        callers.each_ref().map(|caller| trace(caller).contains("Dismissal"))
     };
     let message = "Subject: Dismissal\r\n\r\nHello.\r\n";
     mail::submit_with(&server, "ann", "HOLDFOR=3600", &[EVE], message);
@@ -73,6 +77,15 @@ fn subject_is_shown_only_where_message_has_arrived() {
     server.cli(&["recall", "--restore", &id]);
     traced(&token, &format!("recipient={EVE}"), "restored");
     assert_eq!(seen(&id), [true; 4]);
+
+    server.cli(&["domain", "set", "other.test", "--rule", "quarantine header Subject: Dismissal"]);
+    mail::send_text(server.port(Service::Mx), EVE, "Dismissal", "Hello.").expect("accepted");
+    assert_eq!(seen(&traced(&token, &format!("recipient={EVE}"), "quarantined")), [false, false, false, true]);
+
+    token.ok("PUT", "/domains/other.test/scripts/drop", &json!({ "text": "discard; stop;" }));
+    token.ok("PATCH", "/domains/other.test/active-scripts", &json!({ "before": "drop" }));
+    mail::submit(&server, "ann", &[EVE], message);
+    assert_eq!(seen(&traced(&token, &format!("recipient={EVE}"), "discarded")), [true, true, false, false]);
 }
 
 #[test]
