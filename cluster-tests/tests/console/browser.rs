@@ -53,7 +53,8 @@ fn domain_is_set_up() {
 #[test]
 fn overview_and_reports_have_charts() {
     require!(script::needs());
-    run("overview");
+    // A retry would change the counts between the request for them and the chart.
+    script::run(&Company::start("[queue]\nfirst_retry_seconds = 3600\n").server, "overview");
 }
 
 #[test]

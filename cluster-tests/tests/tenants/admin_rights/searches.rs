@@ -80,7 +80,10 @@ fn subject_is_shown_only_where_message_has_arrived() {
 
     server.cli(&["domain", "set", "other.test", "--rule", "quarantine header Subject: Dismissal"]);
     mail::send_text(server.port(Service::Mx), EVE, "Dismissal", "Hello.").expect("accepted");
-    assert_eq!(seen(&traced(&token, &format!("recipient={EVE}"), "quarantined")), [false, false, false, true]);
+    assert_eq!(
+        seen(&traced(&token, &format!("recipient={EVE}"), "quarantined")),
+        [false, false, false, true]
+    );
 
     token.ok("PUT", "/domains/other.test/scripts/drop", &json!({ "text": "discard; stop;" }));
     token.ok("PATCH", "/domains/other.test/active-scripts", &json!({ "before": "drop" }));
