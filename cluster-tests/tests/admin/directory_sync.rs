@@ -496,6 +496,7 @@ fn bad_entries_lock_out_no_user() {
     let repeated = ["repeated_address", "repeated_address", "repeated_address", "repeated_id", "repeated_id"];
     assert_eq!(sync(&server), [&["invalid_address", "invalid_name", "no_id"], &repeated[..]].concat());
     assert_eq!(state(&server), before);
+    assert!(accepts(&server, "ann", PASSWORD), "the id chooses between the two entries with this address");
     let shown = server.cli(&["sync", "status"]).stdout;
     assert!(shown.contains(&format!("another entry has the address {} too", address("twin"))), "{shown}");
 }

@@ -32,6 +32,9 @@ const LDAP_CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 /// Maximum wait for a free connection. It outlasts a failover past two silent servers.
 const LDAP_QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 
+/// Maximum entries that the search of a login returns. Only an id can choose among several.
+const LDAP_CANDIDATES: i32 = 20;
+
 /// Attributes that mark a user as disabled, in Active Directory, 389 Directory Server and OpenLDAP.
 pub(super) const DISABLING_ATTRIBUTES: [&str; 4] =
     ["userAccountControl", "accountExpires", "nsAccountLock", "pwdAccountLockedTime"];
@@ -93,7 +96,7 @@ pub(super) struct Attempt<'a> {
 pub enum LdapUser {
     /// The name is built from this template.
     Name(String),
-    /// The name is found by a search, which must return exactly one entry.
+    /// The name is found by a search, which must return exactly one entry, or the one that the account follows.
     Search {
         /// Base DN of the search.
         base: String,
@@ -194,7 +197,7 @@ impl LdapDirectory {
             (LdapUser::Search { base, filter, reader, hash_attribute }, _) => {
                 bind_reader(&mut ldap, reader.as_ref()).await?;
                 let filter = fill_in(filter, address, ldap_escape);
-                ldap.with_search_options(SearchOptions::new().sizelimit(2));
+                ldap.with_search_options(SearchOptions::new().sizelimit(LDAP_CANDIDATES));
                 let attribute = hash_attribute.as_deref().unwrap_or("1.1");
                 let mut wanted = vec![attribute];
                 if attempt.password.is_none() {
@@ -204,14 +207,11 @@ impl LdapDirectory {
                 let found = ldap.search(base, Scope::Subtree, &filter, wanted).await.map_err(text)?;
                 let entries = found.0.into_iter().filter(|entry| !entry.is_ref());
                 let mut entries: Vec<SearchEntry> = entries.map(SearchEntry::construct).collect();
-                match entries.len() {
-                    0 => return found.1.success().map(|_| LdapAnswer::Checked(false)).map_err(text),
-                    1 => {}
-                    _ => return Err(format!("{filter} finds more than one entry")),
-                }
-                let entry = match followed {
-                    Some(followed) => followed.among(entries),
-                    None => entries.pop(),
+                let entry = match (followed, entries.len()) {
+                    (_, 0) => return found.1.success().map(|_| LdapAnswer::Checked(false)).map_err(text),
+                    (Some(followed), _) => followed.among(entries),
+                    (None, 1) => entries.pop(),
+                    (None, _) => return Err(format!("{filter} finds more than one entry")),
                 };
                 let Some(entry) = entry.filter(|entry| !is_disabled(entry)) else {
                     return Ok(LdapAnswer::Checked(false));
