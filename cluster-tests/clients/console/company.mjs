@@ -1,5 +1,7 @@
 // Fills the server with an invented company: people, aliases, groups, and mail with different outcomes.
 
+import { readFileSync } from 'node:fs';
+
 import { MARKUP } from './browser.mjs';
 import { api, password, send, waitFor } from './server.mjs';
 
@@ -67,4 +69,13 @@ export async function sendMail() {
     const { items } = await api('GET', '/queue');
     return items.length === 1 && JSON.stringify(items).includes('"status"');
   });
+}
+
+/** Sends a DMARC report and a TLS report about the first domain. */
+export async function sendReports() {
+  for (const [file, type] of [['dmarc-report.xml', 'text/xml'], ['tls-report.json', 'application/tlsrpt+json']]) {
+    const text = readFileSync(new URL(`../../../gateway/delivery/tests/data/${file}`, import.meta.url), 'utf8')
+      .replaceAll(/example\.com|(?<=policy-domain": ")[^"]+/g, DOMAIN).replaceAll('\n', '\r\n');
+    await send({ from: 'reports@partner.test', to: `sterna-reports@${DOMAIN}`, subject: 'Report', headers: [`Content-Type: ${type}`], text });
+  }
 }

@@ -1,11 +1,10 @@
 // The overview and the reports show the server's numbers as charts, and each administrator only its own.
 
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
 
 import { inspect, logIn, settled, visit, withBrowser } from './browser.mjs';
-import { DOMAIN, OTHER_DOMAIN, ann, createPeople, hal, sendMail } from './company.mjs';
-import { api, send, waitFor } from './server.mjs';
+import { DOMAIN, OTHER_DOMAIN, ann, createPeople, hal, sendMail, sendReports } from './company.mjs';
+import { api, waitFor } from './server.mjs';
 
 /* global document */
 
@@ -64,11 +63,7 @@ async function checkOverview(page) {
 async function checkReports(page) {
   await visit(page, '#/reports');
   await page.getByText('No reports yet.').waitFor();
-  for (const [file, type] of [['dmarc-report.xml', 'text/xml'], ['tls-report.json', 'application/tlsrpt+json']]) {
-    const text = readFileSync(new URL(`../../../gateway/delivery/tests/data/${file}`, import.meta.url), 'utf8')
-      .replaceAll(/example\.com|(?<=policy-domain": ")[^"]+/g, DOMAIN).replaceAll('\n', '\r\n');
-    await send({ from: 'reports@partner.test', to: `sterna-reports@${DOMAIN}`, subject: 'Report', headers: [`Content-Type: ${type}`], text });
-  }
+  await sendReports();
   for (const [kind, count, first] of [['dmarc', 'messages', '192.0.2.123'], ['tls', 'sessions', 'Encrypted']]) {
     await visit(page, `#/reports?tab=${kind}`);
     const counts = (await api('GET', `/reports/${kind}`)).items.map((item) => item[count]).sort((one, other) => other - one);

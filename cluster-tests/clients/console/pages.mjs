@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 
 import { inspect, logIn, visit, withBrowser } from './browser.mjs';
 import { DOMAIN, ann, bob, createPeople, dan, sendMail } from './company.mjs';
+import { fillLists } from './company_lists.mjs';
 import { api } from './server.mjs';
 
 const links = (page, selector) => page.locator(selector).evaluateAll((found) => found.map((link) => link.hash));
@@ -27,11 +28,12 @@ async function tour(page, user, further, look) {
 
 await createPeople();
 await sendMail();
+const objects = await fillLists();
 await api('POST', '/backups');
 await api('POST', '/checks/runs');
 await withBrowser(async (page) => {
   const further = [`#/accounts/${bob}`, `#/domains/${DOMAIN}`, `#/groups/team@${DOMAIN}`];
-  const count = await tour(page, ann, further, inspect);
+  const count = await tour(page, ann, [...further, ...objects], inspect);
   assert.ok(count > 30, `only ${count} pages`);
   console.log(`axe-core finds nothing on ${count} pages`);
   // No page of a user with fewer rights may request what these rights do not allow.

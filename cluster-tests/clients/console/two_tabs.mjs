@@ -8,7 +8,7 @@ import { api, ports } from './server.mjs';
 
 const ACCOUNT = `/accounts/${bob}`;
 const button = (scope, name) => scope.getByRole('button', { name, exact: true });
-const rule = (name) => ({ name, enabled: true, conditions: [], actions: [{ kind: 'flag' }] });
+const rule = (name) => ({ name, enabled: true, any: false, conditions: [], actions: [{ kind: 'flag' }] });
 
 /** Does what sends a change, and returns the status of the response. */
 async function statusOf(page, act) {
