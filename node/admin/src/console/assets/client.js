@@ -80,12 +80,21 @@ export function queryOf(parameters) {
 }
 
 /**
+ * Returns the URL of a request.
+ * @param {string} route
+ * @param {{path?: Record<string, string | number>, query?: object}} request
+ */
+export function urlOf(route, { path = {}, query = {} }) {
+  return `v1${route.split(' ')[1].replace(/\{(\w+)\}/g, (_, name) => encodeURIComponent(path[name]))}${queryOf(query)}`;
+}
+
+/**
  * @param {string} route
  * @param {{path?: Record<string, string | number>, query?: object, body?: unknown, unchanged?: object, signal?: AbortSignal}} request
  */
-async function send(route, { path = {}, query = {}, body, unchanged, signal }) {
+async function send(route, { path, query, body, unchanged, signal }) {
   const [method, template] = route.split(' ');
-  const url = `v1${template.replace(/\{(\w+)\}/g, (_, name) => encodeURIComponent(path[name]))}${queryOf(query)}`;
+  const url = urlOf(route, { path, query });
   const headers = new Headers({ 'X-CSRF-Token': csrfToken });
   const isJson = body !== undefined && !(body instanceof Blob);
   if (body !== undefined) headers.set('Content-Type', isJson ? 'application/json' : 'application/octet-stream');

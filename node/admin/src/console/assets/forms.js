@@ -171,19 +171,21 @@ export function showSecret(title, text, secret) {
  * Shows a progress bar in a dialog while `work` runs, and returns its result. Closing the dialog aborts `signal`.
  * @template T
  * @param {string} title
- * @param {(report: (done: number, total?: number) => void, signal: AbortSignal) => Promise<T>} work
+ * @param {(report: (done: number, total?: number, text?: string) => void, signal: AbortSignal) => Promise<T>} work
+ * @param {string} [label] the text of the button that closes it
  * @returns {Promise<T>}
  */
-export async function withProgress(title, work) {
+export async function withProgress(title, work, label = t('Close')) {
   const bar = h('progress', { 'aria-label': title });
   const text = h('p', { class: 'muted number' }, t('Working …'));
-  const element = dialog({ title, content: [bar, text], label: t('Close'), kind: '' });
+  const element = dialog({ title, content: [bar, text], label, kind: '' });
   const closing = new AbortController();
   element.addEventListener('close', () => closing.abort(new DOMException(t('Stopped.'), 'AbortError')));
-  /** @type {(done: number, total?: number) => void} */
-  const report = (done, total) => {
+  /** @type {(done: number, total?: number, text?: string) => void} */
+  const report = (done, total, given) => {
     if (total) Object.assign(bar, { max: total, value: done });
-    fill(text, total ? t('{done} of {total}', { done: number(done), total: number(total) }) : t('Done so far: {done}', { done: number(done) }));
+    const counts = { done: number(done), total: number(total ?? 0) };
+    fill(text, given ?? (total ? t('{done} of {total}', counts) : t('Done so far: {done}', counts)));
   };
   try {
     return await work(report, closing.signal);

@@ -14,6 +14,7 @@ import { convert, deleteAccount, rename, settings, toggleSuspension } from '../a
 import { sharing } from '../account/sharing.js';
 import { backupLink, legalHold, searchIndex, storageTiles } from '../account/storage.js';
 import { tokens } from '../account/tokens.js';
+import { transfer } from '../account/transfer.js';
 import { appPasswords } from '../app_passwords.js';
 import { call, unless } from '../client.js';
 import { deletedMail } from '../deleted.js';
@@ -87,6 +88,7 @@ function sections(subject) {
     { name: 'senders', title: t('Senders'), show: spam },
     { name: 'addresses', title: t('Addresses'), show: () => addresses(address, mayChange) },
     (mayChange || session.role.server) && { name: 'storage', title: t('Stored mail'), show: () => storedMail(subject) },
+    mayChange && { name: 'transfer', title: t('Import and export'), show: () => transfer(address, session) },
     mayOpenMail && { name: 'deleted', title: t('Deleted mail'), show: () => deletedMail(address) },
   ]);
 }

@@ -10,6 +10,7 @@ import { senders, spamFilter } from '../account/senders.js';
 import { sharing } from '../account/sharing.js';
 import { folders, storageTiles } from '../account/storage.js';
 import { tokens } from '../account/tokens.js';
+import { transfer } from '../account/transfer.js';
 import { appPasswords } from '../app_passwords.js';
 import { changesByOthers } from '../audit/changes.js';
 import { call } from '../client.js';
@@ -49,6 +50,7 @@ export async function show({ session }) {
       { name: 'senders', title: t('Senders'), show: async () => [senders(address), await spamFilter(address, true)] },
       { name: 'sharing', title: t('Sharing'), show: () => sharing(account, true) },
       { name: 'addresses', title: t('Addresses'), show: () => addresses(address, true) },
+      { name: 'transfer', title: t('Import and export'), show: () => transfer(address, session) },
       { name: 'deleted', title: t('Deleted mail'), show: () => deletedMail(address) },
     ]),
   ];

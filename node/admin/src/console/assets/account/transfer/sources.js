@@ -1,0 +1,167 @@
+// @ts-check
+// The sources of an import of mail. The server reads them, first for a preview and then for the import.
+
+import { ApiError, follow } from '../../client.js';
+import { size } from '../../format.js';
+import { t } from '../../i18n.js';
+
+/** @typedef {Schema<'MailImportView'>} View */
+
+/**
+ * Works through a source, and returns the server's reply for each of its parts.
+ * @typedef {(report: (done: number, total?: number, text?: string) => void, signal: AbortSignal) => Promise<View[]>} Pass
+ */
+
+/** @typedef {{preview: Pass, run: Pass}} Source */
+
+/** The size of a request, unless the server asks for more, and its number of files. */
+const PART_OCTETS = 4 << 20;
+const PART_FILES = 500;
+
+/** The pauses before a request is repeated. A node may restart, or be replaced by another one. */
+const PAUSES_SECONDS = [1, 2, 4, 8, 16, 32];
+
+/**
+ * Repeats a request while the server is unavailable. The request calls its argument when it has made progress.
+ * @param {(progressed: () => void) => Promise<View>} request
+ * @param {AbortSignal} signal
+ */
+async function persist(request, signal) {
+  let failures = 0;
+  const progressed = () => {
+    failures = 0;
+  };
+  for (;;) {
+    try {
+      return await request(progressed);
+    } catch (error) {
+      const isTemporary = error instanceof ApiError && ['offline', 'unavailable'].includes(error.kind);
+      if (!isTemporary || failures === PAUSES_SECONDS.length) throw error;
+    }
+    const pause = PAUSES_SECONDS[failures] * 1000;
+    failures += 1;
+    await new Promise((done) => {
+      setTimeout(done, pause);
+      signal.addEventListener('abort', done, { once: true });
+    });
+    signal.throwIfAborted();
+  }
+}
+
+/** @param {View} view */
+const newMessages = (view) => view.folders.reduce((sum, folder) => sum + folder.new, 0);
+
+/**
+ * An account on another IMAP server. The password stays in this page's memory.
+ * @param {string} address
+ * @param {Schema<'ImapImportView'>} body
+ * @returns {Source}
+ */
+export function imapSource(address, body) {
+  let total = 0;
+  let copied = 0;
+  /** @type {(isPreview: boolean, signal: AbortSignal, report?: (done: number) => void) => Promise<View>} */
+  const send = (isPreview, signal, report) =>
+    follow('POST /accounts/{address}/import/imap', { path: { address }, query: { dry_run: isPreview }, body, signal }, report);
+  return {
+    async preview(_, signal) {
+      const view = await send(true, signal);
+      total = newMessages(view);
+      return [view];
+    },
+    async run(report, signal) {
+      report(copied, total);
+      const view = await persist((progressed) => {
+        const before = copied;
+        return send(false, signal, (done) => {
+          if (done) progressed();
+          copied = before + done;
+          report(copied, Math.max(total, copied));
+        });
+      }, signal);
+      return [view];
+    },
+  };
+}
+
+/** @typedef {{file: File, resume?: Schema<'ResumeView'> | null, octets: number}} Piece */
+
+/** @param {File} file */
+const pathOf = (file) => file.webkitRelativePath || file.name;
+
+/**
+ * Returns the pieces of one request: a part of the first file, and the whole files that fit after it.
+ * @param {File[]} files
+ * @param {Schema<'NextPartView'>} place
+ * @returns {Piece[]}
+ */
+function piecesAt(files, { file: first, resume, octets: most }) {
+  const pieces = [{ file: files[first], resume, octets: Math.min(most, files[first].size - (resume?.offset ?? 0)) }];
+  let left = PART_OCTETS - pieces[0].octets;
+  for (const file of files.slice(first + 1, first + PART_FILES)) {
+    if (file.size >= left) break;
+    left -= file.size;
+    pieces.push({ file, resume: null, octets: file.size });
+  }
+  return pieces;
+}
+
+/**
+ * Files with mail. They are sent in parts, and the server says where each further part begins.
+ * @param {string} address
+ * @param {File[]} files
+ * @param {string} [into] the one folder for all messages
+ * @returns {Source}
+ */
+export function fileSource(address, files, into) {
+  /** @type {{pieces: Piece[], earlier: Record<string, number>, view: View, isDone: boolean}[]} */
+  const parts = [];
+  /** @type {(pieces: Piece[], earlier: Record<string, number>, isPreview: boolean, signal: AbortSignal) => Promise<View>} */
+  const send = async (pieces, earlier, isPreview, signal) => {
+    const heads = pieces.map(({ file, resume, octets }) => ({ path: pathOf(file), file_octets: file.size, modified: file.lastModified, resume, octets }));
+    const slices = pieces.map(({ file, resume, octets }) => file.slice(resume?.offset ?? 0, (resume?.offset ?? 0) + octets));
+    const octets = await new Blob(slices).arrayBuffer().catch(() => {
+      throw new Error(t('A file has changed or cannot be read. Close the mail program, and choose the files again.'));
+    });
+    const body = new Blob([JSON.stringify({ files: heads, into, earlier }), '\n', octets]);
+    return persist(() => follow('POST /accounts/{address}/import/files', { path: { address }, query: { dry_run: isPreview }, body, signal }), signal);
+  };
+  /** @param {File[]} some */
+  const octetsOf = (some) => some.reduce((sum, file) => sum + file.size, 0);
+  return {
+    async preview(report, signal) {
+      /**
+       * How often each message has occurred in its folder. Identical messages are all imported.
+       * @type {Map<string, number>}
+       */
+      const seen = new Map();
+      const total = octetsOf(files);
+      /** @type {Schema<'NextPartView'>} */
+      let place = { file: 0, resume: null, octets: PART_OCTETS };
+      while (place.file < files.length) {
+        const done = octetsOf(files.slice(0, place.file)) + (place.resume?.offset ?? 0);
+        report(done, total, t('{done} of {total}', { done: size(done), total: size(total) }));
+        const pieces = piecesAt(files, place);
+        let view = await send(pieces, {}, true, signal);
+        const marks = view.marks.splice(0);
+        const earlier = Object.fromEntries(marks.filter((mark) => seen.has(mark)).map((mark) => [mark, seen.get(mark) ?? 0]));
+        if (view.existed && Object.keys(earlier).length) view = await send(pieces, earlier, true, signal);
+        for (const mark of marks) seen.set(mark, (seen.get(mark) ?? 0) + 1);
+        parts.push({ pieces, earlier, view, isDone: !newMessages(view) });
+        const next = view.next ?? { file: pieces.length, resume: null, octets: PART_OCTETS };
+        place = { ...next, file: place.file + next.file };
+      }
+      return parts.map((part) => part.view);
+    },
+    async run(report, signal) {
+      const total = parts.reduce((sum, part) => sum + newMessages(part.view), 0);
+      let done = 0;
+      for (const part of parts) {
+        report(done, total);
+        done += newMessages(part.view);
+        if (!part.isDone) Object.assign(part, { view: await send(part.pieces, part.earlier, false, signal), isDone: true });
+      }
+      return parts.map((part) => part.view);
+    },
+  };
+}

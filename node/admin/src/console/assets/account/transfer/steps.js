@@ -1,0 +1,137 @@
+// @ts-check
+// The dialogs of an import of mail after its source is chosen: preview, progress and result.
+
+import { messageOf } from '../../client.js';
+import { h } from '../../dom.js';
+import { number, size } from '../../format.js';
+import { dialog, withProgress } from '../../forms.js';
+import { t } from '../../i18n.js';
+import { tile } from '../../layout.js';
+import { table } from '../../ui.js';
+
+/** @typedef {import('./sources.js').View} View */
+
+/** The number of failures that a dialog lists. */
+const LISTED_FAILURES = 200;
+
+/**
+ * Joins the replies for the parts of a source.
+ * @param {View[]} views
+ */
+function joined(views) {
+  /** @type {Map<string, Schema<'ImportFolderView'>>} */
+  const byName = new Map();
+  for (const one of views.flatMap((view) => view.folders)) {
+    const known = byName.get(one.folder) ?? { new: 0, new_octets: 0, existed: 0 };
+    byName.set(one.folder, { ...one, new: known.new + one.new, new_octets: known.new_octets + one.new_octets, existed: known.existed + one.existed });
+  }
+  const folders = [...byName.values()];
+  /** @param {(view: View) => number} read */
+  const sum = (read) => views.reduce((total, view) => total + read(view), 0);
+  return {
+    folders,
+    count: folders.reduce((total, one) => total + one.new, 0),
+    octets: folders.reduce((total, one) => total + one.new_octets, 0),
+    free: views.at(-1)?.free_octets ?? Infinity,
+    copied: sum((view) => view.copied),
+    existed: sum((view) => view.existed),
+    failed: sum((view) => view.failed),
+    failures: views.flatMap((view) => view.failures).slice(0, LISTED_FAILURES),
+    warnings: [...new Set(views.flatMap((view) => view.warnings))].slice(0, LISTED_FAILURES),
+  };
+}
+
+/** @typedef {ReturnType<typeof joined>} Summary */
+
+/**
+ * Returns the usual reasons of the server in the user's language, and without the advice for the command line.
+ * @param {string} text
+ */
+function inWords(text) {
+  /** @type {[RegExp, string][]} */
+  const known = [
+    [/^it is an? (ZIP|tar|gzip|Zstandard|bzip2|xz|7-Zip|RAR) /, t('This is an archive. Unpack it, and choose its files or its folder.')],
+    [/^it is an Outlook/, t('This is a file of Outlook. Convert it to mbox or .eml files, or import from the IMAP server.')],
+    [/^it is neither|^it does not begin with a header/, t('This is neither an mbox file nor an .eml file.')],
+    [/^its first line does not begin/, t('This is no mbox file. If it is one message, add .eml to its name.')],
+    [/^it is in UTF-16|^its lines end in CR/, t('An editor has changed the encoding or the line ends. Save the mail again from the mail program.')],
+    [/^the message is too large/, t('The message is larger than the {size} that this server allows.', { size: text.split('allows ').pop() })],
+    [/^Gmail's categories/, t('These categories of Gmail get no folders: {names}', { names: text.slice(text.indexOf(':') + 2) })],
+  ];
+  return known.find(([pattern]) => pattern.test(text))?.[1] ?? text;
+}
+
+/**
+ * The warnings, and what is not imported.
+ * @param {Summary} summary
+ */
+function problems({ warnings, failed, failures }) {
+  const title = failed > failures.length ? t('The first {count} that are left out', { count: number(failures.length) }) : t('Left out');
+  /** @type {[string, (one: Schema<'ImportFailureView'>) => Child, string][]} */
+  const columns = [[t('File or message'), (one) => one.name, 'break'], [t('Reason'), (one) => inWords(one.reason), 'break']];
+  return [
+    warnings.length > 0 && h('div', { class: 'message warn' }, warnings.map((text) => h('p', {}, inWords(text)))),
+    failed > 0 && [h('h3', {}, title), table(columns, failures, title)],
+  ];
+}
+
+/**
+ * @param {Summary} summary
+ * @param {HTMLElement} first
+ */
+function totals({ existed, failed }, first) {
+  return h('div', { class: 'tiles' }, first,
+    tile({ label: t('Imported before'), value: number(existed) }),
+    tile({ label: t('Left out'), value: number(failed), kind: failed ? 'bad' : undefined }));
+}
+
+/** @param {Summary} summary */
+function folderTable({ folders }) {
+  /** @type {[string, (one: Schema<'ImportFolderView'>) => Child, string][]} */
+  const columns = [
+    [t('Folder'), (one) => [one.mailbox, one.folder !== one.mailbox && h('span', { class: 'sub' }, t('From {folder}', { folder: one.folder }))], 'break'],
+    [t('New messages'), (one) => number(one.new), 'number right'],
+    [t('Size'), (one) => size(one.new_octets), 'number right'],
+    [t('Imported before'), (one) => number(one.existed), 'number right'],
+  ];
+  return folders.length > 0 && table(columns, folders, t('Folders'));
+}
+
+/**
+ * Imports, and shows the result. After a failure it can be called again.
+ * @param {import('./sources.js').Source} source
+ */
+async function run(source) {
+  const done = new AbortController();
+  addEventListener('beforeunload', (event) => event.preventDefault(), { signal: done.signal });
+  try {
+    const summary = joined(await withProgress(t('Importing. Keep this page open.'), source.run, t('Stop')));
+    const content = [totals(summary, tile({ label: t('Imported'), value: number(summary.copied), kind: 'good' })), problems(summary)];
+    dialog({ title: t('The import has finished.'), content, isWide: true });
+  } catch (error) {
+    throw new Error(`${messageOf(error).replace(/\.?$/, '.')} ${t('What is imported already stays, and is skipped the next time.')}`, { cause: error });
+  } finally {
+    done.abort();
+  }
+}
+
+/**
+ * Reads a source, and shows what an import would do. Fails if the source cannot be read.
+ * @param {import('./sources.js').Source} source
+ */
+export async function preview(source) {
+  const summary = joined(await withProgress(t('Looking for new messages'), source.preview, t('Stop')));
+  const { count, octets, free } = summary;
+  const fits = octets <= free;
+  const sizes = { size: size(octets), free: Number.isFinite(free) ? size(free) : '' };
+  const below = sizes.free ? t('{size} of {free} free', sizes) : sizes.size;
+  const content = [
+    totals(summary, tile({ label: t('New messages'), value: number(count), below, kind: fits ? undefined : 'bad' })),
+    !fits && h('p', { class: 'message bad' }, t('The new messages do not fit into the quota. Import less, or have the quota raised.')),
+    !count && h('p', { class: 'message' }, t('There is nothing new to import.')),
+    folderTable(summary),
+    problems(summary),
+  ];
+  const start = count > 0 && fits && { label: t('Import messages: {count}', { count: number(count) }), submit: () => run(source) };
+  dialog({ title: t('Preview of the import'), content, isWide: true, ...start });
+}
