@@ -147,8 +147,9 @@ impl Collector {
                 return Ok(skip);
             }
             let Some(raw) = raw else { return Ok(None) };
-            if let Some(entry) = self.scanner.entry(file, raw, first) {
-                self.add(entry);
+            match self.scanner.entry(file, raw, first) {
+                Some(entry) => self.add(entry),
+                None => self.items += 1,
             }
         }
     }
