@@ -7,6 +7,7 @@ import { number, size } from '../../format.js';
 import { dialog, withProgress } from '../../forms.js';
 import { t } from '../../i18n.js';
 import { tile } from '../../layout.js';
+import { serverText } from '../../server_text.js';
 import { table } from '../../ui.js';
 
 /** @typedef {import('./sources.js').View} View */
@@ -44,7 +45,7 @@ function joined(views) {
 /** @typedef {ReturnType<typeof joined>} Summary */
 
 /**
- * Returns the usual reasons of the server in the user's language, and without the advice for the command line.
+ * Returns a text of the server in the user's language. Advice for the command line is replaced.
  * @param {string} text
  */
 function inWords(text) {
@@ -52,13 +53,9 @@ function inWords(text) {
   const known = [
     [/^it is an? (ZIP|tar|gzip|Zstandard|bzip2|xz|7-Zip|RAR) /, t('This is an archive. Unpack it, and choose its files or its folder.')],
     [/^it is an Outlook/, t('This is a file of Outlook. Convert it to mbox or .eml files, or import from the IMAP server.')],
-    [/^it is neither|^it does not begin with a header/, t('This is neither an mbox file nor an .eml file.')],
-    [/^its first line does not begin/, t('This is no mbox file. If it is one message, add .eml to its name.')],
     [/^it is in UTF-16|^its lines end in CR/, t('An editor has changed the encoding or the line ends. Save the mail again from the mail program.')],
-    [/^the message is too large/, t('The message is larger than the {size} that this server allows.', { size: text.split('allows ').pop() })],
-    [/^Gmail's categories/, t('These categories of Gmail get no folders: {names}', { names: text.slice(text.indexOf(':') + 2) })],
   ];
-  return known.find(([pattern]) => pattern.test(text))?.[1] ?? text;
+  return known.find(([pattern]) => pattern.test(text))?.[1] ?? serverText(text);
 }
 
 /**
