@@ -242,7 +242,7 @@ def check_rights():
             statuses += [status, call(caller, "POST", f"/accounts/{ANN}/import/imap", old)[0]]
             assert statuses == expected, (login, statuses)
         # Without the setting, not even the admin token reaches a private address.
-        for host in ("127.0.0.1", "localhost"):
+        for host in ("127.0.0.1", "localhost", "old.test"):
             reply = call(TOKEN, "POST", f"/accounts/{BOB}/import/imap", {**old, "host": host})[1]
             assert "import.private_networks" in reply["error"]["message"], reply
         listener.setblocking(False)
@@ -294,9 +294,9 @@ def check_limits():
         assert time.monotonic() < deadline
     assert "result" in reply[1], reply
 
-    # The certificate is not valid for the IP address. Six logins have failed above.
+    # The certificate is not valid for this name of the server. Six logins have failed above.
     for _ in range(54):
-        assert "TLS with 127.0.0.1" in failure(source(int(imaps_port)))
+        assert "TLS with old.test" in failure({**own, "host": "old.test"})
     assert call(admin, "POST", route, own)[0] == 429
 
 

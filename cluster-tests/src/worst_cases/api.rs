@@ -25,6 +25,8 @@ pub const CASES: &[WorstCase] = &[
     WorstCase { name: "API: change of a group with most owners", prepare: store_groups, send: change_group },
     WorstCase { name: "API: new account among large groups", prepare: store_groups, send: create_account },
     WorstCase { name: "API: RSA keys for DKIM", prepare: appoint, send: create_key },
+    WorstCase { name: "API: upload with most messages", prepare: log_in, send: upload_most_messages },
+    WorstCase { name: "API: upload with most labels", prepare: log_in, send: upload_most_labels },
 ];
 
 /// All connections share one session, because an account has only a few.
@@ -144,4 +146,25 @@ fn create_account(server: &TestServer) -> String {
 fn create_key(server: &TestServer) -> String {
     let key = json!({ "selector": format!("s{}", rand::random::<u64>()), "algorithm": "rsa" });
     send(server, "POST", &format!("/domains/{DOMAIN}/dkim"), &key.to_string())
+}
+
+/// Asks for the preview of an mbox file.
+fn upload(server: &TestServer, file: &str) -> String {
+    let octets = file.len();
+    let head =
+        json!({ "files": [{ "path": "Inbox", "file_octets": octets, "modified": 0, "octets": octets }] });
+    let path = format!("/accounts/{}/import/files?dry_run=true", address(SENDER));
+    send(server, "POST", &path, &format!("{head}\n{file}"))
+}
+
+fn upload_most_messages(server: &TestServer) -> String {
+    upload(server, &"From \na:\n\n".repeat(400_000))
+}
+
+fn upload_most_labels(server: &TestServer) -> String {
+    let message = |number: usize| {
+        let labels: Vec<String> = (0..999).map(|label| format!("{number}-{label}")).collect();
+        format!("From \nX-Gmail-Labels: {}\n\n", labels.join(","))
+    };
+    upload(server, &(0..20).map(message).collect::<String>())
 }

@@ -1,5 +1,6 @@
 //! Imports and exports of mail that the server runs itself, as the console asks for them.
 
+use std::net::Ipv4Addr;
 use std::time::Duration;
 
 use sterna_cluster_tests::dns::NameServer;
@@ -12,6 +13,7 @@ use crate::console::script;
 /// Starts a server that may import from its own IMAP port, if `private_networks` allows that.
 fn start(private_networks: &str, smtp: &str) -> (TestServer, NameServer) {
     let names = NameServer::start();
+    names.add_address("old.test", Ipv4Addr::LOCALHOST);
     let options = Options {
         name_server: Some(names.address()),
         settings: format!("[import]\nprivate_networks = [{private_networks}]\n# trusted\n"),

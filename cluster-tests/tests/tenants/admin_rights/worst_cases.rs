@@ -25,7 +25,10 @@ fn worst_api_requests_need_little_memory() {
         let grown = process.peak_octets().saturating_sub(before);
         assert!(grown < 48 << 20, "{}: {grown} octets", case.name);
     }
-    assert_eq!(outcomes, ["422", "422", "413", "422", "422", "200", "200", "200", "200", "201", "200"]);
+    assert_eq!(
+        outcomes,
+        ["422", "422", "413", "422", "422", "200", "200", "200", "200", "201", "200", "200", "200"]
+    );
     let token = ApiCaller::token(&server);
     for (list, all) in [("aliases", 40), ("groups", 4)] {
         let first = token.get(&format!("/domains/{DOMAIN}/{list}?limit=1000"));
