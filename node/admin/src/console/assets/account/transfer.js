@@ -36,7 +36,7 @@ async function download(address) {
   const link = h('a', { class: 'button', download: '', href: target() }, t('Download'));
   folder.addEventListener('change', () => link.setAttribute('href', target()));
   return [
-    h('p', { class: 'muted' }, t('A ZIP archive with an mbox file for each folder, which Thunderbird, Apple Mail and other servers can import.')),
+    h('p', { class: 'muted' }, t('A ZIP archive with an mbox file for each folder, as mail programs and other servers import them.')),
     field(t('Folder'), folder, t('With the folders below it')),
     h('div', {}, link),
   ];

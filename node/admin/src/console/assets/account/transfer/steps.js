@@ -26,7 +26,7 @@ function joined(views) {
     const known = byName.get(one.folder) ?? { new: 0, new_octets: 0, existed: 0 };
     byName.set(one.folder, { ...one, new: known.new + one.new, new_octets: known.new_octets + one.new_octets, existed: known.existed + one.existed });
   }
-  const folders = [...byName.values()];
+  const folders = [...byName.values()].sort((one, other) => one.mailbox.localeCompare(other.mailbox));
   /** @param {(view: View) => number} read */
   const sum = (read) => views.reduce((total, view) => total + read(view), 0);
   return {
@@ -77,13 +77,14 @@ function problems({ warnings, failed, failures }) {
  * @param {HTMLElement} first
  */
 function totals({ existed, failed }, first) {
-  return h('div', { class: 'tiles' }, first,
+  // Otherwise a long dialog would open at its buttons.
+  return h('div', { class: 'tiles', tabindex: -1, autofocus: true }, first,
     tile({ label: t('Imported before'), value: number(existed) }),
     tile({ label: t('Left out'), value: number(failed), kind: failed ? 'bad' : undefined }));
 }
 
 /** @param {Summary} summary */
-function folderTable({ folders }) {
+function folderTable({ folders, existed }) {
   /** @type {[string, (one: Schema<'ImportFolderView'>) => Child, string][]} */
   const columns = [
     [t('Folder'), (one) => [one.mailbox, one.folder !== one.mailbox && h('span', { class: 'sub' }, t('From {folder}', { folder: one.folder }))], 'break'],
@@ -91,7 +92,7 @@ function folderTable({ folders }) {
     [t('Size'), (one) => size(one.new_octets), 'number right'],
     [t('Imported before'), (one) => number(one.existed), 'number right'],
   ];
-  return folders.length > 0 && table(columns, folders, t('Folders'));
+  return folders.length > 0 && [h('h3', {}, t('Folders')), table(existed ? columns : columns.slice(0, -1), folders, t('Folders'))];
 }
 
 /**
@@ -121,13 +122,13 @@ export async function preview(source) {
   const { count, octets, free } = summary;
   const fits = octets <= free;
   const sizes = { size: size(octets), free: Number.isFinite(free) ? size(free) : '' };
-  const below = sizes.free ? t('{size} of {free} free', sizes) : sizes.size;
+  const below = sizes.free ? t('{size}, and {free} are free', sizes) : sizes.size;
   const content = [
     totals(summary, tile({ label: t('New messages'), value: number(count), below, kind: fits ? undefined : 'bad' })),
     !fits && h('p', { class: 'message bad' }, t('The new messages do not fit into the quota. Import less, or have the quota raised.')),
     !count && h('p', { class: 'message' }, t('There is nothing new to import.')),
-    folderTable(summary),
     problems(summary),
+    folderTable(summary),
   ];
   const start = count > 0 && fits && { label: t('Import messages: {count}', { count: number(count) }), submit: () => run(source) };
   dialog({ title: t('Preview of the import'), content, isWide: true, ...start });
