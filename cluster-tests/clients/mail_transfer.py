@@ -151,6 +151,9 @@ def check_upload():
         assert import_by_command(ANN, f"{folder}/mail")["copied"] == 0
     again = [reply for path, content in files.items() for reply in upload(BOB, path, content, 4 << 20)]
     assert [sum(reply[name] for reply in again) for name in ("copied", "existed")] == [0, copied]
+    takeout = upload_body("All mail.mbox", files["mail/All mail.mbox"], into="Old/Gmail")
+    ok(TOKEN, "POST", f"/accounts/{ANN}/import/files", takeout)
+    assert len(stored(ANN)["Old/Gmail"]) == 9
     check_bad_uploads()
 
 

@@ -180,8 +180,9 @@ fn import_on_server_continues_after_shutdown() {
     let mail = Tree::of_dovecot(&dovecot);
     let token = ApiCaller::token(&server);
     let import = |query: &str, port: u16| {
-        let source =
-            json!({ "host": "localhost", "port": port, "login": "old", "password": dovecot::PASSWORD });
+        // Dovecot takes its password as a token too.
+        let oauth = !query.is_empty();
+        let source = json!({ "host": "localhost", "port": port, "login": "old", "password": dovecot::PASSWORD, "oauth": oauth });
         token.ok("POST", &format!("/accounts/{}/import/imap{query}", address("ann")), &source)
     };
     let preview = import("?dry_run=true", dovecot.port);
