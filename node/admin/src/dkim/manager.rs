@@ -294,10 +294,11 @@ impl KeyManager {
         }
     }
 
-    /// Publishes a key in the configured zones. Takes that back if the key was deleted meanwhile. A customer's key
-    /// is left out: the domain may have got a name in such a zone after the import.
+    /// Publishes a key in the configured zones. Takes that back if the key was deleted meanwhile. A key that
+    /// a customer may hold is left out: the domain may have got a name in such a zone after the import.
     async fn publish(&self, domain: &Domain, names: &[DomainName], key: &DkimKey, task: &mut DkimTask) {
-        if key.origin == DkimOrigin::Customer || names.iter().all(|name| self.zones.of(name).is_none()) {
+        let may_be_held = matches!(key.origin, DkimOrigin::Customer | DkimOrigin::Unknown);
+        if may_be_held || names.iter().all(|name| self.zones.of(name).is_none()) {
             return;
         }
         let mut outcome = records::edit(&self.zones, names, key, Edit::Publish).await;

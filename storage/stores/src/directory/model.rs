@@ -162,6 +162,8 @@ pub enum DkimOrigin {
     Imported,
     /// An administrator of the domain has imported it, and can sign with it elsewhere.
     Customer,
+    /// An earlier release has stored it, which kept no origins.
+    Unknown,
 }
 
 /// A DKIM key that does not sign.

@@ -94,9 +94,9 @@ pub(super) struct DomainRecord {
     /// [`DataFormat::DKIM_STATES`].
     #[serde(default)]
     inactive_dkim: Vec<(DkimKeyRecord, InactiveState)>,
-    /// Selectors and origins of the keys that are not generated.
+    /// Selectors of the keys, with their origins.
     #[serde(default)]
-    imported_dkim: Vec<(String, DkimOrigin)>,
+    dkim_origins: Vec<(String, DkimOrigin)>,
 }
 
 #[derive(Serialize, Deserialize)]
@@ -151,11 +151,7 @@ impl From<&Domain> for DomainRecord {
             contact: domain.contact.clone(),
             quota_octets: domain.quota_octets,
             dkim: domain.dkim.iter().map(key).collect(),
-            imported_dkim: domain
-                .dkim_keys()
-                .filter(|(key, _)| key.origin != DkimOrigin::Generated)
-                .map(|(key, _)| (key.selector.clone(), key.origin))
-                .collect(),
+            dkim_origins: domain.dkim_keys().map(|(key, _)| (key.selector.clone(), key.origin)).collect(),
             inactive_dkim: domain
                 .inactive_dkim
                 .iter()
@@ -189,12 +185,12 @@ impl From<&Domain> for DomainRecord {
 
 impl From<DomainRecord> for Domain {
     fn from(record: DomainRecord) -> Self {
-        let imported = record.imported_dkim;
+        let origins = record.dkim_origins;
         let key = |key: DkimKeyRecord| DkimKey {
-            origin: imported
+            origin: origins
                 .iter()
                 .find(|(selector, _)| *selector == key.selector)
-                .map_or(DkimOrigin::Generated, |(_, origin)| *origin),
+                .map_or(DkimOrigin::Unknown, |(_, origin)| *origin),
             selector: key.selector,
             algorithm: key.algorithm,
             private_key: Secret::new(key.private_key),

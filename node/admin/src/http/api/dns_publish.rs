@@ -1,5 +1,7 @@
 //! Handlers that publish the DNS records of a domain at the name server of its zone.
 
+use std::collections::HashMap;
+
 use axum::Json;
 use sterna_gateway_delivery::dkim;
 use sterna_gateway_net::dns::{UpdateError, ZoneEditor};
@@ -41,14 +43,17 @@ async fn read(state: &Context, caller: &Caller, name: &DomainName) -> ApiResult<
     let editor =
         editor.ok_or_else(|| ApiError::invalid(format!("no name server is set for {name} in dns.zone")))?;
     let domain = load_or_404(state, name).await?;
-    let of_customers = domain.dkim_keys().filter(|(key, _)| key.origin == DkimOrigin::Customer);
-    let of_customers: Vec<String> = of_customers.map(|(key, _)| dkim::dns_record(name, key).0).collect();
+    let origins: HashMap<String, DkimOrigin> =
+        domain.dkim_keys().map(|(key, _)| (dkim::dns_record(name, key).0, key.origin)).collect();
     let mut allowed = Vec::new();
     let mut refused = Vec::new();
     for record in needed {
-        if of_customers.contains(&record.name) {
+        let origin = origins.get(&record.name).copied();
+        if origin == Some(DkimOrigin::Customer) {
             refused.push((record, text!("an administrator of the domain has imported this key: rotate it")));
-        } else if caller.is_server_admin() || is_own(state, name, &record).await? {
+        } else if caller.is_server_admin()
+            || (origin != Some(DkimOrigin::Unknown) && is_own(state, name, &record).await?)
+        {
             allowed.push(record);
         } else {
             refused.push((record, text!("only administrators of the server publish this record")));
