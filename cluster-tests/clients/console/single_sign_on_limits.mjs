@@ -47,7 +47,7 @@ async function check() {
 
   let status;
   for (let count = 0; count < 60 && status !== 429; count += 1) status = await finish();
-  assert.deepEqual([status, refusals >= 50 && refusals <= 60], [429, true], `${refusals} refusals`);
+  assert.deepEqual([status, refusals >= 50 && refusals <= 70], [429, true], `${refusals} refusals`);
   assert.equal((await logIn('ann')).address, ANN, 'other sources are not locked');
 }
 

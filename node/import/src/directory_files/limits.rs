@@ -13,10 +13,16 @@ pub struct Limits {
 
 /// The error for a file that exceeds one of its [`Limits`].
 #[derive(Debug, Clone, Copy, thiserror::Error)]
-#[error("has more than {most} {what}")]
-pub struct Exceeded {
-    pub(super) most: usize,
-    pub(super) what: &'static str,
+pub enum Exceeded {
+    /// [`Limits::entries`].
+    #[error("has more than {0} entries")]
+    Entries(usize),
+    /// [`Limits::columns`].
+    #[error("has more than {0} columns")]
+    Columns(usize),
+    /// [`Limits::cells`].
+    #[error("has more than {0} cells")]
+    Cells(usize),
 }
 
 impl Limits {
@@ -26,7 +32,7 @@ impl Limits {
     /// Fails if `count` entries are too many.
     pub fn check_entries(self, count: usize) -> Result<(), Exceeded> {
         match count > self.entries {
-            true => Err(Exceeded { most: self.entries, what: "entries" }),
+            true => Err(Exceeded::Entries(self.entries)),
             false => Ok(()),
         }
     }
@@ -39,10 +45,10 @@ impl Limits {
     /// Fails if a table of this size is too large.
     pub(super) fn check_table(self, columns: usize, rows: usize) -> Result<(), Exceeded> {
         if columns > self.columns {
-            return Err(Exceeded { most: self.columns, what: "columns" });
+            return Err(Exceeded::Columns(self.columns));
         }
         match columns.saturating_mul(rows) > self.cells {
-            true => Err(Exceeded { most: self.cells, what: "cells" }),
+            true => Err(Exceeded::Cells(self.cells)),
             false => Ok(()),
         }
     }

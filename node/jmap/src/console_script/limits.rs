@@ -27,19 +27,20 @@ impl ConsoleScript {
                     _ => {}
                 }
             }
-            let excess = |most: usize, what: &str| {
-                let number = position + 1;
-                let reason = format!(
-                    "with rule {number}, one message can go to more than {most} {what}: remove some, or let \
-                     earlier rules skip the following rules"
-                );
-                Some((position, reason))
-            };
+            let number = position + 1;
             if addresses.len() > SIEVE_REDIRECTS {
-                return excess(SIEVE_REDIRECTS, "addresses");
+                let reason = format!(
+                    "with rule {number}, one message can go to more than {SIEVE_REDIRECTS} addresses: remove some, \
+                     or let earlier rules skip the following rules"
+                );
+                return Some((position, reason));
             }
             if addresses.len() + folders.len() > RULE_DESTINATIONS {
-                return excess(RULE_DESTINATIONS, "folders and addresses");
+                let reason = format!(
+                    "with rule {number}, one message can go to more than {RULE_DESTINATIONS} folders and addresses: \
+                     let earlier rules skip the following rules"
+                );
+                return Some((position, reason));
             }
             if rule.action(ActionKind::Stop).is_none() {
                 earlier_addresses = addresses;
