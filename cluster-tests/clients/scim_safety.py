@@ -99,6 +99,12 @@ def newcomers() -> None:
         provider.set_active(200, "/Users/" + provider.find("/Users", f'userName eq "{name}"')[0]["id"], True)
         same([account(address)["enabled"], account(address)["id"] == before], [True, is_same])
 
+    # A leaver's account that has become a shared mailbox is enabled, but that confirms nothing.
+    eve = provider.add_user("eve", externalId=FIRST_ID)
+    provider.set_active(200, eve, False)
+    api("PATCH", "/accounts/eve@new.example", {"shared": True, "enabled": True})
+    provider.call(409, "PUT", eve, {"userName": "eve", "active": True, "externalId": SECOND_ID})
+
     # The newcomer arrives before the leaver's suspension.
     dan = provider.add_user("dan", externalId=FIRST_ID)
     provider.call(200, "PUT", dan, {"userName": "dan"})

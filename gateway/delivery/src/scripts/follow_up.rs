@@ -36,7 +36,12 @@ pub(super) enum Task {
     /// Remembers a message for later `duplicate` tests, for the given number of seconds.
     Remember(DuplicateKey, u64),
     Reply(Reply, Original),
-    Notify(Notification, Original),
+    Notify {
+        notification: Notification,
+        original: Original,
+        /// Whether a script of the domain has asked for it.
+        is_of_domain: bool,
+    },
     /// Notifies the script's owner that the script has failed.
     ReportFailure {
         script: String,
@@ -54,12 +59,14 @@ impl Received {
 }
 
 impl FollowUp {
-    /// Returns the follow-up tasks that result from a script's outcome.
+    /// Returns the follow-up tasks that result from a script's outcome. `of_domain` are the actions of the
+    /// domain's scripts.
     pub(super) fn of(
         received: &Received,
         message: &PreparedMessage,
         added_header: &str,
         outcome: &Outcome,
+        of_domain: &[&Action],
     ) -> Vec<Self> {
         let octets = &message.octets;
         let is_junk = message.envelope.is_junk_for(received.account.id, received.account.domain);
@@ -83,7 +90,8 @@ impl FollowUp {
                 for addresses in [&mut notification.mailto.to, &mut notification.mailto.cc] {
                     addresses.retain(|address| notified.insert(address.clone()));
                 }
-                Some(Task::Notify(notification, Original::read(octets)))
+                let is_of_domain = of_domain.contains(&action);
+                Some(Task::Notify { notification, original: Original::read(octets), is_of_domain })
             }
             Action::File(_) | Action::Redirect { .. } | Action::Reject { .. } => None,
         });

@@ -63,7 +63,7 @@ impl MailFilter {
         let all = (0..message.envelope.recipients.len()).collect();
         let mut round = self.run_round(message, all).await.map_err(failed)?;
         if let Some(reply) = refusal(&message.envelope, &round.rejections) {
-            round.follow_ups.retain(|one| matches!(one.task, Task::Notify(..)));
+            round.follow_ups.retain(|one| matches!(one.task, Task::Notify { .. }));
             Box::pin(self.follow_up(round.follow_ups)).await;
             return Err(reply);
         }
@@ -216,7 +216,9 @@ impl MailFilter {
                 round.follow_ups.push(FollowUp::failure(received.clone(), script.script, error));
             }
         }
-        round.follow_ups.extend(FollowUp::of(&received, message, &added_header, &outcome));
+        let of_domain =
+            actions_of_domain(results.iter().map(|(script, result)| (script.is_of_domain, result)));
+        round.follow_ups.extend(FollowUp::of(&received, message, &added_header, &outcome, &of_domain));
         Ok(Some(decision))
     }
 
@@ -311,7 +313,9 @@ async fn run_chain<'s>(
         let mut chain = ScriptChain::new(&scripts, plan.earlier_edits());
         let (decision, ran) = loop {
             let ran = lookups.run(&mut chain, facts).await?;
-            let decided = plan.decide(&ran.outcome, &actions_of_domain(&scripts, &ran.results)).await?;
+            let of_domain =
+                actions_of_domain(scripts.iter().map(|script| script.is_of_domain).zip(&ran.results));
+            let decided = plan.decide(&ran.outcome, &of_domain).await?;
             match decided {
                 Ok(decision) => break (decision, ran),
                 Err((action, reason)) => chain.fail(&ran, &action, reason),
@@ -330,10 +334,10 @@ async fn run_chain<'s>(
     }
 }
 
-fn actions_of_domain<'r>(scripts: &[ActiveScript<'_>], results: &'r [ScriptResult]) -> Vec<&'r Action> {
+fn actions_of_domain<'r>(results: impl Iterator<Item = (bool, &'r ScriptResult)>) -> Vec<&'r Action> {
     let mut actions = Vec::new();
-    for (script, result) in scripts.iter().zip(results) {
-        if let (true, ScriptResult::Finished(all)) = (script.is_of_domain, result) {
+    for result in results {
+        if let (true, ScriptResult::Finished(all)) = result {
             actions.extend(all);
         }
     }

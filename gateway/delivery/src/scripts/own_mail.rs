@@ -55,7 +55,9 @@ impl MailFilter {
         match task {
             Task::Remember(key, seconds) => self.renew(duplicate(received.account.id, &key), seconds).await,
             Task::Reply(reply, original) => self.reply(received, &reply, &original).await,
-            Task::Notify(notification, original) => self.notify(received, &notification, &original).await,
+            Task::Notify { notification, original, is_of_domain } => {
+                self.notify(received, &notification, &original, is_of_domain).await
+            }
             Task::ReportFailure { script, text, error } => {
                 self.report_failure(received, &script, &text, &error).await
             }
@@ -165,7 +167,13 @@ impl MailFilter {
 
     /// Sends a notification (RFC 5436 §2.7), unless the incoming message is marked as automatic. This
     /// exception keeps notifications from causing further notifications.
-    async fn notify(&self, received: &Received, wanted: &Notification, original: &Original) -> Result<()> {
+    async fn notify(
+        &self,
+        received: &Received,
+        wanted: &Notification,
+        original: &Original,
+        is_of_domain: bool,
+    ) -> Result<()> {
         if original.is_auto_submitted {
             return Ok(());
         }
@@ -208,7 +216,10 @@ impl MailFilter {
             let Ok(to) = address.parse::<SmtpAddress>() else { continue };
             let account = &received.account;
             // A notification can quote the message.
-            if account.has_left && !may_redirect(&self.directory, account, to.address().as_ref()).await? {
+            if account.has_left
+                && !is_of_domain
+                && !may_redirect(&self.directory, account, to.address().as_ref()).await?
+            {
                 continue;
             }
             self.send(received, DeliveryPath::Notify, &to, &message).await?;

@@ -225,7 +225,7 @@ impl Directory {
             update(&mut account)?;
             let ends_sessions = revocation::ends_sessions(&before, &account);
             account.is_forward_paused &= account.forward == before.forward;
-            if account.may_log_in() {
+            if account.enabled {
                 account.set_left(false);
             }
             account.id = before.id;

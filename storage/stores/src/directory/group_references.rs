@@ -2,7 +2,7 @@
 //! removes it there. Groups know their accounts by id, so this only updates what is stored. But a group that
 //! an earlier release has stored has no ids, and depends on it.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
@@ -68,20 +68,18 @@ async fn similar_members(
     } else if group.members > 0 {
         ranges.push(keys::group_members(group.domain, group.id, None));
     }
-    let mut similar = Vec::new();
+    let mut similar = BTreeSet::new();
     for range in ranges {
         for (_, value) in tx.range(range, RangeOptions::SNAPSHOT).collect().await? {
             let address = GroupMember::from(GroupMemberRecord::decode(&value)?).address;
             let whole = keys::folded(address.local_part());
             let base = whole.split_once('+').map_or(whole.as_str(), |(base, _)| base);
-            if (local_parts.contains(whole.as_str()) || local_parts.contains(base))
-                && !similar.contains(&address)
-            {
-                similar.push(address);
+            if local_parts.contains(whole.as_str()) || local_parts.contains(base) {
+                similar.insert(address);
             }
         }
     }
-    Ok(similar)
+    Ok(similar.into_iter().collect())
 }
 
 /// The places at which a group names an address, each with the spellings that it uses.

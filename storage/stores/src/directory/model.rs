@@ -294,7 +294,7 @@ pub struct Account {
     /// IP networks, as text, from which the account may log in; empty: the list of its domain applies.
     pub login_networks: Vec<String>,
     /// Whether a source has suspended the account because its user has left. Its own mail filter then sends no
-    /// mail out of its domain. This ends when the account may log in again.
+    /// mail out of its domain. This ends when the account is enabled again.
     pub has_left: bool,
     /// Whether `forward` dates from before the user left. Its addresses at other systems then get no mail.
     pub is_forward_paused: bool,

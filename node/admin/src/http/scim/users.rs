@@ -131,11 +131,11 @@ impl Endpoint {
         let address = &holder.address;
         let text = if self.is_same_person(link, entry) {
             return Ok(());
-        } else if !link.is_active && !holder.is_enabled {
+        } else if !link.is_active && (!holder.is_enabled || holder.is_shared) {
             format!(
                 "{address} is the account of a user that has left, and no generated externalId shows that this is the \
-                 same person. If it is, enable the account in Sterna. For a new person, delete the old account. Then \
-                 repeat the request"
+                 same person. If it is, enable the account in Sterna, as a personal account. For a new person, delete \
+                 the old account. Then repeat the request"
             )
         } else if link.is_active && is_generated(&link.data) && !entry.data.is_empty() {
             format!(
