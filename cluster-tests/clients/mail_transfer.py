@@ -4,6 +4,7 @@ mail_transfer.py PART PASSWORD HTTP_PORT IMAPS_PORT BINARY CONFIGURATION DATA CA
 The server has the accounts admin, ann and bob, and accepts messages of 200,000 octets.
 """
 
+import base64
 import collections
 import contextlib
 import http.client
@@ -166,6 +167,7 @@ def check_bad_uploads():
         ("wide.mbox", message("wide").decode().encode("utf-16"), "UTF-16"),
         ("large.eml", b"a: b\n\n" + b"x" * 200_000, "too large"),
         ("labels.mbox", message("labels", fields=b"X-Gmail-Labels: " + b"a," * 2000 + b"\n"), "1000 labels"),
+        ("label.mbox", message("label", fields=b"X-Gmail-Labels: " + b"a" * 70_000 + b"\n"), "1000 labels"),
         (configuration, b"", None),
     ]:
         result = ok(TOKEN, "POST", route, upload_body(path, content))
@@ -216,6 +218,27 @@ def check_export():
     assert b"0008" not in archive.read(filled[0])
     actions = [entry["action"] for entry in ok(ann, "GET", "/audit")["items"]]
     assert actions.count("GET /accounts/{address}/export") == 2, actions
+    check_end_of_session(ann)
+
+
+def check_end_of_session(ann):
+    """Logs out during a download that is larger than the buffers of its connection."""
+    with imap(ANN) as client:
+        for folder in ("Bulk/a", "Bulk/b"):
+            client.create(folder)
+        client.append("Bulk/a", None, None, b"Subject: noise\r\n\r\n" + base64.encodebytes(random.Random(45).randbytes(130_000)))
+        client.select("Bulk/a")
+        for _ in range(7):
+            assert client.copy("1:*", "Bulk/a")[0] == client.noop()[0] == "OK"
+    with request(ann, "GET", f"/accounts/{ANN}/export?folder=Bulk") as response:
+        start = response.read(1000)
+        ok(ann, "DELETE", "/session")
+        try:
+            response.read()
+        except http.client.IncompleteRead as cut:
+            assert not zipfile.is_zipfile(io.BytesIO(start + cut.partial))
+        else:
+            raise AssertionError("the download is complete")
 
 
 def source(port, **more):

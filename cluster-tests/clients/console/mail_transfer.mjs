@@ -14,12 +14,16 @@ await api('PATCH', `/accounts/${ann}`, { quota_octets: 1e6 });
 
 const message = (subject, fields = '', text = 'Hello.\n') => `From 1@xxx Fri Mar 05 10:00:00 +0000 2021\n${fields}Subject: ${subject}\n\n${text}\n`;
 const folder = join(server.data, 'Thunderbird');
-// The twins are in different parts of the upload, and the message between them needs a larger part.
+const labels = (names) => `X-GM-THRID: 1\nX-Gmail-Labels: ${names}\n`;
+// The twins are in different parts of the upload, and the message between them needs a larger part. Only that part
+// shows that Deleted Items is not the trash.
+const twin = message('Twin', labels('Opened,Deleted Items'));
+const large = message('Large', labels('Trash'), `${'x'.repeat(997)}\n`.repeat(4300));
 const files = {
-  Inbox: message('Twin') + message('Large', 'X-Mozilla-Status: 0005\n', `${'x'.repeat(997)}\n`.repeat(4300)) + message('Twin'),
+  Inbox: message('Offer', 'X-Mozilla-Status: 0005\n'),
   'Inbox.msf': '// an index',
   'Projects.sbd/2024': message('Offer'),
-  'Takeout.mbox': message('Trip', `X-GM-THRID: 1\nX-Gmail-Labels: Sent,Opened,Category Travel,${MARKUP}\n`),
+  'Takeout.mbox': twin + large + twin + message('Trip', labels(`Category Travel,${MARKUP}`)),
   'old.zip': 'PK\x03\x04',
 };
 for (const [name, content] of Object.entries(files)) {
@@ -31,7 +35,7 @@ const counts = (user) => imap(user, async (client) => {
   const folders = await client.list({ statusQuery: { messages: true } });
   return Object.fromEntries(folders.filter((one) => one.status?.messages).map((one) => [one.path, one.status.messages]));
 });
-const expected = { INBOX: 3, 'Projects/2024': 1, Sent: 1, [MARKUP]: 1 };
+const expected = { INBOX: 1, 'Projects/2024': 1, 'Deleted Items': 2, Trash: 1, [MARKUP]: 1 };
 
 await withBrowser(async (page) => {
   const dialog = (name) => page.getByRole('dialog', { name });

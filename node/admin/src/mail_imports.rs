@@ -2,6 +2,7 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
 
 use anyhow::Context as _;
 use parking_lot::Mutex;
@@ -31,6 +32,8 @@ pub struct MailImports {
     pub(crate) settings: ImportSection,
     pub(crate) counters: SharedCounters,
     pub(crate) drain: Drain,
+    /// The memory that running imports have taken from their common limit.
+    pub(crate) common_octets: Arc<AtomicUsize>,
     resolver: GuardedResolver,
     running: Running,
 }
@@ -61,6 +64,7 @@ impl MailImports {
             counters: SharedCounters::new(database),
             drain,
             resolver,
+            common_octets: Arc::default(),
             running: Arc::default(),
         })
     }

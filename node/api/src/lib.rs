@@ -98,7 +98,7 @@ pub use import::{ImportView, ImportedAccountView, RefusedView};
 pub use lookup::{FoundKind, FoundView, LookupQuery, LookupView};
 pub use mail_import::{
     ImapImportView, ImportFailureView, ImportFolderView, MailImportQuery, MailImportView, NextPartView,
-    ResumeView, UploadView, UploadedFileView,
+    ResumeView, SpecialFolderView, UploadView, UploadedFileView,
 };
 pub use mailbox::{MailboxView, NewMailboxView};
 pub use message::{

@@ -52,6 +52,19 @@ pub struct UploadView {
     /// it, a message counts as imported if its folder has an identical one in an earlier part.
     #[schemars(with = "std::collections::BTreeMap<String, u32>")]
     pub earlier: HashMap<ImportIdView, u32>,
+    /// The `special_folders` of the previews of all parts. Without them, a folder may go to different mailboxes
+    /// in different parts.
+    pub special_folders: Vec<SpecialFolderView>,
+}
+
+/// A top-level folder of uploaded files that may go to a mailbox with a special use, such as `Sent Items`.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct SpecialFolderView {
+    /// Its name.
+    pub name: String,
+    /// Whether it is one of Gmail's own labels.
+    pub is_label: bool,
 }
 
 /// A file, or a part of it.
@@ -142,4 +155,6 @@ pub struct MailImportView {
     /// In the preview of an upload, a hash of the folder and the text of each message.
     #[schemars(with = "Vec<ImportIdText>")]
     pub marks: Vec<ImportIdView>,
+    /// In the preview of an upload, the folders that go to a mailbox with a special use.
+    pub special_folders: Vec<SpecialFolderView>,
 }

@@ -116,6 +116,8 @@ pub(super) struct Connection {
     pub(super) capabilities: Vec<String>,
     limit_octets: u64,
     guard: Option<Arc<dyn Guard>>,
+    /// What is reserved for the last response.
+    response_octets: usize,
     /// Counts the messages that were received completely.
     pub(super) texts: u64,
 }
@@ -144,6 +146,7 @@ impl Connection {
             capabilities: Vec::new(),
             limit_octets,
             guard: server.guard.clone(),
+            response_octets: 0,
             texts: 0,
         };
         if server.security == Security::Tls {
@@ -339,8 +342,12 @@ impl Connection {
                     )));
                 }
                 self.texts += u64::from(name == "FETCH" && !response.literals.is_empty());
-                let free_octets = if name == "FETCH" { USUAL_FETCH_OCTETS } else { 0 };
-                self.reserve(response.line.len().saturating_sub(free_octets) * PARSED_EXPANSION).await?;
+                let parsed_octets = match name {
+                    "FETCH" => response.line.len().saturating_sub(USUAL_FETCH_OCTETS),
+                    // The literals are names, which are split into levels.
+                    _ => response.line.len() + response.literals.iter().map(Vec::len).sum::<usize>(),
+                };
+                self.reserve(parsed_octets.saturating_mul(PARSED_EXPANSION)).await?;
                 each(response.values());
             } else if let Some(result) = response.text().strip_prefix(&tag) {
                 return match result.get(..2).is_some_and(|start| start.eq_ignore_ascii_case("OK")) {
@@ -354,6 +361,7 @@ impl Connection {
     /// Reads a response with its literals.
     async fn response(&mut self) -> Result<Response, ImapError> {
         let mut response = Response::default();
+        self.response_octets = 0;
         loop {
             let start = response.line.len();
             let mut line = (&mut self.stream).take(IMPORT_RESPONSE_OCTETS);
@@ -373,7 +381,15 @@ impl Connection {
         }
     }
 
-    async fn reserve(&self, octets: usize) -> Result<(), ImapError> {
+    /// Releases the memory of the last response, after the command has failed.
+    pub(super) fn release_response(&mut self) {
+        if let Some(guard) = &self.guard {
+            guard.release(std::mem::take(&mut self.response_octets));
+        }
+    }
+
+    async fn reserve(&mut self, octets: usize) -> Result<(), ImapError> {
+        self.response_octets = self.response_octets.saturating_add(octets);
         match &self.guard {
             Some(guard) => guard.reserve(octets).await.map_err(ImapError::Final),
             None => Ok(()),
@@ -395,7 +411,8 @@ impl Connection {
             }
             self.stream.consume(here);
             // A message is copied twice on its way into the form that is stored.
-            self.reserve(if octets <= self.limit_octets { 3 * here } else { 0 }).await?;
+            let needed_octets = if octets <= self.limit_octets { 3 * here } else { 0 };
+            self.reserve(needed_octets).await?;
             left -= here as u64;
         }
         Ok(literal)

@@ -16,6 +16,9 @@ pub trait Guard: Send + Sync {
 
     /// Reserves further memory for the responses of this step.
     async fn reserve(&self, octets: usize) -> Result<(), String>;
+
+    /// Releases the memory of a response that was dropped.
+    fn release(&self, octets: usize);
 }
 
 impl fmt::Debug for dyn Guard {

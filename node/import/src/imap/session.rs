@@ -73,6 +73,7 @@ impl Session {
                 Ok(value) => return Ok(value),
                 Err(error) => error,
             };
+            self.connection.iter_mut().for_each(Connection::release_response);
             // Some servers close or throttle each connection after a number of messages. The backoff is
             // therefore reset if the connection has made progress.
             if self.connection.as_mut().is_some_and(|connection| std::mem::take(&mut connection.texts) > 0) {

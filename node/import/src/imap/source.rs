@@ -47,7 +47,9 @@ impl ImapSource {
     /// Connects and logs in. Messages of more than `limit_octets` are listed, but not read.
     pub async fn connect(server: ImapServer, limit_octets: u64) -> anyhow::Result<Self> {
         // The limit is doubled, because a message can be longer than the size that the server reports.
-        let session = Session::start(server, limit_octets.saturating_mul(2)).await?;
+        // A node has no memory for what it would refuse anyway.
+        let factor = if server.guard.is_some() { 1 } else { 2 };
+        let session = Session::start(server, limit_octets.saturating_mul(factor)).await?;
         let (folders, opened, entries) = Default::default();
         Ok(Self { session, folders, is_gmail: false, opened, entries, unlisted: 0 })
     }

@@ -6,6 +6,7 @@ use std::rc::Rc;
 
 use anyhow::Context as _;
 use async_trait::async_trait;
+use sterna_node_api::SpecialFolderView;
 use sterna_storage_types::ImportId;
 
 use super::archive::{self, Unpacked};
@@ -94,6 +95,23 @@ impl Mbox {
         source
     }
 
+    /// Adds a folder that another part of the upload has, because it decides where similar names go.
+    pub(super) fn add_name(&mut self, SpecialFolderView { name, is_label }: SpecialFolderView) {
+        let special_use = takeout::special_use(&name).filter(|_| is_label);
+        let folder = self.folders.entry((vec![name], None)).or_default();
+        folder.special_use = folder.special_use.take().or(special_use);
+    }
+
+    /// Returns the folders at the top level.
+    pub fn top_folders(&self) -> Vec<SpecialFolderView> {
+        let top = self.folders.iter().filter(|((levels, _), _)| levels.len() == 1);
+        top.map(|((levels, _), folder)| SpecialFolderView {
+            name: levels[0].clone(),
+            is_label: folder.special_use.is_some(),
+        })
+        .collect()
+    }
+
     /// Returns the `mark` of each uploaded message.
     pub fn marks(&self) -> Vec<ImportId> {
         let mut marks = Vec::new();
@@ -165,11 +183,15 @@ fn mark(levels: &[String], entry: &Entry) -> ImportId {
 #[async_trait(?Send)]
 impl MailSource for Mbox {
     async fn folders(&mut self) -> anyhow::Result<Vec<SourceFolder>> {
-        let folders = self.folders.iter().map(|((levels, unreadable), folder)| SourceFolder {
-            levels: levels.clone(),
-            special_use: folder.special_use.clone(),
-            unreadable: unreadable.clone(),
-            ..SourceFolder::default()
+        let folders = self.folders.iter().map(|((levels, unreadable), folder)| {
+            let name_only = folder.files.is_empty() && folder.listed.is_empty();
+            SourceFolder {
+                levels: levels.clone(),
+                special_use: folder.special_use.clone(),
+                subscribed: name_only.then_some(false),
+                name_only,
+                unreadable: unreadable.clone(),
+            }
         });
         Ok(folders.collect())
     }

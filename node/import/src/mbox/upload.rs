@@ -21,6 +21,10 @@ use crate::source::Unreadable;
 pub const UPLOAD_ITEMS: usize = 10_000;
 /// Most levels in all labels of one uploaded message.
 const UPLOAD_LABELS: usize = 1_000;
+/// Octets of labels that count like one more label.
+const LABEL_OCTETS: usize = 64;
+/// More than all usual names of folders with a special use.
+const SPECIAL_FOLDERS: usize = 200;
 /// Longest path of an uploaded file, in octets.
 const UPLOAD_PATH_OCTETS: usize = 2_000;
 /// Size of a part, unless a message needs a larger one.
@@ -74,6 +78,7 @@ impl UploadedMail {
             }
         }
         let mut source = Mbox::of_entries(scanner, collector.entries, upload.into.is_none());
+        upload.special_folders.into_iter().take(SPECIAL_FOLDERS).for_each(|folder| source.add_name(folder));
         source.earlier = upload.earlier.into_iter().map(|(mark, count)| (mark.0, count)).collect();
         Ok(Self { source, failures: collector.failures, next })
     }
@@ -155,7 +160,7 @@ impl Collector {
     }
 
     fn add(&mut self, entry: Entry) {
-        let labels = entry.labels.matches([',', '/']).count();
+        let labels = entry.labels.matches([',', '/']).count() + entry.labels.len() / LABEL_OCTETS;
         self.items += 1 + entry.status.flags.len() + labels.min(UPLOAD_LABELS);
         if entry.size_octets > self.scanner.limit_octets {
             self.too_large(entry.name());

@@ -3,9 +3,10 @@
 use std::collections::VecDeque;
 use std::io;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use axum::body::Body;
-use axum::http::header;
+use axum::http::{HeaderMap, Method, header};
 use axum::response::IntoResponse as _;
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -24,12 +25,16 @@ use crate::http::author::Author;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiPath, ApiQuery};
 use crate::http::reply::Messages;
+use crate::http::session;
 use crate::http::state::{ApiState, Context};
 
 /// Memory of an export for the compressor, a page of records, and the list of unreadable messages.
 const EXPORT_OCTETS: usize = 1 << 20;
 /// Longest list of unreadable messages, in octets. An export with more of them fails.
 const EXPORT_NOTE_OCTETS: usize = 100_000;
+
+/// How often an export checks that its session has not ended. It also checks before each mailbox.
+const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Query of an archive.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -43,6 +48,9 @@ pub(in crate::http) struct ArchiveQuery {
 struct Export {
     state: Arc<ApiState>,
     account: AccountId,
+    /// The header of the request, with its cookie; `None` for the admin token.
+    session: Option<HeaderMap>,
+    checked: Instant,
     archive: ExportArchive,
     /// The mailboxes that are not begun yet.
     mailboxes: VecDeque<MailboxView>,
@@ -62,6 +70,7 @@ pub(in crate::http) async fn export(
     author: Author,
     address: ApiPath<Address>,
     query: ApiQuery<ArchiveQuery>,
+    headers: HeaderMap,
 ) -> ApiResult<Messages> {
     let account = load_or_404(&state, &address.0).await?;
     let mut mailboxes: VecDeque<_> =
@@ -89,6 +98,8 @@ pub(in crate::http) async fn export(
     }
     let export = Export {
         account: account.id,
+        session: author.caller.signed_in().is_some().then_some(headers),
+        checked: Instant::now(),
         archive: ExportArchive::new(Timestamp::now()),
         mailboxes,
         name: String::new(),
@@ -131,16 +142,31 @@ async fn next_piece(export: Option<Export>) -> io::Result<Option<(Vec<u8>, Optio
 impl Export {
     /// Writes a message, or begins a mailbox. Returns `false` if nothing is left.
     async fn advance(&mut self) -> io::Result<bool> {
+        if self.checked.elapsed() > SESSION_CHECK_INTERVAL {
+            self.check_session().await?;
+        }
         if let Some((_, record)) = self.records.try_next().await.map_err(io::Error::other)? {
             return self.add(record).await.map(|()| true);
         }
         let Some(mailbox) = self.mailboxes.pop_front() else { return Ok(false) };
+        self.check_session().await?;
         self.held.grow_to(self.base_octets, IMPORT_MEMORY_TIMEOUT).await.map_err(io::Error::other)?;
         self.archive.begin_folder(mailbox.name.levels())?;
         self.name = mailbox.name.to_string();
         let uids = Uid::MIN..=Uid::MAX;
         self.records = self.state.mail.records(self.account, MailboxId(mailbox.id), uids).boxed();
         Ok(true)
+    }
+
+    async fn check_session(&mut self) -> io::Result<()> {
+        self.checked = Instant::now();
+        let Some(headers) = &self.session else { return Ok(()) };
+        let method = Method::GET;
+        match session::find(&self.state, &method, headers).await {
+            Ok(Some(_)) => Ok(()),
+            Ok(None) => Err(io::ErrorKind::PermissionDenied.into()),
+            Err(error) => Err(io::Error::other(error.into_view().message)),
+        }
     }
 
     async fn add(&mut self, record: MessageMetadata) -> io::Result<()> {

@@ -49,7 +49,13 @@ pub(in crate::http) async fn target(
     address: ApiPath<Address>,
 ) -> ApiResult<Json<ImportTargetView>> {
     let account = load_or_404(&state, &address.0).await?;
-    let quota = quota(&state, &account).await?;
+    let free_octets = free_octets(&state, &account).await?;
+    Ok(Json(ImportTargetView { message_octets: state.message_octets, free_octets }))
+}
+
+/// Returns the space that is left within the quotas of the account and its domain.
+pub(super) async fn free_octets(state: &ApiState, account: &Account) -> ApiResult<Option<u64>> {
+    let quota = quota(state, account).await?;
     let mut free = Vec::new();
     if let Some(octets) = quota.account_octets {
         free.push(octets.saturating_sub(state.mail.usage(account.id).await?.octets));
@@ -57,7 +63,7 @@ pub(in crate::http) async fn target(
     if let Some(octets) = quota.domain_octets {
         free.push(octets.saturating_sub(state.mail.domain_usage(account.domain).await?));
     }
-    Ok(Json(ImportTargetView { message_octets: state.message_octets, free_octets: free.into_iter().min() }))
+    Ok(free.into_iter().min())
 }
 
 async fn quota(state: &ApiState, account: &Account) -> ApiResult<Quota> {

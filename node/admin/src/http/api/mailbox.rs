@@ -2,12 +2,13 @@
 
 use axum::Json;
 use sterna_node_api::{Empty, MailboxView, NewMailboxView, Page};
+use sterna_storage_stores::directory::Account;
 use sterna_storage_types::{Address, Error};
 
 use super::account::load_or_404;
 use crate::http::error::ApiResult;
 use crate::http::extract::{ApiJson, ApiPath};
-use crate::http::state::Context;
+use crate::http::state::{ApiState, Context};
 
 pub(in crate::http) async fn list(
     state: Context,
@@ -26,7 +27,12 @@ pub(in crate::http) async fn create(
     given: ApiJson<NewMailboxView>,
 ) -> ApiResult<Json<Empty>> {
     let account = load_or_404(&state, &address.0).await?;
-    let NewMailboxView { name, subscribe, create, import_id } = given.0;
+    create_in(&state, &account, given.0).await?;
+    Ok(Json(Empty {}))
+}
+
+pub(super) async fn create_in(state: &ApiState, account: &Account, new: NewMailboxView) -> ApiResult<()> {
+    let NewMailboxView { name, subscribe, create, import_id } = new;
     if create {
         match state.mail.create_mailbox(account.id, &name, None).await {
             Ok(_) | Err(Error::Exists(_)) => {}
@@ -40,5 +46,5 @@ pub(in crate::http) async fn create(
     if let Some(id) = import_id {
         state.mail.record_imported_folder(account.id, id.0).await?;
     }
-    Ok(Json(Empty {}))
+    Ok(())
 }

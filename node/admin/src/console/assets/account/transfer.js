@@ -7,7 +7,7 @@ import { dialog, fieldError } from '../forms.js';
 import { t } from '../i18n.js';
 import { body } from '../layout.js';
 import { button, card, choice, field } from '../ui.js';
-import { fileSource, imapSource } from './transfer/sources.js';
+import { FileSource, imapSource } from './transfer/sources.js';
 import { preview } from './transfer/steps.js';
 
 /**
@@ -56,7 +56,7 @@ function fromFiles(address) {
     submit: (given) => {
       const chosen = [...files.files, ...folder.files];
       if (!chosen.length) throw fieldError('files', t('Choose files or a folder.'));
-      return preview(fileSource(address, chosen, given.into || undefined));
+      return preview(new FileSource(address, chosen, given.into || undefined));
     },
   });
 }

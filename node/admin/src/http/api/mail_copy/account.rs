@@ -1,9 +1,9 @@
-//! An account of this server as the target of an import. It calls the handlers that `sterna import` uses.
+//! An account of this server as the target of an import. It is found by its id, because its address may
+//! change during the import.
 
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use axum::extract::State;
 use sterna_node_api::{ImportOutcomeView, MailboxView, NewMailboxView};
 use sterna_node_import::copy::{Target, Upload};
 use sterna_storage_stores::directory::Account;
@@ -13,7 +13,6 @@ use super::memory::Memory;
 use crate::http::api::mail_import::{self, ReceivedMessage};
 use crate::http::api::mailbox;
 use crate::http::error::ApiError;
-use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::ApiState;
 
 /// A failure on this server's side. All other errors of an import are those of its source.
@@ -30,8 +29,7 @@ pub(super) struct OwnAccount {
 impl OwnAccount {
     /// Returns the space that is left within the quotas.
     pub(super) async fn free_octets(&self) -> Result<Option<u64>, OwnFailure> {
-        let limits = mail_import::target(State(self.state.clone()), ApiPath(self.account.address.clone()));
-        Ok(limits.await.map_err(OwnFailure)?.0.free_octets)
+        mail_import::free_octets(&self.state, &self.account).await.map_err(OwnFailure)
     }
 }
 
@@ -42,14 +40,12 @@ impl Target for OwnAccount {
     }
 
     async fn mailboxes(&self) -> anyhow::Result<Vec<MailboxView>> {
-        let page = mailbox::list(State(self.state.clone()), ApiPath(self.account.address.clone()));
-        Ok(page.await.map_err(OwnFailure)?.0.items)
+        let mailboxes = self.state.mail.mailboxes(self.account.id).await;
+        Ok(mailboxes.map_err(|error| OwnFailure(error.into()))?.into_iter().map(MailboxView::from).collect())
     }
 
     async fn create(&self, new: NewMailboxView) -> anyhow::Result<()> {
-        let address = ApiPath(self.account.address.clone());
-        let created = mailbox::create(State(self.state.clone()), address, ApiJson(new)).await;
-        Ok(created.map(drop).map_err(OwnFailure)?)
+        Ok(mailbox::create_in(&self.state, &self.account, new).await.map_err(OwnFailure)?)
     }
 
     async fn look_up(&self, ids: &[ImportId]) -> anyhow::Result<Vec<Option<ImportId>>> {

@@ -1,8 +1,11 @@
 //! Handler that imports mail from uploaded files.
 
+use std::collections::HashSet;
+
 use axum::body::Body;
 use bytes::Bytes;
 use sterna_node_api::{ImportIdView, MailImportQuery, MailImportView, UploadView};
+use sterna_node_import::copy::Target as _;
 use sterna_node_import::mbox::{UPLOAD_ITEMS, UploadedMail};
 use sterna_node_import::text;
 use sterna_storage_stores::directory::Account;
@@ -51,8 +54,18 @@ pub(in crate::http) async fn import(
         let UploadedMail { mut source, failures, next } =
             UploadedMail::read(upload, octets, job.target.state.message_octets)?;
         let marks = if job.is_preview { source.marks() } else { Vec::new() };
+        let marks = marks.into_iter().map(ImportIdView).collect();
         let view = job.import(&mut source, into.as_ref(), failures).await?;
-        Ok(MailImportView { next, marks: marks.into_iter().map(ImportIdView).collect(), ..view })
+        let mut special_folders = Vec::new();
+        if job.is_preview && into.is_none() {
+            let mut mailboxes = job.target.mailboxes().await?;
+            mailboxes.retain(|mailbox| mailbox.special_use.is_some());
+            let special = view.folders.iter().filter(|one| mailboxes.iter().any(|to| to.name == one.mailbox));
+            let names: HashSet<&str> = special.map(|one| one.folder.as_str()).collect();
+            special_folders = source.top_folders();
+            special_folders.retain(|folder| names.contains(folder.name.as_str()));
+        }
+        Ok(MailImportView { next, marks, special_folders, ..view })
     }))
 }
 

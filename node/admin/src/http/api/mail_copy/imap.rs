@@ -35,6 +35,10 @@ impl Guard for Job {
     async fn reserve(&self, octets: usize) -> Result<(), String> {
         self.target.memory.add_to_step(octets).await.map_err(|error| error.into_view().message)
     }
+
+    fn release(&self, octets: usize) {
+        self.target.memory.take_from_step(octets);
+    }
 }
 
 /// Copies the new messages of an account on another server.

@@ -4,7 +4,10 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
+use axum::body::Body;
 use axum::http::StatusCode;
+use axum::response::IntoResponse as _;
+use futures::StreamExt as _;
 use sterna_gateway_net::budget::{self, Payer, Reservation};
 use sterna_node_api::MailImportView;
 use sterna_node_import::copy::{Import, Observer as _};
@@ -48,7 +51,7 @@ impl Job {
     ) -> ApiResult<Self> {
         let slot = state.imports.admit(payer, account.domain);
         let slot = slot.ok_or_else(|| ApiError::unavailable("too many imports are running"))?;
-        let memory = Memory::new(held, state.message_octets);
+        let memory = Memory::new(held, &state);
         let target = OwnAccount { state, account, memory };
         Ok(Self { target, is_preview, payer, copied: AtomicU64::new(0), _slot: slot })
     }
@@ -59,7 +62,8 @@ impl Job {
         F: Future<Output = anyhow::Result<MailImportView>>,
     {
         let job = Arc::new(self);
-        let watched = Arc::downgrade(&job);
+        let watched = job.clone();
+        let kept = job.clone();
         let (stop, stopped) = oneshot::channel::<()>();
         let runtime = Handle::current();
         let mut thread = tokio::task::spawn_blocking(move || {
@@ -76,21 +80,26 @@ impl Job {
                 }
             })
         });
-        progress_response(move |progress| async move {
+        let lines = progress_response(move |progress| async move {
             let _until_dropped = stop;
             loop {
                 tokio::select! {
-                    result = &mut thread => return result.map_err(ApiError::internal)?,
+                    result = &mut thread => {
+                        watched.target.memory.finish().await;
+                        return result.map_err(ApiError::internal)?;
+                    }
                     () = progress.closed() => return Err(ApiError::unavailable("the client has disconnected")),
                     () = tokio::time::sleep(PROGRESS_INTERVAL) => {
-                        let copied = watched.upgrade().map(|job| job.copied.load(Ordering::Relaxed));
-                        if let Some(copied) = copied {
-                            progress.done(copied).await;
-                        }
+                        progress.done(watched.copied.load(Ordering::Relaxed)).await;
                     }
                 }
             }
-        })
+        });
+        // The import keeps its slot and its memory until the client has read the result.
+        let keep = move |_: &Result<bytes::Bytes, axum::Error>| {
+            let _until_the_end = &kept;
+        };
+        Lines::new(lines.into_response().map(|body| Body::from_stream(body.into_data_stream().inspect(keep))))
     }
 
     fn failure(&self, error: anyhow::Error) -> ApiError {

@@ -107,61 +107,99 @@ function piecesAt(files, { file: first, resume, octets: most }) {
 }
 
 /**
- * Files with mail. They are sent in parts, and the server says where each further part begins.
- * @param {string} address
- * @param {File[]} files
- * @param {string} [into] the one folder for all messages
- * @returns {Source}
+ * One request of an upload. `earlier` counts the identical messages in the parts before it.
+ * @typedef {{pieces: Piece[], earlier: Record<string, number>, view: View, isDone?: boolean}} Part
  */
-export function fileSource(address, files, into) {
-  /** @type {{pieces: Piece[], earlier: Record<string, number>, view: View, isDone: boolean}[]} */
-  const parts = [];
-  /** @type {(pieces: Piece[], earlier: Record<string, number>, isPreview: boolean, signal: AbortSignal) => Promise<View>} */
-  const send = async (pieces, earlier, isPreview, signal) => {
-    const heads = pieces.map(({ file, resume, octets }) => ({ path: pathOf(file), file_octets: file.size, modified: file.lastModified, resume, octets }));
+
+/** @param {File[]} files */
+const octetsOf = (files) => files.reduce((sum, file) => sum + file.size, 0);
+
+/** Files with mail. They are sent in parts, and the server says where each further part begins. */
+export class FileSource {
+  /** @type {Part[]} */
+  #parts = [];
+
+  /** @type {Map<string, Schema<'SpecialFolderView'>>} */
+  #specialFolders = new Map();
+
+  /**
+   * @param {string} address
+   * @param {File[]} files
+   * @param {string} [into] the one folder for all messages
+   */
+  constructor(address, files, into) {
+    this.address = address;
+    this.files = files;
+    this.into = into;
+  }
+
+  /**
+   * @param {Pick<Part, 'pieces' | 'earlier'>} part
+   * @param {boolean} isPreview
+   * @param {AbortSignal} signal
+   */
+  async #send({ pieces, earlier }, isPreview, signal) {
+    const files = pieces.map(({ file, resume, octets }) => ({ path: pathOf(file), file_octets: file.size, modified: file.lastModified, resume, octets }));
     const slices = pieces.map(({ file, resume, octets }) => file.slice(resume?.offset ?? 0, (resume?.offset ?? 0) + octets));
     const octets = await new Blob(slices).arrayBuffer().catch(() => {
       throw new Error(t('A file has changed or cannot be read. Close the mail program, and choose the files again.'));
     });
-    const body = new Blob([JSON.stringify({ files: heads, into, earlier }), '\n', octets]);
-    return persist(() => follow('POST /accounts/{address}/import/files', { path: { address }, query: { dry_run: isPreview }, body, signal }), signal);
+    const head = { files, into: this.into, earlier, special_folders: [...this.#specialFolders.values()] };
+    const request = { path: { address: this.address }, query: { dry_run: isPreview }, body: new Blob([JSON.stringify(head), '\n', octets]), signal };
+    return persist(() => follow('POST /accounts/{address}/import/files', request), signal);
+  }
+
+  /** @type {Pass} */
+  preview = async (report, signal) => {
+    const { files } = this;
+    /** @type {Map<string, number>} */
+    const seen = new Map();
+    const total = octetsOf(files);
+    /** @type {Schema<'NextPartView'>} */
+    let place = { file: 0, resume: null, octets: PART_OCTETS };
+    while (place.file < files.length) {
+      const done = octetsOf(files.slice(0, place.file)) + (place.resume?.offset ?? 0);
+      report(done, total, t('{done} of {total}', { done: size(done), total: size(total) }));
+      const pieces = piecesAt(files, place);
+      const view = await this.#send({ pieces, earlier: {} }, true, signal);
+      const marks = view.marks.splice(0);
+      const earlier = Object.fromEntries(marks.filter((mark) => seen.has(mark)).map((mark) => [mark, seen.get(mark) ?? 0]));
+      for (const mark of marks) seen.set(mark, (seen.get(mark) ?? 0) + 1);
+      for (const folder of view.special_folders) this.#specialFolders.set(folder.name, folder);
+      this.#parts.push({ pieces, earlier, view });
+      const next = view.next ?? { file: pieces.length, resume: null, octets: PART_OCTETS };
+      place = { ...next, file: place.file + next.file };
+    }
+    await this.#revise(signal);
+    return this.#parts.map((part) => part.view);
   };
-  /** @param {File[]} some */
-  const octetsOf = (some) => some.reduce((sum, file) => sum + file.size, 0);
-  return {
-    async preview(report, signal) {
-      /**
-       * How often each message has occurred in its folder. Identical messages are all imported.
-       * @type {Map<string, number>}
-       */
-      const seen = new Map();
-      const total = octetsOf(files);
-      /** @type {Schema<'NextPartView'>} */
-      let place = { file: 0, resume: null, octets: PART_OCTETS };
-      while (place.file < files.length) {
-        const done = octetsOf(files.slice(0, place.file)) + (place.resume?.offset ?? 0);
-        report(done, total, t('{done} of {total}', { done: size(done), total: size(total) }));
-        const pieces = piecesAt(files, place);
-        let view = await send(pieces, {}, true, signal);
-        const marks = view.marks.splice(0);
-        const earlier = Object.fromEntries(marks.filter((mark) => seen.has(mark)).map((mark) => [mark, seen.get(mark) ?? 0]));
-        if (view.existed && Object.keys(earlier).length) view = await send(pieces, earlier, true, signal);
-        for (const mark of marks) seen.set(mark, (seen.get(mark) ?? 0) + 1);
-        parts.push({ pieces, earlier, view, isDone: !newMessages(view) });
-        const next = view.next ?? { file: pieces.length, resume: null, octets: PART_OCTETS };
-        place = { ...next, file: place.file + next.file };
-      }
-      return parts.map((part) => part.view);
-    },
-    async run(report, signal) {
-      const total = parts.reduce((sum, part) => sum + newMessages(part.view), 0);
-      let done = 0;
-      for (const part of parts) {
-        report(done, total);
-        done += newMessages(part.view);
-        if (!part.isDone) Object.assign(part, { view: await send(part.pieces, part.earlier, false, signal), isDone: true });
-      }
-      return parts.map((part) => part.view);
-    },
+
+  /**
+   * Repeats the previews that depend on other parts: on their identical messages, or on their special folders.
+   * @param {AbortSignal} signal
+   */
+  async #revise(signal) {
+    const { folders } = await this.#send({ pieces: [], earlier: {} }, true, signal);
+    /** @param {Schema<'ImportFolderView'>} one */
+    const isMisfiled = (one) => one.new + one.existed > 0 &&
+      folders.some((top) => `${one.folder}/`.startsWith(`${top.folder}/`) && !`${one.mailbox}/`.startsWith(`${top.mailbox}/`));
+    for (const part of this.#parts) {
+      const { view, earlier } = part;
+      if (view.folders.some(isMisfiled) || (view.existed && Object.keys(earlier).length)) part.view = await this.#send(part, true, signal);
+      part.view.folders = part.view.folders.filter((one) => one.new + one.existed);
+    }
+  }
+
+  /** @type {Pass} */
+  run = async (report, signal) => {
+    const total = this.#parts.reduce((sum, part) => sum + newMessages(part.view), 0);
+    let done = 0;
+    for (const part of this.#parts) {
+      const count = newMessages(part.view);
+      report(done, total);
+      if (count && !part.isDone) Object.assign(part, { view: await this.#send(part, false, signal), isDone: true });
+      done += count;
+    }
+    return this.#parts.map((part) => part.view);
   };
 }
