@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 
 import { MARKUP, logIn, visit, withBrowser } from './browser.mjs';
 import { DOMAIN, bob, createPeople, dan, hal } from './company.mjs';
+import { api } from './server.mjs';
 
 /** Fills in each template, and returns those whose message gets another translation. It runs in the browser. */
 async function mistranslated() {
@@ -48,4 +49,13 @@ await withBrowser(async (page) => {
   ]) assert.ok(shown.includes(text), text);
 
   assert.deepEqual(await page.evaluate(mistranslated), []);
+
+  const { schemas } = (await api('GET', '/openapi.json')).components;
+  const recorded = ['AccountView', 'AddressGroupView', 'AliasView', 'DomainView', 'FilterView', 'RoleView', 'SettingsView'];
+  const named = await page.evaluate(async () => [...(await import('/console/zh_fields.js')).chineseFields.keys()]);
+  const fields = recorded.flatMap((view) => Object.keys(schemas[view].properties));
+  assert.deepEqual(fields.filter((field) => !named.includes(field)), [], 'add these to zh_fields.js');
+  await visit(page, `#/audit?object=${bob}`);
+  await page.getByText('创建账户').click();
+  await page.getByText('配额').waitFor();
 }, { locale: 'zh-CN' });

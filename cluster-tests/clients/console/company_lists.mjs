@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { DOMAIN, ann, bob, carol, person, sendReports } from './company.mjs';
-import { api, imap, password, ports, send, url, waitFor } from './server.mjs';
+import { api, imap, ports, send, url, waitFor } from './server.mjs';
 
 const SENDER = 'orders@partner.test';
 

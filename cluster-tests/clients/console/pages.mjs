@@ -36,6 +36,10 @@ await withBrowser(async (page) => {
   const count = await tour(page, ann, [...further, ...objects], inspect);
   assert.ok(count > 30, `only ${count} pages`);
   console.log(`axe-core finds nothing on ${count} pages`);
+  await visit(page, '#/quarantine');
+  await page.getByText('A rule of the domain matches.').waitFor();
+  await visit(page, '#/audit');
+  await page.locator('summary', { hasText: 'Removes messages' }).getByText('Preview').first().waitFor();
   // No page of a user with fewer rights may request what these rights do not allow.
   await tour(page, dan, further);
   await tour(page, bob, further.slice(2));

@@ -37,7 +37,7 @@ function files(source) {
 /** Loads a module of the console that imports nothing. Node.js would take a `.js` file for CommonJS. */
 const load = (name) => import(`data:text/javascript,${encodeURIComponent(read(`node/admin/src/console/assets/${name}`))}`);
 const { chineseTemplates } = await load('zh_server.js');
-const [actions] = Object.values(await load('zh_actions.js'));
+const { chineseActions } = await load('zh_actions.js');
 
 // The API replaces the flags of the command line in the messages about an imported file.
 const replacements = [...read('node/admin/src/http/api/file_import/job.rs').matchAll(/\.replace\((".*"), (".*")\)/g)];
@@ -49,7 +49,7 @@ const isExcepted = (text, start) => (start.endsWith('…') ? text.startsWith(sta
 // Literals that differ only in the names of their values need one translation. A leading space follows a value.
 const shape = (text) => text.replace(/^ /, '{} ').replaceAll(/\{\w*(:[^}]*)?\}/g, '{}');
 const translated = new Set(Object.keys(chineseTemplates).map(shape));
-const untranslated = [...new Set(all)].filter((text) => isMessage(text) && !translated.has(shape(text)) && !(text in actions));
+const untranslated = [...new Set(all)].filter((text) => isMessage(text) && !translated.has(shape(text)) && !(text in chineseActions));
 const missing = untranslated.filter((text) => !EXCEPTIONS.some((start) => isExcepted(text, start)));
 assert.ok(all.length > 500, `only ${all.length} literals`);
 assert.ok(!missing.length, `add these to zh_server.js, or to the exceptions in server_texts.txt:\n${missing.join('\n')}\n`);

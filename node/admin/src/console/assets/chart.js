@@ -142,7 +142,7 @@ function draw({ rows, series, tick, format = number, steps = DECIMAL_STEPS, isLi
     cursor: { y: false, points: { show: false }, drag: { x: false, y: false } },
     scales: { x: { time: false, range: [-0.5, rows.length - 0.5] }, y: { range: (_, __, most) => [0, Math.max(most ?? 0, steps[0]) * 1.05] } },
     axes: [
-      { ...axis, size: 26, space: 66, incrs: [1, 2, 3, 4, 6, 8, 12], grid: { show: false }, values: (_, places) => places.map((at) => tick(rows[at])) },
+      { ...axis, size: 30, gap: 9, space: 66, incrs: [1, 2, 3, 4, 6, 8, 12], grid: { show: false }, values: (_, places) => places.map((at) => tick(rows[at])) },
       { ...axis, size: 62, space: 36, incrs: steps, grid: { stroke: css('line'), width: 1 }, values: (_, values) => values.map((one) => format(one)) },
     ],
     series: [{}, ...stacked.map((one) => one.look)],

@@ -23,7 +23,7 @@ export function translate(english, phrases) {
   if (language() === 'en' || !phrases?.length) return english;
   return phrases.map(({ key, values }) => (chinesePhrases[key] ?? key).replace(/\{(\w+)\}/g, (whole, name) => {
     const value = values[name] ?? whole;
-    return name === 'reason' ? serverText(value) : value;
+    return ['reason', 'store'].includes(name) ? serverText(value) : value;
   })).join('：');
 }
 

@@ -35,10 +35,11 @@ function notChanged(copies) {
  * @param {string} options.empty
  * @param {(domain: string, page: {after?: string, limit: number}) => Promise<Schema<'WithheldViewPage'>>} options.load
  * @param {{label: string, run: (item: Withheld) => Promise<Schema<'RecallView'>>}} options.release
+ * @param {(reason: string) => string} [options.explain] puts a reason into words
  * @param {(item: Withheld, reload: () => void) => Child} [options.buttons]
  * @param {import('./bulk.js').Action<Withheld>[]} [options.actions]
  */
-export async function withheld({ title, empty, load, release, buttons, actions = [] }) {
+export async function withheld({ title, empty, load, release, explain = String, buttons, actions = [] }) {
   const releaseOne = (/** @type {Withheld} */ item) => attempt(async () => {
     report(await release.run(item), (count) => t('Copies delivered: {count}', { count }));
     reload();
@@ -56,7 +57,7 @@ export async function withheld({ title, empty, load, release, buttons, actions =
       cell: (item) => [h('span', { class: 'break' }, readable(item.from)), h('a', { class: 'sub code', href: href(['trace', item.id]) }, item.id)],
     },
     { title: t('Recipient'), value: (item) => item.recipients.map(readable).join(', ') },
-    { title: t('Reason'), value: (item) => item.reason },
+    { title: t('Reason'), value: (item) => explain(item.reason) },
     { title: t('Kept until'), value: (item) => new Date(item.expires).toISOString(), cell: (item) => time(item.expires) },
     { title: '', cell: (item) => [button(release.label, () => releaseOne(item), 'plain'), buttons?.(item, reload)], kind: 'actions' },
   ];

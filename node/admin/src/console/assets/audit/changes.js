@@ -9,6 +9,7 @@ import { facts } from '../layout.js';
 import { readable } from '../names.js';
 import { badge, card, pages } from '../ui.js';
 import { chineseActions } from '../zh_actions.js';
+import { chineseFields } from '../zh_fields.js';
 
 /** @typedef {Schema<'AuditView'>} Entry */
 
@@ -23,7 +24,9 @@ export function actionOf({ summary }) {
  */
 export function described(entry) {
   const names = entry.objects.map(readable).join(', ');
-  return h('span', { class: 'break' }, actionOf(entry), names && [': ', h('strong', {}, names)], entry.mail_access && [' ', badge(t('Access to mail'), 'warn')]);
+  const isPreview = entry.changes.some((change) => /^\??dry_run$/.test(change.field) && change.new === 'true');
+  return h('span', { class: 'break' }, actionOf(entry), names && [': ', h('strong', {}, names)],
+    isPreview && [' ', badge(t('Preview'))], entry.mail_access && [' ', badge(t('Access to mail'), 'warn')]);
 }
 
 /** Returns the labels of the actors that are no accounts. */
@@ -37,15 +40,26 @@ export function actorOf({ actor }) {
 }
 
 /**
+ * Returns a recorded value as the page shows it.
+ * @param {string} name
+ * @param {string | null | undefined} value
+ */
+function shown(name, value) {
+  if (!value || value === '[]') return '–';
+  return name.endsWith('octets') && /^\d+$/.test(value) ? size(Number(value)) : value;
+}
+
+/**
  * Returns the old and new values of an entry, and its client.
  * @param {Entry} entry
  */
 export function details({ changes, client, program }) {
   /** @type {(change: Entry['changes'][0]) => [string, Child]} */
   const row = ({ field, old, new: present }) => {
-    const shown = (/** @type {string | null | undefined} */ value) => (value && /octets$/.test(field) && /^\d+$/.test(value) ? size(Number(value)) : value ?? '–');
+    const name = field.replace(/^[?{]|}$/g, '');
+    const label = (language() === 'zh' && chineseFields.get(name)) || name.replace(/_octets$/, '').replaceAll('_', ' ');
     // Parameters of the request, such as `?account` and `{to}`, have no old value.
-    return [field.replace(/^[?{]|}$|_octets$/g, '').replaceAll('_', ' '), /^[?{]/.test(field) ? shown(present) : `${shown(old)} → ${shown(present)}`];
+    return [label, name === field ? `${shown(name, old)} → ${shown(name, present)}` : shown(name, present)];
   };
   return facts([...changes.map(row), [t('Client'), `${client} ${program}`]]);
 }

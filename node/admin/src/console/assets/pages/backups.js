@@ -37,7 +37,7 @@ export async function show({ session, query }) {
   ];
   const last = items.at(-1);
   return [
-    head(t('Backups'), { below: h('p', { class: 'small muted code break' }, store), actions }),
+    head(t('Backups'), { below: h('p', { class: 'small muted code break' }, serverText(store)), actions }),
     failure && h('p', { class: 'message bad' }, t('The last attempt failed {time}: {reason}', { time: ago(failure.at), reason: serverText(failure.reason) })),
     last && summary(last, backups.last?.state),
     backupList(items),

@@ -5,6 +5,7 @@ import { call, follow } from '../client.js';
 import { confirm, dialog } from '../forms.js';
 import { t } from '../i18n.js';
 import { facts, head } from '../layout.js';
+import { junkReason } from '../trace/replies.js';
 import { attempt, button } from '../ui.js';
 import { withheld } from '../withheld.js';
 
@@ -17,6 +18,7 @@ export async function show({ session }) {
     empty: t('The quarantine is empty.'),
     load: (name, query) => call('GET /domains/{name}/quarantine', { path: { name }, query }),
     release: { label: t('Release'), run: ({ id, domain }) => follow('POST /quarantine/{id}/release', { path: { id }, body: { domain } }) },
+    explain: junkReason,
     buttons: (item, reload) => [
       session.role.mail_access && button(t('Show'), () => attempt(() => preview(item)), 'plain'),
       button(t('Delete'), () => askToDelete(item, reload), 'plain danger'),

@@ -92,6 +92,7 @@ function labels() {
  */
 function shown(name, value) {
   if (['report', 'report_about', 'sent_on_from'].includes(name)) return h('a', { href: href(['trace', value]) }, value);
+  if (name === 'verdict') return new Map([['accept', t('Accept')], ['junk', t('Junk')], ['refuse', t('Refuse')]]).get(value) ?? value;
   return name === 'size_octets' ? size(Number(value)) : value || '–';
 }
 

@@ -8,6 +8,7 @@ import { confirm, dialog, withProgress } from '../../forms.js';
 import { t } from '../../i18n.js';
 import { body, facts } from '../../layout.js';
 import { reloadPage } from '../../location.js';
+import { serverText } from '../../server_text.js';
 import { attempt, badge, button, card, cardTitle, checkbox, notice, table } from '../../ui.js';
 import { askToVerify } from '../../verification.js';
 
@@ -30,7 +31,7 @@ function bodiesCard({ store, away, staged, staged_octets: octets, requests }) {
   const used = requests.filter((one) => one.requests > 0);
   return card(cardTitle(t('Message bodies'), button(t('Verify'), verify)),
     body(facts([
-      [t('Stored in'), h('span', { class: 'code' }, store)],
+      [t('Stored in'), h('span', { class: 'code' }, serverText(store))],
       [t('State'), away ? badge(t('Unreachable'), 'bad') : badge(t('Reachable'), 'good')],
       [t('Not stored there yet'), `${number(staged)} (${size(octets)})`],
     ])),
