@@ -164,6 +164,7 @@ def check_bad_uploads():
         ("takeout.zip", b"PK\x03\x04", "ZIP archive"),
         ("outlook.pst", b"!BDN", "Outlook"),
         ("notes.txt", b"some text", "neither an mbox file"),
+        ("image.mbox", b"\x89PNG\r\n\x1a\n\0\0", "neither an mbox file"),
         ("wide.mbox", message("wide").decode().encode("utf-16"), "UTF-16"),
         ("large.eml", b"a: b\n\n" + b"x" * 200_000, "too large"),
         ("labels.mbox", message("labels", fields=b"X-Gmail-Labels: " + b"a," * 2000 + b"\n"), "1000 labels"),

@@ -52,7 +52,12 @@ pub(super) fn of(path: &Path, start: &[u8]) -> Option<Content> {
     } else if has_fields
         || !text.is_empty() && [".mbox", ".mbx", ".msg"].iter().any(|end| name.ends_with(end))
     {
-        unreadable("its first line does not begin with \"From \". If it is one message, add .eml to its name")
+        unreadable(match has_fields || !start.contains(&0) {
+            true => {
+                "its first line does not begin with \"From \". If it is one message, add .eml to its name"
+            }
+            false => "it is neither an mbox file nor an .eml file",
+        })
     } else {
         None
     }

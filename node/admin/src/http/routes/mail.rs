@@ -205,7 +205,7 @@ pub(super) fn whole_accounts() -> Section {
             "Connects with verified TLS to port 143 or 993 of a public address, or to an address in \
              `import.private_networks`. Progress counts the copied messages.",
         )
-        .errors("429 after many failed logins; 503 while too many imports are running."),
+        .errors("429 after many failed connections or logins; 503 while too many imports are running."),
     ];
     let introduction = "The console uses these routes. An import stops when its client disconnects. It ends with \
         the error `unavailable` after 30 minutes, or when the node shuts down. Repeat it then, on any node: no \

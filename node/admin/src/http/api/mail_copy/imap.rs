@@ -55,7 +55,7 @@ pub(in crate::http) async fn import(
     let job = Job::admit(state.0.clone(), account, caller.payer(), held, query.0.dry_run)?;
     if state.imports.counters.total(counter).await? >= IMPORT_FAILED_LOGINS {
         return Err(ApiError::locked(
-            "too many imports into this domain have failed to log in: wait for an hour",
+            "too many imports into this domain have failed to connect or log in: try again in two hours",
         ));
     }
     // The attempt counts as failed from now on, also if the client does not wait for its end.

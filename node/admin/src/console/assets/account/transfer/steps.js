@@ -1,7 +1,7 @@
 // @ts-check
 // The dialogs of an import of mail after its source is chosen: preview, progress and result.
 
-import { messageOf } from '../../client.js';
+import { call, messageOf } from '../../client.js';
 import { h } from '../../dom.js';
 import { number, size } from '../../format.js';
 import { dialog, withProgress } from '../../forms.js';
@@ -63,7 +63,7 @@ function inWords(text) {
  * @param {Summary} summary
  */
 function problems({ warnings, failed, failures }) {
-  const title = failed > failures.length ? t('The first {count} that are left out', { count: number(failures.length) }) : t('Left out');
+  const title = failed > failures.length ? t('The first {count} that are not imported', { count: number(failures.length) }) : t('Not imported');
   /** @type {[string, (one: Schema<'ImportFailureView'>) => Child, string][]} */
   const columns = [[t('File or message'), (one) => one.name, 'break'], [t('Reason'), (one) => inWords(one.reason), 'break']];
   return [
@@ -80,7 +80,7 @@ function totals({ existed, failed }, first) {
   // Otherwise a long dialog would open at its buttons.
   return h('div', { class: 'tiles', tabindex: -1, autofocus: true }, first,
     tile({ label: t('Imported before'), value: number(existed) }),
-    tile({ label: t('Left out'), value: number(failed), kind: failed ? 'bad' : undefined }));
+    tile({ label: t('Not imported'), value: number(failed), kind: failed ? 'bad' : undefined }));
 }
 
 /** @param {Summary} summary */
@@ -115,17 +115,21 @@ async function run(source) {
 
 /**
  * Reads a source, and shows what an import would do. Fails if the source cannot be read.
+ * @param {string} address
  * @param {import('./sources.js').Source} source
  */
-export async function preview(source) {
+export async function preview(address, source) {
   const summary = joined(await withProgress(t('Looking for new messages'), source.preview, t('Stop')));
-  const { count, octets, free } = summary;
+  const { count, octets, free, existed } = summary;
+  const { messages } = await call('GET /accounts/{address}', { path: { address } });
   const fits = octets <= free;
   const sizes = { size: size(octets), free: Number.isFinite(free) ? size(free) : '' };
   const below = sizes.free ? t('{size}, and {free} are free', sizes) : sizes.size;
   const content = [
     totals(summary, tile({ label: t('New messages'), value: number(count), below, kind: fits ? undefined : 'bad' })),
     !fits && h('p', { class: 'message bad' }, t('The new messages do not fit into the quota. Import less, or have the quota raised.')),
+    count > 0 && messages > existed &&
+      h('p', { class: 'message warn' }, t('This account has other mail. Only imported messages are recognized: one that was delivered here would be stored twice.')),
     !count && h('p', { class: 'message' }, t('There is nothing new to import.')),
     problems(summary),
     folderTable(summary),
