@@ -117,6 +117,29 @@ def newcomers() -> None:
     same(account("dan@new.example")["enabled"], True)
 
 
+def reused_addresses() -> None:
+    provider = Provider.of_new_customer("reuse.example")
+    ann = provider.add_user("ann")
+    provider.call(200, "PUT", ann, {"userName": "anna"})
+    assert "former address" in provider.call(409, "POST", "/Users", {"userName": "ann"})["detail"]
+    same(receivers("ann@reuse.example"), ["anna@reuse.example"])
+    api("DELETE", "/aliases/ann@reuse.example")
+    provider.add_user("ann")
+
+    # The provider keeps its leavers, and an administrator frees their addresses.
+    for name, method, rest, body in [("bob", "DELETE", "", None), ("cid", "POST", "/rename", {"address": "old@reuse.example"})]:
+        address = f"{name}@reuse.example"
+        leaver = provider.add_user(address)
+        before = account(address)["id"]
+        provider.set_active(200, leaver, False)
+        provider.call(409, "POST", "/Users", {"userName": address})
+        api(method, f"/accounts/{address}{rest}", body)
+        provider.add_user(address)
+        same([account(address)["enabled"], account(address)["id"] == before], [True, False])
+        provider.set_active(404, leaver, True)
+    same(account("old@reuse.example")["enabled"], False)
+
+
 def trusted_names() -> None:
     provider = Provider.of_new_customer("trusted.example")
     ann = provider.add_user("ann")

@@ -430,14 +430,14 @@ fn leavers_forward_no_mail_to_other_systems() {
     sync(&server);
     assert_eq!(send(&["bob"], 4), [0, 1, 1, 1, 1]);
 
-    // The domain's script notifies for a leaver too. Enabling a shared mailbox ends the pause.
+    // The domain's script notifies for the leaver as it does for boss. Enabling a shared mailbox ends the pause.
     ldap.replace_entries(&staff("userAccountControl: 514\n"));
     sync(&server);
     fs::write(&file, "require \"enotify\"; notify \"mailto:cy@far.test\";").expect("a writable folder");
     server.cli(&["sieve", "put", DOMAIN, "watch", file.to_str().expect("a path"), "--activate"]);
-    assert_eq!(send(&["bob"], 5), [0, 1, 1, 2, 1]);
+    assert_eq!(send(&["bob"], 6), [0, 1, 1, 3, 1]);
     server.cli(&["account", "set", &address("bob"), "--shared", "--enable"]);
-    assert_eq!(send(&["bob"], 8), [0, 2, 2, 3, 1]);
+    assert_eq!(send(&["bob"], 10), [0, 2, 2, 5, 1]);
 }
 
 #[test]

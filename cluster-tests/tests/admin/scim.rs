@@ -79,7 +79,7 @@ fn scim_leavers_lose_access_and_keep_mail() {
 fn scim_newcomer_never_gets_mailbox_of_leaver() {
     require!(needs::program("python3"));
     let (mut server, https) = start("");
-    run_against(&server, https, "scim_safety.py", &["newcomers"]);
+    run_against(&server, https, "scim_safety.py", &["newcomers", "reused_addresses"]);
     server.restart_with("[scim]\n", "[scim]\ntrust_user_names = [\"trusted.example\"]\n");
     run_against(&server, https, "scim_safety.py", &["trusted_names"]);
 }

@@ -63,7 +63,12 @@ impl Endpoint {
                 return Ok(resource);
             }
         };
-        if self.store.find(kind, &new.terms()[0], 2).await?.iter().any(|other| *other != resource.id) {
+        let named = self.store.find(kind, &new.terms()[0], 2).await?;
+        if let Some(other) = named.into_iter().find(|other| *other != resource.id)
+            && !(kind == ScimKind::User
+                && resource.is_new()
+                && Box::pin(self.displace_leaver(other, &new)).await?)
+        {
             let text = format!("the {} {} is in use", resource_type(kind).unique, new.unique_name());
             return Err(ScimError::in_use(text).into());
         }

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use sterna_node_provision::plan::{Action, Kind, Step};
 use sterna_node_provision::{AuditLog, Plan, Problem, ProblemKind, Provisioner, Source, Wanted};
 use sterna_node_scim::error::ScimError;
-use sterna_storage_stores::directory::Holder;
+use sterna_storage_stores::directory::{Holder, Occupant};
 use sterna_storage_types::{Address, DomainName};
 
 use super::endpoint::Endpoint;
@@ -40,6 +40,7 @@ impl Endpoint {
                 source.domains.push(domain);
             }
         }
+        Box::pin(self.check_former_addresses(&wanted)).await?;
         let plan = Box::pin(self.state.provisioner().plan(&source, wanted)).await?;
         check(&plan.problems)?;
         let steps = plan.steps();
@@ -54,6 +55,28 @@ impl Endpoint {
             }
         }
         Ok(CheckedPlan { source, plan, uses_mail_access })
+    }
+
+    /// Fails if an entry wants an address that another user had before a rename, unless that user is deleted.
+    async fn check_former_addresses(&self, wanted: &Wanted) -> Outcome<()> {
+        let directory = &self.state.directory;
+        for entry in wanted.users.iter().chain(&wanted.groups) {
+            let addresses: Vec<Address> = entry.address.iter().chain(&entry.aliases).cloned().collect();
+            for (address, occupant) in addresses.iter().zip(directory.occupants(&addresses).await?) {
+                if let Occupant::Alias { owner: Some(owner), is_former: true } = occupant
+                    && let Some(link) = directory.link_of(owner).await?
+                    && link.source == self.source.name
+                    && link.id != entry.id
+                    && !link.is_gone
+                {
+                    let text = format!(
+                        "{address} is the former address of another user, and still gets its mail: delete that alias in Sterna"
+                    );
+                    return Err(ScimError::in_use(text).into());
+                }
+            }
+        }
+        Ok(())
     }
 
     /// Fails unless the caller may change the existing accounts of a plan in this way.

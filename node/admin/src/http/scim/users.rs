@@ -118,6 +118,26 @@ impl Endpoint {
         Ok(())
     }
 
+    /// Deletes an inactive user that has the name of a new one, if an administrator has deleted its account, or has
+    /// renamed it away from the new user's address. Returns whether the name is free now.
+    pub(super) async fn displace_leaver(&self, id: ScimId, new: &Document) -> Outcome<bool> {
+        let (Some(link), holder) = self.linked(USER, id).await? else { return Ok(false) };
+        let address = self.entry(id, new).await?.address.or_else(|| self.home_address(new.unique_name()));
+        let Some(address) = address.filter(|_| !link.is_active) else { return Ok(false) };
+        let Some(user) = self.find(USER, id).await? else { return Ok(true) };
+        if let Some(holder) = holder {
+            // After a rename by the provider, the leaver's attributes have the new address.
+            let old = document(USER, &user)?;
+            let sent = self.entry(id, &old).await?.address.or_else(|| self.home_address(old.unique_name()));
+            let key = address.lookup_key();
+            if holder.address.lookup_key() == key || sent.is_none_or(|sent| sent.lookup_key() != key) {
+                return Ok(false);
+            }
+        }
+        Box::pin(self.delete_user(&user)).await?;
+        Ok(true)
+    }
+
     /// Returns whether an entry is known to be the person for which a link was stored.
     fn is_same_person(&self, link: &Link, entry: &Entry) -> bool {
         self.state.scim_trusted_names.contains(&self.home.name)
@@ -139,8 +159,8 @@ impl Endpoint {
             )
         } else if link.is_active && is_generated(&link.data) && !entry.data.is_empty() {
             format!(
-                "{address} is the account of a user with another externalId. If this is the same person, release the \
-                 account in Sterna. For a new person, delete the old account. Then repeat the request"
+                "{address} is the account of a user with another externalId. If this is the same person, an \
+                 administrator of the server must release the account. For a new person, delete the old account. Then repeat the request"
             )
         } else {
             return Ok(());
