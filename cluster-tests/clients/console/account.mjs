@@ -152,7 +152,11 @@ async function renameAndDelete(page) {
   await page.getByRole('heading', { name: renamed }).waitFor();
   await button(page, 'Suspend').click();
   await finish(page, 'Suspend');
+  await button(page.locator('.head'), 'Enable').click();
+  await page.getByText('forwarding to outside addresses starts again').waitFor();
   assert.equal((await account(renamed)).enabled, false);
+  await finish(page, 'Enable');
+  assert.equal((await account(renamed)).enabled, true);
   await button(page.locator('.head'), 'Delete').click();
   await page.getByLabel(`Type ${renamed} to confirm`).fill(renamed);
   await finish(page, 'Delete the account');

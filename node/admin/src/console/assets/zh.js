@@ -324,6 +324,8 @@ export const chinese = {
   'Empty: only the quota of the domain': '留空：仅受域名配额限制',
   'Empty: until you switch it off': '留空：直到您关闭为止',
   'Enable': '启用',
+  'Enable {name}?': '启用 {name}？',
+  'Logins work again. If the user had left, forwarding to outside addresses starts again too.': '可以再次登录。如果该用户此前已离职，向外部地址的转发也会恢复。',
   'Encoding': '编码',
   'Encrypted': '已加密',
   'Encryption': '加密',

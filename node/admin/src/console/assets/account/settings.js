@@ -8,7 +8,7 @@ import { confirm, dialog, form, sizeField, words } from '../forms.js';
 import { t } from '../i18n.js';
 import { href, reloadPage } from '../location.js';
 import { readable } from '../names.js';
-import { attempt, card, changed, checkbox, field } from '../ui.js';
+import { card, changed, checkbox, field } from '../ui.js';
 
 /**
  * A card with the settings of an account.
@@ -62,7 +62,10 @@ export function toggleSuspension({ address, enabled, shared }) {
   };
   const text = shared ? t('Its members can no longer send as it. It still receives mail.') : t('The account cannot log in. It still receives mail.');
   if (enabled) confirm({ title: t('Suspend {name}?', { name: readable(address) }), text, label: t('Suspend'), submit });
-  else attempt(submit);
+  else {
+    confirm({ title: t('Enable {name}?', { name: readable(address) }), label: t('Enable'), submit,
+      text: t('Logins work again. If the user had left, forwarding to outside addresses starts again too.') });
+  }
 }
 
 /**

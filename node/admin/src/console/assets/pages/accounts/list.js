@@ -155,7 +155,8 @@ function actions(session) {
   return [
     { label: t('Suspend'), text: t('Logins and open sessions end. Mail still arrives. Your own account is skipped.'),
       run: async (account) => call('PATCH /accounts/{address}', { path: other(account), body: { enabled: false } }) },
-    { label: t('Enable'), run: ({ address }) => call('PATCH /accounts/{address}', { path: { address }, body: { enabled: true } }) },
+    { label: t('Enable'), text: t('Logins work again. If the user had left, forwarding to outside addresses starts again too.'),
+      run: ({ address }) => call('PATCH /accounts/{address}', { path: { address }, body: { enabled: true } }) },
     { label: t('Set the quota'), fields: () => sizeField({ label: t('Quota'), name: 'quota', hint: t('Empty: no limit') }),
       run: ({ address }, { quota }) => call('PATCH /accounts/{address}', { path: { address }, body: { quota_octets: quota } }) },
     Boolean(session.role.mail_access) && { label: t('Delete'), text: t('The accounts can be restored with their mail for 14 days. Your own account is skipped.'), isFinal: true,
