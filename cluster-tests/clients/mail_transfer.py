@@ -23,6 +23,10 @@ import tempfile
 import threading
 import time
 import zipfile
+from collections.abc import Callable
+from typing import Any
+
+Json = dict[str, Any]
 
 part, password, http_port, imaps_port, binary, configuration, data, authority = sys.argv[1:]
 ADMIN, ANN, BOB = (f"{name}@example.test" for name in ("admin", "ann", "bob"))
@@ -30,7 +34,7 @@ TOKEN = {"Authorization": "Bearer " + pathlib.Path(data, "admin.token").read_tex
 SEPARATOR = b"From ann@example.org Thu Jan  1 00:00:10 1970\n"
 
 
-def request(caller, method, path, body=None):
+def request(caller: Json, method: str, path: str, body: object = None) -> http.client.HTTPResponse:
     """Returns the response, of which only the head has been read. Closing it closes the connection."""
     connection = http.client.HTTPConnection("127.0.0.1", int(http_port), timeout=180)
     octets = body if body is None or isinstance(body, bytes) else json.dumps(body)
@@ -38,59 +42,60 @@ def request(caller, method, path, body=None):
     return connection.getresponse()
 
 
-def call(caller, method, path, body=None):
+def call(caller: Json, method: str, path: str, body: object = None) -> tuple[int, Json]:
     """Returns the status, and the last line of the response."""
     with request(caller, method, path, body) as response:
         return response.status, json.loads(response.read().splitlines()[-1])
 
 
-def ok(caller, method, path, body=None):
+def ok(caller: Json, method: str, path: str, body: object = None) -> Json:
     status, reply = call(caller, method, path, body)
     assert status < 300 and "error" not in reply, f"{method} {path}: {status} {reply}"
-    return reply.get("result", reply)
+    return dict(reply.get("result", reply))
 
 
-def log_in(address):
+def log_in(address: str) -> Json:
     with request({}, "POST", "/session", {"login": address, "password": password}) as response:
         return {"Cookie": response.headers["Set-Cookie"].split(";")[0], "X-CSRF-Token": json.load(response)["csrf_token"]}
 
 
-def imap(address):
+def imap(address: str) -> imaplib.IMAP4_SSL:
     client = imaplib.IMAP4_SSL("localhost", int(imaps_port), ssl_context=ssl.create_default_context(cafile=authority))
     client.login(address, password)
     return client
 
 
-def stored(address):
+def stored(address: str) -> Json:
     """Returns the text, flags and date of the messages in each folder that has some."""
     folders = {}
     with imap(address) as client:
         for line in client.list()[1]:
+            assert isinstance(line, bytes)
             name = line.decode().split(' "/" ', 1)[1]
             if client.select(name, readonly=True)[1] != [b"0"]:
                 items = [item for item in client.fetch("1:*", "(FLAGS INTERNALDATE BODY.PEEK[])")[1] if isinstance(item, tuple)]
-                facts = [(text, sorted(imaplib.ParseFlags(head)), re.search(rb'DATE "(.*?)"', head)[1]) for head, text in items]
+                facts = [(text, sorted(imaplib.ParseFlags(head)), re.findall(rb'DATE "(.*?)"', head)) for head, text in items]
                 folders[name.strip('"')] = sorted(facts)
     return folders
 
 
-def import_by_command(address, path):
+def import_by_command(address: str, path: str) -> Json:
     command = [binary, "import", "mbox", address, path, "--json", "--config", configuration]
     done = subprocess.run(command, capture_output=True, check=False)
     assert done.stdout, done.stderr
-    return json.loads(done.stdout)
+    return dict(json.loads(done.stdout))
 
 
-def upload_body(path, content, resume=None, octets=None, **more):
+def upload_body(path: str, content: bytes, resume: Json | None = None, octets: int | None = None, **more: object) -> bytes:
     piece = content[resume["offset"] if resume else 0 :][:octets]
     file = {"path": path, "file_octets": len(content), "modified": 0, "resume": resume, "octets": len(piece)}
     return json.dumps({"files": [file], **more}).encode() + b"\n" + piece
 
 
-def upload(address, path, content, part_octets):
+def upload(address: str, path: str, content: bytes, part_octets: int) -> list[Json]:
     """Imports a file in parts of this size, and doubles a part that is too small. Returns the replies."""
     route = f"/accounts/{address}/import/files"
-    seen = collections.Counter()
+    seen: collections.Counter[str] = collections.Counter()
     replies = []
     resume = None
     octets = part_octets
@@ -106,14 +111,14 @@ def upload(address, path, content, part_octets):
         resume = following["resume"]
 
 
-def message(subject, body=b"text\n", fields=b""):
+def message(subject: str, body: bytes = b"text\n", fields: bytes = b"") -> bytes:
     return SEPARATOR + fields + b"Subject: " + subject.encode() + b"\n\n" + body + b"\n"
 
 
-def sample_files():
+def sample_files() -> dict[str, bytes]:
     chance = random.Random(45)
     unquoted = b"a line\n\n" + SEPARATOR + b"no: message\n" + b"filler\n" * 3000
-    kinds = [
+    kinds: list[Callable[[int], bytes]] = [
         lambda n: message(f"plain {n}", b"line\n" * chance.randrange(900), b"Status: RO\nX-Keywords: work\n"),
         lambda n: message(f"quoted {n}", b">From here\n\nFrom now on\nz\n", b"X-Mozilla-Status: 0005\n"),
         lambda n: message(f"removed {n}", fields=b"X-Mozilla-Status: 0008\n"),
@@ -134,7 +139,7 @@ def sample_files():
     }
 
 
-def check_upload():
+def check_upload() -> None:
     files = sample_files()
     replies = [reply for path, content in files.items() for reply in upload(ANN, path, content, 9000)]
     assert len(replies) > 30, len(replies)
@@ -158,7 +163,7 @@ def check_upload():
     check_bad_uploads()
 
 
-def check_bad_uploads():
+def check_bad_uploads() -> None:
     route = f"/accounts/{ADMIN}/import/files"
     for path, content, cause in [
         ("takeout.zip", b"PK\x03\x04", "ZIP archive"),
@@ -182,7 +187,7 @@ def check_bad_uploads():
     assert stored(ADMIN) == {}
 
 
-def check_export():
+def check_export() -> None:
     texts = [
         b"Subject: quotes\r\n\r\n\r\n" + SEPARATOR[:-1] + b"\r\nno: message\r\n>From x\r\n\r\n",
         b"Subject: binary\r\nContent-Type: image/png\r\nContent-Transfer-Encoding: binary\r\n\r\n\x89PNG\r\n\xff\r\n",
@@ -194,7 +199,7 @@ def check_export():
                 assert client.append(folder, flags, '"05-Mar-2021 10:00:00 +0000"', text)[0] == "OK"
     ann = log_in(ANN)
 
-    def export(query=""):
+    def export(query: str = "") -> bytes:
         with request(ann, "GET", f"/accounts/{ANN}/export{query}") as response:
             return response.read()
 
@@ -222,7 +227,7 @@ def check_export():
     check_end_of_session(ann)
 
 
-def check_end_of_session(ann):
+def check_end_of_session(ann: Json) -> None:
     """Logs out during a download that is larger than the buffers of its connection."""
     with imap(ANN) as client:
         for folder in ("Bulk/a", "Bulk/b"):
@@ -242,11 +247,11 @@ def check_end_of_session(ann):
             raise AssertionError("the download is complete")
 
 
-def source(port, **more):
+def source(port: int, **more: object) -> Json:
     return {"host": "127.0.0.1", "port": port, "login": BOB, "password": password, **more}
 
 
-def check_rights():
+def check_rights() -> None:
     ok(TOKEN, "POST", "/domains", {"name": "other.test"})
     for address, role in [("eve@other.test", {"domains": ["other.test"]}), ("help@example.test", None)]:
         ok(TOKEN, "POST", "/accounts", {"address": address, "password": password})
@@ -280,7 +285,7 @@ def check_rights():
     assert sorted((entry["actor"], bool(entry.get("mail_access"))) for entry in entries) == [(ADMIN, True), (ANN, False)], entries
 
 
-def flood(listener):
+def flood(listener: socket.socket) -> None:
     """Answers the first command with responses, until the connection closes or 64 MB are sent."""
     with listener.accept()[0] as connection, contextlib.suppress(OSError):
         connection.sendall(b"* OK\r\n")
@@ -288,13 +293,13 @@ def flood(listener):
             connection.sendall(b"* " + b"x" * 64_000 + b"\r\n")
 
 
-def check_limits():
+def check_limits() -> None:
     ok(TOKEN, "PUT", f"/accounts/{ADMIN}/role", {"domains": ["example.test"]})
     admin = log_in(ADMIN)
     route = f"/accounts/{ANN}/import/imap"
 
-    def failure(body):
-        return call(admin, "POST", route, body)[1]["error"]["message"]
+    def failure(body: Json) -> str:
+        return str(call(admin, "POST", route, body)[1]["error"]["message"])
 
     own = source(int(imaps_port), host="localhost")
     assert "refused the login" in failure({**own, "password": "a wrong password"})
