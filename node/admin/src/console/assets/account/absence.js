@@ -71,12 +71,14 @@ export function absence(address, filter) {
  * @param {Schema<'AccountView'>} account
  * @param {Schema<'FilterView'>} filter
  */
-export function forwarding({ address, forward }, filter) {
+export function forwarding({ address, enabled, forward }, filter) {
   const { forwarding: { to, keep_copy: keepsCopy }, external_forwarding: isOpen } = filter;
   const input = h('textarea', { name: 'to', rows: 3, value: to.join('\n'), autocapitalize: 'none', spellcheck: 'false' });
   const content = [
     forward.length > 0 && h('p', { class: 'message' }, t('An administrator forwards this mail to {names}.', { names: forward.join(', ') })),
-    !isOpen && h('p', { class: 'message warn' }, t('The domain allows forwarding only to its own addresses.')),
+    !isOpen && h('p', { class: 'message warn' }, enabled
+      ? t('The domain allows forwarding only to its own addresses.')
+      : t('This suspended account forwards no mail to other systems.')),
     field(t('Forward all mail to'), input, t('One address on each line. Junk is not forwarded.')),
     checkbox(t('Keep a copy of forwarded mail'), 'keep_copy', keepsCopy || !to.length),
   ];
