@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Once};
 use std::time::Duration;
 
 use anyhow::Context;
@@ -88,6 +88,8 @@ pub struct ClusterNode {
     /// Tracks which data formats all nodes can read.
     formats: CommonFormat,
     pub(super) drain: Drain,
+    /// Starts the task that follows rotations of the cluster key.
+    pub(super) key_follower: Once,
 }
 
 impl ClusterNode {
@@ -128,6 +130,7 @@ impl ClusterNode {
         let roster = Roster::new(Database::shared(engines.config.clone(), formats.clone()), key.clone());
 
         let membership = Self {
+            key_follower: Once::new(),
             identity,
             address,
             site: site(config),

@@ -33,7 +33,10 @@ impl ClusterNode {
     /// first. There is no timeout, so the call does not return while a group lacks a quorum.
     pub async fn wait_for_quorum(&self) -> anyhow::Result<()> {
         let node = self.identity.node;
-        self.drain.spawn_until_shutdown(Box::pin(self.key_distribution().follow()));
+        // A failed call may be repeated.
+        self.key_follower.call_once(|| {
+            self.drain.spawn_until_shutdown(Box::pin(self.key_distribution().follow()));
+        });
         // First ask all other nodes whether this node was removed from the cluster. This node cannot wait for
         // a quorum to learn of its removal: if most of the voters that it knows were removed too, it may
         // never reach a quorum.

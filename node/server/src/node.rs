@@ -19,7 +19,7 @@ use sterna_gateway_net::dns::Resolver;
 use sterna_node_admin::acme::Acme;
 use sterna_node_admin::backups::{self, BackupService};
 use sterna_node_admin::metrics;
-use sterna_node_cluster::readiness::Readiness;
+use sterna_node_cluster::readiness::{Readiness, STORES_CHECK_INTERVAL};
 use sterna_node_cluster::region_merge::RegionMerge;
 use sterna_node_cluster::stores::{Metadata, Stores};
 use sterna_node_cluster::{ClusterNode, Restart, formation};
@@ -31,6 +31,7 @@ use sterna_storage_kv::shards::{Duty, WorkSharing};
 use sterna_storage_stores::auxiliary::counters::SharedCounters;
 use sterna_storage_stores::auxiliary::statistics::StatisticsStore;
 use sterna_storage_stores::auxiliary::trace::TraceStore;
+use sterna_storage_types::Error;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -62,6 +63,11 @@ struct NodeStart<'c> {
     cluster: Option<Arc<ClusterNode>>,
     sessions: SessionResources,
     clients: Arc<ClientAdmission>,
+}
+
+/// Returns whether an error may come from a database that cannot be reached.
+fn is_outage(error: &anyhow::Error) -> bool {
+    matches!(error.downcast_ref(), Some(Error::Unavailable(_) | Error::CommitUnknown))
 }
 
 /// Signals from the operator. The handlers are installed before the stores open, because opening may take a
@@ -196,7 +202,7 @@ impl NodeStart<'_> {
             None => None,
         };
         let opened = tokio::select! {
-            opened = self.open_stores(early.is_none()) => Some(opened?),
+            opened = self.await_stores(early.is_some()) => Some(opened?),
             reason = restart_required(self.cluster.as_ref()) => {
                 if reason.is::<Restart>() {
                     self.shut_down(early).await;
@@ -305,6 +311,20 @@ impl NodeStart<'_> {
     fn backup_parts(&self) -> Option<BackupParts<'_>> {
         let Self { config, cluster, sessions, clients } = self;
         cluster.as_ref().map(|cluster| BackupParts { config, cluster, sessions, clients })
+    }
+
+    /// Opens the stores. A node whose backup MX `is_accepting` already must outlast a loss of the primary region
+    /// during that time, so it tries again.
+    async fn await_stores(&self, is_accepting: bool) -> anyhow::Result<(Stores, Option<BackupRegion>)> {
+        loop {
+            match Box::pin(self.open_stores(!is_accepting)).await {
+                Err(error) if is_accepting && is_outage(&error) => {
+                    tracing::warn!(error = format!("{error:#}"), "cannot open the stores, will retry");
+                }
+                opened => return opened,
+            }
+            tokio::time::sleep(STORES_CHECK_INTERVAL).await;
+        }
     }
 
     /// Opens the stores. Also starts the backup MX if `may_be_backup` is set and this node is in a backup
