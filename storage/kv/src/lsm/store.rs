@@ -16,7 +16,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use bytes::Bytes;
-use lsm_tree::config::{BlockSizePolicy, CompressionPolicy};
+use lsm_tree::config::{BlockSizePolicy, CompressionPolicy, PinningPolicy};
 use lsm_tree::{AbstractTree, AnyTree, Cache, CompressionType, Guard, SequenceNumberCounter};
 use parking_lot::{Mutex, RwLock};
 use sterna_storage_types::{Error, Result};
@@ -61,6 +61,9 @@ pub struct TreeConfig {
 impl TreeConfig {
     fn apply(self, config: lsm_tree::Config) -> lsm_tree::Config {
         let config = config.use_cache(Arc::new(Cache::with_capacity_bytes(self.cache_octets)));
+        // The filter of a table with millions of short keys is too large for a shard of the cache, so each lookup would
+        // read it from the disk. Large trees have partitioned filters in their lower levels, which stay in the cache.
+        let config = config.filter_block_pinning_policy(PinningPolicy::all(true));
         if !self.compresses {
             return config.data_block_compression_policy(CompressionPolicy::disabled());
         }
