@@ -1,4 +1,4 @@
-//! Statistics, webhooks and the index of accounts, whose keys lie in several stripes.
+//! Statistics, webhooks and the index of accounts, with keys in several stripes.
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;

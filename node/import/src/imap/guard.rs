@@ -1,4 +1,4 @@
-//! Restricts an import that a node runs for a user, who may have chosen a hostile server.
+//! Restricts an import that a node runs for a user. The source may be a hostile server.
 
 use std::fmt;
 use std::net::SocketAddr;
