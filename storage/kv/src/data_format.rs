@@ -83,8 +83,10 @@ impl DataFormat {
     pub const DOMAIN_SHARDS: Self = Self(10);
     /// Roles can have parts from identity providers, which do not apply to every login.
     pub const PROVIDER_ROLES: Self = Self(10);
+    /// What was revoked, recalled or cancelled is recorded, so that no merge or restore brings it back.
+    pub const LASTING_REVOCATIONS: Self = Self(11);
     /// Highest format that this release reads.
-    pub const CURRENT: Self = Self::LOGIN_NETWORKS;
+    pub const CURRENT: Self = Self::LASTING_REVOCATIONS;
 
     /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
     pub fn octet(self) -> u8 {
