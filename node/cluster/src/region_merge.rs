@@ -10,6 +10,7 @@ use sterna_gateway_delivery::trace::Trace;
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_stores::bodies::objects::ExpectedOwner;
 use sterna_storage_stores::directory::Account;
+use sterna_storage_stores::merge::Unmerged;
 use sterna_storage_transfer::standby::{
     AccountMerge, FormerPrimary, MergedMailbox, Refill, Standbys, refill,
 };
@@ -52,6 +53,8 @@ pub struct MergeReport {
     pub queue: MergedQueue,
     /// Objects of older messages that the standby had not copied. A dry run does not look for them.
     pub objects: Refill,
+    /// Everything else that stays in the former primary region.
+    pub unmerged: Vec<Unmerged>,
 }
 
 impl RegionMerge {
@@ -100,7 +103,7 @@ impl RegionMerge {
         for data in unmerged(&self.0.config.server.data)? {
             config.server.data.clone_from(&data);
             if recovery_state(&config).await?.iter().all(|(_, state)| !state.voters.is_empty()) {
-                let MergeReport { mailboxes, missing, queue, objects } =
+                let MergeReport { mailboxes, missing, queue, objects, .. } =
                     self.run(&data, false, &|_| {}).await?;
                 let failed = queue.failed
                     + objects.failed

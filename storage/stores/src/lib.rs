@@ -6,6 +6,7 @@ pub mod auxiliary;
 pub mod bodies;
 pub mod directory;
 pub mod mailstore;
+pub mod merge;
 pub mod metrics;
 mod object_keys;
 pub mod queue;

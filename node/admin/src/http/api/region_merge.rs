@@ -46,7 +46,7 @@ pub(in crate::http) async fn run(state: Context, query: ApiQuery<MergeQuery>) ->
 }
 
 fn view(report: MergeReport) -> MergeView {
-    let MergeReport { mailboxes, missing, queue, objects } = report;
+    let MergeReport { mailboxes, missing, queue, objects, .. } = report;
     let mut messages = MergedCountsView { failed: objects.failed, ..MergedCountsView::default() };
     let mailboxes = mailboxes.into_iter().map(|(account, mailbox)| {
         let counts = MergedCountsView { new: mailbox.new, known: mailbox.known, failed: mailbox.failed };
