@@ -92,6 +92,29 @@ fn blocked_senders_apply_to_submitted_mail() {
 }
 
 #[test]
+fn blocked_sender_is_recognized_behind_encoded_name() {
+    let names = NameServer::start();
+    let server = start(&names, &["ann"]);
+    server.cli(&["spam", "block", &address("ann"), "a@shop.test"]);
+    let authors = [
+        "=?utf-8?q?J=C3=BCrgen?= <a@shop.test>",
+        "=?utf-8?q?M=C3=BCller,_Hans?= <a@shop.test>",
+        "a@shop.test (=?utf-8?b?5byg5LiJ?=)",
+        "a@shop.test, a@shop.test",
+    ];
+    for author in authors {
+        let mut wire = mail::greet(&server);
+        wire.ask("MAIL FROM:<bounces@shop.test>", "250");
+        wire.ask(&format!("RCPT TO:<{}>", address("ann")), "250");
+        wire.ask("DATA", "354");
+        wire.ask(&format!("From: {author}\r\nSubject: x\r\n\r\nHello.\r\n."), "250");
+        assert_eq!(mail::count(&server, "ann"), 0, "{author}");
+    }
+    let status = mail::command(&mut mail::log_in(&server, "ann"), "STATUS Junk (MESSAGES)").concat();
+    assert!(status.contains("MESSAGES 4"), "{status}");
+}
+
+#[test]
 fn moves_teach_and_moves_back_unteach() {
     let names = NameServer::start();
     let server = start(&names, &["ann", "bob"]);

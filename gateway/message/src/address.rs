@@ -3,6 +3,7 @@
 //! commas. Encoded words are not decoded.
 
 use std::borrow::Cow;
+use std::collections::HashSet;
 
 use sterna_storage_types as types;
 
@@ -69,7 +70,12 @@ pub fn parse_all_readings(value: &[u8]) -> Vec<HeaderAddress<'static>> {
     let mut list = parse(value);
     if memchr::memmem::find(value, b"=?").is_some() {
         let is_whole = |entry: &HeaderAddress<'_>| entry.host.as_ref().is_some_and(|host| !host.is_empty());
-        list.extend(read(value, false).into_iter().filter(is_whole));
+        let key = |entry: &HeaderAddress<'_>| {
+            [&entry.mailbox, &entry.host].map(|part| part.as_deref().map(<[u8]>::to_vec))
+        };
+        let known: HashSet<_> = list.iter().map(key).collect();
+        let is_new = |entry: &HeaderAddress<'_>| is_whole(entry) && !known.contains(&key(entry));
+        list.extend(read(value, false).into_iter().filter(is_new));
     }
     list
 }

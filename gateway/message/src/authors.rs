@@ -76,6 +76,6 @@ mod tests {
         );
         assert_eq!(authors(b"From: Ann\r\n\r\n").from.len(), 1);
         let comma = authors(b"From: =?utf-8?q?M=C3=BCller,_Hans?= <h@x>\r\n\r\n");
-        assert!(texts(&comma.from).iter().all(|address| address == "h@x"));
+        assert_eq!(texts(&comma.from), ["h@x"]);
     }
 }

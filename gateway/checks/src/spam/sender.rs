@@ -2,6 +2,7 @@
 
 use std::net::IpAddr;
 
+use sterna_gateway_message::address::HeaderAddress;
 use sterna_gateway_message::{authors, header, references};
 use sterna_storage_stores::spam::Mark;
 use sterna_storage_types::Address;
@@ -29,10 +30,10 @@ pub struct Sender {
 impl Sender {
     /// Returns what a header says, before any check.
     pub fn claimed(section: &[u8]) -> Self {
-        let author = match &authors::authors(section).from[..] {
-            [only] => only.to_address(),
-            _ => None,
-        };
+        let from = authors::authors(section).from;
+        let mut addresses = from.iter().map(HeaderAddress::to_address);
+        let first = addresses.next().flatten();
+        let author = first.filter(|first| addresses.all(|other| other.as_ref() == Some(first)));
         let referenced = |name| {
             let field = header::fields(section).find(|field| field.is(name));
             field.into_iter().flat_map(|field| references::message_ids(field.value).take(REFERENCES))
