@@ -148,3 +148,24 @@ fn bogus_signature_does_not_suppress_footer() {
         assert_eq!(decoded(&server, "1").contains(FOOTER), has_footer, "{value}");
     }
 }
+
+#[test]
+fn footer_changes_no_file() {
+    let names = NameServer::start();
+    let server = start(&names);
+    let files = [
+        "Content-Type: text/plain; name=\"orders.csv\"",
+        "Content-Type: text/html\r\nContent-Disposition: inline; filename=report.html",
+        "Content-Type: text/plain; name*0=orders; name*1=.csv",
+    ];
+    for fields in files {
+        let part = format!("{fields}\r\n\r\n1;2;3\r\n");
+        let within =
+            |kind| format!("Content-Type: multipart/{kind}; boundary=m\r\n\r\n--m\r\n{part}--m--\r\n");
+        for message in [part.clone(), within("mixed"), within("alternative"), within("related")] {
+            let copy = sent(&server, CUSTOMER, &message);
+            let body = message.split_once("\r\n\r\n").expect("a body").1;
+            assert!(copy.ends_with(&format!("\r\n\r\n{body}")), "{copy}");
+        }
+    }
+}

@@ -83,10 +83,10 @@ fn is_protected(structure: &Structure<'_>) -> bool {
 }
 
 /// Adds the parts that a mail program shows as the last text of the part at `index`. The parser limits the
-/// depth.
+/// depth. A text with a file name is a file, also if it is shown inline.
 fn find_texts(structure: &Structure<'_>, index: usize, texts: &mut Vec<usize>) {
     let part = &structure.parts()[index];
-    if part.is_attachment() {
+    if part.is_attachment() || has_file_name(part) {
         return;
     }
     let shown = match part.kind {
@@ -103,16 +103,14 @@ fn find_texts(structure: &Structure<'_>, index: usize, texts: &mut Vec<usize>) {
     structure.children(index).take(shown).for_each(|child| find_texts(structure, child, texts));
 }
 
-/// Adds the last text among the children of a part. A file that is shown inline is no text, unless it comes first.
+/// Adds the last text among the children of a part.
 fn find_last_text(structure: &Structure<'_>, index: usize, texts: &mut Vec<usize>) {
     let start = texts.len();
     for child in structure.children(index) {
-        if child == index + 1 || !has_file_name(&structure.parts()[child]) {
-            let end = texts.len();
-            find_texts(structure, child, texts);
-            if texts.len() > end {
-                texts.drain(start..end);
-            }
+        let end = texts.len();
+        find_texts(structure, child, texts);
+        if texts.len() > end {
+            texts.drain(start..end);
         }
     }
 }
