@@ -7,6 +7,7 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::jmap_client::JmapClient;
 use sterna_cluster_tests::programs::run_with;
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
+use sterna_cluster_tests::worst_cases::delivery::log_in;
 
 use crate::support::mail;
 use crate::support::spam::{
@@ -112,6 +113,35 @@ fn blocked_sender_is_recognized_behind_encoded_name() {
     }
     let status = mail::command(&mut mail::log_in(&server, "ann"), "STATUS Junk (MESSAGES)").concat();
     assert!(status.contains("MESSAGES 4"), "{status}");
+}
+
+#[test]
+fn submitted_results_give_no_bad_name() {
+    let names = NameServer::start();
+    let server = start(&names, &["ann"]);
+    let eve = "eve@other.test";
+    server.cli(&["domain", "add", "other.test"]);
+    let mut add = server.command(&["account", "add", eve, "--password-stdin"]);
+    run_with(&mut add, format!("{PASSWORD}\n").as_bytes()).succeeded();
+    for number in 0..2 {
+        let mut wire = log_in(&server, eve).expect("a login");
+        wire.ask(&format!("MAIL FROM:<{eve}>"), "250");
+        wire.ask(&format!("RCPT TO:<{}>", address("ann")), "250");
+        wire.ask("DATA", "354");
+        let forged = "Authentication-Results: mx.far.test; dmarc=pass header.from=signed.test";
+        let fields = format!("{forged}\r\nResent-From: {eve}\r\nFrom: boss@signed.test");
+        wire.ask(&format!("{fields}\r\n\r\n{}\r\n.", text(OFFERS, number)), "250");
+    }
+    // Real junk of another address shows when the node has learned from these moves.
+    for number in 2..4 {
+        send(&server, "spammer@signed.test", &["ann"], &format!("\r\n{}", text(OFFERS, number)));
+    }
+    mail::wait_for_messages(&server, "ann", 4);
+    imap(&server, "ann", &["SELECT INBOX", "MOVE 1:4 Junk"]);
+    await_status(&server, "ann", &json!({ "junk": 4 }));
+    await_reason(&server, "spammer@signed.test", "ann", &body(OFFICE), "junk-address");
+    let filed = send(&server, "boss@signed.test", &["ann"], &body(OFFICE)).filed(&server, "ann");
+    assert!(!filed.is_junk && !filed.status.contains("junk-"), "{filed:?}");
 }
 
 #[test]

@@ -74,7 +74,7 @@ fn value(text: &str) -> String {
 }
 
 /// Removes Authentication-Results fields that claim to be from this server (RFC 8601 §5).
-pub(super) fn remove_forged(message: &mut Vec<u8>, names: &[DomainName]) {
+pub fn remove_forged(message: &mut Vec<u8>, names: &[DomainName]) {
     let section = &message[..header::length(message)];
     let is_forged =
         |field: &header::Field<'_>| field.is("Authentication-Results") && is_from(field.value, names);

@@ -35,6 +35,7 @@ pub mod filters;
 pub use domain_names::is_same_or_below;
 pub use domain_verdicts::DOMAIN_VERDICTS;
 pub use gather::MessageToCheck;
+pub use header_fields::remove_forged as remove_forged_results;
 pub use judge::{Judge, Judged};
 pub use observation::{Disposition, Observation, ObservedMessage};
 pub use policy::{FailureAction, ListedAction, PolicyConfig};

@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use sterna_gateway_message::address::HeaderAddress;
 use sterna_gateway_message::{authors, header, references};
 use sterna_storage_stores::spam::Mark;
-use sterna_storage_types::Address;
+use sterna_storage_types::{Address, QueueId};
 
 use crate::domain_names::is_same_or_below;
 
@@ -43,7 +43,8 @@ impl Sender {
     }
 
     /// Returns the sender of a delivered message. The topmost Authentication-Results field is from the server
-    /// that has delivered it: this one, or the one from which it was imported (RFC 8601 §4.1).
+    /// that has delivered it: this one, or the one from which it was imported (RFC 8601 §4.1). A submitted
+    /// message has no such field of this server, so all that it has are its sender's.
     pub(super) fn of_stored(section: &[u8]) -> Self {
         let mut sender = Self::claimed(section);
         let text = |name| {
@@ -51,6 +52,9 @@ impl Sender {
             field.map(|field| String::from_utf8_lossy(&field.text()).into_owned()).unwrap_or_default()
         };
         sender.envelope = text("Return-Path").trim_matches(['<', '>']).parse().ok();
+        if is_submitted(section) {
+            return sender;
+        }
         for result in text("Authentication-Results").to_ascii_lowercase().split(';') {
             let property = |name| result.split_whitespace().find_map(|word| word.strip_prefix(name));
             if let Some(client) = property("policy.iprev=") {
@@ -86,6 +90,20 @@ impl Sender {
         };
         [author.map(address_mark), author.map(domain_mark), self.client.map(network)]
     }
+}
+
+/// Returns whether the topmost Received field is the one that this server writes for submitted mail, which names no
+/// client.
+fn is_submitted(section: &[u8]) -> bool {
+    let Some(field) = header::fields(section).find(|field| field.is("Received")) else { return false };
+    let text = String::from_utf8_lossy(field.value);
+    let words: Vec<&str> = text
+        .split(|one: char| one.is_whitespace() || one == ';')
+        .filter(|word| !word.is_empty())
+        .take(6)
+        .collect();
+    let ["by", _, "with", protocol, "id", id] = words[..] else { return false };
+    (protocol == "HTTP" || protocol.ends_with('A')) && id.parse::<QueueId>().is_ok()
 }
 
 pub(super) fn address_mark(address: &Address) -> Mark {

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use futures::FutureExt;
-use sterna_gateway_checks::PolicyConfig;
 use sterna_gateway_checks::filters::milter::{MilterClient, MilterSession, Milters};
 use sterna_gateway_checks::spam::{Advisor, Intake};
+use sterna_gateway_checks::{PolicyConfig, remove_forged_results};
 use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanisms, NextChallenge, Proof};
 use sterna_gateway_login::session_validity::{self, SessionValidity};
 use sterna_gateway_login::{Authenticator, LoginError, Protocol};
@@ -382,6 +382,7 @@ impl SubmissionPolicy {
             let is_confirmed = !author.names_other_domain;
             blocked_senders::apply(advisor, &self.shared.policy, is_confirmed, &mut message).boxed().await;
         }
+        remove_forged_results(&mut message.octets, std::slice::from_ref(self.shared.recipients.host()));
         apply_cleanup(&mut message, &self.host);
         Box::pin(footer::add(directory, author.address.domain(), &mut message)).await?;
         encode(&mut message).await?;
