@@ -214,3 +214,28 @@ fn cancellation_on_other_node_excludes_delivery() {
     assert!((1..=MESSAGES).contains(&delivered));
     assert_eq!(mail::count(&cluster.nodes[2], "bob"), delivered);
 }
+
+#[test]
+fn status_confirms_no_guessed_forward() {
+    require!(needs::program("smtp-sink"));
+    let names = NameServer::start();
+    let port = free_port();
+    let home = loopback_address();
+    names.add_address("home.test", home);
+    let sink = Sink::accepting(home, port);
+    let server = outbound::server(&names, port);
+    let victim = "vic@other.test";
+    server.cli(&["domain", "add", "other.test"]);
+    server.cli(&["alias", "add", victim, "right@home.test"]);
+    let ann = client(&server, "ann");
+    for to in [[victim, "right@home.test", "wrong@home.test"], ["right@home.test", "wrong@home.test", victim]]
+    {
+        let id = create_id(&ann, KIND, with_envelope(&submission(&ann, FIELDS), ANN, Value::Null, &to));
+        to.iter().for_each(|to| wait_for_status(&ann, &id, to, "unknown", "250 "));
+        let status = get(&ann, KIND, &id)["deliveryStatus"].take();
+        assert_eq!(status["right@home.test"], status["wrong@home.test"]);
+        assert!(status[victim]["smtpReply"].to_string().contains("Passed on"), "{status}");
+    }
+    let reached: usize = sink.each_message().map(|message| message.matches("X-Rcpt-Args:").count()).sum();
+    assert_eq!(reached, 6);
+}

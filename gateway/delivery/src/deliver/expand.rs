@@ -27,7 +27,13 @@ pub struct ResolvedRecipient {
     pub groups: Vec<Arc<AddressGroup>>,
     /// The entries of `remote_addresses` that are forwards to other systems.
     pub external: ExternalForwards,
+    /// Set to the domain of the address if the sender must not learn where it forwards to. Its external targets
+    /// then stay apart from equal addresses that the sender has named, whose status would otherwise confirm a guess.
+    pub private_to: Option<DomainId>,
 }
+
+/// Identifies a remote recipient: its address, and [`ResolvedRecipient::private_to`] if it is a private target.
+pub type RemoteKey<'a> = (&'a SmtpAddress, Option<DomainId>);
 
 impl ResolvedRecipient {
     /// Creates the resolved recipient for a remote address.
@@ -40,7 +46,17 @@ impl ResolvedRecipient {
             accounts: Vec::new(),
             groups: Vec::new(),
             external: ExternalForwards::default(),
+            private_to: None,
         }
+    }
+
+    /// Returns the key of each of `remote_addresses`.
+    pub fn remote_keys(&self) -> impl Iterator<Item = RemoteKey<'_>> {
+        let private = self.external.addresses.iter().filter(|_| self.private_to.is_some());
+        let private: HashSet<SmtpAddress> = private.map(SmtpAddress::from).collect();
+        self.remote_addresses
+            .iter()
+            .map(move |address| (address, self.private_to.filter(|_| private.contains(address))))
     }
 
     /// Returns whether the address forwards mail, to other systems or to the members of a group.
@@ -74,11 +90,12 @@ impl ResolvedRecipient {
             remote_addresses,
             groups: Vec::new(),
             external: ExternalForwards::default(),
+            private_to: None,
         }
     }
 }
 
-/// Returns each account and each remote address once, in order. Each recipient takes its ORCPT and NOTIFY
+/// Returns each account and each remote key once, in order. Each recipient takes its ORCPT and NOTIFY
 /// from the first RCPT that resolves to that recipient.
 pub fn expand(wanted: &[ResolvedRecipient], now: Timestamp) -> Vec<Recipient> {
     let mut accounts = HashSet::new();
@@ -94,23 +111,31 @@ pub fn expand(wanted: &[ResolvedRecipient], now: Timestamp) -> Vec<Recipient> {
             let target = DeliveryTarget::Local { account: account.id, domain: account.domain };
             recipients.push(with_dsn_options(Recipient::new(one.address.clone(), target, now)));
         }
-        for address in one.remote_addresses.iter().filter(|address| elsewhere.insert((*address).clone())) {
+        for (address, _) in one.remote_keys().filter(|key| elsewhere.insert(*key)) {
             recipients.push(with_dsn_options(Recipient::new(address.clone(), DeliveryTarget::Remote, now)));
         }
     }
     recipients
 }
 
-/// Returns, for each RCPT address that forwards mail, the positions of its remote targets in `recipients`.
-pub fn forwards(wanted: &[ResolvedRecipient], recipients: &[Recipient]) -> Vec<Forward> {
+/// Returns the position of each remote recipient in `recipients`, which [`expand`] has made of `wanted`.
+pub fn remote_positions<'a>(
+    wanted: &'a [ResolvedRecipient],
+    recipients: &[Recipient],
+) -> HashMap<RemoteKey<'a>, u32> {
+    let mut seen = HashSet::new();
+    let keys = wanted.iter().flat_map(ResolvedRecipient::remote_keys).filter(|key| seen.insert(*key));
     let remote =
         recipients.iter().zip(0..).filter(|(recipient, _)| recipient.target == DeliveryTarget::Remote);
-    let mut positions: HashMap<&SmtpAddress, u32> =
-        remote.map(|(recipient, position)| (&recipient.address, position)).collect();
-    let forward = |one: &ResolvedRecipient| {
+    keys.zip(remote.map(|(_, position)| position)).collect()
+}
+
+/// Returns, for each RCPT address that forwards mail, the positions of its remote targets in `recipients`.
+pub fn forwards<'a>(wanted: &'a [ResolvedRecipient], recipients: &[Recipient]) -> Vec<Forward> {
+    let mut positions = remote_positions(wanted, recipients);
+    let forward = |one: &'a ResolvedRecipient| {
         // As in `expand`, a remote address is attributed to the first RCPT that resolves to it.
-        let own =
-            one.remote_addresses.iter().filter_map(|address| Some((address, positions.remove(address)?)));
+        let own = one.remote_keys().filter_map(|key| Some((key.0, positions.remove(&key)?)));
         let recipients: Vec<u32> =
             own.filter(|(address, _)| **address != one.address).map(|(_, position)| position).collect();
         (!recipients.is_empty()).then(|| Forward { address: one.address.clone(), recipients })

@@ -66,6 +66,7 @@ pub(super) async fn counted_recipients(
         }
     }
     let remote = envelope.recipients.iter().filter(|one| one.target == DeliveryTarget::Remote);
-    let count = remote.filter(|one| counted.contains(&one.address) && !groups.contains(&one.address)).count();
+    // An address counts once, although it may also be the private target of a forward.
+    let count = remote.filter(|one| counted.remove(&one.address) && !groups.contains(&one.address)).count();
     Ok((count > 0 || !groups.is_empty()).then_some(count as u32))
 }

@@ -287,7 +287,11 @@ impl Policy for SubmissionPolicy {
             self.record_refusal(peer, transaction, Some(&candidate.path), refusal);
         })?;
         match found {
-            RecipientLookup::Local(admission) => Ok(admission),
+            RecipientLookup::Local(mut admission) => {
+                let is_private = self.account.as_ref().is_some_and(|sender| is_private(&admission, sender));
+                admission.wanted.private_to = admission.domain.filter(|_| is_private);
+                Ok(admission)
+            }
             RecipientLookup::Remote { mailbox, .. } => {
                 let wanted = ResolvedRecipient {
                     original: candidate.parameters.original_recipient.clone(),
@@ -419,6 +423,13 @@ impl SubmissionPolicy {
         // The signing task has dropped its clone of `octets`, so this does not copy the message.
         message.octets = Vec::from(octets);
     }
+}
+
+/// Returns whether another domain or another account decides where this address forwards to.
+fn is_private(admission: &Admission, sender: &Account) -> bool {
+    let Admission { wanted, domain } = admission;
+    let mut accounts = wanted.accounts.iter().chain(&wanted.external.accounts);
+    *domain != Some(sender.domain) || accounts.any(|account| account.id != sender.id)
 }
 
 /// A function that re-encodes a message.

@@ -10,7 +10,7 @@ use sterna_storage_types::{AccountId, Address, Timestamp};
 
 use crate::deliver::PreparedMessage;
 use crate::deliver::envelope::{DeliveryTarget, Recipient};
-use crate::deliver::expand::ResolvedRecipient;
+use crate::deliver::expand::{self, ResolvedRecipient};
 use crate::deliver::submission::{FutureRelease, TrackedSubmission};
 
 /// The options of one message. Mail from other servers has none.
@@ -58,22 +58,18 @@ fn positions(
     recipients: &[Recipient],
 ) -> Vec<Vec<u32>> {
     let mut local: HashMap<AccountId, u32> = HashMap::new();
-    let mut remote: HashMap<&SmtpAddress, u32> = HashMap::new();
+    let remote = expand::remote_positions(wanted, recipients);
     for (recipient, at) in recipients.iter().zip(0..) {
-        match recipient.target {
-            DeliveryTarget::Local { account, .. } => local.insert(account, at),
-            DeliveryTarget::Remote => remote.insert(&recipient.address, at),
-        };
+        if let DeliveryTarget::Local { account, .. } = recipient.target {
+            local.insert(account, at);
+        }
     }
     let wanted: HashMap<&SmtpAddress, &ResolvedRecipient> =
         wanted.iter().map(|one| (&one.address, one)).collect();
     let of_address = |address: &SmtpAddress| {
         let Some(one) = wanted.get(address) else { return Vec::new() };
         let accounts = one.accounts.iter().filter_map(|account| local.get(&account.id));
-        accounts
-            .chain(one.remote_addresses.iter().filter_map(|address| remote.get(address)))
-            .copied()
-            .collect()
+        accounts.copied().chain(one.remote_keys().filter_map(|key| remote.get(&key).copied())).collect()
     };
     addresses.iter().map(of_address).collect()
 }
