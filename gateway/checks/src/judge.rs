@@ -81,8 +81,13 @@ pub struct Judged {
 impl Judged {
     /// Returns whether the message is junk for recipients in this domain.
     pub fn is_junk(&self, domain: DomainId) -> bool {
+        self.verdict_for(domain).action == Action::Junk
+    }
+
+    /// Returns the verdict for recipients in this domain.
+    pub fn verdict_for(&self, domain: DomainId) -> &Verdict {
         let own = self.domain_verdicts.iter().find(|one| one.domain == domain);
-        own.map_or(&self.verdict, |own| &own.verdict).action == Action::Junk
+        own.map_or(&self.verdict, |own| &own.verdict)
     }
 
     /// Returns whether the message is junk for an account in this domain.
@@ -122,22 +127,20 @@ impl Judged {
 
     /// Returns the result for a submitted message whose sender these accounts have blocked.
     pub fn blocked(judged: Option<Self>, accounts: Vec<AccountId>, policy: &PolicyConfig) -> Self {
-        let verdict = |action, reason: &str, score_tenths| Verdict {
-            action,
-            reason: reason.to_owned(),
-            score_tenths,
-            is_sender_confirmed: true,
-            virus_scan: VirusScan::NotScanned,
+        let mut judged = judged.unwrap_or_else(|| Self::unchecked(Verdict::of_submitted()));
+        let verdict = Verdict {
+            action: Action::Junk,
+            reason: "blocked-sender".to_owned(),
+            score_tenths: policy.junk_score_tenths(),
+            ..Verdict::of_submitted()
         };
-        let mut judged = judged.unwrap_or_else(|| Self::unchecked(verdict(Action::Accept, "none", 0)));
-        let verdict = verdict(Action::Junk, "blocked-sender", policy.junk_score_tenths());
         let spam_status = spam_fields::junk_for_one_reason(&verdict);
         judged.account_verdicts.push(AccountVerdict { accounts, verdict, spam_status });
         judged
     }
 
     /// Returns the result for a message that has a verdict although no checks have run.
-    fn unchecked(verdict: Verdict) -> Self {
+    pub fn unchecked(verdict: Verdict) -> Self {
         Self {
             header: String::new(),
             verdict,

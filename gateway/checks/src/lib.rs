@@ -5,6 +5,7 @@
 //! [`filters`] has the clients of the programs that scan mail, and [`spam`] the built-in filter.
 
 mod account_verdicts;
+mod between_domains;
 pub mod blocklist;
 pub mod decision;
 pub mod dmarc;
@@ -32,6 +33,7 @@ pub mod verdict;
 
 pub mod filters;
 
+pub use between_domains::{DomainChecks, PassedMessage};
 pub use domain_names::is_same_or_below;
 pub use domain_verdicts::DOMAIN_VERDICTS;
 pub use gather::MessageToCheck;

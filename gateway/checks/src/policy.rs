@@ -15,6 +15,8 @@ pub struct PolicyConfig {
     pub enabled: bool,
     /// Whether the built-in spam filter learns from users and judges mail.
     pub learning: bool,
+    /// Whether a domain's rules and phishing checks also apply to mail from the other domains of this system.
+    pub checks_between_domains: bool,
     /// Networks that are exempt from the checks.
     pub unchecked_networks: Vec<Network>,
     /// Action for mail that fails DMARC, if the domain in From has a policy of quarantine or reject.
@@ -96,6 +98,7 @@ impl Default for PolicyConfig {
         Self {
             enabled: true,
             learning: true,
+            checks_between_domains: true,
             unchecked_networks: local.map(|network| network.parse().expect("a valid network")).into(),
             dmarc_fail: FailureAction::Junk,
             own_domain_unauthenticated: FailureAction::Junk,

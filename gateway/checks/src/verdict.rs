@@ -19,6 +19,19 @@ pub struct Verdict {
     pub virus_scan: VirusScan,
 }
 
+impl Verdict {
+    /// Returns the verdict of submitted mail against which nothing was found.
+    pub fn of_submitted() -> Self {
+        Self {
+            action: Action::Accept,
+            reason: "none".to_owned(),
+            score_tenths: 0,
+            is_sender_confirmed: true,
+            virus_scan: VirusScan::NotScanned,
+        }
+    }
+}
+
 /// The verdict for the recipients in one domain. It exists only if the domain's policy leads to a verdict
 /// other than the message's overall verdict.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use futures::FutureExt;
+use sterna_gateway_checks::DomainChecks;
 use sterna_gateway_checks::spam::Intake;
 use sterna_gateway_delivery::deliver::{Deliverer, DelivererParts};
 use sterna_gateway_delivery::guarded_http::GuardedClient;
@@ -290,7 +291,8 @@ impl NodeStart<'_> {
             sync: background::sync_service(config, &stores),
             intake: config.policy.learns().then(intake),
             webhooks: background::webhooks(config, &stores)?,
-            deliverer: Deliverer::with_limits(parts, config.smtp.sending_limits()),
+            deliverer: Deliverer::with_limits(parts, config.smtp.sending_limits())
+                .with_domain_checks(DomainChecks::new(&config.policy)),
             stores,
             authenticator,
             tls,

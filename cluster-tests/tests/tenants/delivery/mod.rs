@@ -5,6 +5,7 @@ mod customers;
 mod crashes;
 mod groups;
 mod limits;
+mod rules;
 mod scripts;
 mod senders;
 mod worst_cases;

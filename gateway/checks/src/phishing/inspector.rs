@@ -5,6 +5,7 @@ use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::future::join_all;
 use sterna_gateway_message::address::{self, HeaderAddress};
 use sterna_gateway_message::{authors, encoded_word, header};
@@ -48,6 +49,28 @@ struct Content {
 }
 
 impl Content {
+    async fn of(directory: &Directory, octets: Bytes, sender: Option<DomainName>) -> Self {
+        let mut content =
+            budget::spawn_compute(move || Self::read(&octets, sender)).await.unwrap_or_default();
+        // The domains of this server neither pose as each other nor are looked up in a block list.
+        for one in std::mem::take(&mut content.names) {
+            let Ok(name) = site(&one.name).parse::<DomainName>() else { continue };
+            if !matches!(directory.domain(&name).await, Ok(Some(_))) {
+                content.names.push(one);
+            }
+        }
+        content
+    }
+
+    /// Returns the signs for those of the domains whose names are known.
+    async fn compare(self, domains: Vec<Arc<Domain>>, own_names: Vec<Option<Arc<OwnNames>>>) -> Vec<Sign> {
+        let compare = move || {
+            let known = domains.iter().zip(own_names).filter_map(|(domain, own)| Some((domain, own?)));
+            known.flat_map(|(domain, own)| self.signs(domain, &own)).collect::<Vec<_>>()
+        };
+        budget::spawn_compute(compare).await.unwrap_or_default()
+    }
+
     fn read(message: &[u8], sender: Option<DomainName>) -> Self {
         let section = &message[..header::length(message)];
         let domain =
@@ -118,24 +141,28 @@ impl Inspector {
             return Vec::new();
         }
         let sender = message.sender.as_ref().and_then(SmtpAddress::address).map(|one| one.domain().clone());
-        let octets = message.octets.clone();
-        let mut content =
-            budget::spawn_compute(move || Content::read(&octets, sender)).await.unwrap_or_default();
-        // The domains of this server neither pose as each other nor are looked up in a block list.
-        for one in std::mem::take(&mut content.names) {
-            let Ok(name) = site(&one.name).parse::<DomainName>() else { continue };
-            if !matches!(directory.domain(&name).await, Ok(Some(_))) {
-                content.names.push(one);
-            }
-        }
+        let content = Content::of(directory, message.octets.clone(), sender).await;
         let own_names = join_all(domains.iter().map(|domain| self.own_names.of(directory, domain)));
         let (own_names, mut signs) = tokio::join!(own_names, self.listings(resolver, &content));
-        let compare = move || {
-            let known = domains.iter().zip(own_names).filter_map(|(domain, own)| Some((domain, own?)));
-            known.flat_map(|(domain, own)| content.signs(domain, &own)).collect::<Vec<_>>()
-        };
-        signs.extend(budget::spawn_compute(compare).await.unwrap_or_default());
+        signs.extend(content.compare(domains, own_names).await);
         signs
+    }
+
+    /// Returns the signs in a message from another domain of this system. Block lists are not asked.
+    pub(crate) async fn inspect_passed(
+        &self,
+        directory: &Directory,
+        domains: &[Arc<Domain>],
+        octets: &Bytes,
+        sender: Option<DomainName>,
+    ) -> Vec<Sign> {
+        let domains: Vec<_> = domains.iter().filter(|domain| domain.phishing_checks).cloned().collect();
+        if domains.is_empty() {
+            return Vec::new();
+        }
+        let content = Content::of(directory, octets.clone(), sender).await;
+        let own_names = join_all(domains.iter().map(|domain| self.own_names.of(directory, domain))).await;
+        content.compare(domains, own_names).await
     }
 
     /// Looks up the sites in the domain block lists, and then the hosts below them.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
+use sterna_gateway_checks::DomainChecks;
 use sterna_gateway_message::rfc3339;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::{Budget, Payer, Reservation};
@@ -76,6 +77,7 @@ pub struct DelivererParts {
 #[derive(Clone)]
 pub struct Deliverer {
     inner: Arc<Inner>,
+    domain_checks: Option<DomainChecks>,
 }
 
 struct Inner {
@@ -110,7 +112,19 @@ impl Deliverer {
                 handoff: Handoff::default(),
                 limits,
             }),
+            domain_checks: None,
         }
+    }
+
+    /// Sets the checks for mail between the domains of this system.
+    #[must_use]
+    pub fn with_domain_checks(self, domain_checks: Option<DomainChecks>) -> Self {
+        Self { domain_checks, ..self }
+    }
+
+    /// Returns the checks for mail between the domains of this system, unless they are switched off.
+    pub(crate) fn domain_checks(&self) -> Option<&DomainChecks> {
+        self.domain_checks.as_ref()
     }
 
     /// Returns the message trace.

@@ -9,7 +9,7 @@ use sterna_storage_types::{DomainId, QueueId, Result, Timestamp};
 use super::accept::{Deliverer, PreparedMessage};
 use super::envelope::{Envelope, Origin};
 use super::routes::{Route, Routes};
-use super::{expand, marking, metrics};
+use super::{expand, further_domains, marking, metrics};
 
 /// A message that this server generates. If it cannot be delivered, no DSN is sent.
 pub struct AutomaticMail {
@@ -57,8 +57,11 @@ impl AutomaticMail {
             smtp_utf8,
             added_header: signatures,
             routes: Some(Routes::new(route)),
+            checked_domains: Some(vec![body_domain]),
             ..Envelope::new(sender, recipients, body_domain, Origin::here(written))
         };
+        let octets = async { Ok((message.clone(), ())) };
+        further_domains::check(deliverer.domain_checks(), directory, &mut envelope, octets).await?;
         marking::mark(directory, &mut envelope).await?;
         let id = QueueId::new(written);
         deliverer

@@ -119,6 +119,10 @@ pub struct Envelope {
     /// The verdicts of accounts that differ from their domain's. An earlier release applies the domain's.
     #[serde(default)]
     pub account_verdicts: Vec<AccountVerdict>,
+    /// The domains that have applied their rules to the message, or need not. Any other domain applies them when
+    /// the message reaches it. `None` if no domain does, as for DSNs and the entries of earlier releases.
+    #[serde(default)]
+    pub checked_domains: Option<Vec<DomainId>>,
 }
 
 /// The archives that get a copy of a message, and the message's original recipients. The copies list these
@@ -291,6 +295,7 @@ impl Envelope {
             marks: Vec::new(),
             future_release: None,
             submission: None,
+            checked_domains: None,
         }
     }
 
@@ -407,7 +412,11 @@ impl Envelope {
 
     fn judged_header_in(&self, domain: DomainId) -> Cow<'_, str> {
         let Some(own) = self.domain_verdict(domain) else { return Cow::Borrowed(&self.added_header) };
-        spam_fields::replaced(&self.added_header, &own.spam_status)
+        match spam_fields::replaced(&self.added_header, &own.spam_status) {
+            // Submitted mail has no verdict to replace.
+            Cow::Borrowed(header) => [own.spam_status.as_str(), header].concat().into(),
+            replaced => replaced,
+        }
     }
 
     /// Returns the verdict that an account has in place of its domain's.
@@ -611,6 +620,7 @@ mod tests {
             journal: None,
             routes: None,
             account_verdicts: Vec::new(),
+            checked_domains: None,
             unfiltered: Vec::new(),
             redirect_edits: Vec::new(),
             marks: Vec::new(),

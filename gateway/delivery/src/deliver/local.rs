@@ -357,8 +357,8 @@ fn with_keywords(mut flags: Flags, envelope: &Envelope, copy: &LocalCopy) -> Fla
     let LocalCopy { account, domain, .. } = *copy;
     let is_external = envelope.marks_in(domain).is_some_and(|marks| marks.is_external)
         || is_marked_redirect(envelope, copy.recipient);
-    let is_phishing =
-        envelope.verdict.is_some() && is_impersonation(&envelope.added_header_for(account, domain));
+    let is_phishing = envelope.verdict_for(domain).is_some()
+        && is_impersonation(&envelope.added_header_for(account, domain));
     let names = [is_external.then_some(EXTERNAL_KEYWORD), is_phishing.then_some(PHISHING_KEYWORD)];
     let marks: Vec<Keyword> = names.into_iter().flatten().filter_map(|name| name.parse().ok()).collect();
     if !marks.is_empty() {

@@ -22,6 +22,7 @@ mod failure;
 pub mod filing;
 mod first_attempt;
 pub mod forwarding;
+pub(crate) mod further_domains;
 pub mod group_delivery;
 pub mod group_senders;
 mod handoff;

@@ -1,7 +1,7 @@
 //! Applies the recipients' lists of blocked senders to submitted mail, which is not judged otherwise.
 
 use sterna_gateway_checks::spam::{Advisor, Sender};
-use sterna_gateway_checks::{Judged, PolicyConfig};
+use sterna_gateway_checks::{Action, Judged, PolicyConfig};
 use sterna_gateway_message::header;
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_types::AccountId;
@@ -16,9 +16,15 @@ pub(super) async fn apply(
     message: &mut PendingMessage,
 ) {
     let mut accounts: Vec<AccountId> = Vec::new();
+    // A user's list must not replace the verdict of a domain, which may put the message into quarantine.
+    let is_ruled = |domain| {
+        let mut verdicts = message.judged.iter().flat_map(|judged| &judged.domain_verdicts);
+        verdicts.any(|one| one.domain == domain && one.verdict.action == Action::Junk)
+    };
     for recipient in &message.transaction.recipients {
         let wanted = &recipient.admission.wanted;
-        accounts.extend(wanted.accounts.iter().chain(&wanted.external.accounts).map(|account| account.id));
+        let all = wanted.accounts.iter().chain(&wanted.external.accounts);
+        accounts.extend(all.filter(|account| !is_ruled(account.domain)).map(|account| account.id));
     }
     // Users may block their own domain and still write to themselves.
     accounts.retain(|id| message.submitter.is_none_or(|submitter| submitter.account != *id));

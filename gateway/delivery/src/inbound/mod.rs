@@ -7,6 +7,7 @@ mod group_rules;
 mod message_trace;
 mod milter_changes;
 pub mod mx;
+mod other_domains;
 pub mod outgoing_filter;
 pub mod probing_limit;
 pub mod rate_limits;

@@ -258,6 +258,7 @@ impl PendingMessage {
         let due = acceptor.now();
         let added_header = self.added_header(resolver.host().as_str(), peer);
         let octets = Bytes::from(std::mem::take(&mut self.octets));
+        let checked_domains = Some(self.checked_domains(acceptor));
         let admitted = std::mem::take(&mut self.transaction.recipients);
         let first_domain = admitted.iter().find_map(|recipient| recipient.admission.domain);
         let wanted: Vec<_> = admitted.into_iter().map(|recipient| recipient.admission.wanted).collect();
@@ -268,7 +269,7 @@ impl PendingMessage {
             .or(first_domain)
             .ok_or(storage_reply::TRY_AGAIN)?;
         let envelope = self.envelope(recipients, body_domain, &octets, peer).await?;
-        let mut envelope = Envelope { added_header, forwards, ..envelope };
+        let mut envelope = Envelope { added_header, forwards, checked_domains, ..envelope };
 
         let failed = |error| storage_reply::reply_for(&error);
         let (path, counts_expansion) = match acceptor {
@@ -300,6 +301,16 @@ impl PendingMessage {
         };
         self.options.apply(&mut message, &wanted, due);
         Ok(message)
+    }
+
+    /// Returns [`Envelope::checked_domains`]. A backup region leaves submitted mail to the primary region.
+    fn checked_domains(&self, acceptor: &Acceptor) -> Vec<DomainId> {
+        let mut domains = match (self.submitter, acceptor) {
+            (Some(_), Acceptor::Backup(_)) => Vec::new(),
+            _ => recipient_domains(&self.transaction),
+        };
+        domains.extend(self.submitter.map(|submitter| submitter.domain).filter(|own| !domains.contains(own)));
+        domains
     }
 
     /// Returns an envelope with the sender's parameters, the origin and the result of the checks.

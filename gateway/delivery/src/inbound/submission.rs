@@ -31,6 +31,7 @@ use super::footer;
 use super::group_rules::Submitted;
 use super::message_trace::{self, MessageTrace, Refusal};
 use super::milter_changes::MilterOutcome;
+use super::other_domains;
 use super::outgoing_filter::OutgoingFilter;
 use super::receive::{PendingMessage, Submitter, queued_reply};
 use super::recipients::{Admission, RecipientLookup, RecipientResolver, recipient_domains};
@@ -381,6 +382,11 @@ impl SubmissionPolicy {
             let domains = recipient_domains(&message.transaction);
             message.judged =
                 Some(resent::judge(directory, &self.shared.policy, &domains).await.map_err(|_| TRY_AGAIN)?);
+        }
+        if let Acceptor::Deliverer(deliverer) = &self.shared.acceptor
+            && let Some(checks) = deliverer.domain_checks()
+        {
+            other_domains::check(checks, directory, author.address.domain(), &mut message).boxed().await?;
         }
         if let Some(advisor) = &self.shared.advisor {
             let is_confirmed = !author.names_other_domain;

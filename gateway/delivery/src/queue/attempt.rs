@@ -26,7 +26,7 @@ use super::slots::Slot;
 use super::worker::{QUEUE_BACKOFF, Worker};
 use crate::deliver::envelope::{Envelope, LastFailure, Recipient, RecipientState};
 use crate::deliver::{EndBackoff, LocalMessage, RecipientFailure, reserve_queue_id};
-use crate::deliver::{forwarding, marking, metrics, parties, submission_status};
+use crate::deliver::{forwarding, further_domains, marking, metrics, parties, submission_status};
 use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
 use crate::trace::{Trace, steps};
 
@@ -193,7 +193,7 @@ impl Worker {
     ) {
         let id = claim.entry.id;
         let local = self.inner.parts.deliverer.local();
-        let marked = marking::mark(&self.inner.parts.directory, envelope).await;
+        let marked = Box::pin(self.check_and_mark(&claim.entry, envelope)).await;
         let message = async {
             marked?;
             self.load(&claim.entry).await
@@ -202,11 +202,23 @@ impl Worker {
         self.record_failures(id, envelope, servers, failures);
     }
 
+    /// Asks the domains of the local recipients for their verdicts and marks.
+    async fn check_and_mark(&self, entry: &Entry, envelope: &mut Envelope) -> Result<()> {
+        let parts = &self.inner.parts;
+        let checks = parts.deliverer.domain_checks();
+        further_domains::check(checks, &parts.directory, envelope, self.read_message(entry)).await?;
+        marking::mark(&parts.directory, envelope).await
+    }
+
     async fn load(&self, entry: &Entry) -> Result<LocalMessage> {
+        let (octets, memory) = self.read_message(entry).await?;
+        LocalMessage::new(octets, Some(entry), Some(memory)).await
+    }
+
+    async fn read_message(&self, entry: &Entry) -> Result<(Bytes, Reservation)> {
         let memory = self.reserve_memory(entry.body_size).await?;
         let reader = self.open_message(entry.body).await?;
-        let octets = reader.read_all(0..reader.len()).await?;
-        LocalMessage::new(octets, Some(entry), Some(memory)).await
+        Ok((reader.read_all(0..reader.len()).await?, memory))
     }
 
     /// Opens the message of an entry. A missing body is reported as `Corrupt`, because callers would take

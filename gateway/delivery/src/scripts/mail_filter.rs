@@ -23,7 +23,7 @@ use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
 use crate::deliver::filing::FiledCopy;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::storage_reply::reply_for;
-use crate::deliver::{Deliverer, PreparedMessage, RecipientFailure, marking};
+use crate::deliver::{Deliverer, PreparedMessage, RecipientFailure, further_domains, marking};
 use crate::trace::steps;
 
 /// What a round of scripts leaves to do.
@@ -108,7 +108,7 @@ impl MailFilter {
     async fn run_round(&self, message: &mut PreparedMessage, mut waiting: VecDeque<usize>) -> Result<Round> {
         let mut round = Round::default();
         let mut space = None;
-        marking::mark(&self.directory, &mut message.envelope).await?;
+        self.check_and_mark(message).await?;
         while let Some(at) = waiting.pop_front() {
             let DeliveryTarget::Local { account, domain } = message.envelope.recipients[at].target else {
                 continue;
@@ -142,11 +142,19 @@ impl MailFilter {
             }
             space.add_filing(&mut message.envelope, decision.filing);
             if message.envelope.recipients.len() > before {
-                marking::mark(&self.directory, &mut message.envelope).await?;
+                self.check_and_mark(message).await?;
             }
             waiting.extend(before..message.envelope.recipients.len());
         }
         Ok(round)
+    }
+
+    /// Asks the domains of the recipients for their verdicts and marks, which the scripts see.
+    async fn check_and_mark(&self, message: &mut PreparedMessage) -> Result<()> {
+        let PreparedMessage { envelope, octets, .. } = message;
+        let octets = async { Ok((octets.clone(), ())) };
+        further_domains::check(self.deliverer.domain_checks(), &self.directory, envelope, octets).await?;
+        marking::mark(&self.directory, envelope).await
     }
 
     async fn end_round(&self, envelope: &mut Envelope, round: Round) -> Result<Vec<FollowUp>> {
