@@ -41,6 +41,9 @@ pub struct RecallView {
     pub copies: u64,
     /// Number of copies that could not be changed now. Repeat the request for them.
     pub failed: u64,
+    /// Number of those that do not fit into the quota of their account or domain.
+    #[serde(default)]
+    pub over_quota: u64,
 }
 
 /// A message that is recalled or in quarantine in one domain.

@@ -451,6 +451,8 @@ pub struct QueueSection {
     pub held_junk_seconds: u64,
     /// Maximum number of messages that are processed concurrently.
     pub entries: usize,
+    /// Whether mail through groups, and scheduled mail, wait while a recipient is over quota.
+    pub check_quotas: bool,
 }
 
 impl Default for QueueSection {
@@ -462,6 +464,7 @@ impl Default for QueueSection {
             lifetime_seconds: 5 * 24 * 60 * 60,
             held_junk_seconds: 30 * 24 * 60 * 60,
             entries: WorkerConfig::default().entries,
+            check_quotas: true,
         }
     }
 }
@@ -475,6 +478,7 @@ impl QueueSection {
             retry_longest_s: self.longest_retry_seconds,
             give_up_after_s: self.lifetime_seconds,
             report_delay_after_s: self.delay_notice_seconds,
+            checks_quotas: self.check_quotas,
         }
     }
 }

@@ -1,6 +1,7 @@
 //! First delivery attempt for a message that this node has just queued. It delivers to the local recipients
 //! while the SMTP reply is being sent. Everything else is left to the queue worker.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -41,7 +42,7 @@ pub(super) async fn attempt(
     let id = claim.entry.id;
     let all = 0..envelope.recipients.len();
     let loaded = LocalMessage::new(octets, Some(&claim.entry), memory);
-    let failures = local.deliver(id, &mut envelope, all, loaded).await;
+    let failures = local.deliver(id, &mut envelope, all, loaded, &HashMap::new()).await;
     let retry_at = queue.now().plus(LOCAL_RETRY_FIRST);
     count_failures(local.tally(), &envelope, &failures);
     for (recipient, failure) in failures {

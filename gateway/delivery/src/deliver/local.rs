@@ -2,6 +2,7 @@
 //! an SMTP session or from the queue. Repeating the delivery of a queued message within `DELIVERY_RETENTION`
 //! has no effect, because each attempt derives the same operation id from the queue id and the account.
 
+use std::borrow::Cow;
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
@@ -28,7 +29,7 @@ use super::envelope::{DeliveryTarget, Envelope, RecipientState, local_operation}
 use super::failure::RecipientFailure;
 use super::marking::is_marked_redirect;
 use super::marks::{EXTERNAL_FIELD, EXTERNAL_KEYWORD, PHISHING_KEYWORD, remove_forged};
-use super::metrics;
+use super::{metrics, quarantine};
 use crate::tally::{Party, Tally};
 use crate::trace::{Trace, steps};
 
@@ -90,6 +91,8 @@ struct LocalCopy {
     domain_body: DomainBody,
     /// Whether the message has a queue entry.
     is_queued: bool,
+    /// The quota that the copy must fit into.
+    limits: Quota,
 }
 
 /// Stores messages in local mailboxes. Cheap to clone.
@@ -117,15 +120,20 @@ impl LocalDelivery {
 
     /// Delivers a queued message to the local recipients among those at `positions`. Marks successful
     /// recipients as delivered, and returns the failed recipients with their failures. The caller decides
-    /// when to retry. Awaits `message` only if there is a local recipient.
+    /// when to retry. Awaits `message` only if there is a local recipient. `quotas` has the limits of the accounts
+    /// whose quota was not checked when the message was accepted.
     pub async fn deliver(
         &self,
         id: QueueId,
         envelope: &mut Envelope,
         positions: impl IntoIterator<Item = usize>,
         message: impl Future<Output = Result<LocalMessage>>,
+        quotas: &HashMap<AccountId, Quota>,
     ) -> Vec<(usize, RecipientFailure)> {
-        let copies = local_copies(id, envelope, positions);
+        let mut copies = local_copies(id, envelope, positions);
+        for copy in &mut copies {
+            copy.limits = quotas.get(&copy.account).copied().unwrap_or_default();
+        }
         if copies.is_empty() {
             return Vec::new();
         }
@@ -191,7 +199,7 @@ impl LocalDelivery {
         {
             return;
         }
-        let is_junk = envelope.is_junk_for(copy.account, copy.domain) || quarantine(envelope, copy).is_some();
+        let is_junk = envelope.is_junk_for(copy.account, copy.domain);
         self.tally().count(
             Party::Domain(copy.domain),
             if is_junk { Measure::Junk } else { Measure::Received },
@@ -240,7 +248,13 @@ impl LocalDelivery {
             let store_edited = async {
                 let edits = filing.edits.iter().take(filed.edits as usize).map(Into::into).collect();
                 let domain = envelope.header_domain(copy.recipient, copy.domain);
-                let added_header = envelope.added_header_for(copy.account, domain);
+                let mut added_header = envelope.added_header_for(copy.account, domain).into_owned();
+                if let Some(held) = self.quarantine(envelope, copy) {
+                    // Two fields replace the two of junk, because changes name the fields by their positions.
+                    let fields =
+                        [quarantine::spam_status(), quarantine::field(envelope, copy.recipient, &held)];
+                    added_header = spam_fields::replaced(&added_header, &fields.concat()).into_owned();
+                }
                 let is_marked = is_marked_redirect(envelope, copy.recipient);
                 let edited = edited(&added_header, message, edits, is_marked).await?;
                 self.store_or_keep(envelope, &edited, copy, place).await
@@ -266,7 +280,12 @@ impl LocalDelivery {
         }
     }
 
-    /// Stores one copy. No quota is enforced here, so an accepted message may put the account over quota.
+    /// Returns the quarantine into which a copy goes, if any.
+    fn quarantine(&self, envelope: &Envelope, copy: &LocalCopy) -> Option<Quarantine> {
+        quarantine::of(envelope, copy.account, copy.domain).filter(|_| self.mail.can_withhold())
+    }
+
+    /// Stores one copy.
     async fn store(
         &self,
         envelope: &Envelope,
@@ -284,7 +303,7 @@ impl LocalDelivery {
             None if message.is_edited => BodySource::Staged(write().await?),
             None => BodySource::Staged(copy.domain_body.get_or_init(write).await.clone()?),
         };
-        let quarantine = quarantine(envelope, copy).filter(|_| self.mail.can_withhold());
+        let quarantine = self.quarantine(envelope, copy);
         let (name, reason, target) = match &quarantine {
             // A released message is no longer junk.
             Some(quarantine) if place.target == MailboxTarget::SpecialUse(SpecialUse::Junk) => {
@@ -297,9 +316,10 @@ impl LocalDelivery {
         let id = envelope.routes.as_ref().and_then(|routes| routes.original).unwrap_or(copy.id);
         let message = NewMessage {
             body,
-            local_header: local_header(envelope, copy.recipient, message.is_edited).into(),
+            local_header: local_header(envelope, copy.recipient, message.is_edited, quarantine.as_ref())
+                .into(),
             summary: message.summary.clone(),
-            flags: with_keywords(place.flags, envelope, copy),
+            flags: with_keywords(place.flags, envelope, copy, quarantine.as_ref()),
             internal_date: envelope.origin.received,
         };
         let delivery = Delivery {
@@ -307,7 +327,7 @@ impl LocalDelivery {
             account: copy.account,
             target,
             message,
-            limits: Quota::default(),
+            limits: copy.limits,
             arrival: Some(Arrival { id, is_queued: copy.is_queued, quarantine }),
         };
         let delivered = committing(Box::pin(self.deliver_marked(delivery))).await?;
@@ -345,19 +365,18 @@ fn usual_mailbox(envelope: &Envelope, copy: &LocalCopy) -> (MailboxTarget, &'sta
     }
 }
 
-/// Returns the quarantine into which a copy goes, if any.
-fn quarantine(envelope: &Envelope, copy: &LocalCopy) -> Option<Quarantine> {
-    let marks = envelope.marks_in(copy.domain)?;
-    let verdict = envelope.verdict_of(copy.account, copy.domain)?;
-    marks.quarantine(verdict, &envelope.added_header_for(copy.account, copy.domain))
-}
-
 /// Adds the keywords with which a domain marks its copies. They displace those of a script if there are too many.
-fn with_keywords(mut flags: Flags, envelope: &Envelope, copy: &LocalCopy) -> Flags {
+fn with_keywords(
+    mut flags: Flags,
+    envelope: &Envelope,
+    copy: &LocalCopy,
+    held: Option<&Quarantine>,
+) -> Flags {
     let LocalCopy { account, domain, .. } = *copy;
     let is_external = envelope.marks_in(domain).is_some_and(|marks| marks.is_external)
         || is_marked_redirect(envelope, copy.recipient);
-    let is_phishing = envelope.verdict_for(domain).is_some()
+    let is_phishing = held.is_none()
+        && envelope.verdict_for(domain).is_some()
         && is_impersonation(&envelope.added_header_for(account, domain));
     let names = [is_external.then_some(EXTERNAL_KEYWORD), is_phishing.then_some(PHISHING_KEYWORD)];
     let marks: Vec<Keyword> = names.into_iter().flatten().filter_map(|name| name.parse().ok()).collect();
@@ -405,7 +424,15 @@ fn local_copies(
         _ if envelope.recipients[recipient].is_final() => None,
         DeliveryTarget::Local { account, domain } => {
             let domain_body = bodies.entry(domain).or_default().clone();
-            Some(LocalCopy { id, recipient, account, domain, domain_body, is_queued: true })
+            Some(LocalCopy {
+                id,
+                recipient,
+                account,
+                domain,
+                domain_body,
+                is_queued: true,
+                limits: Quota::default(),
+            })
         }
         DeliveryTarget::Remote => None,
     };
@@ -416,11 +443,11 @@ fn local_copies(
 
 /// Returns the header fields in front of one recipient's copy. Return-Path comes first: final delivery adds
 /// it at the top (RFC 5321 §4.4).
-fn local_header(envelope: &Envelope, position: usize, is_edited: bool) -> String {
+fn local_header(envelope: &Envelope, position: usize, is_edited: bool, held: Option<&Quarantine>) -> String {
     let recipient = &envelope.recipients[position];
     let own_header = envelope.list_copy(position).map_or("", |copy| &copy.header);
     // An edited message contains the added header already.
-    let added_header = match recipient.target {
+    let added_header: Cow<'_, str> = match recipient.target {
         _ if is_edited && is_marked_redirect(envelope, position) => {
             format!("{EXTERNAL_FIELD}: yes\r\n").into()
         }
@@ -428,11 +455,18 @@ fn local_header(envelope: &Envelope, position: usize, is_edited: bool) -> String
         DeliveryTarget::Local { account, domain } => envelope.added_header_for(account, domain),
         DeliveryTarget::Remote => envelope.added_header.as_str().into(),
     };
+    let (mark, added_header) = match held {
+        Some(held) => (
+            quarantine::field(envelope, position, held),
+            spam_fields::replaced(&added_header, &quarantine::spam_status()),
+        ),
+        None => (String::new(), Cow::Borrowed(&*added_header)),
+    };
+    let address = &recipient.address;
     match &envelope.sender {
         Some(sender) => {
-            let address = &recipient.address;
-            format!("Return-Path: <{sender}>\r\nDelivered-To: {address}\r\n{own_header}{added_header}")
+            format!("Return-Path: <{sender}>\r\nDelivered-To: {address}\r\n{mark}{own_header}{added_header}")
         }
-        None => format!("Return-Path: <>\r\nDelivered-To: {}\r\n{added_header}", recipient.address),
+        None => format!("Return-Path: <>\r\nDelivered-To: {address}\r\n{mark}{added_header}"),
     }
 }

@@ -5,6 +5,7 @@
 //! only once. A group of remote recipients can get the message twice only if its delivery was in flight at
 //! the crash.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use bytes::Bytes;
@@ -194,11 +195,15 @@ impl Worker {
         let id = claim.entry.id;
         let local = self.inner.parts.deliverer.local();
         let marked = Box::pin(self.check_and_mark(&claim.entry, envelope)).await;
+        let (quotas, ready) = match Box::pin(self.unchecked_quotas(envelope, positions)).await {
+            Ok(quotas) => (quotas, marked),
+            Err(error) => (HashMap::new(), Err(error)),
+        };
         let message = async {
-            marked?;
+            ready?;
             self.load(&claim.entry).await
         };
-        let failures = local.deliver(id, envelope, positions.iter().copied(), message).await;
+        let failures = local.deliver(id, envelope, positions.iter().copied(), message, &quotas).await;
         self.record_failures(id, envelope, servers, failures);
     }
 

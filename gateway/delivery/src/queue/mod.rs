@@ -6,7 +6,8 @@
 //! delivery attempt for one entry), `release` (mail that its sender has scheduled),
 //! `later_scripts` (scripts that have not run yet), `groups` (recipients
 //! that are groups or mailing lists) with `group_access` (rights), `members` and `served` (one copy for each
-//! member), `daily_limits`, `remote` (remote recipients), `mailbox_servers` (recipients of domains that relay
+//! member), `quotas`, `daily_limits`,
+//! `remote` (remote recipients), `mailbox_servers` (recipients of domains that relay
 //! their mail), `bounce` (the DSNs that are due), `suspects` (entries that were active in a crash),
 //! [`Worker`] (all entries, until shutdown).
 
@@ -18,6 +19,7 @@ mod groups;
 mod later_scripts;
 mod mailbox_servers;
 mod members;
+mod quotas;
 mod release;
 mod remote;
 mod reresolve;

@@ -10,7 +10,7 @@ use sterna_gateway_smtp::codec::{MailDomain, Reply, SmtpAddress};
 use sterna_storage_kv::idempotency;
 use sterna_storage_stores::directory::{Account, Directory};
 use sterna_storage_stores::mailstore::{MailStore, SpecialUse};
-use sterna_storage_types::{DomainId, DomainName, Error, QueueId, Result};
+use sterna_storage_types::{DomainId, DomainName, Error, QueueId, Result, Timestamp};
 
 use super::chain::{ActiveScript, ActiveScripts, Lookups, ScriptChain};
 use super::compiling::ScriptCache;
@@ -23,7 +23,7 @@ use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};
 use crate::deliver::filing::FiledCopy;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::storage_reply::reply_for;
-use crate::deliver::{Deliverer, PreparedMessage, RecipientFailure, further_domains, marking};
+use crate::deliver::{Deliverer, PreparedMessage, RecipientFailure, further_domains, marking, quarantine};
 use crate::trace::steps;
 
 /// What a round of scripts leaves to do.
@@ -113,6 +113,10 @@ impl MailFilter {
             let DeliveryTarget::Local { account, domain } = message.envelope.recipients[at].target else {
                 continue;
             };
+            // The scripts of a copy in quarantine run at its release. They could discard it, or show its text.
+            if self.mail.can_withhold() && quarantine::of(&message.envelope, account, domain).is_some() {
+                continue;
+            }
             let scripts = ActiveScripts::read(&self.directory, account, domain).await?;
             let scripts = scripts.in_order();
             if scripts.is_empty() {
@@ -160,8 +164,8 @@ impl MailFilter {
     async fn end_round(&self, envelope: &mut Envelope, round: Round) -> Result<Vec<FollowUp>> {
         self.reject(envelope, round.rejections).await?;
         let database = self.deliverer.database();
-        let now = envelope.origin.received;
-        return_path::rewrite(&self.directory, database, envelope, now).await?;
+        // A message from quarantine may have arrived weeks ago.
+        return_path::rewrite(&self.directory, database, envelope, Timestamp::now()).await?;
         Ok(round.follow_ups)
     }
 

@@ -7,7 +7,7 @@ use sterna_gateway_net::budget::{Payer, compute, on_behalf_of};
 use sterna_gateway_sieve::{Action, Destination, HeaderEdit, Outcome, SIEVE_HEADER_EDITS, apply_edits};
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_stores::directory::{Account, AddressGroup, Directory, Resolution};
-use sterna_storage_stores::mailstore::{MailStore, Mailbox, MailboxName, SpecialUse};
+use sterna_storage_stores::mailstore::{MailStore, Mailbox, MailboxName, Quota, SpecialUse};
 use sterna_storage_types::{Address, Error, MailboxId, Result};
 
 use super::edited_header;
@@ -288,6 +288,10 @@ impl Plan<'_> {
                 external.addresses.len(),
             ),
         };
+        if self.are_full(&wanted.accounts).await? {
+            self.keep_instead(shown, "the mailbox is full", edits.len(), decision);
+            return Ok(Ok(()));
+        }
         let (changes, breaks_signature) = Box::pin(self.redirect_edits(edits)).await?.unzip();
         let new =
             Redirect { recipients: expand::expand(&[wanted], self.recipient.next_attempt), edits: changes };
@@ -308,6 +312,19 @@ impl Plan<'_> {
         };
         self.keep_instead(shown, &obstacle, edits.len(), decision);
         Ok(Ok(()))
+    }
+
+    /// Returns whether there are accounts, and the message exceeds the quota of each, so that RCPT would refuse it.
+    async fn are_full(&self, accounts: &[Arc<Account>]) -> Result<bool> {
+        for account in accounts {
+            let limits = Quota::of(self.directory, account).await?;
+            match self.mail.check_quota(account.id, self.message.octets.len() as u64, limits).await {
+                Err(Error::OverQuota(_)) => {}
+                // The delivery meets any other error again, and retries.
+                _ => return Ok(false),
+            }
+        }
+        Ok(!accounts.is_empty())
     }
 
     /// Returns whether the target is an address of the account itself, or the account has had this message before.

@@ -16,6 +16,8 @@ pub const ACCOUNT_ID: &str = "account_id";
 pub const MAILBOX_ID: &str = "mailbox_id";
 /// Name of the detail that contains the subject. Only callers that may read the message may see it.
 pub const SUBJECT: &str = "subject";
+/// Name of the detail that marks a release or a restore after which copies are still withheld.
+pub const COPIES_LEFT: &str = "copies_left";
 /// Name of the step with the verdict of some recipients.
 pub const JUDGED: &str = "judged";
 /// Name of the detail that marks a step whose verdict is not that of all recipients.

@@ -62,8 +62,9 @@ impl ApiCommands {
         done: &str,
     ) -> anyhow::Result<()> {
         let result = self.follow(request, &format!("copies {done}")).await?;
-        let RecallView { messages, copies, failed } = result.parse()?;
+        let RecallView { messages, copies, failed, over_quota } = result.parse()?;
         self.changed(&format!("Messages: {messages}. Copies {done}: {copies}."), &result)?;
+        ensure!(over_quota == 0, "{over_quota} copies exceed a quota: raise it, and run the command again");
         ensure!(failed == 0, "{failed} copies could not be changed now: run the command again");
         Ok(())
     }

@@ -108,4 +108,5 @@ pub use views::view::View;
 pub use withheld::arrival::{DeliveredBody, RECALL_WINDOW};
 pub use withheld::copies::{CopyCounts, CopyFilter};
 pub use withheld::listing::{WithheldKind, WithheldMessage};
+pub use withheld::releaser::{QuarantinedCopy, Releaser};
 pub use word_tables::pattern::SearchPattern;

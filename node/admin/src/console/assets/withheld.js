@@ -17,13 +17,17 @@ import { attempt, button, notice } from './ui.js';
  * @param {Schema<'RecallView'>} counts
  * @param {(count: string) => string} text makes the sentence for a number of copies
  */
-export function report({ copies, failed }, text) {
+export function report({ copies, failed, over_quota }, text) {
   notice(text(number(copies)));
-  if (failed) notice(notChanged(failed));
+  if (failed) notice(notChanged(failed, over_quota));
 }
 
-/** @param {number} copies */
-function notChanged(copies) {
+/**
+ * @param {number} copies
+ * @param {number} [overQuota] those of them that exceed a quota
+ */
+function notChanged(copies, overQuota) {
+  if (overQuota) return t('{count} copies exceed a quota. Raise it, and try again.', { count: number(overQuota) });
   return t('{count} copies could not be changed now. Try again.', { count: number(copies) });
 }
 
@@ -45,8 +49,8 @@ export async function withheld({ title, empty, load, release, explain = String, 
     reload();
   });
   const releaseWhole = async (/** @type {Withheld} */ item) => {
-    const { failed } = await release.run(item);
-    if (failed) throw new Error(notChanged(failed));
+    const { failed, over_quota } = await release.run(item);
+    if (failed) throw new Error(notChanged(failed, over_quota));
   };
   /** @type {import('./list.js').Column<Withheld>[]} */
   const columns = [

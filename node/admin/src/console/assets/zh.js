@@ -1233,6 +1233,7 @@ export const chinese = {
   'Your password': '您的密码',
   '{count} checks without a result': '{count} 项检查没有结果',
   '{count} copies could not be changed now. Try again.': '有 {count} 个副本暂时无法更改，请重试。',
+  '{count} copies exceed a quota. Raise it, and try again.': '{count} 份副本超出配额。请提高配额后重试。',
   '{count} messages ({size}) are deleted with it. The account can be restored for 14 days.': '{count} 封邮件（{size}）将随之删除。账户在 14 天内可以恢复。',
   '{count} messages changed.': '已更改 {count} 封邮件。',
   '{count} of {all} reachable': '{count}/{all} 可访问',

@@ -3,6 +3,7 @@
 
 use std::collections::HashMap;
 
+use sterna_gateway_delivery::trace::steps::COPIES_LEFT;
 use sterna_node_api::TraceOutcome as Outcome;
 use sterna_storage_stores::auxiliary::trace::Step;
 
@@ -27,6 +28,7 @@ pub(super) fn of(steps: &[Step]) -> (Outcome, usize) {
             About::Message => false,
         };
         match step.name.as_str() {
+            "released" | "restored" if detail(step, COPIES_LEFT).is_some() => {}
             "released" if recipient.is_some() => {
                 for (about, outcome) in &mut outcomes {
                     if outcome.0 == Outcome::Quarantined && is_in_domain(about) {

@@ -1,6 +1,7 @@
 //! Decides which callers see the subject in the trace of a message. A subject is part of the mail, so a
 //! caller sees it only if the message has come from its scope or has arrived there.
 
+use sterna_gateway_delivery::trace::steps::COPIES_LEFT;
 use sterna_storage_stores::auxiliary::trace::Step;
 use sterna_storage_types::Result;
 
@@ -22,7 +23,12 @@ impl Hidden {
     pub(super) fn of(caller: &Caller, steps: &[Step]) -> Self {
         let domain = caller.signed_in().map(|signed_in| signed_in.account.address.domain().as_str());
         let last = |name: &str| {
-            steps.iter().rposition(|step| step.name == name && detail(step, "recipient") == domain)
+            // The caller's copy may be among those that a release has left.
+            steps.iter().rposition(|step| {
+                step.name == name
+                    && detail(step, "recipient") == domain
+                    && detail(step, COPIES_LEFT).is_none()
+            })
         };
         Self {
             is_submitted: steps.iter().any(|step| detail(step, "login").is_some()),

@@ -6,7 +6,8 @@ use std::sync::Arc;
 use futures::future::BoxFuture;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use sterna_gateway_delivery::deliver::journal::is_archive_copy;
-use sterna_gateway_delivery::trace::steps;
+use sterna_gateway_delivery::deliver::release::MessageRelease;
+use sterna_gateway_delivery::trace::steps::{self, COPIES_LEFT, StepBuilder};
 use sterna_gateway_message::Summary;
 use sterna_node_api::{Page, PageQuery, QuarantinedView, RecallView, WithheldView};
 use sterna_node_jmap::header_forms;
@@ -90,8 +91,18 @@ impl Selected {
         domain: DomainId,
         copies: u64,
     ) -> Result<()> {
+        self.record_step(state, steps::step(step), domain, copies).await
+    }
+
+    async fn record_step(
+        &self,
+        state: &ApiState,
+        step: StepBuilder,
+        domain: DomainId,
+        copies: u64,
+    ) -> Result<()> {
         if let Some(domain) = state.directory.domain_by_id(domain).await? {
-            let step = steps::step(step).with("recipient", domain.name.to_string());
+            let step = step.with("recipient", domain.name.to_string());
             state.recorder.record(step.with("copies", copies.to_string()).of(self.id));
         }
         Ok(())
@@ -118,6 +129,7 @@ pub(super) async fn follow(
     while let Some(counts) = results.try_next().await? {
         done.copies += counts.copies;
         done.failed += counts.failed;
+        done.over_quota += counts.over_quota;
         progress.done(done.copies).await;
     }
     Ok(done)
@@ -140,8 +152,10 @@ pub(super) async fn release(
             message.bodies.iter().copied().filter(|body| body.domain == domain).collect();
         let mut counts = CopyCounts::default();
         let mut is_left = false;
+        let releaser =
+            MessageRelease::new(&state.directory, &state.queue, &state.recorder, message.id, domain);
         for body in &bodies {
-            counts += state.mail.release(*body, kind, filter).await?;
+            counts += state.mail.release(*body, kind, filter, &releaser).await?;
             if !accounts.is_empty() {
                 is_left |= state.mail.has_withheld_copy(*body, kind).await?;
             }
@@ -151,11 +165,12 @@ pub(super) async fn release(
             state.mail.unlist_withheld(domain, kind, message.id).await?;
             // The queue may have added copies meanwhile, which were withheld at once.
             for body in &bodies {
-                counts += state.mail.release(*body, kind, filter).await?;
+                counts += state.mail.release(*body, kind, filter, &releaser).await?;
             }
         }
         let step = if kind == WithheldKind::Recalled { "restored" } else { "released" };
-        message.record(state, step, domain, counts.copies).await?;
+        let step = steps::step(step).with_some(COPIES_LEFT, (counts.failed > 0 || is_left).then_some("yes"));
+        message.record_step(state, step, domain, counts.copies).await?;
         total += counts;
     }
     Ok(total)

@@ -2,70 +2,102 @@
 
 use futures::FutureExt as _;
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{Error, MailboxKey, Result, Timestamp};
+use sterna_storage_types::{Error, MailboxKey, Result, Timestamp, Uid};
 
 use super::copy_move::SharedCopy;
 use crate::bodies::Owner;
-use crate::mailstore::records::message::{ExpungedMessage, WithheldMark, encode_summary};
+use crate::mailstore::quota::QuotaHeadroom;
+use crate::mailstore::records::message::{ExpungedMessage, WithheldMark, decode_summary, encode_summary};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::views::load::read_keywords;
 use crate::mailstore::withheld::arrival::DeliveredBody;
 use crate::mailstore::withheld::copies::{CopyBatch, CopyCounts, CopyFilter};
 use crate::mailstore::withheld::listing::WithheldKind;
+use crate::mailstore::withheld::releaser::{QuarantinedCopy, Releaser};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
-use crate::mailstore::{MailStore, MailboxName, keys};
+use crate::mailstore::{BodyRef, MailStore, MailboxName, Quota, keys};
+
+/// The release of some copies.
+#[derive(Clone, Copy)]
+struct Release<'a> {
+    batch: &'a CopyBatch,
+    kind: WithheldKind,
+    limits: Quota,
+    releaser: &'a dyn Releaser,
+}
+
+/// What one transaction has released.
+#[derive(Default)]
+struct Released {
+    added: u64,
+    /// The copies that the releaser delivers.
+    taken_over: Vec<Uid>,
+}
 
 impl MailStore {
     /// Adds the withheld copies of a body to their mailboxes, with their flags and dates but new UIDs. A copy
-    /// whose mailbox was deleted goes to INBOX. The quota is not enforced, as at delivery. No copy is released
+    /// whose mailbox was deleted goes to INBOX, and one that exceeds the quota stays withheld. No copy is released
     /// twice, so the call can be repeated.
     pub async fn release(
         &self,
         body: DeliveredBody,
         kind: WithheldKind,
         filter: CopyFilter<'_>,
+        releaser: &dyn Releaser,
     ) -> Result<CopyCounts> {
-        let release = |batch| self.release_batch(batch, kind).boxed();
+        let release = |batch| self.release_batch(batch, kind, releaser).boxed();
         self.change_copies(body, Owner::EXPUNGED, filter, &release).await
     }
 
-    async fn release_batch(&self, batch: CopyBatch, kind: WithheldKind) -> Result<u64> {
+    async fn release_batch(
+        &self,
+        batch: CopyBatch,
+        kind: WithheldKind,
+        releaser: &dyn Releaser,
+    ) -> Result<u64> {
         let found = batch.expunged(&mut self.inner.db.begin()).await?;
         if !found.iter().any(|(_, expunged)| expunged.withheld.map(WithheldKind::of) == Some(kind)) {
             return Ok(0);
         }
-        match self.release_to(&batch, kind, batch.mailbox).await {
+        let account = batch.mailbox.account;
+        let release = Release { batch: &batch, kind, limits: releaser.limits(account).await?, releaser };
+        let Released { added, taken_over } = match self.release_to(release, batch.mailbox).await {
             Err(Error::NotFound(_)) => {
-                let account = batch.mailbox.account;
                 let mailbox = self.mailbox_id(account, &MailboxName::inbox()).await?;
-                self.release_to(&batch, kind, MailboxKey { account, mailbox }).await
+                self.release_to(release, MailboxKey { account, mailbox }).await?
             }
-            released => released,
+            released => released?,
+        };
+        let count = added + taken_over.len() as u64;
+        for uid in taken_over {
+            releaser.taken_over(batch.mailbox, uid).await;
         }
+        Ok(count)
     }
 
-    async fn release_to(&self, batch: &CopyBatch, kind: WithheldKind, to: MailboxKey) -> Result<u64> {
+    async fn release_to(&self, release: Release<'_>, to: MailboxKey) -> Result<Released> {
         let _turn = self.inner.locks.lock(to).await;
-        let release = async |tx: &mut Transaction| self.release_in(tx, batch, kind, to).await;
-        self.commit_exactly_once(&[to], release).await
+        let commit = async |tx: &mut Transaction| self.release_in(tx, release, to).await;
+        self.commit_exactly_once(&[to], commit).await
     }
 
     async fn release_in(
         &self,
         tx: &mut Transaction,
-        batch: &CopyBatch,
-        kind: WithheldKind,
+        release: Release<'_>,
         to: MailboxKey,
-    ) -> Result<(u64, CommitDeltas)> {
+    ) -> Result<(Released, CommitDeltas)> {
+        let Release { batch, kind, limits, releaser } = release;
         let from = batch.mailbox;
         MailboxEdit::read_ahead(tx, to);
         tx.read_ahead(|| batch.uids.iter().map(|uid| keys::summary(from, uid.get())));
         let found = batch.expunged(tx).await?;
         let domain = self.domain(tx, to.account).await?;
         let mut edit = MailboxEdit::begin(tx, to).await?;
+        let mut room = QuotaHeadroom::read(tx, to.account, domain, limits).await?;
         let keywords = read_keywords(tx, from).await?;
         let save_date = Timestamp::now();
-        let mut count = 0;
+        let mut released = Released::default();
         for (uid, expunged) in found {
             let Some(mark) = expunged.withheld.filter(|mark| WithheldKind::of(*mark) == kind) else {
                 continue;
@@ -73,19 +105,33 @@ impl MailStore {
             // A copy that its user had deleted becomes a deleted message again.
             let moved = mark != WithheldMark::RecalledAfterDeletion;
             if moved {
+                let message = &expunged.message;
+                room.reserve(message.size_octets)?;
                 let summary = tx.get_snapshot(&keys::summary(from, uid.get())).await?;
                 let summary = summary.unwrap_or_else(|| encode_summary(&[], &[]));
-                let flags = keywords.decode_flags(&expunged.message.flags);
-                let copy =
-                    SharedCopy { message: &expunged.message, summary: &summary, flags: &flags, save_date };
-                self.copy_one(tx, &mut edit, copy).await?;
-                count += 1;
+                let size = message.size_octets.saturating_sub(u64::from(message.prefix_octets));
+                let copy = QuarantinedCopy {
+                    mailbox: from,
+                    uid,
+                    domain,
+                    local_header: decode_summary(&summary)?.0,
+                    body: BodyRef { id: message.body, size },
+                    internal_date: message.internal_date,
+                };
+                if mark == WithheldMark::Quarantined && releaser.take_over(tx, copy).await? {
+                    released.taken_over.push(uid);
+                } else {
+                    let flags = keywords.decode_flags(&message.flags);
+                    let copy = SharedCopy { message, summary: &summary, flags: &flags, save_date };
+                    self.copy_one(tx, &mut edit, copy).await?;
+                    released.added += 1;
+                }
             }
             tx.set(
                 keys::expunged(from, uid.get()),
                 ExpungedMessage { moved, withheld: None, ..expunged }.encode(),
             );
         }
-        Ok((count, edit.finish(tx, domain).into_iter().collect()))
+        Ok((released, edit.finish(tx, domain).into_iter().collect()))
     }
 }

@@ -1,12 +1,31 @@
 //! Expiry of recalled and quarantined messages, and a recall that overtakes the queue.
 
+use futures::future::BoxFuture;
+use sterna_storage_kv::Transaction;
 use sterna_storage_kv::key::subspace;
-use sterna_storage_types::QueueId;
+use sterna_storage_types::{AccountId, MailboxKey, QueueId, Result, Uid};
 
 use super::*;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const ALL: CopyFilter<'static> = CopyFilter { has_account: &|_, _| true, is_archived: |_| false };
+
+/// Releases copies within a quota, and takes over none.
+struct Within(Quota);
+
+impl Releaser for Within {
+    fn limits(&self, _: AccountId) -> BoxFuture<'_, Result<Quota>> {
+        Box::pin(async move { Ok(self.0) })
+    }
+
+    fn take_over<'a>(&'a self, _: &'a mut Transaction, _: QuarantinedCopy) -> BoxFuture<'a, Result<bool>> {
+        Box::pin(async { Ok(false) })
+    }
+
+    fn taken_over(&self, _: MailboxKey, _: Uid) -> BoxFuture<'_, ()> {
+        Box::pin(async {})
+    }
+}
 
 impl Fixture {
     /// Returns a store that keeps expunged messages for the usual time.
@@ -63,7 +82,8 @@ async fn legal_hold_keeps_recalled_message() {
     let body = fixture.arrive(id, None).await;
     fixture.store.begin_hold(ACCOUNT, "case 1").await.expect("held");
     fixture.store.begin_recall(body.domain, id, "").await.expect("begun");
-    assert_eq!(fixture.store.recall(body, ALL).await.expect("recalled"), CopyCounts { copies: 1, failed: 0 });
+    let recalled = fixture.store.recall(body, ALL).await.expect("recalled");
+    assert_eq!(recalled, CopyCounts { copies: 1, ..CopyCounts::default() });
     assert!(fixture.is_withheld_after(400, body, WithheldKind::Recalled).await);
     fixture.store.end_hold(ACCOUNT).await.expect("ended");
     assert!(!fixture.is_withheld_after(420, body, WithheldKind::Recalled).await);
@@ -79,8 +99,13 @@ async fn copy_delivered_after_recall_is_withheld() {
     store.begin_recall(first.domain, id, "").await.expect("begun");
     let late = fixture.arrive(id, None).await;
     assert_eq!(store.usage(ACCOUNT).await.expect("read").messages, 1);
+    let full = Within(Quota { account_octets: Some(1), domain_octets: None });
+    let refused = store.release(late, WithheldKind::Recalled, ALL, &full).await.expect("counted");
+    assert_eq!(refused, CopyCounts { copies: 0, failed: 1, over_quota: 1 });
+    let unlimited = Within(Quota::default());
     for copies in [1, 0] {
-        assert_eq!(store.release(late, WithheldKind::Recalled, ALL).await.expect("released").copies, copies);
+        let released = store.release(late, WithheldKind::Recalled, ALL, &unlimited).await;
+        assert_eq!(released.expect("released").copies, copies);
     }
     assert_eq!(store.usage(ACCOUNT).await.expect("read").messages, 2);
     fixture.check().await;

@@ -36,12 +36,15 @@ pub struct CopyCounts {
     pub copies: u64,
     /// Copies that could not be changed now. Another call tries again.
     pub failed: u64,
+    /// Those of the failed copies that do not fit into the quota.
+    pub over_quota: u64,
 }
 
 impl AddAssign for CopyCounts {
     fn add_assign(&mut self, other: Self) {
         self.copies += other.copies;
         self.failed += other.failed;
+        self.over_quota += other.over_quota;
     }
 }
 
@@ -163,13 +166,14 @@ impl MailStore {
 /// Counts the outcome for `copies` copies in a mailbox. Fails if no other mailbox would fare better.
 fn counted(mailbox: MailboxKey, copies: u64, outcome: Result<u64>) -> Result<CopyCounts> {
     match outcome {
-        Ok(copies) => Ok(CopyCounts { copies, failed: 0 }),
+        Ok(copies) => Ok(CopyCounts { copies, ..CopyCounts::default() }),
+        Err(Error::OverQuota(_)) => Ok(CopyCounts { copies: 0, failed: copies, over_quota: copies }),
         // The account is deleted.
         Err(Error::NotFound(_)) => Ok(CopyCounts::default()),
         Err(error @ (Error::Closed | Error::Unavailable(_) | Error::DiskFull(_))) => Err(error),
         Err(error) => {
             tracing::warn!(%error, account = %mailbox.account, "cannot recall or release the copies in a mailbox");
-            Ok(CopyCounts { copies: 0, failed: copies })
+            Ok(CopyCounts { failed: copies, ..CopyCounts::default() })
         }
     }
 }
