@@ -153,6 +153,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/stores/src/directory/scim/model.rs", "when a resource was created and changed, for display"),
     ("storage/stores/src/directory/group.rs", "when a group was created, for display"),
     ("storage/stores/src/directory/group_members.rs", "when a member was added, for display"),
+    ("node/jmap/src/domain_states.rs", "the hour in the state of a large domain"),
     ("gateway/smtp/src/driver.rs", "the latest time of release that a client may name"),
     ("gateway/delivery/src/queue/release.rs", "the time of release, for display; can only delay a release"),
     ("gateway/delivery/src/queue/groups.rs", "queue ids; signatures that expire"),

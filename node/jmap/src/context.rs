@@ -16,6 +16,7 @@ use sterna_storage_stores::mailstore::MailStore;
 use sterna_storage_types::AccountId;
 use tokio::sync::OwnedSemaphorePermit;
 
+use crate::domain_states::DomainStates;
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::permits::Permits;
@@ -79,6 +80,7 @@ pub struct JmapServices {
 pub struct JmapContext {
     pub(crate) services: JmapServices,
     pub(crate) config: JmapConfig,
+    pub(crate) domain_states: DomainStates,
     requests: Permits<AccountId>,
     uploads: Permits<AccountId>,
     sockets: Permits<AccountId>,
@@ -90,6 +92,7 @@ impl JmapContext {
         Self {
             services,
             config,
+            domain_states: DomainStates::default(),
             requests: Permits::new(JMAP_CONCURRENT_REQUESTS),
             uploads: Permits::new(JMAP_CONCURRENT_UPLOADS),
             sockets: Permits::new(JMAP_SOCKETS),

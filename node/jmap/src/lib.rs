@@ -18,6 +18,7 @@
 mod accounts;
 mod api;
 mod context;
+mod domain_states;
 mod email;
 mod methods;
 mod mime;

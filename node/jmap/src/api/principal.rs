@@ -13,6 +13,7 @@ use sterna_storage_types::{AccountId, Address};
 
 use super::session;
 use crate::accounts::SharedAccount;
+use crate::domain_states::{PAGE_ADDRESSES, SEARCHED_PRINCIPALS};
 use crate::methods::principal_ids::PrincipalIds;
 use crate::methods::share_with::visible_account;
 use crate::objects::{
@@ -31,11 +32,6 @@ use crate::store::state;
 
 const PROPERTIES: [&str; 8] =
     ["id", "type", "name", "description", "email", "timeZone", "capabilities", "accounts"];
-
-/// Maximum accounts, and maximum groups, that a query searches. Others are found by their whole address.
-const SEARCHED_PRINCIPALS: usize = 10_000;
-/// Number of addresses that a query reads from the directory at once.
-const PAGE_ADDRESSES: usize = 500;
 
 /// Memory of a principal with the longest name and address, in octets.
 const PRINCIPAL_OCTETS: usize = 2048;
@@ -148,7 +144,14 @@ impl Principal {
 
 async fn current_state(request: &Request<'_>) -> MethodResult<String> {
     let shares = session::shares_state(request.context, request.user.id).await?;
-    Ok(state::of_content(&(request.context.services.directory.version(), shares)))
+    let directory = &request.context.services.directory;
+    let domain = request.context.domain_states.of(directory, &request.user).await?;
+    // The owners of shares may be in other domains.
+    let mut owners = Vec::new();
+    for owner in request.store().accounts_shared_with(request.user.id).await? {
+        owners.push(directory.account(owner).await?.map(|account| account.name.clone()));
+    }
+    Ok(state::of_content(&(domain, shares, owners)))
 }
 
 pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
