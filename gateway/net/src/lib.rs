@@ -38,6 +38,7 @@ pub mod client_tls;
 pub mod dns;
 pub mod http_upgrade;
 pub mod log_rate_limit;
+pub mod public_addresses;
 
 pub use address_monitor::AddressMonitor;
 pub use certificate_sources::IssuedCertificates;

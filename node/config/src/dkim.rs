@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use serde::Deserialize;
+use sterna_gateway_net::ip_network::Network;
 use sterna_storage_types::DomainName;
 
 /// `[dkim]`
@@ -18,6 +19,8 @@ pub struct DkimSection {
     pub retired_seconds: u64,
     /// Port of authoritative name servers: 53, except in tests.
     pub name_server_port: u16,
+    /// Private networks in which authoritative name servers may be asked.
+    pub private_networks: Vec<Network>,
 }
 
 impl Default for DkimSection {
@@ -27,6 +30,7 @@ impl Default for DkimSection {
             rotate_without_zone: false,
             retired_seconds: 7 * 86_400,
             name_server_port: 53,
+            private_networks: Vec::new(),
         }
     }
 }

@@ -1,6 +1,6 @@
 //! Asks each authoritative name server of a zone for TXT records, so that no cache is involved.
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 
 use futures::future::{join_all, try_join_all};
@@ -11,6 +11,7 @@ use hickory_resolver::proto::serialize::binary::BinEncodable as _;
 use super::Resolver;
 use super::records::{dns_name, host_name};
 use super::update::exchange_by_tcp;
+use crate::public_addresses::PublicAddresses;
 use crate::with_timeout;
 
 /// Timeout for one query to an authoritative name server.
@@ -19,6 +20,23 @@ const DNS_AUTHORITY_TIMEOUT: Duration = Duration::from_secs(5);
 const DNS_AUTHORITIES: usize = 13;
 /// Maximum number of CNAME records that are followed at authoritative name servers.
 const DNS_AUTHORITY_ALIASES: usize = 4;
+
+/// Where name servers may be asked. A domain's owner chooses their addresses, so they must not lead into the server's
+/// own networks.
+#[derive(Debug, Clone)]
+pub struct AuthorityReach {
+    /// The TCP port.
+    pub port: u16,
+    /// The addresses that may be asked.
+    pub addresses: PublicAddresses,
+}
+
+impl AuthorityReach {
+    /// Loopback addresses have a setting of the resolver, which [`Resolver::is_usable`] applies.
+    fn allows(&self, address: IpAddr) -> bool {
+        address.to_canonical().is_loopback() || self.addresses.allows(address)
+    }
+}
 
 /// The TXT records of a name at each of its name servers.
 #[derive(Debug, Default)]
@@ -51,14 +69,18 @@ struct Answer {
 }
 
 impl Resolver {
-    /// Returns the TXT records of a name as its name servers at `port` serve them. Each server must answer at one
+    /// Returns the TXT records of a name as its name servers serve them. Each server must answer at one
     /// of its addresses at least, since this machine may lack a route to the others.
-    pub async fn served_txt(&self, name: &str, port: u16) -> Result<ServedTexts, AuthorityError> {
+    pub async fn served_txt(
+        &self,
+        name: &str,
+        reach: &AuthorityReach,
+    ) -> Result<ServedTexts, AuthorityError> {
         let mut served = ServedTexts::default();
         let mut current = dns_name(name).ok_or_else(|| AuthorityError::NoServers(name.to_owned()))?;
         for _ in 0..=DNS_AUTHORITY_ALIASES {
             let (zone, hosts) = self.authorities(&current).await?;
-            let asked = hosts.iter().map(|host| self.ask_host(host, port, &zone, &current));
+            let asked = hosts.iter().map(|host| self.ask_host(host, reach, &zone, &current));
             let answers = try_join_all(asked).await?;
             let mut target = None;
             for Answer { texts, alias, negative_seconds } in answers.into_iter().flatten() {
@@ -112,13 +134,14 @@ impl Resolver {
     async fn ask_host(
         &self,
         host: &str,
-        port: u16,
+        reach: &AuthorityReach,
         zone: &Name,
         name: &Name,
     ) -> Result<Vec<Answer>, AuthorityError> {
         let addresses = self.host(host).await.map(|found| found.addresses).unwrap_or_default();
-        let usable = addresses.into_iter().filter(|address| self.is_usable(*address));
-        let asked: Vec<_> = usable.map(|address| ask((address, port).into(), zone, name)).collect();
+        let usable =
+            addresses.into_iter().filter(|address| self.is_usable(*address) && reach.allows(*address));
+        let asked: Vec<_> = usable.map(|address| ask((address, reach.port).into(), zone, name)).collect();
         let answers: Vec<Answer> = join_all(asked).await.into_iter().flatten().collect();
         match answers.is_empty() {
             true => Err(AuthorityError::NoAnswer(host.to_owned(), host_name(zone))),
@@ -158,5 +181,20 @@ fn text(record: &Record) -> Option<Vec<u8>> {
     match &record.data {
         RData::TXT(text) => Some(text.txt_data.concat()),
         _ => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn private_name_servers_need_a_listed_network() {
+        let listed = vec!["10.1.0.0/16".parse().expect("a network")];
+        let reach = AuthorityReach { port: 53, addresses: PublicAddresses::new(listed) };
+        let addresses =
+            ["11.0.0.1", "10.1.0.53", "10.2.0.53", "192.168.0.1", "fd00::53", "::ffff:172.16.0.1"];
+        let allowed = addresses.map(|address| reach.allows(address.parse().expect("an address")));
+        assert_eq!(allowed, [true, true, false, false, false, false]);
     }
 }

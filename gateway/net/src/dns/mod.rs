@@ -20,7 +20,7 @@ pub mod test_zone;
 #[cfg(test)]
 mod tests;
 
-pub use authoritative::{AuthorityError, ServedTexts};
+pub use authoritative::{AuthorityError, AuthorityReach, ServedTexts};
 pub use mx::{HostOrder, MxRecord, RouteError, order_hosts};
 pub use records::{CaaRecord, LookupError, Records};
 pub use resolver::interleave;

@@ -6,7 +6,8 @@ use std::time::Duration;
 
 use sterna_gateway_delivery::dkim;
 use sterna_gateway_net::budget;
-use sterna_gateway_net::dns::{DnsConfig, Resolver};
+use sterna_gateway_net::dns::{AuthorityReach, DnsConfig, Resolver};
+use sterna_gateway_net::public_addresses::PublicAddresses;
 use sterna_node_api::DkimState;
 use sterna_node_config::{Config, DkimSection};
 use sterna_storage_stores::directory::{
@@ -38,6 +39,7 @@ pub struct KeyManager {
     pub(crate) dns: DnsConfig,
     /// The zones that the server may change.
     pub(crate) zones: Zones,
+    reach: AuthorityReach,
     permits: Arc<Semaphore>,
     /// A lock for each domain that is being worked on.
     busy: Arc<parking_lot::Mutex<HashMap<DomainId, Weak<Mutex<()>>>>>,
@@ -77,7 +79,11 @@ impl KeyManager {
     /// Takes the settings from the configuration.
     pub fn new(config: &Config, directory: Directory) -> Self {
         let dns = config.dns.dns_config(&config.outbound);
+        let primaries = config.dns.zone.iter().filter_map(|zone| zone.server.ip().to_string().parse().ok());
+        let networks = config.dkim.private_networks.iter().cloned().chain(primaries).collect();
+        let addresses = PublicAddresses::new(networks);
         Self {
+            reach: AuthorityReach { port: config.dkim.name_server_port, addresses },
             directory,
             settings: config.dkim.clone(),
             dns,
@@ -219,12 +225,7 @@ impl KeyManager {
     ) -> Result<Vec<KeyChange>> {
         let names = self.names(domain).await?;
         let resolver = Resolver::new(&self.dns).map_err(unavailable)?;
-        let lookup = KeyLookup {
-            resolver: &resolver,
-            port: self.settings.name_server_port,
-            domain,
-            permits: &self.permits,
-        };
+        let lookup = KeyLookup { resolver: &resolver, reach: &self.reach, domain, permits: &self.permits };
         let mut steps = Vec::new();
         let editable = if domain.relay.is_none() { &names[..] } else { &[] };
         let look = async {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::future::{join_all, try_join_all};
 use sterna_gateway_delivery::dkim::dns_record;
 use sterna_gateway_net::dns::{
-    AuthorityError, RecordKind, Resolver, ServedTexts, SetChange, UpdateError, ZoneContent,
+    AuthorityError, AuthorityReach, RecordKind, Resolver, ServedTexts, SetChange, UpdateError, ZoneContent,
 };
 use sterna_storage_stores::directory::{DkimKey, Domain};
 use sterna_storage_types::DomainName;
@@ -95,8 +95,7 @@ async fn edit_one(zones: &Zones, name: &DomainName, key: &DkimKey, edit: Edit) -
 /// Looks for the keys of a domain in DNS.
 pub(super) struct KeyLookup<'a> {
     pub(super) resolver: &'a Resolver,
-    /// Port of authoritative name servers.
-    pub(super) port: u16,
+    pub(super) reach: &'a AuthorityReach,
     pub(super) domain: &'a Domain,
     /// Limits the lookups at authoritative name servers, and with them the open connections.
     pub(super) permits: &'a Semaphore,
@@ -144,7 +143,7 @@ impl KeyLookup<'_> {
     async fn served(&self, owner: &str) -> Result<ServedTexts, AuthorityError> {
         // The semaphore is never closed.
         let _permit = self.permits.acquire().await;
-        Box::pin(self.resolver.served_txt(owner, self.port)).await
+        Box::pin(self.resolver.served_txt(owner, self.reach)).await
     }
 
     /// Like [`Self::find_below`], but skips an alias whose name servers fail, if the resolver gets no active key
