@@ -129,13 +129,6 @@ impl TestServer {
         server
     }
 
-    /// Lets the DKIM keys of [`DOMAIN`] sign, although DNS does not show them.
-    pub fn activate_keys(&self) {
-        for selector in ["rsa1", "ed1"] {
-            self.cli(&["domain", "activate-key", DOMAIN, selector]);
-        }
-    }
-
     /// Prepares a server with these options and does not start it.
     pub fn prepare(options: &Options) -> Self {
         let folder = tempfile::tempdir().expect("a temporary folder");

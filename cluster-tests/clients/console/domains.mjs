@@ -49,7 +49,7 @@ await withBrowser(async (page) => {
 
   await tab('dns');
   assert.match(await row('Priority 10').innerText(), /OK/);
-  assert.match(await row('rsa1._domainkey').innerText(), /Problem[^]*your mail is not signed/);
+  assert.match(await row('rsa1._domainkey').innerText(), /Problem[^]*your signatures cannot be verified/);
   await tab('names');
   await page.getByRole('link', { name: 'example-mail.test' }).click();
   await row('_dmarc.example-mail.test').getByText('Problem').waitFor();
@@ -81,7 +81,7 @@ await withBrowser(async (page) => {
   await inspect(page, 'domain-rotation');
   await send({ from: bob, to: bob, subject: 'Signed', isSubmitted: true });
   const { source } = await waitFor('the message', () => imap(bob, async (client) => (await client.mailboxOpen('INBOX')).exists && client.fetchOne('*', { source: true })));
-  assert.deepEqual(source.toString().match(/\bs=[\w-]+/g), ['s=former']);
+  assert.deepEqual(source.toString().match(/\bs=[\w-]+/g).sort(), ['s=ed1', 's=former', 's=rsa1']);
 
   await tab('settings');
   await page.getByLabel('Mail to unknown addresses goes to').fill(bob);
@@ -136,7 +136,7 @@ await withBrowser(async (page) => {
   assert.deepEqual((await api('GET', '/checks/accepted')).items, []);
   await page.evaluate(() => localStorage.setItem('sterna-language', 'zh'));
   await page.reload();
-  await page.getByText('密钥未发布：您的邮件没有签名').first().waitFor();
+  await page.getByText('密钥未发布：您的签名无法验证').first().waitFor();
   await page.evaluate(() => localStorage.clear());
 
   await logIn(page, dan);

@@ -147,7 +147,6 @@ fn submission_errors_name_their_cause() {
 #[test]
 fn cancelled_submission_leaves_no_trace_with_others() {
     let server = TestServer::start(&["ann", "bob", "archive"]);
-    server.activate_keys();
     server.cli(&["domain", "set", DOMAIN, "--journal", "archive@example.test"]);
     let [ann, bob] = ["ann", "bob"].map(|name| client(&server, name));
     assert_eq!(update(&bob, "VacationResponse", "singleton", json!({"isEnabled": true})), Ok(()));

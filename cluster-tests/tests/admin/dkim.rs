@@ -74,6 +74,19 @@ fn signing(server: &TestServer) -> Vec<String> {
 }
 
 #[test]
+fn first_keys_sign_before_dns_shows_them() {
+    let server = TestServer::start(&["ann", "bob"]);
+    assert_eq!(signing(&server), ["ed1", "rsa1"]);
+    server.cli(&["domain", "add-key", DOMAIN, "rsa2"]);
+    assert_eq!(signing(&server), ["ed1", "rsa1"], "a further key waits");
+    for selector in ["rsa1", "rsa2"] {
+        server.cli(&["domain", "delete-key", DOMAIN, selector]);
+    }
+    server.cli(&["domain", "add-key", DOMAIN, "rsa3"]);
+    assert_eq!(signing(&server), ["ed1", "rsa3"]);
+}
+
+#[test]
 fn keys_rotate_in_knot_while_dkimpy_verifies() {
     require!(needs::knot(), needs::python_module("dkim"));
     let (knot, server) = start_with_zone("rotation_seconds = 8\nretired_seconds = 8\n");
@@ -102,7 +115,7 @@ fn new_key_waits_for_servers_aliases_and_caches() {
     let port = free_port();
     let hosts = [loopback_address(), loopback_address()];
     let knots = hosts.map(|host| Knot::start_at((host, port).into(), DOMAIN, &zone(&hosts, 3600)));
-    let settings = format!("[dkim]\nname_server_port = {port}\n");
+    let settings = format!("[dkim]\nname_server_port = {port}\nfirst_keys_wait = true\n");
     let options = Options { name_server: Some(knots[0].address()), settings, ..Options::default() };
     let server = TestServer::start_with(&["ann", "bob"], &options);
     let publish = |name: &str, knot: &Knot| {

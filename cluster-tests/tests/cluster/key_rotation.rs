@@ -102,7 +102,6 @@ fn rotation_encrypts_all_secrets_again() {
     wait_for_subjects(&server, &["before"]);
     server.cli(&["cluster", "token"]);
     ApiCaller::token(&server).get(&factor);
-    server.activate_keys();
     mail::submit(&server, "ann", &[&address("bob")], "Subject: signed\r\n\r\nHello.\r\n");
     assert!(mail::wait_for_messages(&server, "bob", 1)[0].contains("DKIM-Signature:"));
 }

@@ -42,7 +42,6 @@ fn decoded(server: &TestServer, part: &str) -> String {
 fn footer_reaches_each_alternative_and_is_signed() {
     let names = NameServer::start();
     let server = start(&names);
-    server.activate_keys();
     for record in json(&server, &["domain", "dns", DOMAIN]).as_array().expect("records") {
         let [name, value] = ["name", "value"].map(|field| record[field].as_str().expect("text"));
         if name.starts_with("ed1.") {

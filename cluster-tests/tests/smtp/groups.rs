@@ -43,7 +43,6 @@ fn mailing_list_reaches_members_and_counts_bounces() {
         ..Options::default()
     };
     let server = TestServer::start_with(&["ann", "bob"], &options);
-    server.activate_keys();
     let list = address("dev");
     let friend = "friend@away.test";
     let members = format!("{},{friend}", address("bob"));

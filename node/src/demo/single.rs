@@ -56,8 +56,8 @@ pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Serve
 
 pub(super) async fn create_accounts(demo_server: &DemoServer, screen: Screen) -> anyhow::Result<()> {
     screen.title("One domain, two accounts")?;
-    screen.line(format_args!("  $ sterna domain add {DOMAIN} --activate-keys"))?;
-    cli(demo_server, &["domain", "add", DOMAIN, "--activate-keys"], "").await?;
+    screen.line(format_args!("  $ sterna domain add {DOMAIN}"))?;
+    cli(demo_server, &["domain", "add", DOMAIN], "").await?;
     for Person { address, password, .. } in demo_server.people.both() {
         screen.line(format_args!("  $ sterna account add {address} --password-stdin"))?;
         cli(demo_server, &["account", "add", address, "--password-stdin"], &format!("{password}\n")).await?;

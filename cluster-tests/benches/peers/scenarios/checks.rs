@@ -46,7 +46,6 @@ pub(super) fn measure(context: &mut BenchContext<'_>) -> Result<()> {
     let accounts: Vec<&str> = accounts.iter().map(String::as_str).collect();
     let server = TestServer::start_with(&accounts, &options);
     publish(&server, &names)?;
-    server.activate_keys();
     let sink = Sink::accepting(remote, port);
     let message = signed_message(context, &server, &sink)?;
     let port = server.port(Service::Imap);

@@ -93,6 +93,11 @@ impl KeyManager {
         }
     }
 
+    /// Returns whether a key for which no active key stands in signs before DNS shows it.
+    pub(crate) fn first_keys_sign(&self) -> bool {
+        !self.settings.first_keys_wait
+    }
+
     pub(crate) fn directory(&self) -> &Directory {
         &self.directory
     }

@@ -10,4 +10,4 @@ mod rules;
 pub(crate) use manager::generate;
 pub use manager::{KeyChange, KeyManager};
 pub(crate) use records::p_tag;
-pub(crate) use rules::needs_record;
+pub(crate) use rules::{is_first, needs_record};

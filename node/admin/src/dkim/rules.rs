@@ -25,7 +25,7 @@ pub(super) enum Visibility {
 
 /// Returns whether no active key stands in for a pending one. Many receivers verify only RSA, so an Ed25519 key
 /// does not stand in for an RSA key.
-pub(super) fn is_first(domain: &Domain, key: &DkimKey) -> bool {
+pub(crate) fn is_first(domain: &Domain, key: &DkimKey) -> bool {
     !domain.dkim.iter().any(|active| [DkimAlgorithm::RsaSha256, key.algorithm].contains(&active.algorithm))
 }
 

@@ -12,7 +12,7 @@ use sterna_storage_stores::directory::{
 use sterna_storage_types::{DomainName, Error, Result, Timestamp};
 
 use super::domain::load_or_404;
-use crate::dkim::{generate, needs_record};
+use crate::dkim::{generate, is_first, needs_record};
 use crate::http::caller::Caller;
 use crate::http::entity_tag::{IfMatch, Tagged};
 use crate::http::error::{ApiError, ApiResult};
@@ -124,8 +124,9 @@ pub(in crate::http) async fn create(
     if key.origin == DkimOrigin::Imported && !caller.is_server_admin() {
         key.origin = DkimOrigin::Customer;
     }
+    let first_keys_sign = state.dkim.first_keys_sign();
     let add = |domain: &mut Domain| {
-        match is_active {
+        match is_active || (first_keys_sign && is_first(domain, &key)) {
             true => domain.dkim.push(key.clone()),
             false => domain.add_pending_key(key.clone(), Vec::new()),
         }

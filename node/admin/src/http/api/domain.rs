@@ -115,7 +115,7 @@ pub(in crate::http) async fn create(
     let rsa = generate("rsa1".into(), DkimAlgorithm::RsaSha256).await?;
     let ed25519 = generate("ed1".into(), DkimAlgorithm::Ed25519Sha256).await?;
     let mut new = NewDomain { catch_all, contact, quota_octets, relay, ..NewDomain::named(name) };
-    match activate_keys || !state.directory.has_dkim_states() {
+    match activate_keys || state.dkim.first_keys_sign() || !state.directory.has_dkim_states() {
         true => new.dkim = vec![rsa, ed25519],
         false => new.pending_dkim = vec![rsa, ed25519],
     }

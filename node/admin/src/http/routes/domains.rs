@@ -90,7 +90,7 @@ fn dkim_keys() -> Vec<Route> {
     vec![
         get("/domains/{name}/dkim", Domain, Free, "Lists DKIM keys with their states", dkim::list),
         post("/domains/{name}/dkim", Domain, Free, "Creates a DKIM key", dkim::create)
-            .details("The key is pending until DNS shows it.")
+            .details("If an active key stands in for it, the key is pending until DNS shows it.")
             .errors("403 if an administrator of a domain in `dns.zone` sends `private_key`; 409 if the selector is in use; \
                  413 above 8 keys."),
         post("/domains/{name}/dkim-check", Domain, Free, "Looks for DKIM keys in DNS", dkim::check).details(
