@@ -17,7 +17,7 @@ COPY --chown=0:0 image/ /
 COPY --chown=10001:10001 data/ /var/lib/sterna/
 
 FROM rust:1.95-slim-bookworm AS build
-RUN apt-get update && apt-get install --yes --no-install-recommends build-essential ca-certificates
+RUN apt-get update && apt-get install --yes --no-install-recommends build-essential ca-certificates liblzma5 zlib1g
 WORKDIR /source
 COPY . .
 RUN cargo build --locked --profile dist --package sterna-node && helm/image-files target/dist/sterna /image

@@ -2,6 +2,7 @@
 
 mod ci_rules;
 mod delivery_paths;
+mod image_files;
 mod import_cycles;
 mod links;
 mod source_rules;
