@@ -7,9 +7,12 @@ export PATH="$PATH:/usr/sbin:/sbin:$cache/garage/bin"
 export PYTHONPATH="$cache/clients/python${PYTHONPATH:+:$PYTHONPATH}" NODE_PATH="$cache/clients/node_modules"
 
 # The upgrade tests start from these releases, where .ci/old-release has built them.
-last_release=eec89f5c
+last_release=6efe6cf2
+earlier_release=eec89f5c
 first_release=caaaab9
 [ ! -x "$cache/sterna-$last_release" ] || export STERNA_OLD_BIN="${STERNA_OLD_BIN:-$cache/sterna-$last_release}"
+[ ! -x "$cache/sterna-$earlier_release" ] ||
+    export STERNA_EARLIER_BIN="${STERNA_EARLIER_BIN:-$cache/sterna-$earlier_release}"
 [ ! -x "$cache/sterna-$first_release" ] || export STERNA_FIRST_BIN="${STERNA_FIRST_BIN:-$cache/sterna-$first_release}"
 
 # Prints a heading, with the seconds since the outermost script started.

@@ -15,9 +15,14 @@ pub fn last_release() -> Option<PathBuf> {
     named_by("STERNA_OLD_BIN")
 }
 
-/// Returns the binaries from which the tests upgrade: the one in `STERNA_OLD_BIN`, and the first release.
+/// Returns the path of a binary of the release before the last, if `STERNA_EARLIER_BIN` names one.
+pub fn earlier_release() -> Option<PathBuf> {
+    named_by("STERNA_EARLIER_BIN")
+}
+
+/// Returns the binaries from which the tests upgrade: those of the three releases that are named.
 pub fn old_releases() -> Vec<PathBuf> {
-    last_release().into_iter().chain(first_release()).collect()
+    last_release().into_iter().chain(earlier_release()).chain(first_release()).collect()
 }
 
 fn named_by(variable: &str) -> Option<PathBuf> {

@@ -23,6 +23,13 @@ pub fn last_release() -> Need {
     binary::last_release().map(drop).ok_or_else(missing)
 }
 
+/// For the tests of upgrades: a binary of the release before the last.
+pub fn earlier_release() -> Need {
+    let missing =
+        || Missing::old_release("STERNA_EARLIER_BIN names no binary; .ci/old-release eec89f5c builds it");
+    binary::earlier_release().map(drop).ok_or_else(missing)
+}
+
 /// For the tests of upgrades: a binary of the first release.
 pub fn first_release() -> Need {
     let missing =

@@ -78,10 +78,13 @@ fn each_provider_grants_only_its_own_role() {
 
 #[test]
 fn groups_grant_no_role_beside_older_nodes() {
-    require!(needs::node_package("oidc-provider"), needs::last_release());
+    require!(needs::node_package("oidc-provider"), needs::earlier_release());
     let provider = HttpsService::prepare();
-    let old =
-        Options { settings: provider.shared_bodies(), binary: binary::last_release(), ..Options::default() };
+    let old = Options {
+        settings: provider.shared_bodies(),
+        binary: binary::earlier_release(),
+        ..Options::default()
+    };
     let mut cluster = TestCluster::start_with(&["ann"], &old);
     let upgraded = &mut cluster.nodes[0];
     upgraded.stop();
