@@ -4,13 +4,16 @@
 //! Reading order:
 //!
 //! - `payer`: the account, client or domain that work is charged to.
-//! - `memory_share`, `processor`, `write_share`: what one payer may use.
+//! - `memory_share`, `kept`, `processor`, `write_share`: what one payer may use.
 //! - `pool`: the [`Budget`] of a node, with the shares of all payers.
 //! - `task`: the payer of the running task.
 //! - `memory`: a [`Reservation`] of memory, taken before the memory is allocated.
 //! - `work`: metered tasks, and long work that leaves the async workers.
+//! - `jobs`: slots for work that outlasts its request.
 //! - `writes`: commits and copies that wait for their payer's share.
 
+mod jobs;
+mod kept;
 mod memory;
 mod memory_share;
 mod payer;
@@ -23,6 +26,8 @@ mod work;
 mod write_share;
 mod writes;
 
+pub use jobs::JobSlot;
+pub use kept::{KeepsTooMuch, Kept, KeptPart};
 pub use memory::{Exhausted, Reservation};
 pub use payer::Payer;
 pub use pool::Budget;

@@ -14,6 +14,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 use tokio::sync::Semaphore;
 
+use super::kept::{Kept, KeptShare};
 use super::memory_share::MemoryShare;
 use super::payer::Payer;
 use super::processor::{ProcessorShare, Processors};
@@ -23,6 +24,9 @@ use crate::ip_network::{Network, source_networks};
 /// Memory that one message may reserve before the memory budget treats the reservation as large, in octets.
 /// This is enough for nearly all mail.
 const SMALL_RESERVATION_OCTETS: usize = 1 << 20;
+
+/// Jobs that one payer may run at once. Their memory leaves room in its share for other requests.
+const PAYER_JOBS: usize = 4;
 
 /// Octets per semaphore permit.
 pub(super) const UNIT_OCTETS: usize = 1024;
@@ -56,6 +60,8 @@ pub(super) struct Share {
     pub(super) memory: Option<[Arc<MemoryShare>; 2]>,
     pub(super) processor: Arc<ProcessorShare>,
     pub(super) writes: Arc<WriteShare>,
+    pub(super) jobs: Arc<Semaphore>,
+    kept: Arc<KeptShare>,
 }
 
 impl Budget {
@@ -101,6 +107,11 @@ impl Budget {
         self.pools.units.available_permits() * UNIT_OCTETS
     }
 
+    /// Returns the count of what a session of this payer keeps. It starts with nothing.
+    pub fn kept(&self, payer: Payer) -> Kept {
+        Kept::new(self.share_of(payer).kept)
+    }
+
     pub(super) fn share_of(&self, payer: Payer) -> Share {
         let Pools { total_units, large_units, processors, shares, .. } = &*self.pools;
         let mut shares = shares.lock();
@@ -116,6 +127,8 @@ impl Budget {
             memory: is_limited.then(|| [total_units / 8, large_units / 4].map(MemoryShare::new)),
             processor: processors.share(is_limited),
             writes: WriteShare::new(is_limited),
+            jobs: Arc::new(Semaphore::new(if is_limited { PAYER_JOBS } else { Semaphore::MAX_PERMITS })),
+            kept: KeptShare::new(if is_limited { total_units / 4 * UNIT_OCTETS } else { usize::MAX }),
         };
         shares.entry(payer).or_insert_with(new).clone()
     }
@@ -129,6 +142,8 @@ impl Budget {
 impl Share {
     fn is_needed(&self, now: Instant) -> bool {
         Arc::strong_count(&self.processor) > 1
+            || Arc::strong_count(&self.jobs) > 1
+            || Arc::strong_count(&self.kept) > 1
             || self.processor.is_in_debt(now)
             || self.memory.iter().flatten().any(|share| !share.is_unused())
     }
