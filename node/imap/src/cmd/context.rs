@@ -13,6 +13,7 @@ use crate::codec::writer;
 use crate::context::ImapContext;
 use crate::output::Output;
 use crate::response::{CommandError, CommandResult, StatusResponse};
+use crate::session::kept::KeptMailbox;
 use crate::session::selected::{Advanced, Expunges, UpdateOptions};
 use crate::session::{Selected, Session};
 
@@ -31,6 +32,8 @@ pub(crate) struct CommandContext<'c> {
     pub out: Output<'c>,
     /// The command's tag, for ESEARCH.
     pub tag: &'c str,
+    /// Closes the connection if its open mailbox takes too much memory.
+    pub close: &'c Arc<tokio::sync::Notify>,
 }
 
 impl<'c> CommandContext<'c> {
@@ -145,6 +148,9 @@ impl<'c> CommandContext<'c> {
         if newer.uid_validity != selected.client_view.uid_validity {
             return Err(gone());
         }
+        selected.kept = None;
+        let kept = KeptMailbox::open(&self.imap.budget, user, &view, &selected.client_view, self.close);
+        selected.kept = Some(kept.map_err(|_| CommandError::Bye("Too many large mailboxes are open"))?);
         selected.updates = view.subscribe();
         (selected.mailbox, selected.view) = (inbox, view);
         Ok(newer)

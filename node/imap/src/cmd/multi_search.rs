@@ -189,5 +189,6 @@ async fn open_unnoticed(
         read_only: true,
         recent: UidSet::new(),
         saved_result: Arc::default(),
+        kept: None,
     })
 }

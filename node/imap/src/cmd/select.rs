@@ -12,6 +12,7 @@ use super::resync;
 use crate::codec::resync::Resync;
 use crate::codec::writer;
 use crate::response::{CommandResult, StatusResponse};
+use crate::session::kept::KeptMailbox;
 use crate::session::mailbox_path::MailboxPath;
 use crate::session::selected::{Selected, write_flags_response, write_permanent_flags};
 
@@ -51,6 +52,8 @@ pub(super) async fn run(
     let view = context.open_view(&found).await?;
     // Opening has brought the view up to date.
     let known = view.including(ModSeq(0)).await?;
+    let kept = KeptMailbox::open(&context.imap.budget, context.user(), &view, &known, context.close);
+    let kept = kept.map_err(|_| StatusResponse::no("LIMIT", "Too many large mailboxes are open"))?;
     let saved = Default::default();
     let selected = Selected {
         mailbox,
@@ -64,6 +67,7 @@ pub(super) async fn run(
         read_only,
         recent: UidSet::new(),
         saved_result: saved,
+        kept: Some(kept),
     };
     context.session.selected = Some(Box::new(selected));
     if let Some(notify) = &mut context.session.notify {

@@ -14,6 +14,7 @@ use sterna_gateway_net::budget::Reservation;
 use sterna_gateway_net::{Connection, ShutdownSlot, metrics};
 use sterna_node_mailbox::memory;
 use sterna_storage_types::spans::span;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 use tracing::Instrument;
 
@@ -97,11 +98,16 @@ pub(super) struct ImapConnection {
     // The mutex is never locked. It only makes the connection `Sync`, so that references to the connection
     // can be shared.
     pub(super) watches: Option<Box<Mutex<Watches>>>,
+    /// Notified if the open mailbox takes more memory than the account has left.
+    close: Arc<Notify>,
+    /// Whether the connection waits for input, and so is not in the middle of a response.
+    is_reading: bool,
 }
 
 /// Serves one client until it disconnects, the server closes the connection, or the node shuts down.
 pub async fn serve(connection: Connection, imap: Arc<ImapContext>) {
     let now = Instant::now();
+    let close = Arc::new(Notify::new());
     let mut link = ImapConnection {
         connection,
         imap,
@@ -116,8 +122,19 @@ pub async fn serve(connection: Connection, imap: Arc<ImapContext>) {
         failed_logins: 0,
         directory_version: 0,
         watches: None,
+        close: Arc::clone(&close),
+        is_reading: false,
     };
-    let Err(end) = link.run().await;
+    let ended = tokio::select! {
+        biased;
+        () = close.notified() => None,
+        result = link.run() => result.err(),
+    };
+    link.session.selected = None;
+    let end = ended.unwrap_or_else(|| match link.is_reading {
+        true => bye("Too many large mailboxes are open"),
+        false => CloseReason::Gone(io::ErrorKind::OutOfMemory.into()),
+    });
     let peer = link.connection.peer;
     match end {
         CloseReason::Logout => {}
@@ -237,6 +254,7 @@ impl ImapConnection {
             tokio::task::consume_budget().await;
         }
         let was_empty = self.input.is_empty();
+        self.is_reading = true;
         let read = tokio::select! {
             read = self.connection.read(&mut self.input) => read?,
             () = self.imap.drain.wait_for_slot(self.turn), if between => {
@@ -246,6 +264,7 @@ impl ImapConnection {
                 return Err(bye("Too long without a command"));
             }
         };
+        self.is_reading = false;
         if read == 0 {
             return Err(CloseReason::Gone(io::ErrorKind::UnexpectedEof.into()));
         }
@@ -257,6 +276,7 @@ impl ImapConnection {
 
     /// Sends the buffered responses.
     pub(super) async fn flush(&mut self) -> io::Result<()> {
+        self.is_reading = false;
         if self.output.is_empty() {
             return Ok(());
         }
@@ -356,9 +376,10 @@ impl ImapConnection {
 
     /// Returns the context for running a command.
     pub(super) fn command_context<'c>(&'c mut self, tag: &'c str) -> CommandContext<'c> {
+        self.is_reading = false;
         let timeout = Duration::from_secs(self.imap.config.write_timeout_s);
         let out = Output::new(&mut self.connection, &mut self.output, timeout);
-        CommandContext { session: &mut self.session, imap: &self.imap, out, tag }
+        CommandContext { session: &mut self.session, imap: &self.imap, out, tag, close: &self.close }
     }
 
     /// Writes the tagged response of a command and counts errors.

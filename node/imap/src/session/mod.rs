@@ -3,6 +3,7 @@
 
 pub mod capability;
 mod enabled;
+pub mod kept;
 pub mod mailbox_path;
 pub mod notify;
 pub mod recent;

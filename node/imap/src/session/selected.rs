@@ -8,6 +8,7 @@ use sterna_storage_types::{FlagMask, Flags, MailboxId, MailboxKey, ModSeq, Syste
 use tokio::sync::watch;
 
 use super::Enabled;
+use super::kept::KeptMailbox;
 use super::mailbox_path::MailboxPath;
 use crate::codec::sequence_set::SequenceSet;
 use crate::codec::writer;
@@ -40,6 +41,8 @@ pub struct Selected {
     pub recent: UidSet,
     /// The value of `$` (RFC 5182).
     pub saved_result: Arc<UidSet>,
+    /// Counts the memory of `view` and `client_view`; `None` if the mailbox is open for one command only.
+    pub kept: Option<KeptMailbox>,
 }
 
 /// How updates are sent.
@@ -104,6 +107,9 @@ impl Selected {
         }
         if changes.keywords {
             write_flags_response(out, &newer);
+        }
+        if let Some(kept) = &self.kept {
+            kept.advance(&newer);
         }
         self.client_view = newer;
         if changes.added > 0 {

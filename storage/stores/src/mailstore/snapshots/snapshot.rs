@@ -11,6 +11,11 @@ use super::flag_sets::{FlagSetId, FlagSetTable};
 use crate::mailstore::records::keywords::KeywordTable;
 use crate::mailstore::records::loss_epoch::reliable_since;
 
+/// Memory per message of a snapshot, in octets: UID, MODSEQ and flag set id.
+pub(crate) const VIEW_MESSAGE_OCTETS: u64 = 16;
+/// Memory per keyword in each flag set of a snapshot, in octets.
+const VIEW_KEYWORD_OCTETS: u64 = 64;
+
 /// A change to a range of UIDs: the messages got new flags or were expunged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::mailstore) struct RangeEdit {
@@ -129,6 +134,25 @@ impl Snapshot {
     /// Number of messages.
     pub fn len(&self) -> u32 {
         self.messages
+    }
+
+    /// Estimates the memory that the snapshot takes.
+    pub(in crate::mailstore) fn octets(&self) -> u64 {
+        VIEW_MESSAGE_OCTETS * u64::from(self.messages) + VIEW_KEYWORD_OCTETS * self.table.keywords()
+    }
+
+    /// Estimates the memory that the snapshot does not share with another one of its mailbox.
+    pub fn octets_apart_from(&self, other: &Self) -> u64 {
+        let mut others = other.chunks.iter().peekable();
+        let mut messages = 0;
+        for chunk in &self.chunks {
+            while others.next_if(|known| known.first_uid() < chunk.first_uid()).is_some() {}
+            if others.next_if(|known| Arc::ptr_eq(known, chunk)).is_none() {
+                messages += chunk.len() as u64;
+            }
+        }
+        let keywords = if Arc::ptr_eq(&self.table, &other.table) { 0 } else { self.table.keywords() };
+        VIEW_MESSAGE_OCTETS * (messages + self.chunks.len() as u64) + VIEW_KEYWORD_OCTETS * keywords
     }
 
     /// Whether there are no messages.

@@ -8,7 +8,8 @@ use sterna_storage_types::Error;
 use tokio::sync::Semaphore;
 
 use super::*;
-use crate::mailstore::views::view::{VIEW_MESSAGE_OCTETS, VIEW_OCTETS};
+use crate::mailstore::snapshots::snapshot::VIEW_MESSAGE_OCTETS;
+use crate::mailstore::views::view::VIEW_OCTETS;
 
 #[tokio::test]
 async fn idle_views_are_evicted_over_memory_limit() {

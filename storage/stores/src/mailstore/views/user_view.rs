@@ -43,6 +43,17 @@ impl UserView {
         self.view.subscribe()
     }
 
+    /// Returns a number that is equal for the views that share their memory, for as long as they exist.
+    pub fn address(&self) -> usize {
+        self.own.as_ref().map_or_else(|| Arc::as_ptr(&self.view).addr(), |own| Arc::as_ptr(own).addr())
+    }
+
+    /// Estimates the memory that the view takes. A user's own flags add a snapshot, and the common one from
+    /// which it was derived.
+    pub fn octets(&self) -> u64 {
+        self.view.octets() + self.own.as_ref().map_or(0, |_| 2 * self.snapshot().octets())
+    }
+
     /// Returns the newest snapshot in memory, without reading the store.
     pub fn snapshot(&self) -> Arc<Snapshot> {
         let own = self.own.as_ref().and_then(|own| own.current.load_full());

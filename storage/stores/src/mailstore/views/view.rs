@@ -20,10 +20,6 @@ use crate::mailstore::snapshots::update::{apply_commit, replay};
 
 /// Memory of a view without its messages, in octets.
 pub(crate) const VIEW_OCTETS: u64 = 2 * 1024;
-/// Memory per message of a view, in octets: UID, MODSEQ and flag set id.
-pub(crate) const VIEW_MESSAGE_OCTETS: u64 = 16;
-/// Memory per keyword in each flag set of a view, in octets.
-const VIEW_KEYWORD_OCTETS: u64 = 64;
 /// Maximum commit deltas that a view buffers because they arrived before the delta of an earlier commit.
 const VIEW_PENDING_PUSHES: usize = 64;
 
@@ -120,9 +116,7 @@ impl View {
 
     /// Estimates the memory that the view takes.
     pub(in crate::mailstore) fn octets(&self) -> u64 {
-        let snapshot = self.current.load();
-        let keywords = VIEW_KEYWORD_OCTETS * snapshot.table.keywords();
-        VIEW_OCTETS + VIEW_MESSAGE_OCTETS * u64::from(snapshot.len()) + keywords
+        VIEW_OCTETS + self.current.load().octets()
     }
 
     pub(in crate::mailstore) fn mark_gone(&self) {
