@@ -1,7 +1,7 @@
 //! Receives requests and passes their calls to the methods.
 //!
 //! In reading order: `routes` (HTTP), `cross_site`, `capabilities`, `session`, `principal`, `calls` (a
-//! request with its calls), `references` (to earlier responses), `dispatch`, `websocket`.
+//! request with its calls), `references` (to earlier responses), `dispatch`, `socket_reader`, `websocket`.
 
 pub(crate) mod calls;
 pub(crate) mod capabilities;
@@ -11,4 +11,5 @@ mod principal;
 pub(crate) mod references;
 pub(crate) mod routes;
 pub(crate) mod session;
+mod socket_reader;
 pub(crate) mod websocket;

@@ -1,6 +1,7 @@
 //! Requests and push over a WebSocket (RFC 8887). Requests run one after the other, and the next message is
 //! read only after the previous response has been sent.
 
+use std::io;
 use std::sync::Arc;
 
 use aws_lc_rs::digest;
@@ -27,6 +28,7 @@ use tokio_tungstenite::tungstenite::{Error, Message};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::calls::{self, Caller, Failure, RequestError, RequestErrorType, RequestObject};
+use super::socket_reader::SocketReader;
 use crate::context::JmapContext;
 use crate::protocol::error::MethodError;
 use crate::protocol::request_budget::{JMAP_WAIT, RequestBudget};
@@ -34,7 +36,7 @@ use crate::push::events::{self, PushEvent, PushOptions};
 use crate::push::feed::JMAP_PUSH_CHECK_INTERVAL;
 
 /// Maximum size of a client's message on a WebSocket, in octets. The limit is lower than over HTTP, because
-/// the buffer that receives the message is not counted in the node's budget.
+/// a socket receives its message before the request has its permit.
 const JMAP_SOCKET_MESSAGE_OCTETS: usize = 1 << 20;
 
 /// Longest frame that the server sends, in octets. The socket copies each frame into a buffer that never
@@ -76,48 +78,84 @@ struct PushEnable {
 
 type Events = BoxStream<'static, PushEvent>;
 
+/// Why the handling of messages stops on a connection that is still open.
+enum Pause {
+    /// A long message has been handled. Only a new socket frees its buffer.
+    LongMessage,
+    /// The server closes the connection.
+    Close(CloseCode, &'static str),
+}
+
+async fn open<S: AsyncRead + AsyncWrite + Unpin>(stream: S) -> WebSocketStream<S> {
+    let most = Some(JMAP_SOCKET_MESSAGE_OCTETS);
+    let config = WebSocketConfig::default().read_buffer_size(4096).write_buffer_size(0);
+    let config = config.max_message_size(most).max_frame_size(most);
+    WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await
+}
+
 impl Session {
     /// Serves the connection until the client leaves, its login becomes invalid, or the server shuts down.
     pub(crate) async fn run(mut self, stream: impl AsyncRead + AsyncWrite + Unpin) {
-        let most = Some(JMAP_SOCKET_MESSAGE_OCTETS);
-        let config = WebSocketConfig::default().read_buffer_size(4096).write_buffer_size(0);
-        let config = config.max_message_size(most).max_frame_size(most);
-        let mut socket = WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await;
-        if let Some((code, reason)) = self.converse(&mut socket).await {
-            // Errors are ignored, because the client may already have disconnected.
-            let _ = timeout(JMAP_WAIT, socket.close(Some(CloseFrame { code, reason: reason.into() }))).await;
+        let mut socket = open(SocketReader::new(stream, self.context.services.budget.clone())).await;
+        let mut events: Events = stream::pending().boxed();
+        loop {
+            match self.converse(&mut socket, &mut events).await {
+                Some(Pause::LongMessage) => {
+                    let mut reader = socket.into_inner();
+                    reader.end_message();
+                    socket = open(reader).await;
+                }
+                Some(Pause::Close(code, reason)) => {
+                    drop(events);
+                    // Errors are ignored, because the client may already have disconnected.
+                    let frame = CloseFrame { code, reason: reason.into() };
+                    let _ = timeout(JMAP_WAIT, socket.close(Some(frame))).await;
+                    return;
+                }
+                None => return,
+            }
         }
     }
 
-    /// Handles messages and events until the connection ends. Returns the reason if the server closes the
-    /// connection, and `None` if the connection has ended in another way.
-    async fn converse<S>(&mut self, socket: &mut WebSocketStream<S>) -> Option<(CloseCode, &'static str)>
+    /// Handles messages and events. Returns `None` if the connection has ended.
+    async fn converse<S>(
+        &mut self,
+        socket: &mut WebSocketStream<SocketReader<S>>,
+        events: &mut Events,
+    ) -> Option<Pause>
     where
         S: AsyncRead + AsyncWrite + Unpin,
     {
-        const LOGGED_OUT: Option<(CloseCode, &str)> = Some((CloseCode::Policy, "log in again"));
+        const LOGGED_OUT: Option<Pause> = Some(Pause::Close(CloseCode::Policy, "log in again"));
         let drain = self.context.services.drain.clone();
         let period = JMAP_PUSH_CHECK_INTERVAL;
-        let (mut events, mut is_silent): (Events, _) = (stream::pending().boxed(), false);
+        let mut is_silent = false;
         let mut pings = interval_at(Instant::now() + period, period);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
         loop {
+            let mut is_handled = false;
             let answer = tokio::select! {
                 biased;
-                () = drain.started() => return Some((CloseCode::Away, "the server is shutting down")),
+                () = drain.started() => return Some(Pause::Close(CloseCode::Away, "the server is shutting down")),
                 message = socket.next() => {
                     is_silent = false;
                     match message? {
                         Ok(Message::Text(_)) if !self.is_valid().await => return LOGGED_OUT,
-                        Ok(Message::Text(text)) => Box::pin(self.handle(text.as_bytes(), &mut events)).await,
-                        Ok(Message::Binary(_)) => return Some((CloseCode::Unsupported, "send text")),
+                        Ok(Message::Text(text)) => {
+                            is_handled = true;
+                            Box::pin(self.handle(text.as_bytes(), events)).await
+                        }
+                        Ok(Message::Binary(_)) => return Some(Pause::Close(CloseCode::Unsupported, "send text")),
                         // The WebSocket library itself answers pings and the client's close frame.
                         Ok(_) => None,
                         Err(Error::Capacity(_)) => {
                             let mut problem = RequestError::limit("maxSizeRequest").into_value();
                             problem["@type"] = "RequestError".into();
                             socket.send(Message::text(problem.to_string())).await.ok()?;
-                            return Some((CloseCode::Size, "send long requests by HTTP"));
+                            return Some(Pause::Close(CloseCode::Size, "send long requests by HTTP"));
+                        }
+                        Err(Error::Io(error)) if error.kind() == io::ErrorKind::OutOfMemory => {
+                            return Some(Pause::Close(CloseCode::Again, "try again later"));
                         }
                         Err(_) => return None,
                     }
@@ -145,6 +183,13 @@ impl Session {
             };
             if let Some(answer) = answer {
                 send_text(socket, answer).await.ok()?;
+            }
+            if is_handled {
+                if socket.get_ref().is_message_long() {
+                    socket.flush().await.ok()?;
+                    return Some(Pause::LongMessage);
+                }
+                socket.get_mut().end_message();
             }
         }
     }
