@@ -14,10 +14,11 @@ use sterna_gateway_message::offload;
 use sterna_gateway_net::budget::{Reservation, committing, copying};
 use sterna_gateway_sieve::{self as sieve, HeaderEdit};
 use sterna_storage_stores::auxiliary::statistics::Measure;
+use sterna_storage_stores::auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_stores::bodies::{BodyStore, StagedBody};
 use sterna_storage_stores::mailstore::{
     Arrival, BodyRef, BodySource, Delivered, Delivery, KEYWORDS_PER_MESSAGE, MailStore, MailboxTarget,
-    NewMessage, Quarantine, Quota, SpecialUse,
+    NewMessage, Quarantine, Quota, SpecialUse, arrives_late,
 };
 use sterna_storage_stores::queue::Entry;
 use sterna_storage_types::{
@@ -31,7 +32,7 @@ use super::marking::is_marked_redirect;
 use super::marks::{EXTERNAL_FIELD, EXTERNAL_KEYWORD, PHISHING_KEYWORD, remove_forged};
 use super::{metrics, quarantine};
 use crate::tally::{Party, Tally};
-use crate::trace::{Trace, steps};
+use crate::trace::{Trace, arrival, steps};
 
 /// Number of copies of one message that are delivered in parallel.
 const LOCAL_DELIVERIES_PARALLEL: usize = 16;
@@ -314,6 +315,15 @@ impl LocalDelivery {
         };
         let is_filed = quarantine.is_none();
         let id = envelope.routes.as_ref().and_then(|routes| routes.original).unwrap_or(copy.id);
+        let mut terms = Vec::new();
+        if arrives_late(id) {
+            let sender = envelope.sender.as_ref().map(ToString::to_string);
+            terms = arrival::late_terms(copy.domain, sender, &message.summary);
+        }
+        // The steps of a member's copy have an id of their own, but a recall looks for the original.
+        if id != copy.id {
+            terms.push(Term::Party(envelope.recipients[copy.recipient].address.domain().to_string()));
+        }
         let message = NewMessage {
             body,
             local_header: local_header(envelope, copy.recipient, message.is_edited, quarantine.as_ref())
@@ -340,6 +350,9 @@ impl LocalDelivery {
         // when the trace is shown.
         let mailbox = MailboxKey { account: copy.account, mailbox: delivered.mailbox };
         self.trace.record(if is_filed { step.in_mailbox(mailbox) } else { step }.of(copy.id));
+        if !terms.is_empty() {
+            self.trace.record(TracedSteps { id, steps: Vec::new(), terms });
+        }
         Ok(())
     }
 

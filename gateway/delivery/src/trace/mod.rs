@@ -1,8 +1,9 @@
 //! Records what happens to each message, so that administrators can look it up (`sterna trace`).
 //!
-//! Reading order: [`steps`] (what is recorded), [`Trace`] (collects steps in memory), `writer` (stores them
+//! Reading order: [`steps`] and `arrival` (what is recorded), [`Trace`] (collects steps in memory), `writer` (stores them
 //! in batches), `refusal_limit` (limits how much refused mail is recorded).
 
+pub(crate) mod arrival;
 mod recorder;
 mod refusal_limit;
 pub mod steps;

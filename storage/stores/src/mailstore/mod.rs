@@ -105,7 +105,7 @@ pub use snapshots::snapshot::{MessageEntry, Snapshot};
 pub use store::{MailStore, MailStoreConfig};
 pub use views::user_view::UserView;
 pub use views::view::View;
-pub use withheld::arrival::{DeliveredBody, RECALL_WINDOW};
+pub use withheld::arrival::{DeliveredBody, RECALL_WINDOW, arrives_late};
 pub use withheld::copies::{CopyCounts, CopyFilter};
 pub use withheld::listing::{WithheldKind, WithheldMessage};
 pub use withheld::releaser::{QuarantinedCopy, Releaser};

@@ -47,6 +47,7 @@ pub(in crate::http) mod queue;
 pub(in crate::http) mod queue_filter;
 mod queue_scope;
 pub(in crate::http) mod recall;
+mod recall_search;
 mod references;
 pub(in crate::http) mod region;
 pub(in crate::http) mod region_merge;

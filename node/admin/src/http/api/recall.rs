@@ -1,31 +1,43 @@
 //! Handlers that recall messages from all mailboxes, and restore them.
 
-use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use axum::Json;
-use futures::{FutureExt as _, StreamExt as _, TryStreamExt as _, stream};
+use futures::FutureExt as _;
 use sterna_gateway_delivery::deliver::journal::is_archive_copy;
 use sterna_node_api::{Page, PageQuery, RecallRequest, RecallView, WithheldView};
-use sterna_storage_stores::auxiliary::trace::{Search, Term};
 use sterna_storage_stores::mailstore::{CopyCounts, CopyFilter, RECALL_WINDOW, WithheldKind};
-use sterna_storage_types::{DomainName, Error, QueueId, Result, Timestamp};
+use sterna_storage_types::{DomainName, QueueId, Result, Timestamp};
 
-use super::withheld::{self, MESSAGES_CONCURRENCY, Reach, Selected};
+use super::recall_search::{Selection, Wanted, select};
+use super::withheld::{self, Reach, Selected};
 use crate::http::caller::Caller;
-use crate::http::error::{ApiError, ApiResult, InField as _};
+use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
-use crate::http::progress::progress_response;
+use crate::http::progress::{Progress, progress_response};
 use crate::http::reply::{Lines, Naming};
 use crate::http::state::{ApiState, Context};
 
-/// Maximum messages that one request recalls or restores.
-const RECALLED_MESSAGES: usize = 10_000;
-/// Maximum pages of the trace that one request reads to find them.
-const RECALL_SEARCH_PAGES: usize = 20;
 /// Maximum length of the note of a recall, in octets.
 const RECALL_REASON_OCTETS: usize = 500;
-/// Maximum groups in groups through which the id of a member's copy is followed to the original message.
-const SENT_ON_STEPS: usize = 10;
+/// Number of messages whose work is in memory at once.
+const CHANGED_PAGE_MESSAGES: usize = 100;
+
+/// What happens to each selected message.
+enum Change {
+    Count,
+    /// A recall with this reason.
+    Recall(String),
+    Restore,
+}
+
+/// The work of one request.
+struct Job {
+    state: Arc<ApiState>,
+    reach: Reach,
+    wanted: Wanted,
+    change: Change,
+}
 
 pub(in crate::http) async fn list(
     state: Context,
@@ -51,55 +63,13 @@ pub(in crate::http) async fn recall(
         return Err(ApiError::invalid("a recall needs all nodes to run this release"));
     }
     let reach = Reach::of(&state, caller, request.domain.as_ref()).await?;
-    let mut messages = select(&state, &reach, &request).await?;
-    let oldest = Timestamp::now().minus(RECALL_WINDOW);
-    messages.retain(|message| message.id.time() >= oldest);
-    if messages.is_empty() {
+    let wanted = Wanted::ArrivedSince(Timestamp::now().minus(RECALL_WINDOW));
+    let selection = select(&state, &reach, &request, wanted).await?;
+    if selection.ids.is_empty() {
         return Err(ApiError::not_found("a message of the last 30 days with copies in your domains"));
     }
-    let objects = withheld::audit_objects(&state, &messages).await?;
-    let reason = (!request.dry_run).then_some(reason);
-    let lines = progress_response(move |progress| async move {
-        let works = messages.iter().map(|one| recall_one(&state, &reach, one, reason.as_deref()).boxed());
-        withheld::follow(works.collect(), progress).await
-    });
-    Ok(Naming(objects, lines))
-}
-
-/// Recalls a message with this reason. Without a reason, only counts its copies.
-async fn recall_one(
-    state: &ApiState,
-    reach: &Reach,
-    message: &Selected,
-    reason: Option<&str>,
-) -> Result<CopyCounts> {
-    let has_account = |_, domain| reach.includes(domain);
-    let filter = CopyFilter { has_account: &has_account, is_archived: is_archive_copy };
-    let mut total = CopyCounts::default();
-    let Some(reason) = reason else {
-        for body in &message.bodies {
-            total += state.mail.count_recallable(*body, filter).await?;
-        }
-        return Ok(total);
-    };
-    let domains = message.domains();
-    for domain in &domains {
-        state.mail.begin_recall(*domain, message.id, reason).await?;
-    }
-    // The queue may have stored further bodies until now.
-    let bodies = Selected::read(state, reach, message.id).await?.bodies;
-    for domain in domains {
-        let mut counts = CopyCounts::default();
-        for body in &bodies {
-            if body.domain == domain {
-                counts += state.mail.recall(*body, filter).await?;
-            }
-        }
-        message.record(state, "recalled", domain, counts.copies).await?;
-        total += counts;
-    }
-    tracing::info!(id = %message.id, copies = total.copies, failed = total.failed, "message recalled");
-    Ok(total)
+    let change = if request.dry_run { Change::Count } else { Change::Recall(reason) };
+    Job { state, reach, wanted, change }.start(selection).await
 }
 
 pub(in crate::http) async fn restore(
@@ -113,87 +83,73 @@ pub(in crate::http) async fn restore(
         return Err(ApiError::invalid("dry_run is for a recall").in_field("dry_run"));
     }
     let reach = Reach::of(&state, caller, request.domain.as_ref()).await?;
-    let selected = select(&state, &reach, &request).await?;
-    let reads: Vec<_> =
-        selected.into_iter().map(|one| one.where_withheld(&state, WithheldKind::Recalled)).collect();
-    let mut messages: Vec<Selected> =
-        stream::iter(reads).buffered(MESSAGES_CONCURRENCY).try_collect().await?;
-    messages.retain(|message| !message.bodies.is_empty());
-    if messages.is_empty() {
+    let wanted = Wanted::Recalled;
+    let selection = select(&state, &reach, &request, wanted).await?;
+    if selection.ids.is_empty() {
         return Err(ApiError::not_found("a recalled message in your domains"));
     }
-    let objects = withheld::audit_objects(&state, &messages).await?;
-    let lines = progress_response(move |progress| async move {
-        let works = messages
-            .iter()
-            .map(|one| withheld::release(&state, &reach, one, WithheldKind::Recalled, &[]).boxed());
-        withheld::follow(works.collect(), progress).await
-    });
-    Ok(Naming(objects, lines))
+    Job { state, reach, wanted, change: Change::Restore }.start(selection).await
 }
 
-/// Returns the selected messages that have copies within reach.
-async fn select(state: &ApiState, reach: &Reach, request: &RecallRequest) -> ApiResult<Vec<Selected>> {
-    let RecallRequest { ids, message_id, sender, since, until, .. } = request;
-    let message_id = message_id.as_deref().map(|id| id.trim().trim_matches(['<', '>']).to_owned());
-    let sender = sender.as_deref().map(|sender| sender.trim().trim_start_matches('@').to_owned());
-    if message_id.iter().chain(&sender).any(String::is_empty) {
-        return Err(ApiError::invalid("message_id and sender must not be empty"));
+impl Job {
+    async fn start(self, selection: Selection) -> ApiResult<Naming<Lines<RecallView>>> {
+        let objects = withheld::domain_objects(&self.state, selection.domains).await?;
+        let ids = Vec::from_iter(selection.ids);
+        Ok(Naming(objects, progress_response(move |progress| self.run(ids, progress))))
     }
-    let terms: Vec<Term> =
-        message_id.map(Term::MessageId).into_iter().chain(sender.map(Term::Sender)).collect();
-    let has_times = since.is_some() || until.is_some();
-    let ids = match (ids.is_empty(), terms.is_empty()) {
-        (true, false) => search(state, Search { terms, since: *since, until: *until, before: None }).await?,
-        (false, true) if ids.len() > RECALLED_MESSAGES => return Err(too_many()),
-        (false, true) if !has_times => originals(state, ids).await?,
-        _ => return Err(ApiError::invalid("select messages either by ids, or by message_id or sender")),
-    };
-    let reads: Vec<_> = ids.into_iter().map(|id| Selected::read(state, reach, id)).collect();
-    let mut messages: Vec<Selected> =
-        stream::iter(reads).buffered(MESSAGES_CONCURRENCY).try_collect().await?;
-    messages.retain(|message| !message.bodies.is_empty());
-    Ok(messages)
-}
 
-async fn search(state: &ApiState, mut search: Search) -> ApiResult<BTreeSet<QueueId>> {
-    let mut ids = BTreeSet::new();
-    for _ in 0..RECALL_SEARCH_PAGES {
-        let found = state.trace.search(&search, RECALLED_MESSAGES / 10).await?;
-        ids.extend(found.messages);
-        search.before = found.next;
-        if ids.len() > RECALLED_MESSAGES {
-            break;
-        } else if search.before.is_none() {
-            return Ok(ids);
+    async fn run(self, ids: Vec<QueueId>, progress: Arc<Progress>) -> ApiResult<RecallView> {
+        let mut done = RecallView::default();
+        for page in ids.chunks(CHANGED_PAGE_MESSAGES) {
+            let works: Vec<_> = page.iter().map(|id| self.change_one(*id).boxed()).collect();
+            withheld::follow_page(works, &progress, &mut done).await?;
+        }
+        Ok(done)
+    }
+
+    async fn change_one(&self, id: QueueId) -> Result<CopyCounts> {
+        let Self { state, reach, wanted, change } = self;
+        let message = wanted.read(state, reach, id).await?;
+        let has_account = |_, domain| reach.includes(domain);
+        let filter = CopyFilter { has_account: &has_account, is_archived: is_archive_copy };
+        match change {
+            Change::Count => {
+                let mut total = CopyCounts::default();
+                for body in &message.bodies {
+                    total += state.mail.count_recallable(*body, filter).await?;
+                }
+                Ok(total)
+            }
+            Change::Recall(reason) => self.recall_one(&message, reason, filter).await,
+            Change::Restore => withheld::release(state, reach, &message, WithheldKind::Recalled, &[]).await,
         }
     }
-    Err(too_many())
-}
 
-/// Parses queue ids, and replaces those that a group has given to its members' copies by the original id.
-async fn originals(state: &ApiState, texts: &[String]) -> ApiResult<BTreeSet<QueueId>> {
-    let ids = texts.iter().map(|text| text.parse()).collect::<Result<Vec<QueueId>>>().in_field("ids")?;
-    let reads: Vec<_> = ids.into_iter().map(|id| original(state, id)).collect();
-    Ok(stream::iter(reads).buffered(MESSAGES_CONCURRENCY).try_collect().await?)
-}
-
-async fn original(state: &ApiState, mut id: QueueId) -> Result<QueueId> {
-    for _ in 0..SENT_ON_STEPS {
-        if !state.mail.delivered_bodies(id).await?.is_empty() {
-            break;
+    async fn recall_one(
+        &self,
+        message: &Selected,
+        reason: &str,
+        filter: CopyFilter<'_>,
+    ) -> Result<CopyCounts> {
+        let Self { state, reach, wanted, .. } = self;
+        let domains = message.domains();
+        for domain in &domains {
+            state.mail.begin_recall(*domain, message.id, reason).await?;
         }
-        let steps = match state.trace.steps(id).await {
-            Err(Error::NotFound(_)) => break,
-            steps => steps?,
-        };
-        let mut details = steps.iter().flat_map(|step| &step.details);
-        let Some((_, earlier)) = details.find(|(name, _)| name == "sent_on_from") else { break };
-        id = earlier.parse()?;
+        // The queue may have stored further bodies until now.
+        let bodies = wanted.read(state, reach, message.id).await?.bodies;
+        let mut total = CopyCounts::default();
+        for domain in domains {
+            let mut counts = CopyCounts::default();
+            for body in &bodies {
+                if body.domain == domain {
+                    counts += state.mail.recall(*body, filter).await?;
+                }
+            }
+            message.record(state, "recalled", domain, counts.copies).await?;
+            total += counts;
+        }
+        tracing::info!(id = %message.id, copies = total.copies, failed = total.failed, "message recalled");
+        Ok(total)
     }
-    Ok(id)
-}
-
-fn too_many() -> ApiError {
-    Error::TooLarge(format!("more than {RECALLED_MESSAGES} messages: select a shorter time").into()).into()
 }

@@ -11,9 +11,10 @@ use sterna_gateway_delivery::trace::steps::{self, COPIES_LEFT, StepBuilder};
 use sterna_gateway_message::Summary;
 use sterna_node_api::{Page, PageQuery, QuarantinedView, RecallView, WithheldView};
 use sterna_node_jmap::header_forms;
+use sterna_storage_stores::auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_stores::directory::Domain;
 use sterna_storage_stores::mailstore::{
-    CopyCounts, CopyFilter, DeliveredBody, WithheldKind, WithheldMessage,
+    CopyCounts, CopyFilter, DeliveredBody, WithheldKind, WithheldMessage, arrives_late,
 };
 use sterna_storage_types::{AccountId, DomainId, DomainName, QueueId, Result};
 
@@ -48,6 +49,11 @@ impl Reach {
         caller.check_domain(state, name).await.in_field("domain")?;
         let only = Some(load_or_404(state, name).await.in_field("domain")?.id);
         Ok(Self { caller, only })
+    }
+
+    /// Returns the domains, or `None` if all are within reach.
+    pub(super) fn domains(&self) -> Option<BTreeSet<DomainId>> {
+        self.only.map(|only| BTreeSet::from([only])).or_else(|| self.caller.domains().cloned())
     }
 
     pub(super) fn includes(&self, domain: DomainId) -> bool {
@@ -112,6 +118,11 @@ impl Selected {
 /// Returns the domains of the messages, for the audit log.
 pub(super) async fn audit_objects(state: &ApiState, messages: &[Selected]) -> Result<AuditObjects> {
     let domains: BTreeSet<DomainId> = messages.iter().flat_map(Selected::domains).collect();
+    domain_objects(state, domains).await
+}
+
+/// Returns the names of domains, for the audit log.
+pub(super) async fn domain_objects(state: &ApiState, domains: BTreeSet<DomainId>) -> Result<AuditObjects> {
     let mut names = Vec::with_capacity(domains.len());
     for id in domains {
         names.extend(state.directory.domain_by_id(id).await?.map(|domain| domain.name.to_string()));
@@ -124,7 +135,18 @@ pub(super) async fn follow(
     works: Vec<BoxFuture<'_, Result<CopyCounts>>>,
     progress: Arc<Progress>,
 ) -> ApiResult<RecallView> {
-    let mut done = RecallView { messages: works.len() as u64, ..RecallView::default() };
+    let mut done = RecallView::default();
+    follow_page(works, &progress, &mut done).await?;
+    Ok(done)
+}
+
+/// Like [`follow`], for some of the messages. Adds their counts to `done`.
+pub(super) async fn follow_page(
+    works: Vec<BoxFuture<'_, Result<CopyCounts>>>,
+    progress: &Progress,
+    done: &mut RecallView,
+) -> Result<()> {
+    done.messages += works.len() as u64;
     let mut results = stream::iter(works).buffer_unordered(MESSAGES_CONCURRENCY);
     while let Some(counts) = results.try_next().await? {
         done.copies += counts.copies;
@@ -132,7 +154,7 @@ pub(super) async fn follow(
         done.over_quota += counts.over_quota;
         progress.done(done.copies).await;
     }
-    Ok(done)
+    Ok(())
 }
 
 /// Puts the withheld copies of a message into their mailboxes: all, or those of `accounts` if it has any.
@@ -154,6 +176,12 @@ pub(super) async fn release(
         let mut is_left = false;
         let releaser =
             MessageRelease::new(&state.directory, &state.queue, &state.recorder, message.id, domain);
+        // The time for a recall begins only now.
+        if kind == WithheldKind::Quarantined && arrives_late(message.id) {
+            state.mail.record_late_arrival(message.id, domain).await?;
+            let terms = Term::late_arrival(domain).into();
+            state.recorder.record(TracedSteps { id: message.id, steps: Vec::new(), terms });
+        }
         for body in &bodies {
             counts += state.mail.release(*body, kind, filter, &releaser).await?;
             if !accounts.is_empty() {

@@ -61,6 +61,29 @@ impl ScopedSearch {
         }
     }
 
+    /// Examines up to `limit` further entries, and returns those that have all terms of the search. Returns
+    /// `None` at the end of the scope.
+    pub async fn next_matches(&mut self, limit: usize) -> Result<Option<Vec<QueueId>>> {
+        let mut ids = Vec::new();
+        while ids.len() < limit
+            && let Some(id) = self.next_entry().await?
+        {
+            ids.push(id);
+        }
+        if ids.is_empty() {
+            return Ok(None);
+        }
+        let log = self.store.log;
+        let mut tx = self.store.database.begin();
+        for term in &self.search.terms {
+            let hash = term.hash();
+            let wanted: Vec<_> = ids.iter().map(|id| keys::term(log, hash, *id)).collect();
+            let mut found = tx.get_many(&wanted, true).await?.into_iter();
+            ids.retain(|_| found.next().flatten().is_some());
+        }
+        Ok(Some(ids))
+    }
+
     /// Returns whether an entry has all terms of the search.
     pub async fn has_terms(&self, id: QueueId) -> Result<bool> {
         let mut tx = self.store.database.begin();

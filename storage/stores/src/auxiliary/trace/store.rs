@@ -106,13 +106,14 @@ impl TraceStore {
         let id = message[0].id;
         let steps: Vec<_> = message.iter().flat_map(|traced| &traced.steps).map(Cow::Borrowed).collect();
         let at = steps.first().map_or_else(|| id.time(), |first| first.at);
+        let has_steps = !steps.is_empty();
         let value = StoredSteps { steps }.encode();
-        if value.len() <= VALUE_OCTETS {
+        if has_steps && value.len() <= VALUE_OCTETS {
             writes.push(Write { key: keys::steps(self.log, id, at, rand::random()), value });
         }
         let terms = message.iter().flat_map(|traced| &traced.terms);
         let (mut parties, mut others): (Vec<_>, Vec<_>) =
-            terms.partition(|term| matches!(term, Term::Party(_)));
+            terms.partition(|term| matches!(term, Term::Party(_) | Term::Late(_)));
         others.truncate(TRACE_TERMS);
         let recipients = others.iter().filter_map(|term| match term {
             Term::Recipient(text) => Some(text),

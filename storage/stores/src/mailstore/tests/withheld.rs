@@ -123,3 +123,17 @@ async fn recall_reaches_folder_that_was_just_deleted() {
     let listed = store.deleted_mail(ACCOUNT).await.expect("listed");
     assert_eq!(listed.iter().map(|one| (one.messages, one.withheld)).collect::<Vec<_>>(), [(0, 1)]);
 }
+
+#[tokio::test]
+async fn late_arrival_outlasts_its_queue_id() {
+    let fixture = Fixture::with_restore_window().await;
+    let store = &fixture.store;
+    let now = Timestamp::now();
+    let id = QueueId::new(now.minus(DAY * 30));
+    let body = fixture.arrive(id, Some(30)).await;
+    assert!(store.arrivals(id).await.expect("read")[0].1 >= now);
+    for (days, expected) in [(44, vec![body]), (46, vec![])] {
+        store.delete_expired_arrivals(now.plus(DAY * days)).await.expect("done");
+        assert_eq!(store.delivered_bodies(id).await.expect("read"), expected, "after {days} days");
+    }
+}

@@ -16,9 +16,14 @@ use crate::mailstore::{self, Delivery, MailStore, NewMessage};
 
 /// How long after its arrival a message can be recalled.
 pub const RECALL_WINDOW: Duration = Duration::from_secs(30 * 24 * 60 * 60);
-/// How long the bodies of a received message are known. It covers a recall at the end of its window followed by
-/// the time to restore, and days in the queue followed by the longest quarantine.
+/// How long after their arrival the bodies of a message are known. It covers a recall at the end of its window
+/// followed by the time to restore, and the longest quarantine.
 const ARRIVAL_RETENTION: Duration = Duration::from_secs(45 * 24 * 60 * 60);
+/// Delay after which an arrival is late. Until then the time in the queue id stands for the arrival.
+const PROMPT_ARRIVAL: Duration = Duration::from_secs(60);
+/// Delay of an arrival up to which a recall follows copies that users make in other domains. It covers the
+/// longest scheduled wait, days in the queue, and the longest quarantine.
+const FOLLOWED_DELAY: Duration = Duration::from_secs(70 * 24 * 60 * 60);
 /// Number of bodies of a message that one transaction reads.
 const BODIES_BATCH: usize = 1_000;
 /// Maximum bodies that copies by users add to a message, so that no user can make a recall endless.
@@ -32,6 +37,24 @@ pub struct DeliveredBody {
     pub domain: DomainId,
     /// The body.
     pub body: BodyId,
+}
+
+/// Returns whether a copy that arrives now is late: its message was scheduled, held or in quarantine.
+pub fn arrives_late(id: QueueId) -> bool {
+    Timestamp::now().since(id.time()) > PROMPT_ARRIVAL
+}
+
+/// Returns the value of a body's key for a copy that arrives now. Like the queue id, it is by the wall clock.
+fn arrival_value(id: QueueId) -> Bytes {
+    match arrives_late(id) {
+        true => Bytes::copy_from_slice(&Timestamp::now().as_millis().to_be_bytes()),
+        false => Bytes::new(),
+    }
+}
+
+/// Reads the time of a late arrival from the value of a body's key.
+fn late_arrival(value: &[u8]) -> Option<Timestamp> {
+    value.first_chunk().map(|octets| Timestamp::from_millis(i64::from_be_bytes(*octets)))
 }
 
 /// Announces the reads with which deliveries to a domain learn of a recall.
@@ -59,7 +82,7 @@ pub(in crate::mailstore) async fn record_arrival(
     delivery: &Delivery,
 ) -> Result<Option<Withholding>> {
     let Some(arrival) = &delivery.arrival else { return Ok(None) };
-    tx.set(keys::body(arrival.id, domain, delivery.message.body.id()), Bytes::new());
+    tx.set(keys::body(arrival.id, domain, delivery.message.body.id()), arrival_value(arrival.id));
     if let Some(quarantine) = &arrival.quarantine {
         let record = WithheldMessage::new(tx.now().await?, quarantine.retention, &quarantine.reason);
         record.write(tx, domain, WithheldKind::Quarantined, arrival.id);
@@ -109,7 +132,7 @@ impl MailStore {
         bodies: &[(BodyId, BodyId)],
         domain: DomainId,
     ) -> Result<()> {
-        let oldest = Timestamp::now().minus(RECALL_WINDOW);
+        let oldest = Timestamp::now().minus(RECALL_WINDOW + FOLLOWED_DELAY);
         let recent = bodies.iter().filter(|(old, _)| old.time() >= oldest);
         let copies: Vec<Bytes> = recent.map(|(old, new)| keys::copy(*old, domain, *new)).collect();
         if copies.is_empty() {
@@ -125,7 +148,28 @@ impl MailStore {
     /// Returns the bodies with which a message was delivered. There are none if no local account has got the
     /// message, or if it is too old.
     pub async fn delivered_bodies(&self, id: QueueId) -> Result<Vec<DeliveredBody>> {
-        self.read_bodies(keys::bodies(id), usize::MAX).await
+        Ok(self.arrivals(id).await?.into_iter().map(|(body, _)| body).collect())
+    }
+
+    /// Like [`Self::delivered_bodies`], with the time at which the last copy of each body has arrived.
+    pub async fn arrivals(&self, id: QueueId) -> Result<Vec<(DeliveredBody, Timestamp)>> {
+        let bodies = self.read_bodies(keys::bodies(id), usize::MAX).await?;
+        Ok(bodies.into_iter().map(|(body, late)| (body, late.unwrap_or_else(|| id.time()))).collect())
+    }
+
+    /// Records that a message arrives in a domain only now, because it leaves the quarantine.
+    pub async fn record_late_arrival(&self, id: QueueId, domain: DomainId) -> Result<()> {
+        let mut bodies = self.delivered_bodies(id).await?;
+        bodies.retain(|body| body.domain == domain);
+        let value = arrival_value(id);
+        for batch in bodies.chunks(BODIES_BATCH) {
+            let record = async |tx: &mut Transaction| {
+                batch.iter().for_each(|one| tx.set(keys::body(id, domain, one.body), value.clone()));
+                Ok(())
+            };
+            self.inner.db.run_idempotent(record).await?;
+        }
+        Ok(())
     }
 
     /// Adds the bodies that users have made by copying one of these to another domain.
@@ -134,20 +178,24 @@ impl MailStore {
         let mut next = 0;
         while next < bodies.len() && bodies.len() < limit {
             let copied = self.read_bodies(keys::copies(bodies[next].body), limit - bodies.len()).await?;
-            bodies.extend(copied);
+            bodies.extend(copied.into_iter().map(|(body, _)| body));
             next += 1;
         }
         Ok(())
     }
 
-    async fn read_bodies(&self, mut range: KeyRange, limit: usize) -> Result<Vec<DeliveredBody>> {
+    async fn read_bodies(
+        &self,
+        mut range: KeyRange,
+        limit: usize,
+    ) -> Result<Vec<(DeliveredBody, Option<Timestamp>)>> {
         let mut bodies = Vec::new();
         loop {
             let options = RangeOptions { limit: Some(BODIES_BATCH), ..RangeOptions::SNAPSHOT };
             let pairs = self.inner.db.begin().range(range.clone(), options).collect().await?;
-            for (key, _) in &pairs {
+            for (key, value) in &pairs {
                 let (domain, body) = keys::read_body(key)?;
-                bodies.push(DeliveredBody { domain, body });
+                bodies.push((DeliveredBody { domain, body }, late_arrival(value)));
             }
             match pairs.last().filter(|_| pairs.len() == BODIES_BATCH && bodies.len() < limit) {
                 Some((last, _)) => range.begin = KeyRange::key(last).end,
@@ -158,9 +206,24 @@ impl MailStore {
 
     /// Deletes the records of old arrivals, and of withheld messages that have expired at `now`.
     pub async fn delete_expired_arrivals(&self, now: Timestamp) -> Result<()> {
-        for range in keys::arrived_before(now.minus(ARRIVAL_RETENTION)) {
-            self.inner.db.clear_range_in_batches(range).await?;
+        let oldest = now.minus(ARRIVAL_RETENTION);
+        let mut rest = Some(keys::accepted_before(oldest));
+        while let Some(range) = rest {
+            let delete = async |tx: &mut Transaction| {
+                // The commit conflicts with a late arrival in the range.
+                let options = RangeOptions { limit: Some(BODIES_BATCH), ..RangeOptions::default() };
+                let pairs = tx.range(range.clone(), options).collect().await?;
+                for (key, value) in &pairs {
+                    if late_arrival(value).is_none_or(|at| at < oldest) {
+                        tx.clear(key.clone());
+                    }
+                }
+                let last = pairs.last().filter(|_| pairs.len() == BODIES_BATCH);
+                Ok(last.map(|(last, _)| KeyRange::new(KeyRange::key(last).end, range.end.clone())))
+            };
+            rest = self.inner.db.run_idempotent(delete).await?;
         }
+        self.inner.db.clear_range_in_batches(keys::copies_before(oldest.minus(FOLLOWED_DELAY))).await?;
         self.delete_expired_withheld(now).await
     }
 }

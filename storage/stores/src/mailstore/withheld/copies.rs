@@ -17,7 +17,7 @@ use crate::mailstore::{MailStore, keys};
 const COPIES_PAGE: usize = 500;
 /// Maximum copies that one transaction changes. Each may have a summary of 80 KiB.
 const COPIES_BATCH: usize = 10;
-/// Number of transactions that run at the same time, so that their commits share syncs.
+/// Number of copies that are changed at the same time, so that their commits share syncs.
 const COPIES_CONCURRENCY: usize = 32;
 
 /// Selects the copies that a recall or a release changes.
@@ -96,7 +96,9 @@ impl MailStore {
             let owners =
                 BodyStore::owners(&mut self.inner.db.begin(), body.body, kind, after, COPIES_PAGE).await?;
             let mut changes = Vec::new();
+            let mut largest = 1;
             for batch in batches(&owners) {
+                largest = largest.max(batch.uids.len());
                 let mailbox = batch.mailbox;
                 let copies = batch.uids.len() as u64;
                 let change = change(batch);
@@ -108,7 +110,7 @@ impl MailStore {
                     counted(mailbox, copies, changed.await)
                 });
             }
-            let mut results = stream::iter(changes).buffer_unordered(COPIES_CONCURRENCY);
+            let mut results = stream::iter(changes).buffer_unordered(COPIES_CONCURRENCY / largest);
             while let Some(result) = results.next().await {
                 counts += result?;
             }

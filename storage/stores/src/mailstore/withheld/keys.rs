@@ -14,7 +14,8 @@ fn own(kind: u8) -> KeyWriter {
     KeyWriter::new(subspace::WITHHELD).u8(kind)
 }
 
-/// `q b queue-id domain body`: copies of the message in the domain have this body.
+/// `q b queue-id domain body`: copies of the message in the domain have this body. The value is empty, or the
+/// time of a late arrival.
 pub(super) fn body(id: QueueId, domain: DomainId, body: BodyId) -> Bytes {
     own(BODY).fixed(&id.0).u64(domain.0).fixed(&body.0).finish()
 }
@@ -39,12 +40,14 @@ pub(super) fn read_body(key: &[u8]) -> Result<(DomainId, BodyId)> {
     Ok((DomainId(u64::from_be_bytes(*domain)), BodyId(*body)))
 }
 
-/// Returns the [`body`] and [`copy`] keys of the messages that arrived before `time`.
-pub(super) fn arrived_before(time: Timestamp) -> [KeyRange; 2] {
-    [
-        KeyRange::new(own(BODY).finish(), own(BODY).fixed(&QueueId::new(time).0).finish()),
-        KeyRange::new(own(COPY).finish(), own(COPY).fixed(&BodyId::new(time).0).finish()),
-    ]
+/// Returns the [`body`] keys of the messages that were accepted before `time`.
+pub(super) fn accepted_before(time: Timestamp) -> KeyRange {
+    KeyRange::new(own(BODY).finish(), own(BODY).fixed(&QueueId::new(time).0).finish())
+}
+
+/// Returns the [`copy`] keys of the bodies that were written before `time`.
+pub(super) fn copies_before(time: Timestamp) -> KeyRange {
+    KeyRange::new(own(COPY).finish(), own(COPY).fixed(&BodyId::new(time).0).finish())
 }
 
 /// `q w domain kind queue-id`: a message that is withheld in the domain.
