@@ -188,6 +188,8 @@ impl<A: PathParameters, B: PathParameters, C: PathParameters> PathParameters for
 pub(super) trait Answer {
     /// Whether the response has an `ETag`.
     const IS_TAGGED: bool = false;
+    /// Whether the response reports the progress of a job.
+    const IS_JOB: bool = false;
 
     /// Returns the status code of a successful response, and the response's content by media type.
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value);
@@ -206,12 +208,16 @@ impl<T: JsonSchema> Answer for Created<T> {
 }
 
 impl<T: Answer> Answer for ([(HeaderName, HeaderValue); 1], T) {
+    const IS_JOB: bool = T::IS_JOB;
+
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
         T::describe(generator)
     }
 }
 
 impl<T: JsonSchema> Answer for Lines<T> {
+    const IS_JOB: bool = true;
+
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
         let schema = generator.subschema_for::<ProgressLine<T>>();
         (200, json!({ "application/x-ndjson": { "schema": schema } }))
@@ -226,6 +232,7 @@ impl Answer for Messages {
 
 impl<T: Answer> Answer for Tagged<T> {
     const IS_TAGGED: bool = true;
+    const IS_JOB: bool = T::IS_JOB;
 
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
         T::describe(generator)
@@ -234,6 +241,7 @@ impl<T: Answer> Answer for Tagged<T> {
 
 impl<T: Answer> Answer for Naming<T> {
     const IS_TAGGED: bool = T::IS_TAGGED;
+    const IS_JOB: bool = T::IS_JOB;
 
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
         T::describe(generator)
@@ -242,6 +250,7 @@ impl<T: Answer> Answer for Naming<T> {
 
 impl<T: Answer> Answer for ApiResult<T> {
     const IS_TAGGED: bool = T::IS_TAGGED;
+    const IS_JOB: bool = T::IS_JOB;
 
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
         T::describe(generator)
@@ -256,6 +265,8 @@ fn content<T: JsonSchema>(generator: &mut SchemaGenerator) -> Value {
 pub(super) trait Described<Arguments> {
     /// What the handler reads from the body.
     const BODY: BodyKind;
+    /// Whether the handler starts a job.
+    const IS_JOB: bool;
 
     /// Describes the handler.
     fn describe(generator: &mut SchemaGenerator) -> Operation;
@@ -270,6 +281,7 @@ macro_rules! described {
             $($argument: Argument),*
         {
             const BODY: BodyKind = BodyKind::None$(.or($argument::BODY))*;
+            const IS_JOB: bool = <R::Output as Answer>::IS_JOB;
 
             fn describe(generator: &mut SchemaGenerator) -> Operation {
                 let mut operation = Operation::default();

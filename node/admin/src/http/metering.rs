@@ -15,6 +15,7 @@ use serde_json::Value;
 use sterna_gateway_net::budget::{self, Budget, Exhausted, Reservation};
 
 use super::caller::Caller;
+use super::cost::{Cost, JobCharge};
 use super::describe::BodyKind;
 use super::error::{ApiError, ApiResult};
 
@@ -25,9 +26,9 @@ pub const ADMIN_REQUEST_OCTETS: usize = 256 * 1024;
 /// and an operator can still act when the budget is exhausted.
 const UNRESERVED_OCTETS: usize = 32 * 1024;
 /// Memory for reading one page of a list and building the response, in octets. It is reserved for each
-/// request of an account that may read one, so an account has only a few such requests at work.
+/// request and each job of an account, so an account has only a few of them at work.
 const PAGE_MEMORY_OCTETS: usize = 16 << 20;
-/// How long a request waits for memory.
+/// How long a request waits for memory, and for the slot of a job.
 const MEMORY_TIMEOUT: Duration = Duration::from_secs(20);
 /// Most objects and arrays in the JSON of a request. An import of accounts has about 500.
 const JSON_CONTAINERS: usize = 4096;
@@ -38,12 +39,12 @@ pub(super) struct JsonBody(pub(super) Arc<Value>);
 
 /// Runs a request at the cost of its caller, or of its connection before a login.
 pub(super) async fn meter(
-    State((budget, kind)): State<(Budget, BodyKind)>,
+    State((budget, kind, cost)): State<(Budget, BodyKind, Cost)>,
     request: Request,
     next: Next,
 ) -> Response {
     let payer = request.extensions().get::<Caller>().map(Caller::payer);
-    let work = budget::long_work(run(budget, kind, request, next));
+    let work = budget::long_work(run(budget, kind, cost, request, next));
     let result = match payer {
         Some(payer) => budget::on_behalf_of(payer, work).await,
         None => work.await,
@@ -51,31 +52,58 @@ pub(super) async fn meter(
     result.into_response()
 }
 
-async fn run(budget: Budget, kind: BodyKind, request: Request, next: Next) -> ApiResult<Response> {
+async fn run(
+    budget: Budget,
+    kind: BodyKind,
+    cost: Cost,
+    request: Request,
+    next: Next,
+) -> ApiResult<Response> {
     let (mut parts, body) = request.into_parts();
     let mut memory = budget.empty_reservation();
-    let body = match kind {
+    let (body, json) = match kind {
         // A connection that is closed with unread data is reset, and the client may miss the response.
-        BodyKind::None => receive(body, ADMIN_REQUEST_OCTETS, &mut memory).await.map(|_| Body::empty())?,
-        BodyKind::Messages => body,
+        BodyKind::None => {
+            receive(body, ADMIN_REQUEST_OCTETS, &mut memory).await?;
+            (Body::empty(), None)
+        }
+        BodyKind::Messages => (body, None),
         BodyKind::Json => {
-            let octets = receive(body, ADMIN_REQUEST_OCTETS, &mut memory).await?;
-            grow(&mut memory, parsed_octets(&octets, JSON_CONTAINERS)?).await?;
-            parts.extensions.insert(JsonBody(Arc::new(serde_json::from_slice(&octets).unwrap_or_default())));
-            Body::from(octets)
+            let octets = Bytes::from(receive(body, ADMIN_REQUEST_OCTETS, &mut memory).await?);
+            (Body::from(octets.clone()), Some(octets))
         }
     };
-    let is_account = parts.extensions.get::<Caller>().is_some_and(|caller| caller.signed_in().is_some());
-    if is_account && matches!(parts.method, Method::GET | Method::HEAD) {
-        memory = reserve_page(&budget).await?;
+    let mut needed = json.as_deref().map_or(Ok(0), |text| parsed_octets(text, JSON_CONTAINERS))?;
+    let mut slot = None;
+    let account = parts.extensions.get::<Caller>().filter(|caller| caller.signed_in().is_some());
+    if let Some(payer) = account.map(Caller::payer) {
+        // The slot comes first, so that a request holds little memory while it waits for one.
+        if cost == Cost::Job {
+            let taken = budget.job_slot(payer, MEMORY_TIMEOUT).await;
+            slot = Some(taken.ok_or_else(|| ApiError::unavailable("too many long operations are running"))?);
+        }
+        if matches!(cost, Cost::Page | Cost::Job) || matches!(parts.method, Method::GET | Method::HEAD) {
+            needed += page_octets(&budget);
+        }
+    }
+    grow(&mut memory, needed).await?;
+    if let Some(text) = json {
+        parts.extensions.insert(JsonBody(Arc::new(serde_json::from_slice(&text).unwrap_or_default())));
+    }
+    if let Some(slot) = slot {
+        let memory = std::mem::replace(&mut memory, budget.empty_reservation());
+        parts.extensions.insert(Arc::new(JobCharge { _slot: slot, _memory: memory }));
     }
     hold_until_sent(next.run(Request::from_parts(parts, body)).await, memory).await
 }
 
+fn page_octets(budget: &Budget) -> usize {
+    PAGE_MEMORY_OCTETS.min(budget.max_reservation_octets() / 8)
+}
+
 /// Reserves the memory for working on one page of a list.
 pub(super) async fn reserve_page(budget: &Budget) -> ApiResult<Reservation> {
-    let octets = PAGE_MEMORY_OCTETS.min(budget.max_reservation_octets() / 8);
-    budget.reserve(octets, MEMORY_TIMEOUT).await.map_err(exhausted)
+    budget.reserve(page_octets(budget), MEMORY_TIMEOUT).await.map_err(exhausted)
 }
 
 /// Grows the reservation of a request that holds `octets`.

@@ -4,8 +4,8 @@
 //! Reading order: `state`, `caller` and `scope` (rights of the caller), `session` (logins of accounts),
 //! `confirmation` (who may create credentials), `auth`, `documented_json`, `extract`, `entity_tag`, `error`,
 //! `problem`, `reply` and `progress` (requests and replies), `describe` (what a handler's types say about its
-//! route), `api` (handlers, one file per resource), `routes` (the table of all routes), `access`, `metering`,
-//! `views` and `mail_access` (the layers that enforce the table and the budget), `openapi` (the description
+//! route), `api` (handlers, one file per resource), `routes` (the table of all routes), `access`, `cost`,
+//! `metering`, `views` and `mail_access` (the layers that enforce the table and the budget), `openapi` (the description
 //! of all routes), `health`, `metrics`, `router`, `audit` and `audit_log` (these two log each change with its
 //! author), `recorded_changes` (values before and after a change), `server` (connections).
 
@@ -19,6 +19,7 @@ mod author;
 mod boxed_handler;
 mod caller;
 mod confirmation;
+mod cost;
 mod describe;
 mod dkim_tasks;
 mod documented_json;

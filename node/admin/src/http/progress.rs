@@ -2,6 +2,7 @@
 
 use std::convert::Infallible;
 
+use axum::Extension;
 use axum::body::Body;
 use axum::http::header;
 use axum::response::IntoResponse;
@@ -12,6 +13,7 @@ use sterna_gateway_net::budget;
 use sterna_node_api::ProgressLine;
 use tokio::sync::{mpsc, watch};
 
+use super::cost::RunningJob;
 use super::error::ApiResult;
 use super::reply::Lines;
 
@@ -63,7 +65,8 @@ impl Progress {
 }
 
 /// Responds with NDJSON: lines of progress, then the result or the error. The work runs in a task of its own,
-/// at the cost of the caller.
+/// at the cost of the caller, and holds the slot and the memory of the request until it ends. The handler must
+/// not await anything between this call and its return.
 pub(super) fn progress_response<T, F>(work: impl FnOnce(std::sync::Arc<Progress>) -> F) -> Lines<T>
 where
     T: Serialize + Send + Sync + 'static,
@@ -74,6 +77,8 @@ where
     let mut work = budget::long_work(work(progress.clone()));
     // The first poll binds the work to the payer of the request.
     let finished = (&mut work).now_or_never();
+    let job = RunningJob::default();
+    let running = job.clone();
     tokio::spawn(async move {
         let outcome = match finished {
             Some(outcome) => outcome,
@@ -84,10 +89,11 @@ where
             Err(failure) => ProgressLine::Error(failure.into_view()),
         };
         progress.line(&last).await;
+        drop(running);
     });
     let stream = futures::stream::unfold(receiver, |mut receiver| async {
         receiver.recv().await.map(|line| (Ok::<_, Infallible>(line), receiver))
     });
     let headers = [(header::CONTENT_TYPE, "application/x-ndjson")];
-    Lines::new((headers, Body::from_stream(stream)).into_response())
+    Lines::new((headers, Extension(job), Body::from_stream(stream)).into_response())
 }

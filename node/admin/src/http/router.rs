@@ -21,7 +21,7 @@ use super::metering::{self, ADMIN_REQUEST_OCTETS};
 use super::recorded_changes::{self, RecordedRoute};
 use super::state::{AdminToken, ApiState, Entrance, RegionState};
 use super::views::ObjectView;
-use super::{access, auth, health, metrics, openapi, password_page, problem, routes, scim};
+use super::{access, auth, cost, health, metrics, openapi, password_page, problem, routes, scim};
 use crate::console;
 use crate::metrics::MetricsExporter;
 
@@ -87,7 +87,8 @@ fn api(state: &Arc<ApiState>, entrance: Entrance) -> Router {
     let views =
         views.into_iter().fold(Router::new(), |router, route| router.route(route.path, route.handler));
     let views = views.with_state(state.clone());
-    let meter = |body| middleware::from_fn_with_state((state.budget.clone(), body), metering::meter);
+    let meter =
+        |body, cost| middleware::from_fn_with_state((state.budget.clone(), body, cost), metering::meter);
     let mut protected = Router::new();
     for route in routes::table() {
         let path = route.path;
@@ -104,9 +105,10 @@ fn api(state: &Arc<ApiState>, entrance: Entrance) -> Router {
         // A request passes these layers in this order.
         let layers = (
             middleware::from_fn_with_state((state.clone(), route.access), access::check),
-            meter(route.body),
+            meter(route.body, route.cost),
             middleware::from_fn_with_state(guarded, mail_access::check),
             middleware::from_fn_with_state(recorded, recorded_changes::record),
+            middleware::from_fn(cost::hand_to_job),
         );
         protected = protected.route(path, route.handler.layer(layers));
     }
@@ -120,7 +122,8 @@ fn api(state: &Arc<ApiState>, entrance: Entrance) -> Router {
         .layer(middleware::from_fn_with_state(state.clone(), auth::identify))
         .route("/openapi.json", get(document));
     let open = routes::open(entrance).into_iter();
-    let api = open.fold(api, |api, route| api.route(route.path, route.handler.layer(meter(route.body))));
+    let api = open
+        .fold(api, |api, route| api.route(route.path, route.handler.layer(meter(route.body, route.cost))));
     Router::new()
         .nest("/v1", api.clone())
         .nest("/api/v1", api)

@@ -427,6 +427,7 @@ export const chineseTemplates = {
   "too many failed logins from this address: try again in 15 minutes": "来自此地址的登录失败次数过多：请 15 分钟后再试",
   "too many imports are running": "正在进行的导入过多",
   "too many imports into this domain have failed to connect or log in: try again in two hours": "导入到此域名时连接或登录失败的次数过多：请两小时后重试",
+  "too many long operations are running": "正在进行的耗时操作过多",
   "too many logins": "登录请求过多",
   "too many password checks in progress, try again later": "正在进行的密码验证过多，请稍后再试",
   "too many wrong codes: try again in 15 minutes": "验证码错误次数过多：请 15 分钟后再试",

@@ -23,7 +23,6 @@ use super::queue_scope;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiPath, ApiQuery};
-use crate::http::metering;
 use crate::http::progress::progress_response;
 use crate::http::reply::Lines;
 use crate::http::state::{ApiState, Context};
@@ -141,13 +140,7 @@ async fn change_selected(
     if query.selects_all() && query.all != Some(true) {
         return Err(ApiError::invalid("select messages, or set all=true"));
     }
-    // The work goes on if the client disconnects, so it holds the memory that limits how many run at once.
-    let memory = match caller.signed_in() {
-        Some(_) => Some(metering::reserve_page(&state.budget).await?),
-        None => None,
-    };
     Ok(progress_response(async move |progress| {
-        let _memory = memory;
         let mut after = None;
         let mut changed = 0;
         let mut reported = 0;

@@ -41,7 +41,7 @@ pub(super) fn accounts() -> Section {
             Except(&["name", "quota_octets", "enabled"]),
             "Changes an account",
             account::update,
-        )
+        ).urgent()
         .errors("400 for a short password."),
         delete("/accounts/{address}", Address, ForOthers, "Deletes an account", account::delete)
             .details("The account can be restored with its mail for 14 days."),
@@ -60,7 +60,7 @@ pub(super) fn accounts() -> Section {
         )
         .details("The link works once, for 7 days, and replaces the account's former link.")
         .errors("400 if the account cannot log in, or if LDAP or SQL checks its password."),
-        put("/accounts/{address}/password", Own, ForOthers, "Changes one's own password", password::change)
+        put("/accounts/{address}/password", Own, ForOthers, "Changes one's own password", password::change).urgent()
             .details("Accounts, administrators too, change their own password only with this route.")
             .errors(
                 "403 if the current password is wrong, or if LDAP or SQL checks the password of the \

@@ -11,6 +11,7 @@ pub(super) fn sessions() -> Section {
     let routes = vec![
         get("/session", Everyone, Free, "Shows who is logged in", session::show),
         delete("/session", Everyone, Free, "Logs out", session::logout)
+            .urgent()
             .unrecorded()
             .errors("400 if the request uses a token instead of a session; the token stays valid."),
         post("/accounts/{address}/login-link", Own, ForOthers, "Creates a login link", login_link::create)
@@ -40,6 +41,7 @@ pub(super) fn app_passwords() -> Section {
             "Deletes an app password",
             app_password::delete,
         )
+        .urgent()
         .details("Also ends all open sessions of the account."),
     ];
     let introduction = "App passwords are further passwords of an account, each for one phone or program. They \
@@ -60,7 +62,8 @@ pub(super) fn api_tokens() -> Section {
             ForOthers,
             "Deletes a token for this API",
             tokens::delete,
-        ),
+        )
+        .urgent(),
     ];
     let introduction =
         "A token stops working while its account is disabled, but not when the password changes.";
@@ -113,6 +116,7 @@ pub(super) fn devices() -> Section {
     let routes = vec![
         get("/accounts/{address}/sessions", Account, Free, "Lists sessions in browsers", devices::sessions),
         delete("/accounts/{address}/sessions", Account, Free, "Ends all other sessions", devices::end_all)
+            .urgent()
             .details("Ends all sessions except the caller's, and disconnects all mail programs."),
         delete(
             "/accounts/{address}/sessions/{id}",
@@ -120,7 +124,8 @@ pub(super) fn devices() -> Section {
             Free,
             "Ends a session in a browser",
             devices::end_one,
-        ),
+        )
+        .urgent(),
         get(
             "/accounts/{address}/logins",
             Account,
@@ -142,6 +147,7 @@ pub(super) fn devices() -> Section {
             "Revokes all app passwords and tokens",
             credentials::revoke_all,
         )
+        .urgent()
         .details(
             "Also deletes the temporary password, ends all sessions except the caller's, and \
              disconnects all mail programs. After a theft, change the password first.",

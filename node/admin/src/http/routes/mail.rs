@@ -184,7 +184,7 @@ pub(super) fn whole_accounts() -> Section {
             ForOthers,
             "Imports mail from files",
             mail_copy::files::import,
-        )
+        ).limits_itself()
         .unrecorded()
         .details(
             "The body is an `UploadView` on one line, followed by the octets of its files: mbox files, or files \
@@ -200,7 +200,7 @@ pub(super) fn whole_accounts() -> Section {
             ForOthers,
             "Imports mail from an IMAP server",
             mail_copy::imap::import,
-        )
+        ).limits_itself()
         .details(
             "Connects with verified TLS to port 143 or 993 of a public address, or to an address in \
              `import.private_networks`. Progress counts the copied messages.",

@@ -8,6 +8,7 @@ use axum::routing::{MethodFilter, MethodRouter, on};
 
 use crate::http::access::Access;
 use crate::http::boxed_handler::BoxedHandler;
+use crate::http::cost::Cost;
 use crate::http::describe::{BodyKind, Described, Description};
 use crate::http::mail_access::MailAccess;
 use crate::http::state::ApiState;
@@ -40,6 +41,8 @@ pub(in crate::http) struct Route<S = Arc<ApiState>> {
     pub(in crate::http) shows_object: bool,
     /// What the handler reads from the request's body.
     pub(in crate::http) body: BodyKind,
+    /// What a request takes from the budget.
+    pub(in crate::http) cost: Cost,
     /// What the route does, in a few words, for the API reference.
     pub(in crate::http) summary: &'static str,
     /// What the summary and the types do not say; may be empty.
@@ -62,6 +65,16 @@ impl<S> Route<S> {
 
     pub(super) fn shows_object(self) -> Self {
         Self { shows_object: true, ..self }
+    }
+
+    /// Marks a route with [`Cost::Urgent`].
+    pub(super) fn urgent(self) -> Self {
+        Self { cost: Cost::Urgent, ..self }
+    }
+
+    /// Marks a route with [`Cost::Own`].
+    pub(super) fn limits_itself(self) -> Self {
+        Self { cost: Cost::Own, ..self }
     }
 
     pub(super) fn details(self, details: &'static str) -> Self {
@@ -91,6 +104,11 @@ macro_rules! row {
             let handler = on(MethodFilter::$method, BoxedHandler::new(handler));
             let description = <H as Described<A>>::describe;
             let body = <H as Described<A>>::BODY;
+            let cost = match body {
+                _ if <H as Described<A>>::IS_JOB => Cost::Job,
+                BodyKind::Messages => Cost::Own,
+                BodyKind::None | BodyKind::Json => Cost::Page,
+            };
             Route {
                 method: Method::$method,
                 path,
@@ -100,6 +118,7 @@ macro_rules! row {
                 recorded_parameter: None,
                 shows_object: false,
                 body,
+                cost,
                 summary,
                 details: "",
                 errors: "",

@@ -26,6 +26,7 @@ use super::failure::{Failure, Outcome};
 use crate::http::access::{self, Access};
 use crate::http::auth;
 use crate::http::author::Author;
+use crate::http::cost::Cost;
 use crate::http::describe::BodyKind;
 use crate::http::extract::ApiPath;
 use crate::http::metering::{self, grow, parsed_octets, receive, reserve_page};
@@ -47,7 +48,10 @@ pub(in crate::http) fn routes(state: &Arc<ApiState>, entrance: Entrance) -> Rout
         Extension(entrance),
         middleware::from_fn_with_state(state.clone(), auth::identify),
         middleware::from_fn_with_state((state.clone(), Access::Domain), access::check),
-        middleware::from_fn_with_state((state.budget.clone(), BodyKind::Messages), metering::meter),
+        middleware::from_fn_with_state(
+            (state.budget.clone(), BodyKind::Messages, Cost::Own),
+            metering::meter,
+        ),
     );
     Router::new().route("/scim/v2/{name}/{*rest}", any(handle).layer(layers)).with_state(state.clone())
 }
@@ -172,11 +176,8 @@ impl Call {
             (_, [] | [_]) => return Err(self.wrong_method()),
             _ => return Err(not_found()),
         };
-        // The change of a group may read all its members.
-        let page = match kind {
-            ScimKind::Group => Some(reserve_page(&self.endpoint.state.budget).await?),
-            ScimKind::User => None,
-        };
+        // A change may read all members of a group.
+        let page = reserve_page(&self.endpoint.state.budget).await?;
         let resource = self.endpoint.change(kind, change).await?;
         drop(page);
         let status = match change {
