@@ -68,6 +68,15 @@ pub struct Advisor {
     cache: moka::future::Cache<Owner, Arc<Loaded>>,
 }
 
+/// Whose knowledge an explanation uses.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sources {
+    /// Only the account's. The domain's would tell from whom colleagues get mail, and which words that has.
+    Account,
+    /// All that judges an incoming message.
+    AccountAndDomain,
+}
+
 /// Why the spam filter gives its advice.
 #[derive(Debug, Clone)]
 pub struct Explanation {
@@ -102,12 +111,20 @@ impl Advisor {
         }
     }
 
-    /// Judges a delivered message by all that is learned now.
-    pub async fn explain(&self, recipient: Learner, message: &Bytes) -> Result<Explanation> {
+    /// Judges a delivered message by what is learned now.
+    pub async fn explain(
+        &self,
+        recipient: Learner,
+        message: &Bytes,
+        sources: Sources,
+    ) -> Result<Explanation> {
         let load =
             async |owner| Ok::<_, Error>(Loaded::new(owner, self.store.current_knowledge(owner).await?));
         let own = load(Owner::Account(recipient.account)).await?;
-        let domain = load(Owner::Domain(recipient.domain)).await?;
+        let domain = match sources {
+            Sources::Account => Loaded { knowledge: Knowledge::default(), models: Vec::new() },
+            Sources::AccountAndDomain => load(Owner::Domain(recipient.domain)).await?,
+        };
         let consultation = self.consult(message, Sender::of_stored(&message[..header::length(message)]));
         let (advice, opinion) = consultation.weigh(Some(&own), &domain).await;
         let features = consultation.weightiest(opinion.as_ref(), EXPLAINED_FEATURES);

@@ -16,7 +16,7 @@ mod training;
 mod worker;
 
 pub use advice::{Acquaintance, Advice};
-pub use advisor::{Advisor, Consultation, Explanation};
+pub use advisor::{Advisor, Consultation, Explanation, Sources};
 pub(crate) use intake::is_moved_as_junk;
 pub use intake::{Intake, SentMessage};
 pub use lists::list_entry;

@@ -4,9 +4,10 @@ use axum::Json;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use sterna_gateway_checks::spam::{Advisor, Explanation, Teacher, list_entry, sample_size};
+use sterna_gateway_checks::spam::{Advisor, Explanation, Sources, Teacher, list_entry, sample_size};
 use sterna_gateway_checks::spam_fields;
 use sterna_gateway_classifier::CLASSIFIED_OCTETS;
+use sterna_gateway_message::header;
 use sterna_node_api::{
     Empty, ExplainRequest, SenderListsChange, SenderListsView, SpamExplanationView, SpamStatusView,
     WeightView,
@@ -16,6 +17,7 @@ use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Mail
 
 use super::mail_import::IMPORT_MEMORY_TIMEOUT;
 use super::{account, domain};
+use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::progress::progress_response;
@@ -141,6 +143,7 @@ pub(in crate::http) async fn forget_domain(
 
 pub(in crate::http) async fn explain_given(
     state: Context,
+    caller: Caller,
     address: ApiPath<Address>,
     given: ApiJson<ExplainRequest>,
 ) -> ApiResult<Json<SpamExplanationView>> {
@@ -148,11 +151,12 @@ pub(in crate::http) async fn explain_given(
     let message = STANDARD.decode(&given.0.message_base64);
     let message =
         message.map_err(|_| ApiError::invalid("the message is not base64").in_field("message_base64"))?;
-    explain(&state, learner, async { Ok(message.into()) }).await
+    explain(&state, &caller, learner, async { Ok((message.into(), 0)) }).await
 }
 
 pub(in crate::http) async fn explain_stored(
     state: Context,
+    caller: Caller,
     path: ApiPath<(Address, u64, u32)>,
 ) -> ApiResult<Json<SpamExplanationView>> {
     let (address, mailbox, uid) = path.0;
@@ -161,21 +165,32 @@ pub(in crate::http) async fn explain_stored(
     let record = state.mail.record(learner.account, MailboxId(mailbox), uid).await?;
     let read = async {
         let reader = state.mail.read(&record).await?;
-        reader.read_all(0..reader.len().min(CLASSIFIED_OCTETS as u64)).await
+        let message = reader.read_all(0..reader.len().min(CLASSIFIED_OCTETS as u64)).await?;
+        Ok((message, record.local_header_octets as usize))
     };
-    explain(&state, learner, Box::pin(read)).await
+    explain(&state, &caller, learner, Box::pin(read)).await
 }
 
+/// Explains the verdict on a message. `message` comes with the length of the header that this server has put in front.
 async fn explain(
     state: &ApiState,
+    caller: &Caller,
     learner: Learner,
-    message: impl Future<Output = Result<Bytes, Error>>,
+    message: impl Future<Output = Result<(Bytes, usize), Error>>,
 ) -> ApiResult<Json<SpamExplanationView>> {
     let memory = state.budget.reserve(EXPLANATION_OCTETS, IMPORT_MEMORY_TIMEOUT).await;
     let _memory = memory.map_err(|error| ApiError::unavailable(error.to_string()))?;
-    let message = message.await?;
+    let (message, local_octets) = message.await?;
+    // A user can make up any message, and store it too, but cannot write the fields of this server's checks.
+    let local_header = &message[..local_octets.min(message.len())];
+    let was_received = header::fields(local_header).any(|field| field.is("Authentication-Results"));
+    let sources = match was_received || (caller.administers(learner.domain) && caller.has_mail_access()) {
+        true => Sources::AccountAndDomain,
+        false => Sources::Account,
+    };
     let advisor = Advisor::new(state.spam.clone(), state.policy.learning);
-    let Explanation { sender, advice, features } = Box::pin(advisor.explain(learner, &message)).await?;
+    let Explanation { sender, advice, features } =
+        Box::pin(advisor.explain(learner, &message, sources)).await?;
     let domain = state.directory.domain_by_id(learner.domain).await?;
     let junk_score =
         state.policy.of_domain(&domain.map(|domain| domain.policy).unwrap_or_default()).junk_score_tenths();
