@@ -48,6 +48,9 @@ pub struct SessionView {
     /// Whether the session lacks the role of the account's groups, because the provider has not named them.
     #[serde(default)]
     pub groups_missing: bool,
+    /// Whether the role may delete mail from the queue and the quarantine, and set what destroys or changes mail.
+    #[serde(default)]
+    pub may_destroy_mail: bool,
 }
 
 /// The user of an identity provider to which an account is bound. Only that user's tokens log in.

@@ -29,6 +29,7 @@ mod proxy_protocol;
 mod public;
 mod push;
 mod reports;
+mod retention;
 mod scim;
 mod search;
 mod sections;
@@ -68,6 +69,7 @@ pub use proxy_protocol::ProxyProtocolSection;
 pub use public::PublicSection;
 pub use push::PushSection;
 pub use reports::ReportsSection;
+pub use retention::RetentionSection;
 pub use scim::ScimSection;
 pub use search::SearchSection;
 pub use sections::{

@@ -220,6 +220,8 @@ pub struct HttpSection {
     /// Origins of web pages that JMAP treats like its own, on any HTTP port. Unless the list is empty, it
     /// refuses pages of other origins.
     pub cors_origins: Vec<String>,
+    /// Whether `mail_access` is also needed to destroy or change mail, and to see what derives from its content.
+    pub strict_mail_access: bool,
 }
 
 impl Default for HttpSection {
@@ -229,6 +231,7 @@ impl Default for HttpSection {
             token_file: None,
             upload_origins: Vec::new(),
             cors_origins: Vec::new(),
+            strict_mail_access: true,
         }
     }
 }

@@ -23,6 +23,7 @@ use super::proxy_protocol::ProxyProtocolSection;
 use super::public::PublicSection;
 use super::push::PushSection;
 use super::reports::ReportsSection;
+use super::retention::RetentionSection;
 use super::scim::ScimSection;
 use super::search::SearchSection;
 use super::sections::{
@@ -99,6 +100,8 @@ pub struct Config {
     pub trace: TraceSection,
     /// Shared mailboxes.
     pub sharing: SharingSection,
+    /// Deletion of old mail.
+    pub retention: RetentionSection,
     /// The audit log.
     pub audit: AuditSection,
     /// Full-text index.

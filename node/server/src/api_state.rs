@@ -81,6 +81,7 @@ pub(super) fn api_state(
         doctor: doctor(config, context),
         trusted_networks: config.login.trusted_networks.clone(),
         scim_suspensions_percent: config.scim.max_suspensions_percent,
+        strict_mail_access: config.http.strict_mail_access,
         scim_trusted_names: config.scim.trust_user_names.clone(),
         password_characters: config.login.password_characters,
         console_passwords: config.login.console_passwords,

@@ -98,13 +98,16 @@ pub(crate) fn webhooks(config: &Config, stores: &Stores) -> anyhow::Result<Webho
 
 /// Starts the tasks that create and send the events of webhooks.
 pub(crate) fn spawn_webhooks(
+    config: &Config,
     context: &NodeContext,
     sharing: &WorkSharing,
     tasks: &TaskTracker,
     stop: &CancellationToken,
 ) {
     let Stores { mail_db: database, directory, mail, .. } = context.stores.clone();
-    let events = WebhookEvents { webhooks: context.webhooks.clone(), database, directory, mail };
+    let hides_content = config.http.strict_mail_access;
+    let events =
+        WebhookEvents { hides_content, webhooks: context.webhooks.clone(), database, directory, mail };
     let shards = sharing.shards(Duty::Webhooks);
     tasks.spawn(stop.clone().run_until_cancelled_owned(in_background(events.run(shards.clone()))));
     let sending = context.webhooks.clone().run(context.stores.directory.clone(), shards);

@@ -18,6 +18,7 @@ pub(crate) mod open_files;
 pub mod recovery;
 mod sampling;
 mod services;
+mod spared_accounts;
 mod tls_files;
 
 pub mod migrate;

@@ -7,14 +7,16 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use sterna_gateway_delivery::scripts::MailFilter;
 use sterna_node_cluster::stores::Stores;
+use sterna_node_config::RetentionSection;
 use sterna_storage_kv::shards::{Duty, Shard, ShardSet, Shards};
 use sterna_storage_kv::{Database, idempotency, in_background};
-use sterna_storage_stores::directory::{Account, Domain};
+use sterna_storage_stores::directory::{Account, Domain, NEW_DOMAIN_TRASH_DAYS};
 use sterna_storage_stores::mailstore::SpecialUse;
 use sterna_storage_types::{OperationId, Result, Timestamp};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
+
+use super::spared_accounts::SparedAccounts;
 
 /// How often a node checks whether today's upkeep of its shards is done.
 const UPKEEP_CHECK_INTERVAL: Duration = Duration::from_secs(30 * 60);
@@ -27,32 +29,42 @@ const LAG_DAYS: u32 = 30;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
-/// Starts the upkeep task, which runs until `stop` is cancelled. `notices` sends the quota warnings.
-pub(super) fn spawn(
+/// What decides, besides a domain's settings, which messages are too old.
+#[derive(Clone, Copy)]
+struct Expiry<'a> {
+    now: Timestamp,
+    spared: &'a SparedAccounts,
+}
+
+/// Runs the upkeep until `stop` is cancelled. `notices` sends the quota warnings.
+pub(super) async fn run(
     stores: Stores,
+    retention: RetentionSection,
     notices: MailFilter,
     shards: Shards,
-    tasks: &TaskTracker,
     stop: CancellationToken,
 ) {
-    tasks.spawn(async move {
-        let work = async {
-            loop {
-                tokio::time::sleep(UPKEEP_CHECK_INTERVAL).await;
-                let begun = Instant::now();
-                match Box::pin(look_after_due(&stores, shards.owned(), Some(&notices))).await {
-                    Ok(_) => shards.caught_up(begun),
-                    Err(error) => tracing::warn!(%error, "mailbox upkeep failed, will be retried"),
-                }
+    let work = async {
+        loop {
+            tokio::time::sleep(UPKEEP_CHECK_INTERVAL).await;
+            let begun = Instant::now();
+            match Box::pin(look_after_due(&stores, retention, shards.owned(), Some(&notices))).await {
+                Ok(_) => shards.caught_up(begun),
+                Err(error) => tracing::warn!(%error, "mailbox upkeep failed, will be retried"),
             }
-        };
-        stop.run_until_cancelled(in_background(work)).await;
-    });
+        }
+    };
+    stop.run_until_cancelled(in_background(work)).await;
 }
 
 /// Runs today's upkeep for those of the `owned` shards that have not had it, and returns these shards. They are
 /// marked afterwards, so that another node repeats an interrupted run.
-async fn look_after_due(stores: &Stores, owned: ShardSet, notices: Option<&MailFilter>) -> Result<ShardSet> {
+async fn look_after_due(
+    stores: &Stores,
+    retention: RetentionSection,
+    owned: ShardSet,
+    notices: Option<&MailFilter>,
+) -> Result<ShardSet> {
     let now = stores.mail_db.now().await?;
     // Do not change this string: ids that are already stored were derived from it.
     let marker =
@@ -63,7 +75,7 @@ async fn look_after_due(stores: &Stores, owned: ShardSet, notices: Option<&MailF
         owned.iter().zip(markers).filter_map(|(shard, done)| done.is_none().then_some(shard)).collect();
     if !due.is_empty() {
         let date = confirmed_date(&stores.mail_db, now, Timestamp::now()).await?;
-        look_after_all(stores, due, date, notices).await?;
+        look_after_all(stores, retention, due, date, notices).await?;
         let mark = stores.mail_db.run_idempotent(async |tx| {
             due.iter()
                 .try_for_each(|shard| idempotency::store_result(tx, marker(shard), now.plus(2 * DAY), &()))
@@ -95,15 +107,18 @@ async fn confirmed_date(database: &Database, now: Timestamp, wall: Timestamp) ->
 
 async fn look_after_all(
     stores: &Stores,
+    retention: RetentionSection,
     shards: ShardSet,
     now: Timestamp,
     notices: Option<&MailFilter>,
 ) -> Result<()> {
+    let spared = Box::pin(SparedAccounts::read(&stores.directory, retention)).await?;
+    let expiry = Expiry { now, spared: &spared };
     let mut after = None;
     loop {
         let page = stores.directory.domains(after.as_ref(), UPKEEP_BATCH).await?;
         for domain in &page.items {
-            if let Err(error) = look_after(stores, domain, shards, now, notices).await {
+            if let Err(error) = look_after(stores, domain, shards, expiry, notices).await {
                 let domain = &domain.name;
                 tracing::warn!(%domain, %error, "mailbox upkeep failed, will continue tomorrow");
             }
@@ -122,7 +137,7 @@ async fn look_after(
     stores: &Stores,
     domain: &Domain,
     shards: ShardSet,
-    now: Timestamp,
+    expiry: Expiry<'_>,
     notices: Option<&MailFilter>,
 ) -> Result<()> {
     let mut after = None;
@@ -136,7 +151,7 @@ async fn look_after(
             .map(|account| async move {
                 (
                     account,
-                    expire(stores, domain, account, now).await,
+                    expire(stores, domain, account, expiry).await,
                     warn_of_quota(stores, account, notices).await,
                 )
             })
@@ -164,16 +179,23 @@ async fn look_after(
 }
 
 /// Deletes the messages that are older than the age limit of their folder. Returns how many were deleted.
-async fn expire(stores: &Stores, domain: &Domain, account: &Account, now: Timestamp) -> Result<usize> {
+async fn expire(stores: &Stores, domain: &Domain, account: &Account, expiry: Expiry<'_>) -> Result<usize> {
     if domain.trash_days.is_none() && domain.age_limits.is_empty() {
         return Ok(0);
     }
+    let Expiry { now, spared } = expiry;
+    let is_stricter =
+        !domain.age_limits.is_empty() || domain.trash_days.is_some_and(|days| days < NEW_DOMAIN_TRASH_DAYS);
+    let (age_limits, trash_days) = match is_stricter && spared.includes(&stores.directory, account).await? {
+        true => (&[][..], domain.trash_days.map(|days| days.max(NEW_DOMAIN_TRASH_DAYS))),
+        false => (&domain.age_limits[..], domain.trash_days),
+    };
     let mut expired = 0;
     for mailbox in stores.mail.mailboxes(account.id).await? {
         let attribute = mailbox.special_use.map(SpecialUse::attribute);
-        let limit = domain.age_limits.iter().find(|limit| limit.applies_to(mailbox.name.as_str(), attribute));
+        let limit = age_limits.iter().find(|limit| limit.applies_to(mailbox.name.as_str(), attribute));
         let is_trash = matches!(mailbox.special_use, Some(SpecialUse::Junk | SpecialUse::Trash));
-        if let Some(days) = limit.map(|limit| limit.days).or(domain.trash_days.filter(|_| is_trash)) {
+        if let Some(days) = limit.map(|limit| limit.days).or(trash_days.filter(|_| is_trash)) {
             expired += stores.mail.expire(account.id, mailbox.id, now.minus(DAY * days)).await?;
         }
     }
@@ -188,11 +210,15 @@ async fn warn_of_quota(stores: &Stores, account: &Arc<Account>, notices: Option<
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use sterna_storage_stores::directory::{NewAccount, NewDomain};
+    use sterna_storage_stores::directory::{AdminRole, NewAccount, NewDomain};
     use sterna_storage_stores::mailstore::{NewMessage, Quota};
     use sterna_storage_types::{DomainName, Flags};
 
     use super::*;
+
+    fn usual() -> RetentionSection {
+        RetentionSection::default()
+    }
 
     async fn append(stores: &Stores, account: &Account, mailbox: &str) {
         let body = stores.bodies.write(account.domain, [b'x'; 300].as_slice()).await.expect("stored");
@@ -232,7 +258,7 @@ mod tests {
             append(&stores, account, mailbox).await;
         }
         let left = async |days: u32| {
-            look_after_all(&stores, ShardSet::ALL, Timestamp::now().plus(DAY * days), None)
+            look_after_all(&stores, usual(), ShardSet::ALL, Timestamp::now().plus(DAY * days), None)
                 .await
                 .expect("done");
             let mut left = Vec::new();
@@ -243,7 +269,8 @@ mod tests {
         };
         assert_eq!(left(29).await, [3, 3]);
         assert_eq!(left(31).await, [1, 3]);
-        let due = async |owned| look_after_due(&stores, owned, None).await.expect("done").iter().count();
+        let due =
+            async |owned| look_after_due(&stores, usual(), owned, None).await.expect("done").iter().count();
         assert_eq!(due(Shard::all().take(6).collect()).await, 6);
         assert_eq!(due(ShardSet::ALL).await, 250, "a node that takes over does the other shards");
         assert_eq!(due(ShardSet::ALL).await, 0);
@@ -276,7 +303,7 @@ mod tests {
             (31, "INBOX Lists/Keep Listserv Trash"),
             (91, "INBOX Listserv"),
         ] {
-            look_after_all(&stores, ShardSet::ALL, Timestamp::now().plus(DAY * days), None)
+            look_after_all(&stores, usual(), ShardSet::ALL, Timestamp::now().plus(DAY * days), None)
                 .await
                 .expect("done");
             let mut left = Vec::new();
@@ -287,6 +314,57 @@ mod tests {
             }
             left.sort();
             assert_eq!(left.join(" "), expected, "after {days} days");
+        }
+    }
+
+    #[tokio::test]
+    async fn age_limits_spare_archives_and_higher_roles() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let stores = Stores::in_memory(folder.path()).await;
+        let directory = &stores.directory;
+        let [name, other] =
+            ["a.example", "b.example"].map(|name| name.parse::<DomainName>().expect("a name"));
+        let own = directory.create_domain(NewDomain::named(name.clone())).await.expect("made").id;
+        let other_id = directory.create_domain(NewDomain::named(other.clone())).await.expect("made").id;
+        let of = |domain| AdminRole { domains: [domain].into(), ..AdminRole::default() };
+        let mut accounts = Vec::new();
+        for (user, role) in [
+            ("ann", AdminRole::default()),
+            ("boss", of(own)),
+            ("archive", AdminRole::default()),
+            ("neighbour", of(other_id)),
+            ("root", AdminRole { server: true, ..AdminRole::default() }),
+        ] {
+            let new = NewAccount::at(format!("{user}@a.example").parse().expect("an address"));
+            let mailboxes = |id, domain| stores.mail.init_account(id, domain);
+            let account = directory.create_account(new, mailboxes).await.expect("made");
+            directory.set_admin_role(account.id, &role).await.expect("set");
+            append(&stores, &account, "INBOX").await;
+            append(&stores, &account, "Trash").await;
+            accounts.push(account);
+        }
+        let limit = |domain: &mut Domain| {
+            domain.age_limits = vec!["INBOX=1".parse().expect("a limit")];
+            domain.trash_days = Some(1);
+            Ok(())
+        };
+        directory.update_domain(&name, limit).await.expect("changed");
+        let journal = |domain: &mut Domain| {
+            domain.journal = Some("archive@a.example".parse().expect("an address"));
+            Ok(())
+        };
+        directory.update_domain(&other, journal).await.expect("changed");
+        let spare_none = RetentionSection { spare_archives: false, spare_administrators: false };
+        for (retention, days, expected) in
+            [(usual(), 2, [0, 0, 2, 2, 2]), (usual(), 31, [0, 0, 1, 1, 1]), (spare_none, 2, [0; 5])]
+        {
+            let now = Timestamp::now().plus(DAY * days);
+            look_after_all(&stores, retention, ShardSet::ALL, now, None).await.expect("done");
+            let mut left = Vec::new();
+            for account in &accounts {
+                left.push(stores.mail.usage(account.id).await.expect("read").messages);
+            }
+            assert_eq!(left, expected, "after {days} days");
         }
     }
 
@@ -307,7 +385,9 @@ mod tests {
             append(&stores, &account, "Trash").await;
             accounts.push(account);
         }
-        look_after_all(&stores, ShardSet::ALL, Timestamp::now().plus(DAY * 31), None).await.expect("done");
+        look_after_all(&stores, usual(), ShardSet::ALL, Timestamp::now().plus(DAY * 31), None)
+            .await
+            .expect("done");
         for account in &accounts {
             assert_eq!(stores.mail.usage(account.id).await.expect("read").messages, 0);
         }

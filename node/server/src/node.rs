@@ -245,13 +245,10 @@ impl NodeStart<'_> {
                 context.drain.spawn(async move { queue_runs.run(drain).await });
                 let notices = mail_delivery::mail_filter(config, &context);
                 let shards = workers.sharing.shards(Duty::Upkeep);
-                mailbox_upkeep::spawn(
-                    context.stores.clone(),
-                    notices,
-                    shards,
-                    &workers.tasks,
-                    workers.stop.clone(),
-                );
+                let stores = context.stores.clone();
+                let upkeep =
+                    mailbox_upkeep::run(stores, config.retention, notices, shards, workers.stop.clone());
+                workers.tasks.spawn(Box::pin(upkeep));
                 if config.reports.send {
                     let sender = mail_delivery::report_sender(config, &context)?;
                     let drain = context.drain.clone();
@@ -439,7 +436,7 @@ impl Workers {
         background::spawn_learning(context, &sharing, &tasks, &stop);
         tasks.spawn(stop.clone().run_until_cancelled_owned(background::dkim_keys(config, stores, &sharing)));
         if !is_backup {
-            background::spawn_webhooks(context, &sharing, &tasks, &stop);
+            background::spawn_webhooks(config, context, &sharing, &tasks, &stop);
         }
         let moving = background::take_part_in_move(context.clone(), is_backup);
         tasks.spawn(stop.clone().run_until_cancelled_owned(moving));

@@ -349,7 +349,11 @@ impl LocalDelivery {
         // The trace stores the mailbox's id, because the mailbox may be renamed later. The name is looked up
         // when the trace is shown.
         let mailbox = MailboxKey { account: copy.account, mailbox: delivered.mailbox };
-        self.trace.record(if is_filed { step.in_mailbox(mailbox) } else { step }.of(copy.id));
+        let step = match is_filed {
+            true => step.in_mailbox(mailbox),
+            false => step.with(steps::ACCOUNT_ID, copy.account.0.to_string()),
+        };
+        self.trace.record(step.of(copy.id));
         if !terms.is_empty() {
             self.trace.record(TracedSteps { id, steps: Vec::new(), terms });
         }

@@ -1,14 +1,16 @@
-//! The right of administrators to make changes that may give them access to the mail of other accounts. Each
+//! The right of administrators to make changes that may reveal, change or destroy the mail of other accounts. Each
 //! route states when it needs the right, and [`check`] enforces that before the handler runs.
 
 use std::sync::Arc;
 
-use axum::extract::{Request, State};
+use axum::extract::{RawPathParams, Request, State};
+use axum::http::Method;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize as _;
 use serde_json::{Map, Value};
 use sterna_node_api::TypedAddress;
+use sterna_storage_stores::directory::{MailRule, RuleAction, RuleTest};
 
 use super::access::OwnObject;
 use super::caller::Caller;
@@ -30,7 +32,21 @@ pub(super) enum MailAccess {
     Except(&'static [&'static str]),
     /// If mail already goes to the `address` that the request creates, other than through the catch-all.
     IfInUse,
+    /// If the request deletes mail for good: by its method, or by the `action` in its path.
+    ToDelete,
 }
+
+/// The fields of a domain that destroy mail, change it, or let it leave. They are free if `http.strict_mail_access`
+/// is off.
+const STRICT_FIELDS: [&str; 7] = [
+    "trash_days",
+    "age_limits",
+    "quarantine_score",
+    "quarantine_days",
+    "footer",
+    "mark_external",
+    "external_forwarding",
+];
 
 /// Marks a request that uses the right, for the audit log.
 #[derive(Debug, Clone, Copy)]
@@ -54,18 +70,24 @@ enum Need {
 pub(super) async fn check(
     State(route): State<GuardedRoute>,
     caller: Caller,
+    parameters: RawPathParams,
     mut request: Request,
     next: Next,
 ) -> Response {
     let is_own = request.extensions().get::<OwnObject>().is_some();
     let body = request.extensions().get::<JsonBody>().cloned().unwrap_or_default();
+    let is_strict = route.state.strict_mail_access;
     let need = match route.needs {
         MailAccess::Free => None,
         MailAccess::ForOthers | MailAccess::Except(_) if is_own => None,
         MailAccess::Always | MailAccess::ForOthers => Some(Need::Route),
         MailAccess::Except(free) => {
             let path = request.uri().path().to_owned();
-            other_change(&body.0, free, route.view.read(&path).await.as_ref())
+            other_change(&body.0, free, route.view.read(&path).await.as_ref(), is_strict)
+        }
+        MailAccess::ToDelete => {
+            let cancels = parameters.iter().any(|parameter| parameter == ("action", "cancel"));
+            (is_strict && (cancels || request.method() == Method::DELETE)).then_some(Need::Route)
         }
         MailAccess::IfInUse => match is_in_use(&route.state, &caller, &body.0["address"]).await {
             Ok(is_in_use) => is_in_use.then(|| Need::Field("address".into())),
@@ -74,8 +96,9 @@ pub(super) async fn check(
     };
     if let Some(need) = need {
         if !caller.has_mail_access() {
-            let refusal =
-                ApiError::forbidden("this may expose other users' mail: your role needs mail_access");
+            let refusal = ApiError::forbidden(
+                "this may expose, change or destroy other users' mail: your role needs mail_access",
+            );
             return match need {
                 Need::Route => refusal.into_response(),
                 Need::Field(field) => refusal.in_field(field).into_response(),
@@ -87,14 +110,47 @@ pub(super) async fn check(
 }
 
 /// Finds a field that is not `free`, and that does not repeat the object's `present` value.
-fn other_change(body: &Value, free: &[&str], present: Option<&Map<String, Value>>) -> Option<Need> {
+fn other_change(
+    body: &Value,
+    free: &[&str],
+    present: Option<&Map<String, Value>>,
+    is_strict: bool,
+) -> Option<Need> {
     let Some(fields) = body.as_object() else { return Some(Need::Route) };
-    let is_kept = |name: &str, value: &Value| {
-        !SECRETS.contains(&name)
-            && present.is_some_and(|present| present.get(name).unwrap_or(&Value::Null) == value)
+    let needs_right = |name: &str, value: &Value| {
+        let before = present.map(|present| present.get(name).unwrap_or(&Value::Null));
+        let is_free = match name {
+            "rules" if is_strict && adds_guarded_rule(value, before) => false,
+            _ => free.contains(&name) || (!is_strict && STRICT_FIELDS.contains(&name)),
+        };
+        !is_free && (SECRETS.contains(&name) || !before.is_some_and(|before| is_same(before, value)))
     };
-    let changed = fields.iter().find(|(name, value)| !free.contains(&name.as_str()) && !is_kept(name, value));
+    let changed = fields.iter().find(|(name, value)| needs_right(name, value));
     changed.map(|(name, _)| Need::Field(name.clone()))
+}
+
+/// Returns whether a value repeats the present one. Browsers write `5.0` as `5`, and `null` empties a list.
+fn is_same(present: &Value, given: &Value) -> bool {
+    match (present, given) {
+        (Value::Number(present), Value::Number(given)) if present.is_f64() => {
+            present.as_f64() == given.as_f64()
+        }
+        (Value::Array(items), Value::Null) => items.is_empty(),
+        _ => present == given,
+    }
+}
+
+/// Returns whether a list has a new rule that tests the content, or that puts mail into quarantine. The outcome of the
+/// first tells what a message contains, and mail in quarantine expires without a report.
+fn adds_guarded_rule(given: &Value, present: Option<&Value>) -> bool {
+    let parse = |rule: &Value| MailRule::deserialize(rule).ok();
+    let present: Vec<MailRule> =
+        present.and_then(Value::as_array).into_iter().flatten().filter_map(parse).collect();
+    // The handler refuses a list with an invalid rule.
+    given.as_array().into_iter().flatten().filter_map(parse).any(|rule| {
+        let is_guarded = rule.action == RuleAction::Quarantine || !matches!(rule.test, RuleTest::Sender(_));
+        is_guarded && !present.contains(&rule)
+    })
 }
 
 /// Returns whether a new account at this address would get mail that is meant for others. The answer is

@@ -149,6 +149,8 @@ fn mail_access(route: &Route) -> String {
         MailAccess::Free => return String::new(),
         MailAccess::Always | MailAccess::ForOthers => String::new(),
         MailAccess::Except(fields) => format!(", except for `{}`", fields.join("`, `")),
+        MailAccess::ToDelete if route.path.ends_with("{action}") => " for `cancel`".to_owned(),
+        MailAccess::ToDelete => String::new(),
         MailAccess::IfInUse => " if mail already goes to the address".to_owned(),
     };
     format!(" Administrators need `mail_access`{condition}.")

@@ -128,7 +128,9 @@ pub(super) async fn record(
         after.extend(body.0.get("address").map(|address| ("address".to_owned(), address.clone())));
     }
     let of_handler = response.extensions_mut().remove::<AuditObjects>();
-    let objects = named.into_iter().chain(of_handler.into_iter().flat_map(|objects| objects.0)).collect();
+    let others =
+        of_handler.into_iter().flat_map(|objects| objects.0).filter(|one| Some(one) != named.as_ref());
+    let objects: Vec<String> = named.iter().cloned().chain(others).collect();
     let actor = caller.signed_in().map(|signed_in| signed_in.account.address.to_string());
     let actor = actor.unwrap_or_else(|| TOKEN_ACTOR.to_owned());
     let mut values = changed_values(&before, &after, &body.0);
@@ -139,8 +141,23 @@ pub(super) async fn record(
     // Parameters must not displace changed fields from the entry.
     let free = AUDIT_VALUES.saturating_sub(values.len());
     values.extend(given.into_iter().take(free).map(|(name, value)| (name, (None, Some(value)))));
-    let summary = route.summary.to_owned();
-    store(&audit, RecordedChange { actor, client, action, summary, objects, values, mail_access }).await;
+    // An account sees only the entries that name it, so many objects take several entries.
+    let mut parts: Vec<Vec<String>> = objects.chunks(AUDIT_VALUES).map(<[String]>::to_vec).collect();
+    parts.resize(parts.len().max(1), Vec::new());
+    let mut writes = Vec::with_capacity(parts.len());
+    for objects in parts {
+        let change = RecordedChange {
+            actor: actor.clone(),
+            client: client.clone(),
+            action: action.clone(),
+            summary: route.summary.to_owned(),
+            objects,
+            values: values.clone(),
+            mail_access,
+        };
+        writes.push(store(&audit, change));
+    }
+    futures::future::join_all(writes).await;
     response
 }
 

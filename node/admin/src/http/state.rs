@@ -120,6 +120,8 @@ pub struct ApiServices {
     pub password_characters: usize,
     /// Whether accounts may log in with a password.
     pub console_passwords: bool,
+    /// Whether `mail_access` is also needed to destroy or change mail, and to see what derives from its content.
+    pub strict_mail_access: bool,
     /// The imports of mail that this node runs.
     pub imports: crate::mail_imports::MailImports,
     /// Webhooks.

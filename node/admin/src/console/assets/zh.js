@@ -216,6 +216,7 @@ export const chinese = {
   'Copied, and kept current': '已复制，并保持同步',
   'Copied.': '已复制。',
   'Copies': '副本数',
+  'Some copies are still withheld': '部分副本仍被扣留',
   'Copies delivered: {count}': '已投递的副本：{count}',
   'Copies removed: {count}': '已移除的副本：{count}',
   'Copy': '复制',

@@ -76,6 +76,7 @@ export const chineseActions = {
   'Imports accounts': '导入账户',
   'Imports aliases': '导入别名',
   'Imports mail from an IMAP server': '从 IMAP 服务器导入邮件',
+  'Sees subjects in the message trace': '在邮件跟踪中查看主题',
   'Imports mail from files': '从文件导入邮件',
   'Imports messages': '导入邮件',
   'Imports the forwarding of an account': '导入账户的转发设置',

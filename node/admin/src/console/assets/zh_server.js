@@ -401,6 +401,7 @@ export const chineseTemplates = {
   "this is an XML, HTML or RTF document: export the list as CSV UTF-8": "这是 XML、HTML 或 RTF 文档：请将列表导出为 CSV UTF-8",
   "this is not the name of a header field": "这不是邮件头字段的名称",
   "this is {spreadsheet}: save it as CSV UTF-8": "这是 {*0}：请另存为 CSV UTF-8",
+  "this may expose, change or destroy other users' mail: your role needs mail_access": "此操作可能泄露、更改或销毁其他用户的邮件：您的角色需要访问邮件的权限",
   "this may expose other users' mail: your role needs mail_access": "此操作可能泄露其他用户的邮件：您的角色需要访问邮件的权限",
   "this must be one line of text": "此处只能填写一行文字",
   "this needs more rights than your account has": "您的账户没有执行此操作的权限",

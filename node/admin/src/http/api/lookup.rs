@@ -7,10 +7,11 @@ use sterna_storage_stores::directory::AddressKind;
 use sterna_storage_types::{Address, DomainId, DomainName, QueueId, Result};
 
 use super::account_list::{sorted, with_a_labels};
+use super::mail_owners::MailOwners;
 use super::trace;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiResult, InField as _};
-use crate::http::extract::{ApiPath, ApiQuery};
+use crate::http::extract::ApiQuery;
 use crate::http::state::{ApiState, Context};
 
 /// Maximum results of each kind.
@@ -168,15 +169,17 @@ async fn add_domains(
 
 /// Returns the messages with this queue id or Message-ID. The handlers of the trace check the caller's rights.
 async fn messages(state: Context, caller: Caller, text: &str) -> ApiResult<Vec<FoundView>> {
-    let traces = if text.parse::<QueueId>().is_ok() {
-        match trace::show(state, caller, ApiPath(text.to_owned())).await {
+    // The results have no subjects, so the audit log gets no entry.
+    let mut owners = MailOwners::default();
+    let traces = if let Ok(id) = text.parse::<QueueId>() {
+        match trace::read(&state, &caller, id, &mut owners).await {
             Err(error) if error.status().is_client_error() => Vec::new(),
-            shown => vec![shown?.0],
+            shown => vec![shown?],
         }
     } else {
         let message_id = Some(text.to_owned());
         let query = TraceQuery { message_id, limit: Some(LOOKUP_RESULTS), ..TraceQuery::default() };
-        trace::search(state, caller, ApiQuery(query)).await?.0.items
+        trace::find(&state, &caller, query, &mut owners).await?.items
     };
     let found = traces.into_iter().map(|trace| FoundView {
         created: Some(trace.created),

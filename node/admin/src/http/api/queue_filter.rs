@@ -18,8 +18,11 @@ use sterna_storage_stores::queue::ListedEntry;
 use sterna_storage_types::{Error, QueueId, Result, Timestamp};
 
 use super::account::ADMIN_PAGE_ITEMS;
+use super::mail_owners::MailOwners;
 use super::queue::{self, Action, DisplayClock};
 use super::queue_scope;
+use crate::http::audit_log::RecordedChange;
+use crate::http::author::Author;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiPath, ApiQuery};
@@ -104,22 +107,22 @@ pub(in crate::http) async fn count(
 /// Acts on all selected messages, and reports progress.
 pub(in crate::http) async fn act(
     state: Context,
-    caller: Caller,
+    author: Author,
     action: ApiPath<Action>,
     query: ApiQuery<QueueQuery>,
 ) -> ApiResult<Lines<QueueActionResult>> {
-    change_selected(state, caller, query.0, Change::Action(action.0)).await
+    change_selected(state, author, query.0, Change::Action(action.0)).await
 }
 
 /// Sends the selected messages to another address or domain, and reports progress.
 pub(in crate::http) async fn redirect(
     state: Context,
-    caller: Caller,
+    author: Author,
     to: ApiPath<String>,
     query: ApiQuery<QueueQuery>,
 ) -> ApiResult<Lines<QueueActionResult>> {
     let target = to.0.parse().map_err(ApiError::invalid)?;
-    change_selected(state, caller, query.0, Change::Redirect(target)).await
+    change_selected(state, author, query.0, Change::Redirect(target)).await
 }
 
 /// What happens to each selected message.
@@ -131,10 +134,11 @@ enum Change {
 
 async fn change_selected(
     state: Context,
-    caller: Caller,
+    author: Author,
     query: QueueQuery,
     change: Change,
 ) -> ApiResult<Lines<QueueActionResult>> {
+    let caller = author.caller.clone();
     let state = state.0;
     query.id.as_deref().map(str::parse::<QueueId>).transpose()?;
     if query.selects_all() && query.all != Some(true) {
@@ -155,8 +159,11 @@ async fn change_selected(
                 selected
                     .extend(entry.filter(|entry| selects(&query, entry, now)).map(|entry| entry.entry.id));
             }
-            let results = stream::iter(selected).map(|id| carry_out(&state, &query, &change, id));
+            let owners = Mutex::new(MailOwners::default());
+            let results = stream::iter(selected).map(|id| carry_out(&state, &query, &change, id, &owners));
             let results: Vec<Result<bool>> = results.buffer_unordered(ADMIN_QUEUE_PARALLEL).collect().await;
+            let owners = std::mem::take(&mut *owners.lock());
+            record_redirect(&state, &author, owners).await?;
             for result in results {
                 changed += u64::from(result?);
             }
@@ -171,6 +178,19 @@ async fn change_selected(
         tracing::info!(?change, changed, "bulk queue action finished");
         Ok(QueueActionResult { changed })
     }))
+}
+
+/// Tells the accounts whose mail was sent elsewhere, in their audit log.
+async fn record_redirect(state: &ApiState, author: &Author, owners: MailOwners) -> Result<()> {
+    let change = RecordedChange {
+        action: "POST /queue/redirect/{to}".to_owned(),
+        summary: "Sends the selected messages elsewhere".to_owned(),
+        objects: owners.resolve(state, &author.caller).await?,
+        mail_access: true,
+        ..RecordedChange::default()
+    };
+    author.record(state, change).await;
+    Ok(())
 }
 
 /// Returns the next batch of messages that may match. The batch is empty at the end of the queue.
@@ -197,6 +217,7 @@ async fn redirect_one(
     query: &QueueQuery,
     target: &RedirectTarget,
     id: QueueId,
+    owners: &Mutex<MailOwners>,
 ) -> Result<()> {
     let now = state.queue.now();
     let redirected = Mutex::new(Vec::new());
@@ -206,6 +227,10 @@ async fn redirect_one(
         if replaced.is_empty() {
             return Err(Error::Invalid("no selected recipient is pending".into()));
         }
+        let mut owners = owners.lock();
+        envelope.sending_account().into_iter().for_each(|account| owners.add_account(account));
+        replaced.iter().for_each(|one| owners.add_address(one.from.to_string()));
+        envelope.forwards.iter().for_each(|forward| owners.add_address(forward.address.to_string()));
         *redirected.lock() = replaced;
         Ok(envelope.payload())
     });
@@ -222,10 +247,16 @@ async fn redirect_one(
 /// Applies the change to one message, and returns whether the message was changed. A message that has been
 /// delivered in the meantime is not changed. A retry also skips a message that is on hold, and a redirect
 /// skips a message that is being delivered.
-async fn carry_out(state: &ApiState, query: &QueueQuery, change: &Change, id: QueueId) -> Result<bool> {
+async fn carry_out(
+    state: &ApiState,
+    query: &QueueQuery,
+    change: &Change,
+    id: QueueId,
+    owners: &Mutex<MailOwners>,
+) -> Result<bool> {
     let changed = match change {
         Change::Action(action) => queue::carry_out(state, *action, id).await,
-        Change::Redirect(target) => redirect_one(state, query, target, id).await,
+        Change::Redirect(target) => redirect_one(state, query, target, id, owners).await,
     };
     match changed {
         Ok(()) => Ok(true),

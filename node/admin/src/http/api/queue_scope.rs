@@ -11,6 +11,7 @@ use sterna_storage_stores::directory::{AddressGroup, Directory};
 use sterna_storage_stores::queue::ListedEntry;
 use sterna_storage_types::{Address, Result};
 
+use super::trace_content::{HIDDEN, may_be_rejection};
 use crate::http::caller::Caller;
 
 /// Returns an entry with the recipients that the caller may see, or `None` if none of those is left in it.
@@ -19,6 +20,9 @@ pub(super) async fn visible(
     caller: &Caller,
     mut listed: ListedEntry,
 ) -> Result<Option<ListedEntry>> {
+    if !caller.has_mail_access() {
+        hide_rejections(&mut listed);
+    }
     if caller.is_server_admin() {
         return Ok(Some(listed));
     }
@@ -58,6 +62,23 @@ pub(super) async fn visible(
     }
     listed.entry.payload = envelope.encode();
     Ok(Some(listed))
+}
+
+/// Removes the texts with which scripts have rejected a message, because they may quote it.
+fn hide_rejections(listed: &mut ListedEntry) {
+    let Ok(mut envelope) = Envelope::decode(&listed.entry.payload) else { return };
+    let mut has_any = false;
+    for recipient in envelope.recipients.iter_mut().filter(|one| one.target != DeliveryTarget::Remote) {
+        if let Some(failure) = &mut recipient.last_failure
+            && may_be_rejection(&failure.status, failure.host.as_deref())
+        {
+            HIDDEN.clone_into(&mut failure.text);
+            has_any = true;
+        }
+    }
+    if has_any {
+        listed.entry.payload = envelope.encode();
+    }
 }
 
 /// Recognizes a copy for an archive by the first field of its added header. If the archive is a mailing list,

@@ -172,6 +172,8 @@ async fn view(state: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> 
         second_factor_needed: signed_in.needs_second_factor,
         provider: single_sign_on.and_then(|login| login.provider.clone()),
         confirmed_until: session.and_then(session::confirmed_until),
+        may_destroy_mail: signed_in.role.is_any()
+            && (signed_in.role.mail_access || !state.strict_mail_access),
         groups_missing: single_sign_on.is_some_and(|login| login.lacks_groups),
     })
 }

@@ -10,19 +10,34 @@ use sterna_storage_stores::mailstore::MailStore;
 use sterna_storage_types::{AccountId, Error, MailboxId, QueueId};
 
 use super::log_page::LogPage;
-use super::{trace_outcome, trace_scope, trace_subject};
+use super::mail_owners::MailOwners;
+use super::{trace_content, trace_outcome, trace_scope, trace_subject};
+use crate::http::author::Author;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiPath, ApiQuery};
 use crate::http::scope::CallerScope;
-use crate::http::state::Context;
+use crate::http::state::{ApiState, Context};
 
 pub(in crate::http) async fn search(
     state: Context,
-    caller: Caller,
+    author: Author,
     query: ApiQuery<TraceQuery>,
 ) -> ApiResult<Json<Page<TraceView>>> {
-    let TraceQuery { sender, recipient, message_id, search, outcome, since, until, after, limit } = query.0;
+    let mut owners = MailOwners::default();
+    let page = find(&state, &author.caller, query.0, &mut owners).await?;
+    Box::pin(owners.record_subjects(&state, &author)).await?;
+    Ok(Json(page))
+}
+
+/// Searches the trace. Adds to `owners` the accounts of whose mail an administrator gets a subject.
+pub(super) async fn find(
+    state: &ApiState,
+    caller: &Caller,
+    query: TraceQuery,
+    owners: &mut MailOwners,
+) -> ApiResult<Page<TraceView>> {
+    let TraceQuery { sender, recipient, message_id, search, outcome, since, until, after, limit } = query;
     let bare = |id: String| id.trim().trim_start_matches('<').trim_end_matches('>').to_owned();
     let address = |text: String| text.trim().trim_start_matches('@').to_owned();
     let text = search.map(|text| address(bare(text))).filter(|text| !text.is_empty());
@@ -39,7 +54,7 @@ pub(in crate::http) async fn search(
         sender.map(|text| Term::Sender(address(text))),
     ];
     let terms: Vec<Term> = terms.into_iter().flatten().collect();
-    let mut scope = CallerScope::of(&state.directory, &caller);
+    let mut scope = CallerScope::of(&state.directory, caller);
     let mut start = None;
     let mut to_show = None;
     if let Some(scope) = &mut scope {
@@ -68,7 +83,7 @@ pub(in crate::http) async fn search(
     let mut page = LogPage::start(&state.trace, start, search, limit, outcome.is_some()).await?;
     let mut names = FolderNames::new(&state.mail);
     while let Some((id, steps)) = page.next_entry().await? {
-        let Some(steps) = visible(&caller, &mut scope, id, steps).await? else { continue };
+        let Some(steps) = visible(state, caller, &mut scope, id, steps).await? else { continue };
         if outcome.is_some_and(|wanted| trace_outcome::of(&steps).0 != wanted) {
             page.skip(id);
             continue;
@@ -76,28 +91,50 @@ pub(in crate::http) async fn search(
         let is_shown = to_show.as_ref().is_none_or(|wanted| trace_scope::shows_recipient(&steps, wanted))
             && text_to_show.as_ref().is_none_or(|wanted| trace_scope::shows_text(&steps, wanted));
         if page.select(id, &steps, is_shown).await? {
+            note_subject(caller, &steps, owners);
             page.push(view(id, steps, &mut names).await?);
         }
     }
-    Ok(Json(page.finish()))
+    Ok(page.finish())
 }
 
 pub(in crate::http) async fn show(
     state: Context,
-    caller: Caller,
+    author: Author,
     id: ApiPath<String>,
 ) -> ApiResult<Json<TraceView>> {
-    let id: QueueId = id.0.parse()?;
-    let steps = match state.trace.steps(id).await {
-        Err(Error::NotFound(_)) => None,
-        steps => visible(&caller, &mut CallerScope::of(&state.directory, &caller), id, steps?).await?,
-    };
-    let steps = steps.ok_or_else(|| ApiError::not_found(format!("trace of message {id}")))?;
-    Ok(Json(view(id, steps, &mut FolderNames::new(&state.mail)).await?))
+    let mut owners = MailOwners::default();
+    let view = read(&state, &author.caller, id.0.parse()?, &mut owners).await?;
+    Box::pin(owners.record_subjects(&state, &author)).await?;
+    Ok(Json(view))
 }
 
-/// Returns what the caller may see of the steps. Administrators need `mail_access` for the subject.
+/// Like [`find`], for one message.
+pub(super) async fn read(
+    state: &ApiState,
+    caller: &Caller,
+    id: QueueId,
+    owners: &mut MailOwners,
+) -> ApiResult<TraceView> {
+    let steps = match state.trace.steps(id).await {
+        Err(Error::NotFound(_)) => None,
+        steps => visible(state, caller, &mut CallerScope::of(&state.directory, caller), id, steps?).await?,
+    };
+    let steps = steps.ok_or_else(|| ApiError::not_found(format!("trace of message {id}")))?;
+    note_subject(caller, &steps, owners);
+    view(id, steps, &mut FolderNames::new(&state.mail)).await
+}
+
+fn note_subject(caller: &Caller, steps: &[Step], owners: &mut MailOwners) {
+    if caller.is_admin() && steps.iter().any(|step| trace_scope::detail(step, SUBJECT).is_some()) {
+        owners.add_trace(steps);
+    }
+}
+
+/// Returns what the caller may see of the steps. Administrators need `mail_access` for the subject, and
+/// for what derives from the content.
 async fn visible(
+    state: &ApiState,
     caller: &Caller,
     scope: &mut Option<CallerScope<'_>>,
     id: QueueId,
@@ -106,11 +143,18 @@ async fn visible(
     // An API token has no personal rights, also if its account has lost its role.
     let is_user = !caller.is_admin() && caller.session().is_some();
     let mut may_see_subject = is_user || caller.has_mail_access();
+    let mut may_see_content = may_see_subject;
     if let Some(scope) = scope {
         let hidden = trace_subject::Hidden::of(caller, &steps);
         let Some(shown) = trace_scope::visible(scope, id, steps).await? else { return Ok(None) };
         may_see_subject = may_see_subject && trace_subject::has_reached(scope, &shown, &hidden).await?;
+        if !caller.is_admin() && !may_see_subject {
+            may_see_content = is_user && trace_subject::has_own_script_run(&shown, &hidden);
+        }
         steps = shown;
+    }
+    if !may_see_content && state.strict_mail_access {
+        steps = steps.iter().map(trace_content::without_content).collect();
     }
     if !may_see_subject {
         for step in &mut steps {

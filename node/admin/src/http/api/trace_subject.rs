@@ -65,3 +65,11 @@ pub(super) async fn has_reached(
     }
     Ok(false)
 }
+
+/// Returns whether a user's own script has read the message, which may since have discarded or rejected it.
+pub(super) fn has_own_script_run(shown: &[Step], hidden: &Hidden) -> bool {
+    let is_own_run = |step: &Step| step.name == "filtered" && detail(step, "domain").is_none();
+    !hidden.is_recalled
+        && shown.iter().any(is_own_run)
+        && !shown.iter().any(|step| step.name == "quarantined")
+}

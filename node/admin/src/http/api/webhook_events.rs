@@ -18,7 +18,7 @@ use sterna_storage_types::{DomainId, DomainName, Error, OperationId};
 use tokio::time::Instant;
 
 use super::trace::FolderNames;
-use super::{audit, trace, trace_scope};
+use super::{audit, trace, trace_content, trace_scope};
 use crate::http::error::ApiResult;
 use crate::http::scope::CallerScope;
 use crate::webhooks::{Webhooks, body, count_events};
@@ -44,6 +44,8 @@ pub struct WebhookEvents {
     pub directory: Directory,
     /// Has the names of folders.
     pub mail: MailStore,
+    /// Whether events lack what derives from the content of a message. A webhook needs no `mail_access`.
+    pub hides_content: bool,
 }
 
 #[derive(Clone, Copy)]
@@ -178,7 +180,8 @@ impl WebhookEvents {
     /// Returns the steps that have become visible. A message may come into the scope of a domain only with a
     /// later step; its earlier steps are then new for that domain.
     async fn trace_events(&self, entry: &FeedEntry, scope: Option<CallerScope<'_>>) -> ApiResult<Vec<Event>> {
-        let mut steps: Vec<Step> = entry.steps.iter().enumerate().map(numbered).collect();
+        let mut steps: Vec<Step> =
+            entry.steps.iter().enumerate().map(|(position, fed)| self.numbered(position, fed)).collect();
         let mut was_visible = true;
         if let Some(mut scope) = scope {
             let earlier = entry.steps.iter().filter(|fed| !fed.is_new).map(|fed| fed.step.clone()).collect();
@@ -196,14 +199,15 @@ impl WebhookEvents {
         }
         Ok(events)
     }
-}
 
-/// Returns a step with its position, and without the subject, which only a role with `mail_access` may see.
-fn numbered((position, fed): (usize, &FeedStep)) -> Step {
-    let mut step = fed.step.clone();
-    step.details.retain(|(name, _)| name != SUBJECT);
-    step.details.push((POSITION.into(), position.to_string()));
-    step
+    /// Returns a step with its position, and without what only a role with `mail_access` may see.
+    fn numbered(&self, position: usize, fed: &FeedStep) -> Step {
+        let mut step =
+            if self.hides_content { trace_content::without_content(&fed.step) } else { fed.step.clone() };
+        step.details.retain(|(name, _)| name != SUBJECT);
+        step.details.push((POSITION.into(), position.to_string()));
+        step
+    }
 }
 
 async fn audit_events(entry: &FeedEntry, mut scope: Option<CallerScope<'_>>) -> ApiResult<Vec<Event>> {

@@ -3,13 +3,13 @@
 use super::route::{Section, delete, get, post};
 use crate::http::access::Access::{Admins, Everyone, Server};
 use crate::http::api::{queue, queue_filter, report, statistics, trace};
-use crate::http::mail_access::MailAccess::{Always, Free};
+use crate::http::mail_access::MailAccess::{Always, Free, ToDelete};
 
 pub(super) fn queue() -> Section {
     let routes = vec![
         get("/queue", Admins, Free, "Lists queued messages", queue_filter::list)
             .details("The oldest message comes first. Pages may be short or empty."),
-        post("/queue/actions/{action}", Admins, Free, "Acts on all selected messages", queue_filter::act)
+        post("/queue/actions/{action}", Admins, ToDelete, "Acts on all selected messages", queue_filter::act)
             .records_parameter("action")
             .errors("400 without a filter, unless `all=true`."),
         post(
@@ -30,7 +30,7 @@ pub(super) fn queue() -> Section {
         get("/queue/matches", Admins, Free, "Counts the selected messages", queue_filter::count)
             .details("Examines the oldest 20,000 messages that the caller may see."),
         get("/queue/{id}", Admins, Free, "Shows a queued message", queue::show),
-        delete("/queue/{id}", Admins, Free, "Deletes a queued message", queue::cancel)
+        delete("/queue/{id}", Admins, ToDelete, "Deletes a queued message", queue::cancel)
             .details("Its sender gets no report."),
         post("/queue/{id}/hold", Admins, Free, "Suspends the delivery of a message", queue::hold),
         post("/queue/{id}/release", Admins, Free, "Resumes the delivery of a message", queue::release),
@@ -50,7 +50,7 @@ pub(super) fn trace() -> Section {
         get("/trace", Everyone, Free, "Searches the message trace", trace::search)
             .details("The newest message comes first. Pages may be short or empty."),
         get("/trace/{id}", Everyone, Free, "Shows what has happened to a message", trace::show)
-            .details("Shows only the steps that the caller may see. Administrators see subjects only with `mail_access`."),
+            .details("Shows only the steps that the caller may see. Administrators see subjects, and what derives from the content, only with `mail_access`."),
     ];
     Section { title: "Message trace", introduction: "", routes }
 }

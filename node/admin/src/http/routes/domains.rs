@@ -7,7 +7,7 @@ use crate::http::api::{
 };
 use crate::http::mail_access::MailAccess::{Always, Except, Free};
 
-/// Fields of a domain that do not decide who gets its mail.
+/// Fields of a domain that neither reveal, change nor destroy its mail. Some `rules` do: see `mail_access`.
 const DOMAIN_POLICY: &[&str] = &[
     "enabled",
     "quota_octets",
@@ -18,15 +18,8 @@ const DOMAIN_POLICY: &[&str] = &[
     "rules",
     "mta_sts",
     "needs_second_factor",
-    "trash_days",
     "personal_aliases",
-    "age_limits",
-    "quarantine_score",
-    "quarantine_days",
     "phishing_checks",
-    "mark_external",
-    "external_forwarding",
-    "footer",
 ];
 
 pub(super) fn domains() -> Section {
@@ -44,7 +37,9 @@ pub(super) fn domains() -> Section {
         .details("The domain gets two DKIM keys, which sign once DNS shows them.")
         .errors("409 if the name is in use."),
         get("/domains/{name}", Domain, Free, "Shows a domain", domain::show).shows_object(),
-        patch("/domains/{name}", Domain, Except(DOMAIN_POLICY), "Changes a domain", domain::update).errors(
+        patch("/domains/{name}", Domain, Except(DOMAIN_POLICY), "Changes a domain", domain::update)
+.details("A new rule needs `mail_access` if it tests `header` or `attachment`, or has the action `quarantine`.")
+.errors(
             "400 for a domain alias, for `mta_sts` without the setting `public.https`, and if \
              `relay_to` is this server; 413 above 100 `rules`.",
         ),

@@ -5,7 +5,7 @@ use axum::extract::FromRef;
 use super::route::{Route, Section, delete, get, post};
 use crate::http::access::Access::Server;
 use crate::http::api::{cluster, cluster_key, moving, region, region_merge};
-use crate::http::mail_access::MailAccess::{Always, Free};
+use crate::http::mail_access::MailAccess::{Always, Free, ToDelete};
 use crate::http::state::RegionState;
 
 /// Returns the routes that a backup region serves even while the primary region does not answer.
@@ -33,7 +33,7 @@ where
         get("/region/held", Server, Free, "Lists messages held for the primary region", region::held)
             .details("The state `held` means that the primary region has refused the message.")
             .errors("400 on a node outside a backup region."),
-        delete("/region/held/{id}", Server, Free, "Deletes a held message", region::cancel)
+        delete("/region/held/{id}", Server, ToDelete, "Deletes a held message", region::cancel)
             .details("Its sender gets no report.")
             .errors("400 on a node outside a backup region."),
         post("/region/held/{id}/retry", Server, Free, "Hands over a refused message again", region::retry)

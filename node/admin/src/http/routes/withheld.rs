@@ -3,7 +3,7 @@
 use super::route::{Section, delete, get, post};
 use crate::http::access::Access::{Admins, Domain};
 use crate::http::api::{quarantine, recall};
-use crate::http::mail_access::MailAccess::{Always, Free};
+use crate::http::mail_access::MailAccess::{Always, Free, ToDelete};
 
 const PAGES: &str = "The newest message comes first. A page has at most 100, and may be short or empty.";
 
@@ -30,7 +30,7 @@ pub(super) fn quarantine() -> Section {
         delete(
             "/domains/{name}/quarantine/{id}",
             Domain,
-            Free,
+            ToDelete,
             "Deletes a message in quarantine",
             quarantine::delete,
         )

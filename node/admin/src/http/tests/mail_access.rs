@@ -10,8 +10,8 @@ const USER: &str = "/accounts/user@a.example";
 const SCRIPT: &str = "/accounts/user@a.example/scripts/main";
 const REDIRECT: &str = "redirect \"x@elsewhere.example\";";
 
-/// The changes that need no `mail_access`, at least for some values. Add a route only if it can neither lead
-/// mail elsewhere nor help to log in as another account.
+/// The changes that need no `mail_access`, at least for some values. Add a route only if it can neither destroy
+/// mail, lead it elsewhere nor help to log in as another account.
 const WITHOUT_RIGHT: &[&str] = &[
     "DELETE /session",
     "POST /domains",
@@ -33,7 +33,6 @@ const WITHOUT_RIGHT: &[&str] = &[
     "DELETE /accounts/{address}/spam",
     "POST /accounts/{address}/spam/learn",
     "POST /queue/actions/{action}",
-    "DELETE /queue/{id}",
     "POST /queue/{id}/hold",
     "POST /queue/{id}/release",
     "POST /queue/{id}/retry",
@@ -44,7 +43,6 @@ const WITHOUT_RIGHT: &[&str] = &[
     "DELETE /webhooks/{id}",
     "POST /webhooks/{id}/test",
     "POST /quarantine/{id}/release",
-    "DELETE /domains/{name}/quarantine/{id}",
     "POST /sync/sources/{source}/runs",
     "POST /sync/sources/{source}/approval",
     "POST /backups",
@@ -56,7 +54,6 @@ const WITHOUT_RIGHT: &[&str] = &[
     "DELETE /checks/accepted/{id}",
     "POST /region/promote",
     "POST /region/switch",
-    "DELETE /region/held/{id}",
     "POST /region/held/{id}/retry",
     "DELETE /cluster/tokens",
     "POST /move",
@@ -77,7 +74,8 @@ async fn every_account_route_is_classified() {
     let mut exempt = Vec::new();
     for route in routes::table().into_iter().filter(|route| route.method != Method::GET) {
         let name = format!("{} {}", route.method, route.path);
-        if !matches!(route.mail_access, MailAccess::Always | MailAccess::ForOthers) {
+        let deletes = route.mail_access == MailAccess::ToDelete && route.method == Method::DELETE;
+        if !deletes && !matches!(route.mail_access, MailAccess::Always | MailAccess::ForOthers) {
             exempt.push(name);
             continue;
         }

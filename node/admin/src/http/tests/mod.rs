@@ -161,6 +161,7 @@ impl Server {
             calendar_host: None,
             trusted_networks: Vec::new(),
             scim_suspensions_percent: 10,
+            strict_mail_access: true,
             scim_trusted_names: Vec::new(),
             password_characters: 12,
             console_passwords: true,

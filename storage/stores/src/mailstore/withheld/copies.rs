@@ -1,5 +1,6 @@
 //! Visits the copies of a body in all mailboxes, page by page. The work follows the number of copies.
 
+use std::collections::BTreeSet;
 use std::ops::AddAssign;
 
 use futures::future::BoxFuture;
@@ -143,6 +144,27 @@ impl MailStore {
             let has_any = !self.withheld_among(&owners, kind).await?.is_empty();
             if has_any || owners.len() < COPIES_PAGE {
                 return Ok(has_any);
+            }
+            after = owners.last().copied();
+        }
+    }
+
+    /// Returns the accounts that have a withheld copy of a body.
+    pub async fn withheld_accounts(
+        &self,
+        body: DeliveredBody,
+        kind: WithheldKind,
+    ) -> Result<BTreeSet<AccountId>> {
+        let mut accounts = BTreeSet::new();
+        let mut after = None;
+        loop {
+            let owners =
+                BodyStore::owners(&mut self.inner.db.begin(), body.body, Owner::EXPUNGED, after, COPIES_PAGE)
+                    .await?;
+            let copies = self.withheld_among(&owners, kind).await?;
+            accounts.extend(copies.into_iter().map(|(mailbox, _)| mailbox.account));
+            if owners.len() < COPIES_PAGE {
+                return Ok(accounts);
             }
             after = owners.last().copied();
         }

@@ -21,9 +21,9 @@ export async function show({ session }) {
     explain: junkReason,
     buttons: (item, reload) => [
       session.role.mail_access && button(t('Show'), () => attempt(() => preview(item)), 'plain'),
-      button(t('Delete'), () => askToDelete(item, reload), 'plain danger'),
+      session.may_destroy_mail && button(t('Delete'), () => askToDelete(item, reload), 'plain danger'),
     ],
-    actions: [{ label: t('Delete'), text: t('Their senders get no report.'), isFinal: true, run: remove }],
+    actions: session.may_destroy_mail ? [{ label: t('Delete'), text: t('Their senders get no report.'), isFinal: true, run: remove }] : [],
   });
   return [head(t('Quarantine'), { below: t('Recipients see these messages only after you release them.') }), messages];
 }

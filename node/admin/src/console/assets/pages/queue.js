@@ -21,7 +21,9 @@ const HOUR_SECONDS = 3600;
 /** @param {Visit} visit */
 export async function show({ session, parts: [id] }) {
   const mayRedirect = isServerAdmin(session) && session.role.mail_access !== false;
-  if (id) return one(id, mayRedirect);
+  const mayDelete = Boolean(session.may_destroy_mail);
+  if (id) return one(id, { mayRedirect, mayDelete });
+  const { cancel, ...others } = actions();
   const filter = () => filterOf(messages.state);
   const actOnAll = () => attempt(async () => {
     // A search field applies its text after a pause, so the filter can change while the matches are counted.
@@ -32,7 +34,7 @@ export async function show({ session, parts: [id] }) {
       counted = await call('GET /queue/matches', { query });
     } while (JSON.stringify(query) !== JSON.stringify(filter()));
     const { matches, complete } = counted;
-    actOnMatches({ filter: query, count: number(matches) + (complete ? '' : '+'), mayRedirect, done: messages.reload });
+    actOnMatches({ filter: query, count: number(matches) + (complete ? '' : '+'), mayRedirect, mayDelete, done: messages.reload });
   });
   /** @type {ReturnType<typeof list<Message>>} */
   const messages = list({
@@ -40,7 +42,7 @@ export async function show({ session, parts: [id] }) {
     load,
     filters: filters(),
     columns: columns(),
-    actions: [...Object.values(actions()), mayRedirect && redirection(filter)],
+    actions: [...Object.values(others), mayDelete && cancel, mayRedirect && redirection(filter)],
     buttons: button(t('Act on all matches'), actOnAll),
     empty: t('The queue is empty.'),
   });
@@ -111,16 +113,16 @@ function columns() {
 /**
  * Returns the page of one message.
  * @param {string} id
- * @param {boolean} mayRedirect
+ * @param {{mayRedirect: boolean, mayDelete: boolean}} rights
  */
-async function one(id, mayRedirect) {
+async function one(id, { mayRedirect, mayDelete }) {
   const message = await unless(call('GET /queue/{id}', { path: { id } }), 404);
   /** @type {[string, string]} */
   const crumb = [t('Queue'), href(['queue'])];
   const trace = h('a', { class: 'button', href: href(['trace', id]) }, t('Trace'));
   if (!message) return [head(id, { crumb }), card(undefined, h('div', { class: 'empty' }, t('This message is not in the queue.'), trace))];
   const { retry, hold, release, cancel } = actions();
-  const offered = [...(message.state === 'held' ? [release] : [retry, hold]), ...(mayRedirect ? [redirection(() => ({}))] : []), cancel];
+  const offered = [...(message.state === 'held' ? [release] : [retry, hold]), ...(mayRedirect ? [redirection(() => ({}))] : []), ...(mayDelete ? [cancel] : [])];
   return [
     head(id, { crumb, actions: [trace, offered.map((action) => actionButton(action, message))] }),
     card(undefined, body(facts([

@@ -47,10 +47,10 @@ function targetField(required) {
 
 /**
  * Asks for an action, which the server then applies to all matches. This takes one request, however long the queue is.
- * @param {{filter: Filter, count: string, mayRedirect: boolean, done: () => void}} matches
+ * @param {{filter: Filter, count: string, mayRedirect: boolean, mayDelete: boolean, done: () => void}} matches
  */
-export function actOnMatches({ filter, count, mayRedirect, done }) {
-  const options = Object.entries(actions()).map(([name, { label }]) => [name, label]);
+export function actOnMatches({ filter, count, mayRedirect, mayDelete, done }) {
+  const options = Object.entries(actions()).filter(([name]) => mayDelete || name !== 'cancel').map(([name, { label }]) => [name, label]);
   const chosen = choice('action', mayRedirect ? [...options, ['redirect', t('Redirect')]] : options);
   const target = Object.assign(targetField(false), { hidden: true });
   const prompt = t('Type {word} to confirm', { word: t('all') });

@@ -71,6 +71,7 @@ function labels() {
     actions: t('Actions'),
     error: t('Error'),
     copies: t('Copies'),
+    copies_left: t('Some copies are still withheld'),
     discarded: t('Discarded'),
     report: t('Report'),
     report_about: t('Report about'),

@@ -25,6 +25,8 @@ import { card, changed, checkbox, choice, field } from '../../ui.js';
 const OF_SERVER = ['quota_octets', 'enabled', 'relay_to', 'any_recipient', 'journal', 'subdomains'];
 /** Settings that need the right to access mail. */
 const OF_MAIL = ['catch_all', 'contact', 'journal', 'relay_to', 'any_recipient', 'subdomains', 'login_networks'];
+/** Settings that destroy mail, change it or let it leave. */
+const OF_DESTRUCTION = ['trash_days', 'age_limits', 'quarantine_score', 'quarantine_days', 'footer', 'mark_external', 'external_forwarding'];
 
 /**
  * Returns why this session cannot change a setting, if it cannot.
@@ -33,7 +35,8 @@ const OF_MAIL = ['catch_all', 'contact', 'journal', 'relay_to', 'any_recipient',
  */
 function obstacle(name, session) {
   if (OF_SERVER.includes(name) && !isServerAdmin(session)) return t('Only administrators of the server can change this.');
-  return OF_MAIL.includes(name) && session.role.mail_access === false ? t('Changing this needs the right to access mail.') : undefined;
+  const lacksRight = OF_DESTRUCTION.includes(name) ? !session.may_destroy_mail : OF_MAIL.includes(name) && session.role.mail_access === false;
+  return lacksRight ? t('Changing this needs the right to access mail.') : undefined;
 }
 
 /**
