@@ -53,6 +53,8 @@ pub(in crate::http) async fn restore(
         return Err(ApiError::invalid("the account's mail is gone: restore the account from a backup"));
     }
     check_domain_quota(&state, closed.id, closed.address.domain()).await?;
+    // Its shares must have ended first, also if the deletion was interrupted or made by an earlier release.
+    Box::pin(state.mail.settle_account(&state.directory, closed.id)).await?;
     let account = match query.0.suspended {
         true => state.directory.reopen_suspended(&closed).await?,
         false => state.directory.reopen_account(&closed).await?,

@@ -2,13 +2,13 @@
 //! to another domain.
 
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
+use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Error, Result};
 
 use super::push::set_indexed;
 use crate::directory::{Account, Directory};
 use crate::mailstore::quota::move_domain_usage;
-use crate::mailstore::records::mailbox::read_account;
+use crate::mailstore::records::mailbox::{MailAccountRecord, read_account};
 use crate::mailstore::sharing::acl_edit::{own_acl, write_acl};
 use crate::mailstore::{MailStore, keys};
 
@@ -26,6 +26,7 @@ impl MailStore {
     /// Applies the directory's state of an account. Several nodes may do so at the same time.
     pub async fn settle_account(&self, directory: &Directory, account: AccountId) -> Result<()> {
         let mark = directory.unsettled_mark(account).await?;
+        self.end_received_shares(directory, account).await?;
         loop {
             let step = async |tx: &mut Transaction| settle(tx, directory, account).await;
             match self.inner.db.run_idempotent(step).await {
@@ -37,6 +38,17 @@ impl MailStore {
                 Err(error) => return Err(error),
             }
         }
+    }
+
+    /// Removes the rights that other accounts have granted to a deleted account, so that they do not return with it.
+    async fn end_received_shares(&self, directory: &Directory, account: AccountId) -> Result<()> {
+        let mut rest = Some(keys::account_grants(account));
+        while let Some(range) = rest {
+            let step =
+                async |tx: &mut Transaction| end_some_shares(tx, directory, account, range.clone()).await;
+            rest = self.inner.db.run_idempotent(step).await?;
+        }
+        Ok(())
     }
 
     /// Settles the accounts for which that is still due, for example after a crash.
@@ -91,6 +103,35 @@ async fn settle(tx: &mut Transaction, directory: &Directory, account: AccountId)
     record.domain = domain.unwrap_or(record.domain);
     tx.set(keys::account(account), record.encode());
     Ok(Progress::Settled)
+}
+
+/// Ends the first shares in a range of [`keys::account_grants`], if the account is deleted or has yet to be reopened.
+/// Returns the rest of the range.
+async fn end_some_shares(
+    tx: &mut Transaction,
+    directory: &Directory,
+    account: AccountId,
+    range: KeyRange,
+) -> Result<Option<KeyRange>> {
+    let Some(record) = tx.get(&keys::account(account)).await? else { return Ok(None) };
+    if !MailAccountRecord::decode(&record)?.is_closed && directory.current_domain_of(account).await?.is_some()
+    {
+        return Ok(None);
+    }
+    let options = RangeOptions { limit: Some(ACLS_PER_STEP), ..RangeOptions::default() };
+    let grants = tx.range(range.clone(), options).collect().await?;
+    for (key, _) in &grants {
+        let mailbox = keys::granted_mailbox(key)?;
+        if let Some(mut acl) = own_acl(tx, mailbox).await?
+            && !acl.granted_to(account).is_empty()
+            && let Some(owner) = tx.get(&keys::account(mailbox.account)).await?
+        {
+            acl.end_grant(account);
+            write_acl(tx, MailAccountRecord::decode(&owner)?.domain, mailbox, Some(&acl)).await?;
+        }
+    }
+    let last = grants.last().filter(|_| grants.len() == ACLS_PER_STEP);
+    Ok(last.map(|(key, _)| KeyRange::new(KeyRange::key(key).end, range.end)))
 }
 
 /// Removes some of the account's shares with everyone in `domain`, which would otherwise open its mail to the

@@ -130,6 +130,11 @@ impl Acl {
         self.0.retain(|entry| matches!(entry.grantee, Grantee::Account(_)));
     }
 
+    /// Removes the entry that grants rights to the account. One that denies it rights stays.
+    pub(in crate::mailstore) fn end_grant(&mut self, account: AccountId) {
+        self.0.retain(|entry| entry.is_negative || entry.grantee != Grantee::Account(account));
+    }
+
     /// Removes all entries that name the account.
     pub(in crate::mailstore) fn forget(&mut self, account: AccountId) {
         self.0.retain(|entry| entry.grantee != Grantee::Account(account));
