@@ -2,6 +2,7 @@
 
 mod admission;
 mod console_login;
+mod first_sign_on;
 mod priority;
 mod scram_login;
 mod token_login;

@@ -1,6 +1,7 @@
 //! Settings for logins to the console through an identity provider, and the roles that its groups grant.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use serde::Deserialize;
 use sterna_storage_types::DomainName;
@@ -24,6 +25,8 @@ pub struct ConsoleConfig {
     pub groups_claim_optional: bool,
     /// All that this provider can grant.
     pub roles: Vec<GroupRole>,
+    /// How long after a login its role applies to API tokens and webhooks; `None`: until the next login.
+    pub role_lifetime: Option<Duration>,
 }
 
 /// What the members of a group may administer.

@@ -48,6 +48,16 @@ impl ExternalDirectories {
         ldap.chain(self.sql.iter().map(SqlDirectory::domains)).any(|domains| includes(domains, domain))
     }
 
+    /// Returns whether the source with this name is one of the LDAP directories.
+    pub(super) fn is_source(&self, name: &str) -> bool {
+        self.ldap.iter().any(|ldap| ldap.source() == Some(name))
+    }
+
+    /// Makes the next [`Self::has_user`] ask the directory again.
+    pub(super) async fn forget_user(&self, account: &Account) {
+        self.users.invalidate(&user_key(account)).await;
+    }
+
     /// Returns whether the user exists and is not disabled, or `None` if no server answers. An LDAP directory
     /// without a search can be asked only about accounts that follow it, so the other users count as existing.
     pub(super) async fn has_user(&self, directory: &Directory, account: &Account) -> Option<bool> {
@@ -67,7 +77,7 @@ impl ExternalDirectories {
             };
             Ok::<_, PasswordError>(hashes.iter().any(|hash| !is_locked(hash.expose())))
         };
-        self.users.try_get_with(format!("{} {address}", account.id), look_up).await.ok()
+        self.users.try_get_with(user_key(account), look_up).await.ok()
     }
 
     /// Returns `Some(true)` if the password is correct. Returns `Some(false)` if this node has compared the
@@ -111,6 +121,10 @@ impl ExternalDirectories {
         }
         Ok(Some(false))
     }
+}
+
+fn user_key(account: &Account) -> String {
+    format!("{} {}", account.id, account.address)
 }
 
 /// A password to check, and where its hash is computed.

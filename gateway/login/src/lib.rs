@@ -55,4 +55,4 @@ pub use recent_logins::RecentLogins;
 pub use scram::StoredPassword;
 pub use sql::{SqlConfig, SqlKind, SqlServer};
 pub use throttle::LOGIN_FAILURES;
-pub use token_claims::ClaimRules;
+pub use token_claims::{ClaimRules, HostedDomain};

@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
+use sterna_storage_types::DomainName;
 
 /// The claims of a token, by name.
 pub(super) type Claims = BTreeMap<String, Value>;
@@ -29,6 +30,37 @@ pub struct ClaimRules {
     pub claim: String,
     /// Whether the claim `email` is accepted without proof that the provider has verified it.
     pub trust_addresses: bool,
+    /// What the claim `hd` must say.
+    pub hosted_domain: HostedDomain,
+    /// Names of the claims that may have the id by which a SCIM provider knows the user.
+    pub source_id_claims: Vec<String>,
+}
+
+/// The rule for the claim `hd`, with which Google names the organization that manages a user. Without it the user has
+/// a private account, whose address stays verified after it has changed hands.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum HostedDomain {
+    /// The claim is not needed.
+    Ignored,
+    /// Any organization will do.
+    Any,
+    /// It must be one of these.
+    Listed(Vec<DomainName>),
+}
+
+impl HostedDomain {
+    fn check(&self, claims: &Claims) -> Result<(), String> {
+        let named = text(claims, "hd").and_then(|name| name.parse::<DomainName>().ok());
+        let is_allowed = match self {
+            Self::Ignored => true,
+            Self::Any => named.is_some(),
+            Self::Listed(domains) => named.is_some_and(|name| domains.contains(&name)),
+        };
+        match is_allowed {
+            true => Ok(()),
+            false => Err("the claim hd is missing or names another organization: see hosted_domains".into()),
+        }
+    }
 }
 
 /// The user that a token names.
@@ -38,6 +70,8 @@ pub(super) struct TokenUser {
     pub(super) name: String,
     /// The claim `sub`. It is optional in the answers of introspection (RFC 7662 §2.2).
     pub(super) subject: Option<String>,
+    /// The values of [`ClaimRules::source_id_claims`].
+    pub(super) source_ids: Vec<String>,
 }
 
 impl ClaimRules {
@@ -61,11 +95,14 @@ impl ClaimRules {
         if self.claim == "email" && !self.trust_addresses && !is_address_verified(claims) {
             return Err("neither email_verified nor xms_edov is true: see trust_addresses".into());
         }
+        self.hosted_domain.check(claims)?;
         let subject = match claims.get("sub") {
             Some(Value::Number(number)) => Some(number.to_string()),
             _ => text(claims, "sub").map(str::to_owned),
         };
-        Ok(TokenUser { name: name.to_owned(), subject })
+        let source_ids =
+            self.source_id_claims.iter().filter_map(|name| text(claims, name)).map(str::to_owned);
+        Ok(TokenUser { name: name.to_owned(), subject, source_ids: source_ids.collect() })
     }
 
     fn check_audience(&self, claims: &Claims) -> Result<(), String> {

@@ -2,12 +2,16 @@
 //! are refused when the table is read.
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use serde::Deserialize;
 use sterna_gateway_login::{
-    ClaimRules, ConsoleConfig, GroupRole, IdentityProviderConfig, IntrospectionConfig,
+    ClaimRules, ConsoleConfig, GroupRole, HostedDomain, IdentityProviderConfig, IntrospectionConfig,
 };
 use sterna_storage_types::DomainName;
+
+/// The issuer of Google's tokens.
+const GOOGLE: &str = "https://accounts.google.com";
 
 /// A validated `[[login.oidc]]` table.
 #[derive(Debug, Clone, PartialEq, Deserialize)]
@@ -31,7 +35,9 @@ struct OidcTable {
     claim: String,
     #[serde(default)]
     trust_addresses: bool,
+    hosted_domains: Option<Vec<DomainName>>,
     bind_subject: Option<bool>,
+    source_id_claims: Option<Vec<String>>,
     authority: Option<PathBuf>,
     client_id: Option<String>,
     client_secret_file: Option<PathBuf>,
@@ -45,6 +51,7 @@ struct OidcTable {
     groups_claim_optional: Option<bool>,
     #[serde(default)]
     roles: Vec<GroupRole>,
+    role_seconds: Option<u64>,
 }
 
 fn email() -> String {
@@ -60,6 +67,7 @@ impl OidcTable {
                 || self.console_secret_file.is_some()
                 || self.console_scopes.is_some()
                 || self.groups_claim_optional.is_some()
+                || self.role_seconds.is_some()
                 || !self.roles.is_empty();
             return match is_meant {
                 true => Err("for logins to the console, set both console_url and console_client_id".into()),
@@ -84,7 +92,18 @@ impl OidcTable {
             groups_claim: self.groups_claim.clone().unwrap_or_else(|| "groups".into()),
             groups_claim_optional: self.groups_claim_optional.unwrap_or_default(),
             roles: self.roles.clone(),
+            // By default as long as the session of that login.
+            role_lifetime: Some(Duration::from_secs(self.role_seconds.unwrap_or(12 * 60 * 60)))
+                .filter(|lifetime| !lifetime.is_zero()),
         }))
+    }
+
+    fn hosted_domain(&self) -> HostedDomain {
+        match &self.hosted_domains {
+            Some(domains) if !domains.is_empty() => HostedDomain::Listed(domains.clone()),
+            None if self.issuer.trim_end_matches('/') == GOOGLE => HostedDomain::Any,
+            _ => HostedDomain::Ignored,
+        }
     }
 }
 
@@ -125,6 +144,7 @@ impl TryFrom<OidcTable> for OidcSection {
 
     fn try_from(table: OidcTable) -> Result<Self, Self::Error> {
         let console = table.console()?;
+        let hosted_domain = table.hosted_domain();
         let OidcTable {
             issuer,
             audience,
@@ -134,6 +154,7 @@ impl TryFrom<OidcTable> for OidcSection {
             claim,
             trust_addresses,
             bind_subject,
+            source_id_claims,
             authority,
             client_id,
             client_secret_file,
@@ -164,7 +185,17 @@ impl TryFrom<OidcTable> for OidcSection {
                 );
             }
         };
-        let rules = ClaimRules { audience, clients, client_ids_as_audience, claim, trust_addresses };
+        let source_id_claims =
+            source_id_claims.unwrap_or_else(|| ["oid", "uid", "sub"].map(String::from).into());
+        let rules = ClaimRules {
+            audience,
+            clients,
+            client_ids_as_audience,
+            claim,
+            trust_addresses,
+            hosted_domain,
+            source_id_claims,
+        };
         let binds_subject = bind_subject.unwrap_or(true);
         Ok(Self(IdentityProviderConfig {
             issuer,
@@ -175,5 +206,21 @@ impl TryFrom<OidcTable> for OidcSection {
             introspection,
             console,
         }))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn google_needs_hosted_domain_by_default() {
+        let rule = |issuer: &str, rest: &str| {
+            let table = format!("issuer = {issuer:?}\naudience = [\"mail\"]\n{rest}");
+            toml::from_str::<OidcSection>(&table).expect("valid").0.rules.hosted_domain
+        };
+        assert_eq!(rule(GOOGLE, ""), HostedDomain::Any);
+        assert_eq!(rule(GOOGLE, "hosted_domains = []"), HostedDomain::Ignored);
+        assert_eq!(rule("https://login.example", ""), HostedDomain::Ignored);
     }
 }

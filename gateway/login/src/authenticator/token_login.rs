@@ -42,7 +42,7 @@ impl Authenticator {
         user: TokenUser,
         source: IpAddr,
     ) -> Result<Arc<Account>, LoginError> {
-        let TokenUser { name, subject } = user;
+        let TokenUser { name, subject, source_ids } = user;
         let issuer = &provider.config().issuer;
         let account = self.account_for_login(&name, source).await?;
         let is_served =
@@ -51,6 +51,9 @@ impl Authenticator {
             Some(account) if !account.may_log_in() => Err(LoginError::Disabled),
             Some(account) if !provider.config().binds_subject => Ok(account),
             Some(account) => {
+                if account.identity.is_none() {
+                    Box::pin(self.check_first_sign_on(&account, &source_ids, subject.is_some())).await?;
+                }
                 let user = subject.map(|subject| ExternalIdentity { issuer: issuer.clone(), subject });
                 Box::pin(self.check_identity(account, user)).await
             }

@@ -100,10 +100,14 @@ impl Directory {
     /// Returns the id that the account's entry has in this source, if the source manages the account. While the
     /// directory database is unavailable, the answer comes from the local replica.
     pub async fn id_in_source(&self, account: AccountId, source: &str) -> Result<Option<String>> {
+        Ok(self.link_for_login(account).await?.filter(|link| link.source == source).map(|link| link.id))
+    }
+
+    /// Like [`Directory::last_link_of`], but falls back to the local replica as [`Directory::id_in_source`] does.
+    pub async fn link_for_login(&self, account: AccountId) -> Result<Option<Link>> {
         let reads = self.uncached_source();
         let Some(key) = reads.value(&keys::link_of(Linked::Account(account))).await? else { return Ok(None) };
-        let link = reads.value(&key).await?.map(|value| Link::decode(&value)).transpose()?;
-        Ok(link.filter(|link| link.source == source).map(|link| link.id))
+        reads.value(&key).await?.map(|value| Link::decode(&value)).transpose()
     }
 
     /// Returns the number of a source's links, without those of entries that are gone.

@@ -109,6 +109,8 @@ impl Provider {
                 client_ids_as_audience: false,
                 claim: "email".into(),
                 trust_addresses: false,
+                hosted_domain: crate::HostedDomain::Ignored,
+                source_id_claims: Vec::new(),
             },
             binds_subject: true,
             console: None,

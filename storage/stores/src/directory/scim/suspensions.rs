@@ -5,10 +5,12 @@ use std::time::Duration;
 
 use sterna_storage_kv::RangeOptions;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, OperationId, Result, Timestamp};
+use sterna_storage_types::{AccountId, DomainId, OperationId, Result, Timestamp};
 
-use super::layout::number;
+use super::layout::{Layout, number};
 use super::store::{ScimStore, check_writable, endpoint_in};
+use crate::directory::keys;
+use crate::directory::store::Directory;
 
 /// The period in which suspensions are counted.
 const SCIM_SUSPENSION_PERIOD: Duration = Duration::from_secs(60 * 60);
@@ -93,6 +95,17 @@ impl ScimStore {
             }
         }
         Ok(HeldSuspensions { serial: endpoint.held, count: endpoint.held - endpoint.approved, accounts })
+    }
+}
+
+impl Directory {
+    /// Returns whether a provider has lately asked for the suspension of an account, and has been held back.
+    pub async fn is_suspension_held(&self, account: AccountId) -> Result<bool> {
+        let reads = self.uncached_source();
+        let Some(user) = reads.value(&keys::scim_user_of(account)).await? else { return Ok(false) };
+        let key = Layout(DomainId(number(&user, 0)?)).held(account);
+        let Some(held) = reads.value(&key).await? else { return Ok(false) };
+        Ok(self.shared.database.now().await?.since(decode_held(&held)?.1) < SCIM_APPROVAL_LIFETIME)
     }
 }
 

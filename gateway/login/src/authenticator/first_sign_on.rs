@@ -1,0 +1,82 @@
+//! Keeps a newcomer out of a leaver's account. An account that is not yet bound to a user of an identity provider opens
+//! for whoever has its address there. If a source manages the account, that source must not tell of another person.
+
+use sterna_storage_stores::directory::Account;
+
+use super::{Authenticator, LoginError, unavailable};
+
+impl Authenticator {
+    /// Fails if the user whom the account follows has left, or is not the token's user. `ids` are the token's
+    /// candidates for its id in the source. `will_bind` says whether this login binds the account for good.
+    pub(super) async fn check_first_sign_on(
+        &self,
+        account: &Account,
+        ids: &[String],
+        will_bind: bool,
+    ) -> Result<(), LoginError> {
+        let directory = &self.shared.directory;
+        let external = &self.shared.external;
+        let Some(link) = directory.link_for_login(account.id).await.map_err(unavailable)? else {
+            return Ok(());
+        };
+        let refuse = |reason: &str| {
+            tracing::info!(account = %account.address, reason, "token refused: the account may be a leaver's");
+            Err(LoginError::Invalid)
+        };
+        if !link.is_active || directory.is_suspension_held(account.id).await.map_err(unavailable)? {
+            return refuse("its source says that its user has left");
+        }
+        if is_other_user(&String::from_utf8_lossy(&link.data), ids) {
+            return refuse("its externalId is not the id in the token");
+        }
+        if !self.shared.look_up_external_users || !external.is_source(&link.source) {
+            return Ok(());
+        }
+        if will_bind {
+            external.forget_user(account).await;
+        }
+        match Box::pin(external.has_user(directory, account)).await {
+            Some(true) => Ok(()),
+            Some(false) => refuse("its LDAP entry is missing or disabled, or has another name"),
+            None => Err(LoginError::Unavailable),
+        }
+    }
+}
+
+/// Returns whether the token has ids of the same form as the source's, and none of them is the source's. Ids of
+/// different forms come from different systems, and so show nothing.
+fn is_other_user(in_source: &str, in_token: &[String]) -> bool {
+    let mut comparable =
+        in_token.iter().filter(|id| is_generated(id) && id.len() == in_source.len()).peekable();
+    is_generated(in_source)
+        && comparable.peek().is_some()
+        && !comparable.any(|id| id.eq_ignore_ascii_case(in_source))
+}
+
+/// Returns whether an id is a UUID, a hash, or one of Okta's.
+fn is_generated(id: &str) -> bool {
+    let is_hexadecimal = id.len() >= 32 && id.bytes().all(|octet| octet.is_ascii_hexdigit() || octet == b'-');
+    is_hexadecimal || (id.len() == 20 && id.starts_with("00u"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_ids_of_same_form_are_compared() {
+        const ONE: &str = "6f1c1f0e-0000-4000-8000-00000000000a";
+        const OTHER: &str = "6f1c1f0e-0000-4000-8000-00000000000b";
+        for (in_source, in_token, expected) in [
+            (ONE, &[OTHER][..], true),
+            (ONE, &[OTHER, "6F1C1F0E-0000-4000-8000-00000000000A"][..], false),
+            (ONE, &["1234"][..], false),
+            (ONE, &[][..], false),
+            ("ann", &["bob", OTHER][..], false),
+            ("00u1a2b3c4D5e6F7g8h9", &["00u9a2b3c4D5e6F7g8h9"][..], true),
+        ] {
+            let in_token: Vec<_> = in_token.iter().map(|id| (*id).to_owned()).collect();
+            assert_eq!(is_other_user(in_source, &in_token), expected, "{in_source} {in_token:?}");
+        }
+    }
+}
