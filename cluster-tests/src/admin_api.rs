@@ -18,12 +18,14 @@ pub struct ApiCaller {
     port: u16,
     /// The header fields that identify the caller, each with its CRLF.
     pub credentials: String,
+    /// The password with which [`Self::send`] confirms the session when the server asks for that, as the console does.
+    pub password: Option<String>,
 }
 
 impl ApiCaller {
     /// Returns a caller that sends these header fields.
     pub fn with_credentials(server: &TestServer, credentials: String) -> Self {
-        Self { port: server.port(Service::Http), credentials }
+        Self { port: server.port(Service::Http), credentials, password: None }
     }
 
     /// Returns a caller with the admin token.
@@ -45,12 +47,20 @@ impl ApiCaller {
         let cookie = cookie.unwrap_or_else(|| panic!("{address} logs in: {head} {body}"));
         let session: Value = serde_json::from_str(&body).expect("JSON");
         let csrf = session["csrf_token"].as_str().expect("a CSRF token");
-        Self::with_credentials(server, format!("Cookie: {cookie}\r\nX-CSRF-Token: {csrf}\r\n"))
+        let caller = Self::with_credentials(server, format!("Cookie: {cookie}\r\nX-CSRF-Token: {csrf}\r\n"));
+        Self { password: Some(password.to_owned()), ..caller }
     }
 
     /// Sends any text as JSON. Returns the status and the body of the response.
     pub fn send(&self, method: &str, path: &str, body: &str) -> (u16, String) {
-        let (head, body) = self.exchange(method, path, body);
+        let mut answer = self.exchange(method, path, body);
+        if let Some(password) = &self.password
+            && answer.1.contains("\"kind\":\"confirmation_needed\"")
+        {
+            self.exchange("POST", "/session/confirmation", &json!({ "password": password }).to_string());
+            answer = self.exchange(method, path, body);
+        }
+        let (head, body) = answer;
         let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
         (status.unwrap_or_else(|| panic!("{method} {path}: {head}")), body)
     }

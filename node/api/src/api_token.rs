@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{DomainName, Timestamp};
 
+use super::session::RoleView;
 use super::text_schemas::DomainText;
 
 /// A token, without its secret.
@@ -27,6 +28,10 @@ pub struct ApiTokenView {
     /// Whether the token has the right `mail_access` while its account has it.
     #[serde(default)]
     pub mail_access: bool,
+    /// The role that the token never exceeds: the one at its creation, less all that the account has lost since. If
+    /// nothing is left, the token has ended. `null` if it has its account's present role.
+    #[serde(default)]
+    pub limit: Option<RoleView>,
 }
 
 /// A token to create.

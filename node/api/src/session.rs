@@ -20,6 +20,17 @@ pub struct LoginView {
     pub code: Option<String>,
 }
 
+/// What the user of a session enters again.
+#[derive(Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ConfirmationView {
+    /// The account's password.
+    pub password: String,
+    /// Code of the authenticator app, or a recovery code, for accounts with a second factor.
+    #[serde(default)]
+    pub code: Option<String>,
+}
+
 /// A session of an account.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SessionView {
@@ -40,8 +51,8 @@ pub struct SessionView {
     /// Id of the identity provider at which the account has logged in; `null` after any other login.
     #[serde(default)]
     pub provider: Option<String>,
-    /// Until when the session creates credentials without `password` and `code`, in milliseconds since 1970;
-    /// `null` if it does not. A login at a provider or by a link allows that for five minutes.
+    /// Until when the session is confirmed, in milliseconds since 1970; `null` if it is not. A login at a provider or by
+    /// a link confirms it for five minutes, and so does `POST /session/confirmation`.
     #[serde(default)]
     #[schemars(with = "Option<i64>")]
     pub confirmed_until: Option<Timestamp>,

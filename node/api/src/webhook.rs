@@ -45,7 +45,7 @@ pub struct WebhookView {
 }
 
 /// A webhook to create.
-#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+#[derive(Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct NewWebhookView {
     /// The URL, which must begin with `https://`.
@@ -60,6 +60,12 @@ pub struct NewWebhookView {
     /// `audit`, `trace`, or single steps such as `trace.failed`. Default: all events.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub events: Option<Vec<String>>,
+    /// The caller's password. A session needs it unless it is confirmed.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub password: Option<String>,
+    /// With `password`, the code of the caller's second factor, if it has one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub code: Option<String>,
 }
 
 /// A new webhook with its secret.

@@ -301,6 +301,10 @@ pub struct LoginSection {
     pub look_up_external_users: bool,
     /// Whether the console and the admin API accept logins by password.
     pub console_passwords: bool,
+    /// Whether a browser session needs the password again for changes whose effect outlasts it.
+    pub confirm_changes: bool,
+    /// Whether API tokens get the rights that their account gains after their creation.
+    pub tokens_gain_rights: bool,
     /// LDAP directories that check passwords.
     pub ldap: Vec<LdapSection>,
     /// SQL databases with password hashes.
@@ -325,6 +329,8 @@ impl Default for LoginSection {
             temporary_password_skips_second_factor: false,
             look_up_external_users: true,
             console_passwords: true,
+            confirm_changes: true,
+            tokens_gain_rights: false,
             ldap: Vec::new(),
             sql: Vec::new(),
             oidc: Vec::new(),

@@ -85,6 +85,8 @@ pub(super) fn api_state(
         scim_trusted_names: config.scim.trust_user_names.clone(),
         password_characters: config.login.password_characters,
         console_passwords: config.login.console_passwords,
+        confirm_changes: config.login.confirm_changes,
+        tokens_gain_rights: config.login.tokens_gain_rights,
         imports: MailImports::new(config, context.stores.mail_db.clone(), context.drain.clone())?,
         webhooks: context.webhooks.clone(),
         token: admin_token(config)?,

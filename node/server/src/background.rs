@@ -5,7 +5,7 @@ use sterna_node_admin::dkim::KeyManager;
 use sterna_node_admin::http::WebhookEvents;
 use sterna_node_admin::http::provisioner;
 use sterna_node_admin::http::run_dkim_tasks;
-use sterna_node_admin::webhooks::Webhooks;
+use sterna_node_admin::webhooks::{Owners, Webhooks};
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, LdapSection, MetadataEngine};
 use sterna_node_provision::SyncService;
@@ -110,7 +110,9 @@ pub(crate) fn spawn_webhooks(
         WebhookEvents { hides_content, webhooks: context.webhooks.clone(), database, directory, mail };
     let shards = sharing.shards(Duty::Webhooks);
     tasks.spawn(stop.clone().run_until_cancelled_owned(in_background(events.run(shards.clone()))));
-    let sending = context.webhooks.clone().run(context.stores.directory.clone(), shards);
+    let owners =
+        Owners { directory: context.stores.directory.clone(), authenticator: context.authenticator.clone() };
+    let sending = context.webhooks.clone().run(owners, shards);
     tasks.spawn(stop.clone().run_until_cancelled_owned(sending));
 }
 

@@ -15,6 +15,7 @@ use sterna_gateway_net::budget::Payer;
 use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, Notify, SenderTls};
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
 use sterna_storage_kv::record::Record;
+use sterna_storage_stores::directory::Tenure;
 use sterna_storage_stores::queue::QUEUE_PAYLOAD_OCTETS;
 use sterna_storage_types::{
     AccountId, Address, DomainId, Error, MailboxId, OperationId, QueueId, Result, Timestamp,
@@ -123,6 +124,9 @@ pub struct Envelope {
     /// the message reaches it. `None` if no domain does, as for DSNs and the entries of earlier releases.
     #[serde(default)]
     pub checked_domains: Option<Vec<DomainId>>,
+    /// The sender's tenure when it scheduled the message; `None` for other mail, and from an earlier release.
+    #[serde(default)]
+    pub tenure: Option<Tenure>,
 }
 
 /// The archives that get a copy of a message, and the message's original recipients. The copies list these
@@ -294,6 +298,7 @@ impl Envelope {
             redirect_edits: Vec::new(),
             marks: Vec::new(),
             future_release: None,
+            tenure: None,
             submission: None,
             checked_domains: None,
         }
@@ -625,6 +630,7 @@ mod tests {
             redirect_edits: Vec::new(),
             marks: Vec::new(),
             future_release: None,
+            tenure: None,
             submission: None,
         }
     }
@@ -634,7 +640,7 @@ mod tests {
         let written = Envelope { verdict: None, holds_on_failure: false, ..envelope(Vec::new()) };
         let octets = written.encode();
         // Each field that was added later takes one octet if it has its default.
-        for missing in 1..=17 {
+        for missing in 1..=18 {
             assert_eq!(Envelope::decode(&octets[..octets.len() - missing]).expect("decodes"), written);
         }
     }

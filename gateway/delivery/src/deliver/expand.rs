@@ -201,6 +201,7 @@ mod tests {
             identity: None,
             login_networks: Vec::new(),
             has_left: false,
+            withdrawn: None,
             is_forward_paused: false,
             login_source: None,
             login: None,

@@ -21,7 +21,7 @@ use sterna_gateway_smtp::session::{
     AcceptedRcpt, Helo, RcptCommand, ReceivedMessage, RefusedMessage, Transaction, replies,
 };
 use sterna_gateway_smtp::{Peer, Policy};
-use sterna_storage_stores::directory::Account;
+use sterna_storage_stores::directory::{Account, Tenure};
 use sterna_storage_stores::submissions::NewSubmission;
 use sterna_storage_types::{AccountId, DomainName, QueueId, Result as StorageResult};
 
@@ -401,7 +401,7 @@ impl SubmissionPolicy {
         }
         match message.transaction.parameters.hold {
             // The queue signs the message when it releases it.
-            Some(hold) => message.options.hold = Some((hold, author.address)),
+            Some(hold) => message.options.hold = Some((hold, author.address, Tenure::of(account))),
             None => self.sign(&mut message, author.address.domain()).await,
         }
         let lesson = self.shared.intake.as_ref().map(|intake| {

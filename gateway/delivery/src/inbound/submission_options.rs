@@ -5,6 +5,7 @@ use std::collections::HashMap;
 
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_gateway_smtp::codec::hold::Hold;
+use sterna_storage_stores::directory::Tenure;
 use sterna_storage_stores::submissions::{NewSubmission, UndoStatus};
 use sterna_storage_types::{AccountId, Address, Timestamp};
 
@@ -16,8 +17,8 @@ use crate::deliver::submission::{FutureRelease, TrackedSubmission};
 /// The options of one message. Mail from other servers has none.
 #[derive(Debug, Default)]
 pub(super) struct SubmissionOptions {
-    /// The request for a later release, with the address of the author.
-    pub(super) hold: Option<(Hold, Address)>,
+    /// The request for a later release, with the address of the author and the tenure of the sender.
+    pub(super) hold: Option<(Hold, Address, Tenure)>,
     /// The submission to store, with the addresses that its envelope names.
     pub(super) submission: Option<(NewSubmission, Vec<SmtpAddress>)>,
 }
@@ -29,7 +30,8 @@ impl SubmissionOptions {
         let envelope = &mut message.envelope;
         let Some(account) = envelope.origin.account else { return };
         let arrived = envelope.origin.received;
-        if let Some((hold, author)) = self.hold {
+        if let Some((hold, author, tenure)) = self.hold {
+            envelope.tenure = Some(tenure);
             let delay = hold.delay(arrived);
             envelope.future_release = Some(Box::new(FutureRelease {
                 request: hold.to_string(),

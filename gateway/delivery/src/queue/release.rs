@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use sterna_storage_stores::directory::MaybeStale;
+use sterna_storage_stores::directory::{MaybeStale, Standing, Tenure};
 use sterna_storage_stores::queue::{Claim, Entry};
 use sterna_storage_stores::submissions::UndoStatus;
 use sterna_storage_types::{Address, Error, OperationId, Result, Timestamp};
@@ -26,6 +26,7 @@ const RELEASE_BACKOFF: Duration = Duration::from_secs(10);
 enum Refusal {
     Deleted,
     Disabled,
+    Revoked,
     ForeignAuthor,
 }
 
@@ -34,6 +35,7 @@ impl Refusal {
         match self {
             Self::Deleted => "the scheduled message was not sent: the sender's account is deleted",
             Self::Disabled => "the scheduled message was not sent: the sender's account is disabled",
+            Self::Revoked => "the scheduled message was not sent: the sender's access was revoked meanwhile",
             Self::ForeignAuthor => {
                 "the scheduled message was not sent: the sender may no longer use its From address"
             }
@@ -84,7 +86,7 @@ impl Worker {
         let parts = &self.inner.parts;
         let id = claim.entry.id;
         let now = parts.queue.now();
-        let refusal = self.refusal(envelope, &release.author).await?;
+        let refusal = self.refusal(envelope, &release).await?;
         match refusal {
             Some(refusal) => refuse(envelope, refusal, now),
             None => self.sign_at_release(&claim.entry, envelope, &release.author).await?,
@@ -118,7 +120,7 @@ impl Worker {
     }
 
     /// Returns why the sender may no longer send the message, if there is a reason.
-    async fn refusal(&self, envelope: &Envelope, author: &Address) -> Result<Option<Refusal>> {
+    async fn refusal(&self, envelope: &Envelope, release: &FutureRelease) -> Result<Option<Refusal>> {
         let parts = &self.inner.parts;
         let Some(sender) = envelope.origin.account else { return Ok(None) };
         let MaybeStale { found, is_current } = parts.directory.account_with_domain(sender).await?;
@@ -126,11 +128,13 @@ impl Worker {
             return Err(Error::Unavailable("the directory returned a possibly stale account".into()));
         }
         let Some((account, domain)) = found else { return Ok(Some(Refusal::Deleted)) };
-        if !account.enabled || !domain.enabled {
-            return Ok(Some(Refusal::Disabled));
+        match envelope.tenure.unwrap_or(Tenure::at(release.arrived)).standing(&account, &domain) {
+            Standing::Valid => {}
+            Standing::Paused => return Ok(Some(Refusal::Disabled)),
+            Standing::Ended => return Ok(Some(Refusal::Revoked)),
         }
         let mail = parts.deliverer.local().mail();
-        let is_allowed = sender_check::may_send_as(&parts.directory, mail, &account, author).await?;
+        let is_allowed = sender_check::may_send_as(&parts.directory, mail, &account, &release.author).await?;
         Ok((!is_allowed).then_some(Refusal::ForeignAuthor))
     }
 

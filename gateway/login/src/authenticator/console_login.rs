@@ -4,7 +4,8 @@
 use std::net::IpAddr;
 
 use sterna_gateway_net::ip_network::source_networks;
-use sterna_storage_stores::directory::AdminRole;
+use sterna_storage_stores::directory::{AdminRole, RoleParts};
+use sterna_storage_types::Timestamp;
 
 use super::{Authenticator, LoginError};
 use crate::console_config::GroupRole;
@@ -21,6 +22,19 @@ impl Authenticator {
     /// Returns the provider with this id.
     pub fn console_provider(&self, id: &str) -> Option<&ConsoleProvider> {
         self.console_providers().iter().find(|provider| provider.id() == id)
+    }
+
+    /// Returns the role of an API token or a webhook that a session from `provider` has created. A provider tells of a
+    /// withdrawn role only at a login, which need never come. So its part counts only for a while after the last one.
+    pub fn unattended_role(&self, parts: &RoleParts, provider: Option<&str>) -> AdminRole {
+        let is_current = |id: &str| {
+            let Some(provider) = self.console_provider(id) else { return false };
+            let Some(lifetime) = provider.config().role_lifetime else { return true };
+            parts.confirmed.get(id).is_some_and(|at| Timestamp::now().since(*at) < lifetime)
+        };
+        let mut current = parts.clone();
+        current.providers.retain(|id, _| is_current(id));
+        current.through(provider)
     }
 
     /// Finishes a login that [`ConsoleProvider::begin`] has begun. A failure counts against no account,

@@ -3,6 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sterna_gateway_login::LoginError;
+use sterna_storage_stores::directory::ApiToken;
 use sterna_storage_types::{AccountId, Timestamp};
 
 use super::caller::{Proof, SignedIn};
@@ -24,19 +25,30 @@ fn parse(text: &str) -> Option<(AccountId, [u8; 16])> {
     Some((AccountId(account.parse().ok()?), short_hash(&URL_SAFE_NO_PAD.decode(secret).ok()?)))
 }
 
+/// Removes the limit of a stored token if `login.tokens_gain_rights` is set.
+pub(in crate::http) fn as_configured(state: &ApiState, token: ApiToken) -> ApiToken {
+    if state.tokens_gain_rights { ApiToken { limit: None, ..token } } else { token }
+}
+
 /// Returns the account to which a token belongs, with the token's rights. Returns `None` if the token is not
 /// valid.
 pub(super) async fn find(state: &ApiState, text: &str) -> ApiResult<Option<SignedIn>> {
     let Some((account, id)) = parse(text) else { return Ok(None) };
     let token = state.directory.api_token(account, id).await?;
-    let Some(token) = token.filter(|token| token.expires > Timestamp::now()) else { return Ok(None) };
+    let token = token.map(|token| as_configured(state, token));
+    let now = Timestamp::now();
+    let Some(token) = token.filter(|token| token.expires > now) else { return Ok(None) };
     let Some(account) = enabled_account(state, account).await? else { return Ok(None) };
+    if !token.is_valid(now) {
+        return Err(ApiError::forbidden("the token has lost all its rights: create a new one"));
+    }
     match state.authenticator.check_external_user(&account).await {
         Ok(()) => {}
         Err(error @ LoginError::Unavailable) => return Err(ApiError::unavailable(error.to_string())),
         Err(_) => return Ok(None),
     }
     let proof = Proof::Token {
+        id,
         is_read_only: token.is_read_only,
         expires: token.expires,
         provider: token.provider.clone(),

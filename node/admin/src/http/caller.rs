@@ -46,6 +46,7 @@ pub(in crate::http) enum Proof {
     /// The account has sent one of its API tokens. A token has only administrative rights, and none of the
     /// personal rights of the account's owner.
     Token {
+        id: [u8; 16],
         is_read_only: bool,
         expires: Timestamp,
         /// Id of the identity provider whose session has created the token.

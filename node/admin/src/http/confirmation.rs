@@ -4,6 +4,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
+use axum::http::StatusCode;
 use sterna_gateway_login::LoginError;
 use sterna_storage_stores::directory::{Account, CodeResult};
 use sterna_storage_types::{Credential, Secret};
@@ -26,7 +27,7 @@ pub(in crate::http) struct Confirmation {
 
 impl Confirmation {
     /// Fails unless the caller may create a credential of the account. The admin token needs no confirmation,
-    /// and a recent login at an identity provider is one.
+    /// and nor does a session that is confirmed.
     pub(in crate::http) async fn check(
         self,
         state: &ApiState,
@@ -36,6 +37,16 @@ impl Confirmation {
         if caller.signed_in().is_none() || caller.session().and_then(session::confirmed_until).is_some() {
             return Ok(());
         }
+        self.verify(state, caller, account).await
+    }
+
+    /// Checks the password, and the code if the account has a second factor.
+    pub(in crate::http) async fn verify(
+        self,
+        state: &ApiState,
+        caller: &Caller,
+        account: &Account,
+    ) -> ApiResult<()> {
         let is_single_sign_on = caller.session().is_some_and(|session| session.single_sign_on.is_some());
         if is_single_sign_on && self.password.as_deref().is_none_or(str::is_empty) {
             return Err(ApiError::forbidden("your login is older than five minutes: log in again"));
@@ -81,6 +92,24 @@ impl Confirmation {
 }
 
 impl Caller {
+    /// Fails if the caller is a browser session that is not confirmed. Call this before a change that gives someone
+    /// access which outlasts the session, and after the checks of rights.
+    pub(in crate::http) fn check_confirmed(&self, state: &ApiState) -> ApiResult<()> {
+        match self.session() {
+            Some(session) if state.confirm_changes && session::confirmed_until(session).is_none() => {
+                let text =
+                    "confirm that it is you: enter your password again, or log in again at the provider";
+                Err(ApiError::new(StatusCode::FORBIDDEN, "confirmation_needed", text))
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Returns whether the caller is this account, or one of its tokens.
+    pub(in crate::http) fn is_account(&self, account: &Account) -> bool {
+        self.signed_in().is_some_and(|signed_in| signed_in.account.id == account.id)
+    }
+
     /// Returns whether the caller's session was ended while its request ran. A handler asks this after it has
     /// stored a credential, and then deletes it: the credential may have missed the revocation of all others.
     pub(in crate::http) async fn was_logged_out(&self, state: &ApiState) -> ApiResult<bool> {
@@ -93,32 +122,35 @@ impl Caller {
         self.signed_in().is_some() && self.session().is_none()
     }
 
-    /// Fails if the caller is a token, and the account an administrator. By changing how that account logs
-    /// in, the token would gain its role for good.
+    /// Fails if the account is an administrator, and the caller a token or another account's session that is not
+    /// confirmed. By changing how that account logs in, the caller would gain its role for good.
     pub(in crate::http) async fn check_login_change(
         &self,
         state: &ApiState,
         account: &Account,
     ) -> ApiResult<()> {
-        match self.is_api_token() && state.directory.effective_admin_role(account.id).await?.is_any() {
-            true => Err(ApiError::forbidden("a token cannot change how an administrator logs in")),
-            false => Ok(()),
+        if self.signed_in().is_none() || !state.directory.effective_admin_role(account.id).await?.is_any() {
+            return Ok(());
         }
+        if self.is_api_token() {
+            return Err(ApiError::forbidden("a token cannot change how an administrator logs in"));
+        }
+        if self.is_account(account) { Ok(()) } else { self.check_confirmed(state) }
     }
 
     /// Like [`Self::check_login_change`], for a password that is set without the current one. Administrators
-    /// may not do that for their own account.
+    /// may not do that for their own account, and a session must be confirmed for every other.
     pub(in crate::http) async fn check_password_reset(
         &self,
         state: &ApiState,
         account: &Account,
     ) -> ApiResult<()> {
         self.check_login_change(state, account).await?;
-        match self.signed_in().is_some_and(|signed_in| signed_in.account.id == account.id) {
+        match self.is_account(account) {
             true => Err(ApiError::forbidden(
                 "your own account needs the current password: use PUT /accounts/{address}/password",
             )),
-            false => Ok(()),
+            false => self.check_confirmed(state),
         }
     }
 }

@@ -19,7 +19,7 @@ use super::state::ApiState;
 /// How long an account stays logged in to the admin API.
 const WEB_SESSION_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
 
-/// How long a login at a provider or by a link replaces the password that new credentials need.
+/// How long a confirmation lasts: the password that a user has entered again, or a login at a provider or by a link.
 const CONFIRMATION_LIFETIME: Duration = Duration::from_secs(5 * 60);
 
 /// Name of the session cookie.
@@ -109,6 +109,7 @@ pub(in crate::http) async fn start(
         client: client.replace(char::is_control, " "),
         login: Some(login(state, &account, credential).await?),
         single_sign_on,
+        confirmed: None,
     };
     state.directory.put_web_session(account.id, &session).await?;
     // The login does not depend on the mail store, so a failure only leaves the time of the last login unchanged.
@@ -167,10 +168,23 @@ pub(in crate::http) fn is_temporary(session: &WebSession) -> bool {
     session.login.is_some_and(|login| login.credential == Credential::TemporaryPassword)
 }
 
-/// Returns until when the session creates credentials without a password, or `None` if it does not now.
+/// Returns until when the session is confirmed, or `None` if it does not now.
 pub(in crate::http) fn confirmed_until(session: &WebSession) -> Option<Timestamp> {
-    let until = session.single_sign_on.as_ref()?.authenticated?.plus(CONFIRMATION_LIFETIME);
+    let authenticated = session.single_sign_on.as_ref().and_then(|login| login.authenticated);
+    let until = authenticated.max(session.confirmed)?.plus(CONFIRMATION_LIFETIME);
     (until > Timestamp::now()).then_some(until)
+}
+
+/// Notes that the user of a session has entered the password again. Fails if the session has ended meanwhile.
+pub(in crate::http) async fn confirm(
+    state: &ApiState,
+    account: &Account,
+    session: &WebSession,
+) -> ApiResult<()> {
+    match state.directory.confirm_web_session(account.id, session.id, Timestamp::now()).await? {
+        true => Ok(()),
+        false => Err(ApiError::unauthorized()),
+    }
 }
 
 /// Keeps a session valid after its user has changed the account's password in it.
@@ -208,7 +222,7 @@ pub(super) async fn sign_in(state: &ApiState, account: Arc<Account>, proof: Proo
     let single_sign_on = session.and_then(|session| session.single_sign_on.as_ref());
     let parts = state.directory.admin_role_parts(account.id).await?;
     let role = match (session, single_sign_on) {
-        (None, _) => parts.through(token_provider),
+        (None, _) => state.authenticator.unattended_role(&parts, token_provider),
         (Some(session), _) if is_temporary(session) => AdminRole::default(),
         (Some(_), Some(login)) if !login.lacks_groups => parts.through(login.provider.as_deref()),
         (Some(_), _) => parts.manual,

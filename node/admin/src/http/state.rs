@@ -122,6 +122,10 @@ pub struct ApiServices {
     pub console_passwords: bool,
     /// Whether `mail_access` is also needed to destroy or change mail, and to see what derives from its content.
     pub strict_mail_access: bool,
+    /// Whether a browser session must confirm the changes whose effect outlasts it.
+    pub confirm_changes: bool,
+    /// Whether API tokens get the rights that their account gains later.
+    pub tokens_gain_rights: bool,
     /// The imports of mail that this node runs.
     pub imports: crate::mail_imports::MailImports,
     /// Webhooks.

@@ -10,12 +10,12 @@ use sterna_gateway_delivery::guarded_http::PostError;
 use sterna_node_api::shown_id;
 use sterna_storage_kv::shards::{Duty, Shards};
 use sterna_storage_stores::auxiliary::webhooks::{Attempt, DeliveryState, Webhook, WebhookId};
-use sterna_storage_stores::directory::Directory;
 use sterna_storage_types::{Backoff, Result, Timestamp};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, timeout};
 
 use super::metrics::{count_events, set_failing};
+use super::owner::Owners;
 use super::service::Webhooks;
 
 /// Interval at which a node looks for due events, while any webhook exists.
@@ -31,9 +31,6 @@ const WEBHOOK_FIRST_BACKOFF: Duration = Duration::from_secs(2);
 /// Longest backoff, also if the receiver asks for more.
 const WEBHOOK_MAX_BACKOFF: Duration = Duration::from_secs(10 * 60);
 
-/// The error of each attempt while the owner of a webhook may not see its events.
-const NO_OWNER: &str = "its owner is suspended or deleted, or has lost the role: check the URL, then resume or retry it to become its owner";
-
 /// The running tasks. They are aborted when this is dropped; their events are then sent again.
 #[derive(Default)]
 struct Tasks {
@@ -44,11 +41,11 @@ struct Tasks {
 
 impl Webhooks {
     /// Sends the events that are due, until the future is dropped.
-    pub async fn run(self, directory: Directory, shards: Shards) {
+    pub async fn run(self, owners: Owners, shards: Shards) {
         let mut tasks = Tasks::default();
         loop {
             // Other parts of the node report an unavailable store.
-            if let Err(error) = self.start_due(&directory, &shards, &mut tasks).await
+            if let Err(error) = self.start_due(&owners, &shards, &mut tasks).await
                 && !error.is_temporary()
             {
                 tracing::warn!(%error, "cannot read the events of webhooks, retrying");
@@ -58,7 +55,7 @@ impl Webhooks {
         }
     }
 
-    async fn start_due(&self, directory: &Directory, shards: &Shards, tasks: &mut Tasks) -> Result<()> {
+    async fn start_due(&self, owners: &Owners, shards: &Shards, tasks: &mut Tasks) -> Result<()> {
         while tasks.set.try_join_next().is_some() {}
         tasks.running.retain(|_, (task, _)| !task.is_finished());
         let (mut due, failing) = self.store.due(shards.owned()).await?;
@@ -72,17 +69,17 @@ impl Webhooks {
             let used = &mut used[usize::from(is_failing)];
             if *used < WEBHOOK_TASKS {
                 *used += 1;
-                let task = tasks.set.spawn(self.clone().serve(directory.clone(), id));
+                let task = tasks.set.spawn(self.clone().serve(owners.clone(), id));
                 tasks.running.insert(id, (task, is_failing));
             }
         }
         Ok(())
     }
 
-    async fn serve(self, directory: Directory, id: WebhookId) {
+    async fn serve(self, owners: Owners, id: WebhookId) {
         let begun = Instant::now();
         while begun.elapsed() < TASK_DURATION {
-            match Box::pin(self.attempt(&directory, id)).await {
+            match Box::pin(self.attempt(&owners, id)).await {
                 Ok(true) => {}
                 Ok(false) => return,
                 Err(error) => {
@@ -95,7 +92,7 @@ impl Webhooks {
     }
 
     /// Sends the first events of a backlog. Returns whether more are due at once.
-    async fn attempt(&self, directory: &Directory, id: WebhookId) -> Result<bool> {
+    async fn attempt(&self, owners: &Owners, id: WebhookId) -> Result<bool> {
         let Some(webhook) = self.store.webhook(id).await? else {
             return self.store.purge(id).await.map(|()| false);
         };
@@ -112,9 +109,9 @@ impl Webhooks {
         for event in &waiting {
             requests.push(self.send(&webhook, event.id, &event.body));
         }
-        let results = match is_allowed(directory, &webhook).await? {
-            true => join_all(requests).await,
-            false => requests.into_iter().map(|_| Err(PostError::new(NO_OWNER))).collect(),
+        let results = match Box::pin(owners.refusal(&webhook)).await? {
+            None => join_all(requests).await,
+            Some(reason) => requests.into_iter().map(|_| Err(PostError::new(reason))).collect(),
         };
         let error = results.iter().find_map(|result| result.clone().err());
         let delivered = results.iter().filter(|result| result.is_ok()).count() as u64;
@@ -145,16 +142,6 @@ impl Webhooks {
         }
         Ok(())
     }
-}
-
-/// Returns whether the owner of a webhook may still see its events.
-async fn is_allowed(directory: &Directory, webhook: &Webhook) -> Result<bool> {
-    let Some(owner) = webhook.owner else { return Ok(true) };
-    if !directory.account_of_enabled_domain(owner).await?.found.is_some_and(|account| account.may_log_in()) {
-        return Ok(false);
-    }
-    let role = directory.admin_role(owner).await?;
-    Ok(role.server || webhook.id.domain().is_some_and(|domain| role.domains.contains(&domain)))
 }
 
 /// Returns the state after some requests, and the time until the next attempt.

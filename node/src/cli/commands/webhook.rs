@@ -25,8 +25,14 @@ impl ApiCommands {
         let paused = |paused| WebhookChange { paused: Some(paused), ..WebhookChange::default() };
         match command {
             WebhookCommand::Add { url, domain, events, description } => {
-                let new =
-                    NewWebhookView { url, domain, description: description.unwrap_or_default(), events };
+                let new = NewWebhookView {
+                    url,
+                    domain,
+                    description: description.unwrap_or_default(),
+                    events,
+                    password: None,
+                    code: None,
+                };
                 let made = self.client.send(&requests::create_webhook(&new)).await?;
                 let id = field!(made, webhook.id).text();
                 let secret = field!(made, secret).text();

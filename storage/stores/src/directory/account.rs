@@ -86,6 +86,7 @@ impl NewAccount {
             login_networks: Vec::new(),
             has_left: false,
             is_forward_paused: false,
+            withdrawn: None,
             login_source: None,
             login: None,
         }

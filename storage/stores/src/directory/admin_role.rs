@@ -3,19 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
+use sterna_storage_kv::RangeOptions;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{DataFormat, RangeOptions};
-use sterna_storage_types::{AccountId, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, DomainId, Result, Timestamp};
 
-use super::account::check_exists;
-use super::change_log::mark_changed;
 use super::keys;
 use super::revision::{self, Revised};
-use super::store::{DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
-
-/// Maximum domains that one account administers. An account that must administer more can be made an
-/// administrator of the whole server.
-const ROLE_DOMAINS: usize = 1000;
+use super::store::{DIRECTORY_PAGE_ITEMS, Directory};
 
 /// What an account may administer; by default nothing.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
@@ -56,6 +50,22 @@ impl AdminRole {
         Self { mail_access: all.is_any() && with_access.covers(&all), ..all }
     }
 
+    /// Returns the role that allows only what both roles allow.
+    pub fn intersection(&self, other: &Self) -> Self {
+        let all = self.domains.union(&other.domains).copied();
+        let domains = all.filter(|id| self.administers(Some(*id)) && other.administers(Some(*id))).collect();
+        Self {
+            server: self.server && other.server,
+            domains,
+            mail_access: self.mail_access && other.mail_access,
+        }
+    }
+
+    /// Returns whether the role administers a domain, or for `None` the whole server.
+    pub fn administers(&self, scope: Option<DomainId>) -> bool {
+        self.server || scope.is_some_and(|domain| self.domains.contains(&domain))
+    }
+
     fn add_scope(&mut self, other: &Self) {
         self.server |= other.server;
         self.domains.extend(&other.domains);
@@ -79,6 +89,10 @@ pub struct RoleParts {
     /// What the account's groups granted at its last login at each identity provider, by the provider's id. Has
     /// no empty roles.
     pub providers: BTreeMap<String, AdminRole>,
+    /// When each provider last named the groups of its part, by the wall clock. Earlier releases store no time.
+    pub confirmed: BTreeMap<String, Timestamp>,
+    /// The ids that [`Self::grant`] returns. A domain without an entry has the id of the server; the default is 0.
+    grants: BTreeMap<Option<DomainId>, u64>,
 }
 
 impl RoleParts {
@@ -101,18 +115,68 @@ impl RoleParts {
         }
     }
 
+    /// Returns the id of the right to administer a domain, or for `None` the whole server, if the account has that
+    /// right. The id stays the same until the account loses the right, and is another if it gets the right again.
+    pub fn grant(&self, scope: Option<DomainId>) -> Option<u64> {
+        self.combined().administers(scope).then(|| self.grant_id(scope))
+    }
+
+    fn grant_id(&self, scope: Option<DomainId>) -> u64 {
+        self.grants.get(&scope).or(self.grants.get(&None)).copied().unwrap_or(0)
+    }
+
     /// Replaces the part of a provider, or else the manual part. Returns the old part.
-    fn replace(&mut self, provider: Option<&str>, role: AdminRole) -> AdminRole {
-        match provider {
-            Some(id) if role.is_any() => self.providers.insert(id.to_owned(), role).unwrap_or_default(),
-            Some(id) => self.providers.remove(id).unwrap_or_default(),
+    pub(super) fn replace(&mut self, provider: Option<&str>, role: AdminRole) -> AdminRole {
+        let before = self.combined();
+        let old = match provider {
+            Some(id) if role.is_any() => {
+                self.confirmed.insert(id.to_owned(), Timestamp::now());
+                self.providers.insert(id.to_owned(), role).unwrap_or_default()
+            }
+            Some(id) => {
+                self.confirmed.remove(id);
+                self.providers.remove(id).unwrap_or_default()
+            }
             None => std::mem::replace(&mut self.manual, role),
-        }
+        };
+        self.renew_grants(&before);
+        old
+    }
+
+    /// Keeps the ids of the rights that `before` had too, and gives the others a new one.
+    fn renew_grants(&mut self, before: &AdminRole) {
+        let after = self.combined();
+        let fresh = rand::random::<u64>().max(1);
+        let id_of = |scope| if before.administers(scope) { self.grant_id(scope) } else { fresh };
+        let of_server = after.server.then(|| id_of(None));
+        let named = before.domains.union(&after.domains).map(|domain| Some(*domain));
+        let scopes = named.chain(self.grants.keys().copied()).filter(|scope| after.administers(*scope));
+        let mut grants: BTreeMap<_, _> = scopes.map(|scope| (scope, id_of(scope))).collect();
+        grants.retain(|_, id| Some(*id) != of_server);
+        grants.extend(of_server.map(|id| (None, id)));
+        self.grants = grants;
     }
 }
 
-/// Stored form of one part of a role: `server`, `domains` and `mail_access`.
-type StoredPart = (bool, Vec<u64>, bool);
+/// Stored form of a role: `server`, `domains` and `mail_access`. It is stored inside records, so it must not change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredRole(bool, Vec<u64>, bool);
+
+impl From<&AdminRole> for StoredRole {
+    fn from(role: &AdminRole) -> Self {
+        Self(role.server, role.domains.iter().map(|id| id.0).collect(), role.mail_access)
+    }
+}
+
+impl From<&StoredRole> for AdminRole {
+    fn from(StoredRole(server, domains, mail_access): &StoredRole) -> Self {
+        Self {
+            server: *server,
+            domains: domains.iter().copied().map(DomainId).collect(),
+            mail_access: *mail_access,
+        }
+    }
+}
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct AdminRoleRecord {
@@ -126,7 +190,12 @@ pub(super) struct AdminRoleRecord {
     /// The manual part and each provider's part, if there is one of the latter. The fields above are their
     /// union.
     #[serde(default)]
-    parts: Option<(StoredPart, Vec<(String, StoredPart)>)>,
+    parts: Option<(StoredRole, Vec<(String, StoredRole)>)>,
+    #[serde(default)]
+    confirmed: Vec<(String, Timestamp)>,
+    /// An older release drops the field when it changes the role, which stops the account's newer webhooks.
+    #[serde(default)]
+    grants: Vec<(Option<u64>, u64)>,
 }
 
 impl Record for AdminRoleRecord {
@@ -141,32 +210,35 @@ impl From<AdminRoleRecord> for AdminRole {
 }
 
 impl AdminRoleRecord {
-    fn new(account: AccountId, parts: &RoleParts) -> Self {
-        let stored = |role: &AdminRole| -> StoredPart {
-            (role.server, role.domains.iter().map(|id| id.0).collect(), role.mail_access)
-        };
-        let (server, domains, mail_access) = stored(&parts.combined());
-        let providers: Vec<_> = parts.providers.iter().map(|(id, role)| (id.clone(), stored(role))).collect();
-        let parts = (!providers.is_empty()).then(|| (stored(&parts.manual), providers));
-        Self { account: account.0, server, domains, lacks_mail_access: !mail_access, parts }
+    pub(super) fn new(account: AccountId, parts: &RoleParts) -> Self {
+        let StoredRole(server, domains, mail_access) = StoredRole::from(&parts.combined());
+        let providers: Vec<_> =
+            parts.providers.iter().map(|(id, role)| (id.clone(), StoredRole::from(role))).collect();
+        Self {
+            account: account.0,
+            server,
+            domains,
+            lacks_mail_access: !mail_access,
+            parts: (!providers.is_empty()).then(|| (StoredRole::from(&parts.manual), providers)),
+            confirmed: parts.confirmed.clone().into_iter().collect(),
+            grants: parts.grants.iter().map(|(scope, id)| (scope.map(|domain| domain.0), *id)).collect(),
+        }
     }
 }
 
-fn decode_parts(value: Option<&[u8]>) -> Result<RoleParts> {
+pub(super) fn decode_parts(value: Option<&[u8]>) -> Result<RoleParts> {
     let Some(value) = value else { return Ok(RoleParts::default()) };
-    let role = |(server, domains, mail_access): StoredPart| AdminRole {
-        server,
-        domains: domains.into_iter().map(DomainId).collect(),
-        mail_access,
-    };
     let mut record = AdminRoleRecord::decode(value)?;
-    Ok(match record.parts.take() {
-        Some((manual, providers)) => RoleParts {
-            manual: role(manual),
-            providers: providers.into_iter().map(|(id, part)| (id, role(part))).collect(),
-        },
-        None => RoleParts { manual: record.into(), providers: BTreeMap::new() },
-    })
+    let confirmed = record.confirmed.iter().cloned().collect();
+    let grants = record.grants.iter().map(|(scope, id)| (scope.map(DomainId), *id)).collect();
+    let (manual, providers) = match record.parts.take() {
+        Some((manual, providers)) => (
+            AdminRole::from(&manual),
+            providers.into_iter().map(|(id, part)| (id, AdminRole::from(&part))).collect(),
+        ),
+        None => (AdminRole::from(record), BTreeMap::new()),
+    };
+    Ok(RoleParts { manual, providers, confirmed, grants })
 }
 
 impl Directory {
@@ -193,62 +265,6 @@ impl Directory {
     /// Like [`Self::admin_role`], but keeps the parts of the role apart.
     pub async fn admin_role_parts(&self, account: AccountId) -> Result<RoleParts> {
         decode_parts(self.uncached_source().value(&keys::admin_role(account)).await?.as_deref())
-    }
-
-    /// Replaces the manual part of an account's role. The new role applies from the next request on, on every
-    /// node. Can fail with `NotFound` or `TooLarge`.
-    pub async fn set_admin_role(&self, account: AccountId, role: &AdminRole) -> Result<()> {
-        self.set_role_part(account, None, role).await.map(drop)
-    }
-
-    /// Like [`Self::set_admin_role`], for the part that comes from the identity provider with this id. Returns
-    /// `false` and stores nothing until all nodes read [`DataFormat::PROVIDER_ROLES`].
-    pub async fn set_provider_role(
-        &self,
-        account: AccountId,
-        provider: &str,
-        role: &AdminRole,
-    ) -> Result<bool> {
-        self.set_role_part(account, Some(provider), role).await
-    }
-
-    async fn set_role_part(
-        &self,
-        account: AccountId,
-        provider: Option<&str>,
-        role: &AdminRole,
-    ) -> Result<bool> {
-        if role.domains.len() > ROLE_DOMAINS {
-            let text = format!("{} domains, at most {}", role.domains.len(), ROLE_DOMAINS);
-            return Err(Error::TooLarge(text.into()));
-        }
-        let write = self.shared.database.run_idempotent(async |tx| {
-            check_exists(tx, account).await?;
-            let mut parts = decode_parts(tx.get(&keys::admin_role(account)).await?.as_deref())?;
-            // Nodes of earlier releases would take the union for a manual role.
-            let is_first = provider.is_some() && role.is_any() && parts.providers.is_empty();
-            if is_first && !tx.may_write(DataFormat::PROVIDER_ROLES) {
-                return Ok(false);
-            }
-            let before = parts.replace(provider, role.clone());
-            // A retry after an unknown result may find the new role.
-            if before.revision() != role.revision() {
-                self.precondition.check("the role", &before)?;
-            }
-            // Whoever has created the link may lack the new rights.
-            if !before.covers(role) {
-                tx.clear(keys::password_link(account));
-            }
-            match parts.combined().is_any() {
-                true => {
-                    tx.set(keys::admin_role(account), encode_bounded(&AdminRoleRecord::new(account, &parts))?)
-                }
-                false => tx.clear(keys::admin_role(account)),
-            }
-            mark_changed(tx, account);
-            Ok(true)
-        });
-        write.await
     }
 
     /// Lists the accounts with a role, lowest id first, starting after `after`.
@@ -278,6 +294,27 @@ mod tests {
         // The octets are: record version 1, account 7, `server` false, and a list with the one domain 3.
         let role = AdminRole::from(AdminRoleRecord::decode(&[1, 7, 0, 1, 3]).expect("valid"));
         assert_eq!(role, AdminRole { server: false, domains: [DomainId(3)].into(), mail_access: true });
+    }
+
+    #[test]
+    fn grant_lasts_as_long_as_its_right() {
+        let of = |ids: &[u64]| AdminRole {
+            domains: ids.iter().copied().map(DomainId).collect(),
+            ..AdminRole::default()
+        };
+        let one = Some(DomainId(1));
+        // As an earlier release has stored it.
+        let mut parts = RoleParts { manual: of(&[1]), ..RoleParts::default() };
+        for role in [of(&[1, 2]), AdminRole { server: true, ..AdminRole::default() }, of(&[1])] {
+            parts.replace(None, role);
+            parts =
+                decode_parts(Some(&AdminRoleRecord::new(AccountId(7), &parts).encode()[..])).expect("valid");
+            assert_eq!(parts.grant(one), Some(0));
+        }
+        parts.replace(None, of(&[2]));
+        assert_eq!((parts.grant(one), parts.grant(None)), (None, None));
+        parts.replace(Some("provider"), of(&[1]));
+        assert!(parts.grant(one).is_some_and(|id| id != 0));
     }
 
     #[test]

@@ -8,7 +8,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, DomainId, Error, Result, Timestamp};
 
 use super::account::check_exists;
-use super::admin_role::AdminRole;
+use super::admin_role::{AdminRole, StoredRole};
 use super::app_password::check_name;
 use super::keys;
 use super::store::{Directory, encode_bounded};
@@ -38,6 +38,10 @@ pub struct ApiToken {
     /// Id of the identity provider whose session has created the token. It gets no role from other providers.
     #[serde(default)]
     pub provider: Option<String>,
+    /// The role that the token never exceeds: the one at its creation, less all that the account has lost since. A
+    /// token of an earlier release gets its limit with the first change of the role.
+    #[serde(default)]
+    pub limit: Option<StoredRole>,
 }
 
 impl Record for ApiToken {
@@ -45,8 +49,17 @@ impl Record for ApiToken {
 }
 
 impl ApiToken {
+    /// Returns whether the token has neither expired at `now`, by the wall clock, nor lost all its rights.
+    pub fn is_valid(&self, now: Timestamp) -> bool {
+        self.expires > now && self.limit.as_ref().is_none_or(|limit| AdminRole::from(limit).is_any())
+    }
+
     /// Returns the token's effective role: the account's current `role`, limited by the token's restrictions.
     pub fn restrict(&self, role: AdminRole) -> AdminRole {
+        let role = match &self.limit {
+            Some(limit) => role.intersection(&AdminRole::from(limit)),
+            None => role,
+        };
         let role = AdminRole { mail_access: role.mail_access && !self.lacks_mail_access, ..role };
         let Some(domains) = &self.domains else { return role };
         let allowed = domains.iter().filter(|domain| role.server || role.domains.contains(domain));

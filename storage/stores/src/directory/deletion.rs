@@ -16,7 +16,7 @@ use super::linked::Linked;
 use super::model::{Account, DeletedAccount, Page};
 use super::records::{AccountRecord, DeletedAccountRecord};
 use super::store::{Directory, next_batch};
-use super::{keys, links, unsettled};
+use super::{keys, links, revocation, unsettled};
 
 /// How long a deleted account can be restored: as long as a deleted message.
 pub const ACCOUNT_RETENTION: Duration = Duration::from_secs(14 * 24 * 60 * 60);
@@ -83,8 +83,7 @@ impl Directory {
             // No session may become valid again when the account is restored.
             account.session_epoch += 1;
             account.revocations += 1;
-            account.temporary_password = None;
-            account.drop_old_scram_keys();
+            revocation::withdraw(&mut account);
             let due = tx.now().await?.plus(ACCOUNT_RETENTION);
             let key = keys::restorable_account(account.domain, &account.address, due, id);
             tx.set(key.clone(), AccountRecord::from(&account).encode());

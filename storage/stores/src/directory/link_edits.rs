@@ -234,7 +234,7 @@ async fn edit_account(
         tx.clear_range(keys::web_sessions(id));
         if !enabled {
             revocation::clear_credentials(tx, id);
-            revocation::drop_temporary_password(&mut account);
+            revocation::withdraw(&mut account);
         }
     }
     check(&account)?;

@@ -12,6 +12,7 @@
 //! - mail filter scripts, and the secret for tokens in mail
 //! - links to the entries of outside sources, and the changes that such a source makes
 //! - roles of administrators, browser sessions, second factors, app passwords, and their revocation
+//! - what ends the tokens, webhooks, shares and scheduled messages of an account
 //! - the users and groups that providers send by SCIM
 //! - the new encryption of all secrets after a rotation of the cluster key
 //! - resolution of addresses, the search for what refers to an address, and the addresses of an account
@@ -64,6 +65,7 @@ mod reseal;
 mod resolve;
 mod revision;
 mod revocation;
+mod role_changes;
 mod scim;
 mod scram;
 mod script_set;
@@ -74,13 +76,14 @@ mod sending_addresses;
 mod source;
 mod store;
 mod subdomains;
+mod tenure;
 #[cfg(test)]
 mod tests;
 mod unsettled;
 mod web_session;
 
 pub use account::{NewAccount, check_display_name, check_targets, held_error};
-pub use admin_role::{AdminRole, RoleParts};
+pub use admin_role::{AdminRole, RoleParts, StoredRole};
 pub use age_limit::AgeLimit;
 pub use api_token::ApiToken;
 pub use app_password::{AppPassword, Restrictions};
@@ -120,4 +123,5 @@ pub use scripts::{ACCOUNT_SCRIPTS, SCRIPT_NAME_CHARACTERS, check_script_name};
 pub use second_factor::{CodeMatch, CodeResult, SecondFactor};
 pub use store::DIRECTORY_PAGE_ITEMS;
 pub use store::{Directory, DirectoryConfig, PAGE_ADDRESSES};
+pub use tenure::{Standing, Tenure};
 pub use web_session::{SingleSignOn, WebSession};

@@ -298,6 +298,8 @@ pub struct Account {
     pub has_left: bool,
     /// Whether `forward` dates from before the user left. Its addresses at other systems then get no mail.
     pub is_forward_paused: bool,
+    /// When the account last lost all that it held, by the wall clock; see [`Tenure`](super::Tenure). It only grows.
+    pub withdrawn: Option<Timestamp>,
     /// The client's address. Like `login`, it is set only in the copy that a session holds.
     pub login_source: Option<IpAddr>,
     /// How a session has logged in. Only the copy of the account that a mail program's session holds has a

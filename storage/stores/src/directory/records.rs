@@ -278,6 +278,8 @@ pub(super) struct AccountRecord {
     has_left: bool,
     #[serde(default)]
     is_forward_paused: bool,
+    #[serde(default)]
+    withdrawn: Option<Timestamp>,
 }
 
 impl AccountRecord {
@@ -315,6 +317,7 @@ impl From<&Account> for AccountRecord {
             login_networks: account.login_networks.clone(),
             has_left: account.has_left,
             is_forward_paused: account.is_forward_paused,
+            withdrawn: account.withdrawn,
             identity: account.identity.clone().map(|identity| (identity.issuer, identity.subject)),
         }
     }
@@ -347,6 +350,7 @@ impl From<AccountRecord> for Account {
             login_networks: record.login_networks,
             has_left: record.has_left,
             is_forward_paused: record.is_forward_paused,
+            withdrawn: record.withdrawn,
             login_source: None,
             identity: record.identity.map(|(issuer, subject)| ExternalIdentity { issuer, subject }),
             login: None,

@@ -37,6 +37,7 @@ impl Revised for Account {
             scram: Vec::new(),
             session_epoch: 0,
             revocations: 0,
+            withdrawn: None,
             address_since: None,
             second_factor: false,
             identity: None,

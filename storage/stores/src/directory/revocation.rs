@@ -6,10 +6,10 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, Result};
 
 use super::change_log::{self, CacheKey};
-use super::keys;
 use super::model::Account;
 use super::records::AccountRecord;
 use super::store::Directory;
+use super::{keys, tenure};
 
 /// Returns whether a change ends all sessions of the account. These changes can be undone, so a session that
 /// only compared the account's state with that at its login would become valid again.
@@ -50,7 +50,10 @@ pub(super) fn clear_credentials(tx: &mut Transaction, account: AccountId) {
     tx.clear(keys::password_link(account));
 }
 
-pub(super) fn drop_temporary_password(account: &mut Account) {
+/// Deletes the temporary password of an account, and ends its webhooks and scheduled messages. The caller writes
+/// the account's record.
+pub(super) fn withdraw(account: &mut Account) {
+    tenure::end(account);
     account.temporary_password = None;
     account.drop_old_scram_keys();
 }
@@ -63,11 +66,11 @@ impl Directory {
     }
 
     /// Like [`Directory::end_sessions`], and in the same transaction deletes the account's app passwords, API
-    /// tokens, temporary password and password link.
+    /// tokens, temporary password and password link, and ends its webhooks and scheduled messages.
     pub async fn revoke_credentials(&self, account: AccountId, kept: Option<[u8; 16]>) -> Result<()> {
         self.change(async |tx| {
             clear_credentials(tx, account);
-            change_and_end_sessions(tx, account, kept, drop_temporary_password).await
+            change_and_end_sessions(tx, account, kept, withdraw).await
         })
         .await
     }

@@ -37,6 +37,8 @@ pub struct WebSession {
     pub login: Option<Login>,
     /// Set if the account has logged in without a password.
     pub single_sign_on: Option<SingleSignOn>,
+    /// When the user last entered the password again in this session, by the wall clock.
+    pub confirmed: Option<Timestamp>,
 }
 
 /// A login at an identity provider, or by a login link. This struct is stored inside a record, so fields must
@@ -65,6 +67,8 @@ pub(super) struct WebSessionRecord {
     login: Option<Login>,
     #[serde(default)]
     single_sign_on: Option<SingleSignOn>,
+    #[serde(default)]
+    confirmed: Option<Timestamp>,
 }
 
 impl Record for WebSessionRecord {
@@ -73,9 +77,18 @@ impl Record for WebSessionRecord {
 
 impl From<WebSessionRecord> for WebSession {
     fn from(record: WebSessionRecord) -> Self {
-        let WebSessionRecord { id, created, expires, password_mark, source, client, login, single_sign_on } =
-            record;
-        Self { id, created, expires, password_mark, source, client, login, single_sign_on }
+        let WebSessionRecord {
+            id,
+            created,
+            expires,
+            password_mark,
+            source,
+            client,
+            login,
+            single_sign_on,
+            confirmed,
+        } = record;
+        Self { id, created, expires, password_mark, source, client, login, single_sign_on, confirmed }
     }
 }
 
@@ -83,8 +96,17 @@ impl Directory {
     /// Stores a browser session. Removes the account's expired sessions, and its oldest session if there are
     /// too many.
     pub async fn put_web_session(&self, account: AccountId, session: &WebSession) -> Result<()> {
-        let WebSession { id, created, expires, password_mark, source, client, login, single_sign_on } =
-            session.clone();
+        let WebSession {
+            id,
+            created,
+            expires,
+            password_mark,
+            source,
+            client,
+            login,
+            single_sign_on,
+            confirmed,
+        } = session.clone();
         let value = encode_bounded(&WebSessionRecord {
             id,
             created,
@@ -94,6 +116,7 @@ impl Directory {
             client,
             login,
             single_sign_on,
+            confirmed,
         })?;
         let write = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, account).await?;
@@ -129,6 +152,22 @@ impl Directory {
         }
         sessions.sort_by_key(|session| Reverse(session.created));
         Ok(sessions)
+    }
+
+    /// Sets [`WebSession::confirmed`]. Returns `false` if the session has ended.
+    pub async fn confirm_web_session(
+        &self,
+        account: AccountId,
+        id: [u8; 16],
+        now: Timestamp,
+    ) -> Result<bool> {
+        let confirm = self.shared.database.run_idempotent(async |tx| {
+            let Some(value) = tx.get(&keys::web_session(account, id)).await? else { return Ok(false) };
+            let record = WebSessionRecord { confirmed: Some(now), ..WebSessionRecord::decode(&value)? };
+            tx.set(keys::web_session(account, id), encode_bounded(&record)?);
+            Ok(true)
+        });
+        confirm.await
     }
 
     /// Ends a browser session.

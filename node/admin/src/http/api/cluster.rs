@@ -13,6 +13,7 @@ use sterna_storage_raft::cluster::Node;
 use sterna_storage_raft::{Group, NodeId};
 use sterna_storage_types::Timestamp;
 
+use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::{ApiState, Context};
@@ -33,6 +34,7 @@ fn raft_groups(membership: &ClusterNode) -> ApiResult<Vec<Arc<Group>>> {
 
 pub(in crate::http) async fn create_token(
     state: Context,
+    caller: Caller,
     given: ApiJson<NewTokenView>,
 ) -> ApiResult<Json<TokenView>> {
     let membership = membership(&state)?;
@@ -43,6 +45,7 @@ pub(in crate::http) async fn create_token(
         let text = format!("a token admits 1 to {most} nodes and is valid for 1 to {longest} seconds");
         return Err(ApiError::invalid(text));
     }
+    caller.check_confirmed(&state)?;
     let expires = Timestamp::now().plus(std::time::Duration::from_secs(lifetime_seconds));
     let invitation = membership.registrar().invite(uses, expires).await?;
     tracing::info!(uses, lifetime_seconds, "join token created");

@@ -11,7 +11,8 @@ use crate::http::error::ApiResult;
 use crate::http::extract::ApiPath;
 use crate::http::state::Context;
 
-/// Deletes the app passwords, API tokens and temporary password, and ends all sessions except the caller's.
+/// Deletes the app passwords, API tokens and temporary password. Ends the webhooks, the scheduled messages, and all
+/// sessions except the caller's.
 pub(in crate::http) async fn revoke_all(
     state: Context,
     caller: Caller,
@@ -44,6 +45,7 @@ pub(in crate::http) async fn reset_identity(
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let account = load_or_404(&state, &address.0).await?;
     caller.check_login_change(&state, &account).await?;
+    caller.check_confirmed(&state)?;
     let reset = |account: &mut Account| {
         account.identity = None;
         Ok(())

@@ -80,7 +80,8 @@ pub(in crate::http) async fn update(
     Ok(Tagged::new(&role, Json(view)))
 }
 
-/// Fails if the caller's own access is about to end: it uses a token, or its user is gone from LDAP or SQL.
+/// Fails if the caller's own access is about to end: it uses a token or a session that is not confirmed, or its user is
+/// gone from LDAP or SQL.
 async fn check_may_grant(state: &ApiState, caller: &Caller) -> ApiResult<()> {
     let Some(signed_in) = caller.signed_in() else { return Ok(()) };
     if caller.is_api_token() {
@@ -89,5 +90,6 @@ async fn check_may_grant(state: &ApiState, caller: &Caller) -> ApiResult<()> {
     state.authenticator.check_external_user(&signed_in.account).await.map_err(|error| match error {
         LoginError::Unavailable => ApiError::unavailable(error.to_string()),
         _ => ApiError::forbidden(error.to_string()),
-    })
+    })?;
+    caller.check_confirmed(state)
 }

@@ -92,8 +92,9 @@ pub(in crate::http) async fn remove(
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let account = load_or_404(&state, &address.0).await?;
     caller.check_login_change(&state, &account).await?;
-    if caller.signed_in().is_some_and(|signed_in| signed_in.account.id == account.id) && account.second_factor
-    {
+    if account.second_factor && !caller.is_account(&account) {
+        caller.check_confirmed(&state)?;
+    } else if account.second_factor {
         let code = query.0.code.unwrap_or_default();
         if second_factor::check(&state, &account, &code).await? != CodeResult::Accepted {
             return Err(ApiError::forbidden("the code is wrong, or was used before").in_field("code"));

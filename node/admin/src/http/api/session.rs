@@ -9,13 +9,14 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
 use sterna_gateway_login::sasl::{Accepted, logged_login};
 use sterna_gateway_login::{LoginError, metrics};
 use sterna_gateway_net::http_client::Client;
-use sterna_node_api::{Empty, LoginView, RoleView, SessionView};
+use sterna_node_api::{ConfirmationView, Empty, LoginView, RoleView, SessionView};
 use sterna_storage_stores::directory::{Account, CodeResult};
 use sterna_storage_types::Secret;
 
 use crate::http::audit::client_name;
 use crate::http::audit_log::{RecordedChange, store};
 use crate::http::caller::{Caller, Proof, SignedIn};
+use crate::http::confirmation::Confirmation;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiJson;
 use crate::http::reply::Created;
@@ -176,6 +177,24 @@ async fn view(state: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> 
             && (signed_in.role.mail_access || !state.strict_mail_access),
         groups_missing: single_sign_on.is_some_and(|login| login.lacks_groups),
     })
+}
+
+/// Checks the password and the code again, and notes that in the session.
+pub(in crate::http) async fn confirm(
+    state: Context,
+    caller: Caller,
+    Extension(client): Extension<Client>,
+    given: ApiJson<ConfirmationView>,
+) -> ApiResult<Json<Empty>> {
+    let (Some(signed_in), Some(session)) = (caller.signed_in(), caller.session()) else {
+        return Err(ApiError::invalid("a token has no session to confirm"));
+    };
+    let ConfirmationView { password, code } = given.0;
+    let confirmation =
+        Confirmation { password: Some(password), code, source: client.peer.ip(), is_setup: false };
+    confirmation.verify(&state, &caller, &signed_in.account).await?;
+    session::confirm(&state, &signed_in.account, session).await?;
+    Ok(Json(Empty {}))
 }
 
 /// Ends the session.

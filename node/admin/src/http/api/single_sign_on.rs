@@ -85,7 +85,12 @@ pub(in crate::http) async fn finish(
     let stored = Box::pin(stored_role(&state, &account, flow.provider())).await?;
     let lacks_groups = role.is_err() && stored.is_any();
     match role {
-        Ok(role) if role == stored => {}
+        Ok(role) if role == stored => {
+            // Tokens and webhooks have the role only for a while after the provider has last named it.
+            if role.is_any() {
+                Box::pin(state.directory.set_provider_role(account.id, flow.provider(), &role)).await?;
+            }
+        }
         Ok(role) => {
             change.values = Box::pin(change_role(&state, &account, flow.provider(), &stored, &role)).await?
         }

@@ -7,11 +7,11 @@ use axum::Json;
 use axum::extract::Extension;
 use sterna_gateway_net::http_client::Client;
 use sterna_node_api::{ApiTokenView, Empty, NewApiTokenReply, NewApiTokenView, Page, RoleView, shown_id};
-use sterna_storage_stores::directory::{AdminRole, ApiToken};
+use sterna_storage_stores::directory::{AdminRole, ApiToken, StoredRole};
 use sterna_storage_types::{Address, Timestamp};
 
 use super::account::load_or_404;
-use crate::http::api_token::generate;
+use crate::http::api_token::{as_configured, generate};
 use crate::http::caller::Caller;
 use crate::http::confirmation::Confirmation;
 use crate::http::error::{ApiError, ApiResult};
@@ -60,7 +60,7 @@ pub(in crate::http) async fn create(
     }
     let (token, id) = generate(account.id);
     let created = Timestamp::now();
-    let new = ApiToken {
+    let mut new = ApiToken {
         id,
         name,
         created,
@@ -69,11 +69,13 @@ pub(in crate::http) async fn create(
         domains,
         lacks_mail_access: !mail_access,
         provider: caller.session().and_then(|session| session.single_sign_on.as_ref()?.provider.clone()),
+        limit: None,
     };
     let confirmation = Confirmation { password, code, source: client.peer.ip(), is_setup: false };
     confirmation.check(&state, &caller, &account).await?;
-    let role =
-        new.restrict(state.directory.admin_role_parts(account.id).await?.through(new.provider.as_deref()));
+    let parts = state.directory.admin_role_parts(account.id).await?;
+    let role = new.restrict(state.authenticator.unattended_role(&parts, new.provider.as_deref()));
+    new.limit = Some(StoredRole::from(&role));
     if !caller.covers(&role) {
         return Err(ApiError::forbidden(
             "the token would have the role of your groups: log in at the provider",
@@ -109,6 +111,10 @@ pub(in crate::http) async fn delete(
 
 async fn view(state: &ApiState, token: ApiToken) -> ApiResult<ApiTokenView> {
     let id = shown_id::format(token.id);
+    let limit = match as_configured(state, token.clone()).limit {
+        Some(limit) => Some(RoleView::new(&state.directory, &AdminRole::from(&limit)).await?),
+        None => None,
+    };
     let ApiToken { name, created, expires, is_read_only: read_only, domains, lacks_mail_access, .. } = token;
     let domains = match domains {
         Some(domains) => Some(
@@ -116,5 +122,14 @@ async fn view(state: &ApiState, token: ApiToken) -> ApiResult<ApiTokenView> {
         ),
         None => None,
     };
-    Ok(ApiTokenView { id, name, created, expires, read_only, domains, mail_access: !lacks_mail_access })
+    Ok(ApiTokenView {
+        id,
+        name,
+        created,
+        expires,
+        read_only,
+        domains,
+        mail_access: !lacks_mail_access,
+        limit,
+    })
 }

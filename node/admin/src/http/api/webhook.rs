@@ -1,16 +1,19 @@
 //! Handlers for webhooks. A webhook outside the caller's domains does not exist for that caller.
 
 use axum::Json;
+use axum::extract::Extension;
+use sterna_gateway_net::http_client::Client;
 use sterna_node_api::{
     Empty, NewWebhookReply, NewWebhookView, Page, PageQuery, WebhookChange, WebhookTestView, WebhookView,
     shown_id,
 };
-use sterna_storage_stores::auxiliary::webhooks::{Webhook, WebhookId, WebhookStatus};
-use sterna_storage_stores::directory::DIRECTORY_PAGE_ITEMS;
+use sterna_storage_stores::auxiliary::webhooks::{Ownership, Webhook, WebhookId, WebhookStatus};
+use sterna_storage_stores::directory::{DIRECTORY_PAGE_ITEMS, Tenure};
 use sterna_storage_types::{AccountId, DomainId, DomainName};
 
 use super::account::ADMIN_PAGE_ITEMS;
-use crate::http::caller::Caller;
+use crate::http::caller::{Caller, Proof};
+use crate::http::confirmation::Confirmation;
 use crate::http::entity_tag::{IfMatch, Tagged};
 use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
@@ -62,9 +65,10 @@ pub(in crate::http) async fn list(
 pub(in crate::http) async fn create(
     state: Context,
     caller: Caller,
+    Extension(client): Extension<Client>,
     given: ApiJson<NewWebhookView>,
 ) -> ApiResult<Naming<Created<NewWebhookReply>>> {
-    let NewWebhookView { url, domain, description, events } = given.0;
+    let NewWebhookView { url, domain, description, events, password, code } = given.0;
     let domain = match &domain {
         Some(name) => {
             caller.check_domain(&state, name).await.in_field("domain")?;
@@ -76,8 +80,16 @@ pub(in crate::http) async fn create(
     check_description(&description)?;
     let events = checked_events(events.unwrap_or_else(|| vec!["audit".into(), "trace".into()]))?;
     check_url(&state, domain, &url).await?;
+    match caller.signed_in() {
+        Some(signed_in) if password.is_some() && caller.session().is_some() => {
+            let confirmation = Confirmation { password, code, source: client.peer.ip(), is_setup: false };
+            confirmation.check(&state, &caller, &signed_in.account).await?;
+        }
+        _ => caller.check_confirmed(&state)?,
+    }
     let mut webhook = Webhook::new(domain, url, description, events);
     webhook.owner = owner(&caller);
+    webhook.ownership = ownership(&state, &caller, domain).await?;
     let secret = secret_text(&state.webhooks.store.create(&webhook).await?);
     let webhook = view(&state, webhook).await?;
     tracing::info!(webhook = webhook.id, "webhook created");
@@ -107,13 +119,20 @@ pub(in crate::http) async fn update(
     if let Some(url) = &url {
         check_url(&state, id.domain(), url).await?;
     }
+    let takes_over = url.is_some() || paused == Some(false);
+    let mut taken = None;
+    if takes_over {
+        caller.check_confirmed(&state)?;
+        taken = ownership(&state, &caller, id.domain()).await?;
+    }
     let apply = |webhook: &mut Webhook| {
         webhook.url = url.as_ref().unwrap_or(&webhook.url).clone();
         webhook.description = description.as_ref().unwrap_or(&webhook.description).clone();
         webhook.events = events.as_ref().unwrap_or(&webhook.events).clone();
         webhook.is_paused = paused.unwrap_or(webhook.is_paused);
-        if url.is_some() || paused == Some(false) {
+        if takes_over {
             webhook.owner = owner(&caller);
+            webhook.ownership.clone_from(&taken);
         }
     };
     let stored = state.webhooks.store.update_if(id, &if_match.0, apply).await?;
@@ -191,6 +210,28 @@ async fn view(state: &ApiState, webhook: Webhook) -> ApiResult<WebhookView> {
 
 fn owner(caller: &Caller) -> Option<AccountId> {
     caller.signed_in().map(|signed_in| signed_in.account.id)
+}
+
+/// Returns the rights with which the caller takes a webhook of `domain`; `None` for the admin token.
+async fn ownership(
+    state: &ApiState,
+    caller: &Caller,
+    domain: Option<DomainId>,
+) -> ApiResult<Option<Ownership>> {
+    let Some(signed_in) = caller.signed_in() else { return Ok(None) };
+    let grant = state.directory.admin_role_parts(signed_in.account.id).await?.grant(domain);
+    let grant = grant.ok_or_else(|| ApiError::forbidden("this needs more rights than your account has"))?;
+    // The account was read after the session. So it may be of the tenure after a revocation of that session.
+    if caller.was_logged_out(state).await? {
+        return Err(ApiError::unauthorized());
+    }
+    let (provider, token) = match &signed_in.proof {
+        Proof::Password { session, .. } => {
+            (session.single_sign_on.as_ref().and_then(|login| login.provider.clone()), None)
+        }
+        Proof::Token { id, provider, .. } => (provider.clone(), Some(*id)),
+    };
+    Ok(Some(Ownership { tenure: Tenure::of(&signed_in.account), grant, provider, token }))
 }
 
 fn objects(webhook: &WebhookView) -> AuditObjects {

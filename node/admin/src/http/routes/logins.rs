@@ -14,6 +14,13 @@ pub(super) fn sessions() -> Section {
             .urgent()
             .unrecorded()
             .errors("400 if the request uses a token instead of a session; the token stays valid."),
+        post("/session/confirmation", Everyone, Free, "Confirms the session", session::confirm)
+            .unrecorded()
+            .details(
+                "For five minutes the session may then make the changes that otherwise get 403 with the kind \
+                 `confirmation_needed`, and create credentials without `password`.",
+            )
+            .errors("400 if the request uses a token; 403 for a wrong password or code."),
         post("/accounts/{address}/login-link", Own, ForOthers, "Creates a login link", login_link::create)
             .details("The link opens one session within ten minutes, without password and second factor.")
             .errors("400 unless the request has the admin token."),
@@ -65,8 +72,8 @@ pub(super) fn api_tokens() -> Section {
         )
         .urgent(),
     ];
-    let introduction =
-        "A token stops working while its account is disabled, but not when the password changes.";
+    let introduction = "A token stops working while its account is disabled, but not when the password changes. \
+         It never gains a right.";
     Section { title: "Tokens", introduction, routes }
 }
 
@@ -149,8 +156,8 @@ pub(super) fn devices() -> Section {
         )
         .urgent()
         .details(
-            "Also deletes the temporary password, ends all sessions except the caller's, and \
-             disconnects all mail programs. After a theft, change the password first.",
+            "Also deletes the temporary password, ends the account's webhooks, its scheduled messages and all \
+             sessions except the caller's, and disconnects all mail programs. After a theft, change the password first.",
         ),
         get(
             "/accounts/{address}/identity",

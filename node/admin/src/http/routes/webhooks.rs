@@ -9,7 +9,7 @@ pub(super) fn webhooks() -> Section {
     let routes = vec![
         get("/webhooks", Admins, Free, "Lists webhooks", webhook::list),
         post("/webhooks", Admins, Free, "Creates a webhook", webhook::create)
-            .details("Only this response has the secret.")
+            .details("Only this response has the secret. A webhook that a token creates ends with that token.")
             .errors("400 if the URL leads to a private address; 413 above 10 webhooks of a domain or of the server."),
         get("/webhooks/{id}", Admins, Free, "Shows a webhook", webhook::show),
         patch("/webhooks/{id}", Admins, Free, "Changes a webhook", webhook::update)

@@ -165,6 +165,8 @@ impl Server {
             scim_trusted_names: Vec::new(),
             password_characters: 12,
             console_passwords: true,
+            confirm_changes: true,
+            tokens_gain_rights: false,
             token: Secret::new(TOKEN.to_owned()),
         });
         let address = "127.0.0.1:0".parse().expect("address");

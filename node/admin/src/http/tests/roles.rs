@@ -50,8 +50,23 @@ impl Server {
         Session { cookie, csrf: body["csrf_token"].as_str().expect("text").to_owned() }
     }
 
-    /// Sends a request as a browser does.
+    /// Sends a request as the console does: if the server asks for it, confirms the session and repeats the request.
     pub(super) async fn call_as(
+        &self,
+        session: &Session,
+        method: Method,
+        path: &str,
+        body: Value,
+    ) -> (StatusCode, Value) {
+        let answer = self.call_once(session, method.clone(), path, body.clone()).await;
+        if answer.1["error"]["kind"] != "confirmation_needed" {
+            return answer;
+        }
+        self.call_once(session, Method::POST, "/session/confirmation", json!({ "password": PASSWORD })).await;
+        self.call_once(session, method, path, body).await
+    }
+
+    async fn call_once(
         &self,
         session: &Session,
         method: Method,
@@ -73,6 +88,7 @@ impl Server {
 const OWN: &[&str] = &[
     "GET /session",
     "DELETE /session",
+    "POST /session/confirmation",
     "GET /accounts/{address}",
     "GET /accounts/{address}/aliases",
     "GET /accounts/{address}/personal-aliases",
@@ -403,6 +419,7 @@ async fn expired_token_is_refused() {
             domains: None,
             lacks_mail_access: false,
             provider: None,
+            limit: None,
         };
         server.state.directory.put_api_token(root.id, &token).await.expect("stored");
         assert_eq!(server.raw(Method::GET, "/v1/settings", Some(&text), String::new()).await.0, expected);

@@ -13,5 +13,5 @@ mod tests;
 pub use backlog::{Attempt, EventsOfEntry, NewEvent, WaitingEvent};
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub use records::CHECKS;
-pub use records::{DeliveryState, Webhook, WebhookId};
+pub use records::{DeliveryState, Ownership, Webhook, WebhookId};
 pub use store::{WebhookStatus, WebhookStore};

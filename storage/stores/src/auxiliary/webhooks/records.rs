@@ -6,7 +6,7 @@ use sterna_storage_kv::fuzzing::{Check, record};
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, DomainId, Timestamp};
 
-use crate::directory::{Revised, revision_of};
+use crate::directory::{Revised, Tenure, revision_of};
 
 /// Fuzz checks of the stored forms. The order is part of the fuzz corpus, so only append.
 #[cfg(any(test, fuzzing, feature = "testing"))]
@@ -49,6 +49,23 @@ pub struct Webhook {
     /// The administrator whose role allows its events to be sent; `None` for the admin token.
     #[serde(default)]
     pub owner: Option<AccountId>,
+    /// How the owner came to own it; `None` without an owner, or if an earlier release has stored it.
+    #[serde(default)]
+    pub ownership: Option<Ownership>,
+}
+
+/// The rights with which an account has taken a webhook. The webhook ends with them. This struct is stored inside a
+/// record, so its fields must not change.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Ownership {
+    /// The account's tenure.
+    pub tenure: Tenure,
+    /// Id of the account's right to the webhook's events; see `RoleParts::grant`.
+    pub grant: u64,
+    /// Id of the identity provider whose role the request had.
+    pub provider: Option<String>,
+    /// Id of the API token that has made the request.
+    pub token: Option<[u8; 16]>,
 }
 
 impl Webhook {
@@ -64,6 +81,7 @@ impl Webhook {
             created: Timestamp::now(),
             sealed_secret: Vec::new(),
             owner: None,
+            ownership: None,
         }
     }
 

@@ -21,6 +21,7 @@ fn session(number: u8, created: i64) -> WebSession {
         source: Some([192, 0, 2, number].into()),
         client: "Browser".into(),
         single_sign_on: None,
+        confirmed: None,
         login: None,
     }
 }
