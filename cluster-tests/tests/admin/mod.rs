@@ -17,6 +17,7 @@ mod openapi;
 mod quarantine;
 mod readme;
 mod recall;
+mod restored_access;
 mod scim;
 mod set_up;
 mod statistics;

@@ -106,8 +106,20 @@ pub struct RestoredView {
     pub at: i64,
     /// Whether the account had been deleted and the restore created it again.
     pub account_created: bool,
+    /// Whether that account is suspended.
+    #[serde(default)]
+    pub account_suspended: bool,
+    /// Whether that account has no password, because the one in the backup was changed or removed since.
+    #[serde(default)]
+    pub password_removed: bool,
+    /// Whether its mail filter is inactive, because it may forward mail and was changed since the backup.
+    #[serde(default)]
+    pub script_inactive: bool,
     /// Messages restored.
     pub restored: u64,
+    /// Messages that were left out because they were recalled.
+    #[serde(default)]
+    pub recalled: u64,
     /// The mailboxes.
     pub mailboxes: Vec<RestoredMailboxView>,
 }
@@ -123,4 +135,7 @@ pub struct RestoredMailboxView {
     pub present: u64,
     /// Messages that could not be read from the backup.
     pub unreadable: u64,
+    /// Messages that were left out because they were recalled.
+    #[serde(default)]
+    pub recalled: u64,
 }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use sterna_gateway_delivery::deliver::journal::is_archive_copy;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{BackupSection, Config};
 use sterna_storage_kv::in_background;
@@ -184,7 +185,14 @@ impl BackupService {
         let _restoring = self.0.restoring.lock().await;
         let backup = self.target().await?.open(at).await?;
         let Stores { directory, mail, bodies, .. } = &self.0.stores;
-        let restore = AccountRestore { backup: &backup, directory, mail, bodies, progress };
+        let restore = AccountRestore {
+            backup: &backup,
+            directory,
+            mail,
+            bodies,
+            is_archived: is_archive_copy,
+            progress,
+        };
         let totals = restore.run(&wish).await?;
         let messages: u64 = totals.folders.iter().map(|folder| folder.restored).sum();
         tracing::info!(account = %wish.address, messages, "restored from a backup");

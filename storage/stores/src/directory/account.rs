@@ -10,7 +10,6 @@ use super::change_log::{self, CacheKey};
 use super::domain::domain_in;
 use super::model::{Account, MailGroup, Page, ScramKeys};
 use super::records::{AccountRecord, AddressRecord};
-use super::second_factor::SecondFactor;
 use super::store::{DIRECTORY_IDS_TAKEN, DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
 use super::{keys, revocation};
 
@@ -110,42 +109,12 @@ impl Directory {
         F: Future<Output = Result<()>> + Send,
     {
         let account = self.prepare_account(new, init_mailboxes).await?;
-        self.store_account(&account, None, false).await
-    }
-
-    /// Like [`Directory::create_account`], with the password, settings and second factor of the deleted
-    /// account `old`. One transaction writes them all, so an interruption cannot leave the new account
-    /// without a restriction that `old` had. The restore counts as unfinished until
-    /// [`Self::finish_restore`] is called.
-    pub async fn recreate_account<F>(
-        &self,
-        old: &Account,
-        factor: Option<&SecondFactor>,
-        init_mailboxes: impl Fn(AccountId, DomainId) -> F + Send,
-    ) -> Result<Arc<Account>>
-    where
-        F: Future<Output = Result<()>> + Send,
-    {
-        let new = NewAccount {
-            address: old.address.clone(),
-            name: old.name.clone(),
-            password_hash: old.password_hash.clone(),
-            quota_octets: old.quota_octets,
-            forward: old.forward.clone(),
-            shared: old.shared,
-            scram: Vec::new(),
-            enabled: true,
-        };
-        let mut account = self.prepare_account(new, init_mailboxes).await?;
-        account.enabled = old.enabled;
-        account.has_left = old.has_left;
-        account.is_forward_paused = old.is_forward_paused;
-        account.keep_copy = old.keep_copy;
-        account.recipients_per_day = old.recipients_per_day;
-        account.second_factor = old.second_factor;
-        account.identity.clone_from(&old.identity);
-        account.login_networks.clone_from(&old.login_networks);
-        self.store_account(&account, factor, true).await
+        self.change(async |tx| {
+            let [address, record] = insert_account(tx, &account).await?;
+            change_log::append(tx, vec![address, record, CacheKey::Members(account.domain)]).await
+        })
+        .await?;
+        self.account(account.id).await?.ok_or_else(|| missing(&account.address))
     }
 
     /// Returns whether a restore has created the account, but has yet to add its scripts and aliases.
@@ -163,7 +132,7 @@ impl Directory {
     }
 
     /// Checks a new account, assigns its id and creates its mailboxes. Does not write the account.
-    async fn prepare_account<F>(
+    pub(super) async fn prepare_account<F>(
         &self,
         new: NewAccount,
         init_mailboxes: impl Fn(AccountId, DomainId) -> F + Send,
@@ -185,29 +154,6 @@ impl Directory {
             tried += 1;
         }
         Ok(account)
-    }
-
-    /// Writes an account that [`Self::prepare_account`] has returned.
-    async fn store_account(
-        &self,
-        account: &Account,
-        factor: Option<&SecondFactor>,
-        is_restored: bool,
-    ) -> Result<Arc<Account>> {
-        let id = account.id;
-        let domain = account.domain;
-        self.change(async |tx| {
-            let [address, record] = insert_account(tx, account).await?;
-            if let Some(factor) = factor {
-                self.shared.put_factor(tx, id, factor)?;
-            }
-            if is_restored {
-                tx.set(keys::unfinished_restore(id), bytes::Bytes::new());
-            }
-            change_log::append(tx, vec![address, record, CacheKey::Members(domain)]).await
-        })
-        .await?;
-        self.account(id).await?.ok_or_else(|| missing(&account.address))
     }
 
     /// Changes an account by calling `update` on it. Changes to the id, domain, address, mail group, creation
@@ -430,6 +376,6 @@ pub fn check_targets(from: &Address, targets: &[Address]) -> Result<()> {
     }
 }
 
-fn missing(address: &Address) -> Error {
+pub(super) fn missing(address: &Address) -> Error {
     Error::NotFound(format!("account {address}").into())
 }

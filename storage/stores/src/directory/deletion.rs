@@ -12,6 +12,7 @@ use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Resu
 use super::account::{held_error, insert_account};
 use super::change_log::{self, CacheKey};
 use super::domain::domain_in;
+use super::last_access::{self, Fate};
 use super::linked::Linked;
 use super::model::{Account, DeletedAccount, Page};
 use super::records::{AccountRecord, DeletedAccountRecord};
@@ -69,6 +70,7 @@ impl Directory {
     pub async fn delete_account(&self, id: AccountId) -> Result<()> {
         self.change(async |tx| {
             let (account, touched) = self.remove_account(tx, id).await?;
+            last_access::record_deletion(tx, &account, Fate::Purged).await?;
             erase(tx, account).await?;
             change_log::append(tx, touched).await
         })
@@ -85,6 +87,7 @@ impl Directory {
             account.revocations += 1;
             revocation::withdraw(&mut account);
             let due = tx.now().await?.plus(ACCOUNT_RETENTION);
+            last_access::record_deletion(tx, &account, Fate::Closed(due)).await?;
             let key = keys::restorable_account(account.domain, &account.address, due, id);
             tx.set(key.clone(), AccountRecord::from(&account).encode());
             tx.set(keys::account_expiry(due, id), key);
@@ -219,6 +222,7 @@ impl Directory {
             let account = take_restorable(tx, key.clone()).await?;
             let account = account.ok_or_else(|| Error::NotFound("deleted account".into()))?;
             let touched = vec![CacheKey::Account(account.id)];
+            last_access::record_purge(tx, &account).await?;
             erase(tx, account).await?;
             change_log::append(tx, touched).await
         })

@@ -14,6 +14,7 @@ use super::former_places::FormerPlace;
 use super::group::GroupRecord;
 use super::group_members::GroupMemberRecord;
 use super::keys;
+use super::last_access::LastAccess;
 use super::link_edits::PendingRename;
 use super::links::Link;
 use super::password_link::PasswordLinkRecord;
@@ -56,7 +57,8 @@ pub const SCIM_CHECKS: &[Check] = &[record::<ScimResource>, record::<Endpoint>];
 pub const ALIAS_CHECKS: &[Check] = &[record::<PersonalAliasRecord>];
 
 /// Fuzz checks for the stored forms of password links, and of what deleted accounts have lost.
-pub const ACCOUNT_CHECKS: &[Check] = &[record::<PasswordLinkRecord>, record::<FormerPlace>];
+pub const ACCOUNT_CHECKS: &[Check] =
+    &[record::<PasswordLinkRecord>, record::<FormerPlace>, record::<LastAccess>];
 
 /// Fuzz check for the stored form of the tasks of DKIM keys.
 pub const DKIM_CHECKS: &[Check] = &[record::<DkimTask>];

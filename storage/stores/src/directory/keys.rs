@@ -44,6 +44,7 @@ const HELD: u8 = b'H';
 const LINK: u8 = b'b';
 const LINK_INDEX: u8 = b'c';
 const UNFINISHED_RESTORE: u8 = b'B';
+const LAST_ACCESS: u8 = b'8';
 const FORMER_ADDRESS: u8 = b'R';
 const PERSONAL_ALIAS: u8 = b'u';
 const OWNED_ALIAS: u8 = b'U';
@@ -462,6 +463,16 @@ pub(super) fn unfinished_restore(account: AccountId) -> Bytes {
     writer(UNFINISHED_RESTORE).u64(account.0).finish()
 }
 
+/// What this account, or the latest one that was restored from it, could do when it was deleted.
+pub(super) fn last_access(account: AccountId, created: Timestamp) -> Bytes {
+    writer(LAST_ACCESS).u8(0).u64(account.0).u64(created.as_millis().cast_unsigned()).finish()
+}
+
+/// For an account that a restore has created: the [`last_access`] key of the original.
+pub(super) fn restored_from(account: AccountId, created: Timestamp) -> Bytes {
+    writer(LAST_ACCESS).u8(1).u64(account.0).u64(created.as_millis().cast_unsigned()).finish()
+}
+
 /// An address that an account had before a rename. The value is non-empty while groups may still contain the
 /// old address, and becomes empty once the new address has replaced it in all groups.
 pub(super) fn former_address(account: AccountId, old: &Address, new: &Address) -> Bytes {
@@ -487,6 +498,13 @@ pub(super) fn personal_aliases(domain: DomainId) -> KeyRange {
 /// Entry in the index of personal aliases by owner.
 pub(super) fn owned_alias(owner: AccountId, address: &Address) -> Bytes {
     writer(OWNED_ALIAS).u64(owner.0).text(&folded(address.local_part())).finish()
+}
+
+/// Reads the case-folded local part from an [`owned_alias`] key.
+pub(super) fn read_owned_alias(key: &[u8]) -> Result<String> {
+    let mut reader = reader(key, OWNED_ALIAS)?;
+    reader.u64()?;
+    reader.text()
 }
 
 /// The index entries for all personal aliases of an account.

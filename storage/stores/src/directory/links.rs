@@ -206,6 +206,19 @@ pub(super) async fn suspend_if_inactive(tx: &mut Transaction, account: &mut Acco
     Ok(())
 }
 
+/// Returns whether the entry that an account follows, or has followed last, is disabled or gone.
+pub(super) async fn is_inactive(tx: &mut Transaction, account: AccountId) -> Result<bool> {
+    Ok(last_link(tx, Linked::Account(account)).await?.is_some_and(|link| !link.is_active))
+}
+
+/// Moves the link of a deleted account to the account that replaces it. Returns whether there was one.
+pub(super) async fn move_link(tx: &mut Transaction, from: AccountId, to: AccountId) -> Result<bool> {
+    let from = Linked::Account(from);
+    let Some(link) = last_link(tx, from).await?.filter(|link| link.object == from) else { return Ok(false) };
+    replace(tx, Some(&link), &Link { object: Linked::Account(to), ..link.clone() }).await?;
+    Ok(true)
+}
+
 /// Deletes the link of an account or group, if it has one.
 pub(super) async fn unlink(tx: &mut Transaction, object: Linked) -> Result<()> {
     match last_link(tx, object).await? {

@@ -7,6 +7,7 @@
 //! - [`Directory`] with its operations on domains, accounts, aliases, personal aliases, groups and recipients
 //!   in relay domains
 //! - deleted accounts, accounts that change their domain, and what the mail store must learn of both
+//! - what a deleted account could do last, and how a restore from a backup follows that
 //! - DKIM keys with their encryption, states and tasks
 //! - the index of domains by shard
 //! - mail filter scripts, and the secret for tokens in mail
@@ -45,6 +46,7 @@ mod group;
 mod group_members;
 mod group_references;
 mod keys;
+mod last_access;
 mod link_edits;
 mod linked;
 mod links;
@@ -58,6 +60,7 @@ mod password_link;
 mod personal_alias;
 mod prefix_search;
 mod records;
+mod recreate;
 mod references;
 mod relay_recipients;
 mod rename;
@@ -98,6 +101,7 @@ pub use group_members::GROUP_MEMBERS_BATCH;
 pub use group_members::{GroupMember, MemberCursor, MemberToken};
 pub use keys::all_of_log as bound_to_engine;
 pub use keys::is_account_key;
+pub use last_access::LastAccess;
 pub use link_edits::{LinkEdit, interim_address};
 pub use linked::{LinkKind, Linked};
 pub use links::{LINK_ID_OCTETS, Link};

@@ -61,10 +61,10 @@ pub enum CodeResult {
 #[derive(Serialize, Deserialize)]
 pub(super) struct SecondFactorRecord {
     secret: Vec<u8>,
-    is_confirmed: bool,
-    last_step: u64,
-    recovery_codes: Vec<[u8; 16]>,
-    created: Timestamp,
+    pub(super) is_confirmed: bool,
+    pub(super) last_step: u64,
+    pub(super) recovery_codes: Vec<[u8; 16]>,
+    pub(super) created: Timestamp,
     /// Number of consecutive wrong codes. `last_failure` is when the last of them was entered, by the store
     /// clock.
     failures: u32,

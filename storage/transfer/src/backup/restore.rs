@@ -1,13 +1,17 @@
 //! Restores an account, a mailbox or single messages into the running installation. Adds what is missing, and
-//! changes nothing that already exists.
+//! changes nothing that already exists. What was taken away since the backup does not return (invariant I13).
 
+use std::collections::HashSet;
 use std::sync::Arc;
 
 use futures::TryStreamExt;
 use sterna_storage_stores::bodies::BodyStore;
-use sterna_storage_stores::directory::{Account, Alias, DIRECTORY_PAGE_ITEMS, Directory, FilterScript};
+use sterna_storage_stores::directory::{
+    Account, Alias, DIRECTORY_PAGE_ITEMS, Directory, FilterScript, LastAccess,
+};
 use sterna_storage_stores::mailstore::{
-    BodyRef, MailStore, Mailbox, MailboxName, MessageMetadata, NewMessage, Quota, SpecialUse,
+    BodyRef, CopyFilter, DeliveredBody, MailStore, Mailbox, MailboxName, MessageMetadata, NewMessage, Quota,
+    SpecialUse,
 };
 use sterna_storage_types::{AccountId, Address, BodyId, DomainId, Error, MailboxId, MailboxKey, Result, Uid};
 
@@ -18,6 +22,9 @@ use super::missing::{CopiesByText, MessageCopy, match_bodies};
 /// Number of octets from the start of a message that a filter receives. These octets contain the header, or
 /// the first part of a very long header.
 const HEADER_OCTETS: u64 = 64 << 10;
+
+/// Words without which a script cannot send mail to others.
+const SENDING_WORDS: [&str; 3] = ["redirect", "notify", "include"];
 
 /// Decides from the first octets of a message whether the message is restored.
 pub type HeaderFilter = Arc<dyn Fn(&[u8]) -> bool + Send + Sync>;
@@ -47,6 +54,8 @@ pub struct RestoredFolder {
     pub present: u64,
     /// Messages that could not be read from the backup.
     pub unreadable: u64,
+    /// Messages that were left out because an administrator has recalled them.
+    pub recalled: u64,
 }
 
 /// Result of a restore.
@@ -54,6 +63,12 @@ pub struct RestoredFolder {
 pub struct RestoreTotals {
     /// Whether the account had been deleted and was created again.
     pub is_account_new: bool,
+    /// Whether that account is suspended.
+    pub is_suspended: bool,
+    /// Whether that account lacks the password of the backup, and no newer one is known.
+    pub is_password_removed: bool,
+    /// Whether its active script is now inactive, because it may send mail and was changed since the backup.
+    pub is_script_inactive: bool,
     /// The result for each mailbox.
     pub folders: Vec<RestoredFolder>,
 }
@@ -68,6 +83,8 @@ pub struct AccountRestore<'a> {
     pub mail: &'a MailStore,
     /// The installation's message bodies.
     pub bodies: &'a BodyStore,
+    /// See [`CopyFilter::is_archived`].
+    pub is_archived: fn(&[u8]) -> bool,
     /// Progress callback. Receives the number of messages that were compared or restored.
     pub progress: &'a (dyn Fn(u64) + Send + Sync),
 }
@@ -88,6 +105,7 @@ enum MessageState {
     Present,
     /// The filter does not accept the message.
     Unwanted,
+    Recalled,
 }
 
 /// Reads and writes the messages of one account.
@@ -99,6 +117,8 @@ struct Messages<'a> {
     old: AccountId,
     account: AccountId,
     domain: DomainId,
+    /// The bodies of the recalls that are still listed.
+    listed_recalls: HashSet<BodyId>,
 }
 
 impl AccountRestore<'_> {
@@ -107,16 +127,21 @@ impl AccountRestore<'_> {
     /// time.
     pub async fn run(&self, selection: &RestoreSelection) -> Result<RestoreTotals> {
         let (old, found) = self.accounts(&selection.address).await?;
-        let is_account_new = found.is_none();
+        let mut totals = RestoreTotals { is_account_new: found.is_none(), ..RestoreTotals::default() };
         let account = match found {
             Some(account) => account,
             None => self.create_account(&old).await?,
         };
+        if totals.is_account_new {
+            totals.is_suspended = !account.enabled;
+            totals.is_password_removed = old.password_hash.is_some() && account.password_hash.is_none();
+        }
         // A backup that was made after the interruption has only the incomplete account.
         if !is_same_account(&old, &account) && self.directory.is_restore_unfinished(account.id).await? {
-            self.restore_scripts(old.id, account.id).await?;
+            let last = self.directory.last_access(&old).await?;
+            totals.is_script_inactive = self.restore_scripts(old.id, account.id, last.as_ref()).await?;
             self.restore_identities(old.id, account.id).await?;
-            self.restore_aliases(&old, &account).await?;
+            self.restore_aliases(&old, &account, last.as_ref()).await?;
             self.directory.finish_restore(account.id).await?;
         }
         let present = self.mail.mailboxes(account.id).await?;
@@ -128,9 +153,9 @@ impl AccountRestore<'_> {
             old: old.id,
             account: account.id,
             domain: account.domain,
+            listed_recalls: self.mail.listed_recalls(account.domain).await?,
         };
         let (missing, mut by_text) = messages.compare(&folders).await?;
-        let mut totals = RestoreTotals { is_account_new, folders: Vec::new() };
         for (number, folder) in folders.into_iter().enumerate() {
             if !selection.includes(&folder.old.name) {
                 continue;
@@ -158,7 +183,10 @@ impl AccountRestore<'_> {
         }
         let old = self.backup.directory.account_by_address(address).await?;
         let old = old.ok_or_else(|| Error::NotFound(format!("account {address} in the backup").into()))?;
-        let renamed = same_in(self.directory, &old).await?;
+        let renamed = match same_in(self.directory, &old).await? {
+            None => self.directory.successor(&old).await?,
+            renamed => renamed,
+        };
         Ok((old, renamed.or(present)))
     }
 
@@ -201,8 +229,19 @@ impl AccountRestore<'_> {
     }
 
     /// Adds the scripts that the account lacks. Keeps the scripts that the user has written or activated
-    /// since an interrupted restore.
-    async fn restore_scripts(&self, old: AccountId, account: AccountId) -> Result<()> {
+    /// since an interrupted restore. Returns whether the active script was left inactive, since it may send mail to
+    /// an address that the account has removed after the backup.
+    async fn restore_scripts(
+        &self,
+        old: AccountId,
+        account: AccountId,
+        last: Option<&LastAccess>,
+    ) -> Result<bool> {
+        let is_unchanged = match last {
+            Some(last) => last.had_scripts(&self.backup.directory, old).await?,
+            None => false,
+        };
+        let mut is_left_inactive = false;
         let has_active = self.directory.scripts(account).await?.iter().any(|script| script.is_active);
         for entry in self.backup.directory.scripts(old).await? {
             let Some(text) = self.backup.directory.script(old, &entry.name).await? else { continue };
@@ -217,10 +256,14 @@ impl AccountRestore<'_> {
                 },
             }
             if entry.is_active && !has_active {
-                self.directory.activate_script(account, Some(&script.name)).await?;
+                let text = script.text.to_ascii_lowercase();
+                is_left_inactive = !is_unchanged && SENDING_WORDS.iter().any(|word| text.contains(word));
+                if !is_left_inactive {
+                    self.directory.activate_script(account, Some(&script.name)).await?;
+                }
             }
         }
-        Ok(())
+        Ok(is_left_inactive)
     }
 
     /// Adds the identities that the account lacks, with their signatures.
@@ -239,10 +282,18 @@ impl AccountRestore<'_> {
         Ok(())
     }
 
-    /// Adds the personal and ordinary aliases that the account lacks.
-    async fn restore_aliases(&self, old: &Account, account: &Account) -> Result<()> {
+    /// Adds the personal and ordinary aliases that the account lacks, and still had at its deletion.
+    async fn restore_aliases(
+        &self,
+        old: &Account,
+        account: &Account,
+        last: Option<&LastAccess>,
+    ) -> Result<()> {
         let personal = self.backup.directory.personal_aliases(old.id).await?;
         for alias in &personal {
+            if last.is_some_and(|last| !last.had_personal_alias(&alias.address)) {
+                continue;
+            }
             self.directory.release_alias_of_deleted(account.domain, &alias.address).await?;
             // Creating the alias can fail, for example because the domain's limit for personal aliases was
             // lowered after the backup. The alias is then skipped. An alias that has expired is created
@@ -254,6 +305,7 @@ impl AccountRestore<'_> {
         }
         let mut ordinary = self.aliases_of(&old.address).await?;
         ordinary.retain(|alias| personal.iter().all(|own| own.address != alias.address));
+        ordinary.retain(|alias| last.is_none_or(|last| last.had_alias(alias)));
         for alias in ordinary {
             match self.directory.create_alias(&alias).await {
                 Err(Error::Exists(_)) => {}
@@ -351,6 +403,7 @@ impl Messages<'_> {
             restored: 0,
             present: if self.selection.filter.is_none() { u64::from(all) - missing.len() as u64 } else { 0 },
             unreadable: 0,
+            recalled: 0,
         };
         (self.restore.progress)(result.present);
         if self.selection.filter.is_none() {
@@ -367,6 +420,10 @@ impl Messages<'_> {
                     continue;
                 }
                 Ok(MessageState::Unwanted) => continue,
+                Ok(MessageState::Recalled) => {
+                    result.recalled += 1;
+                    continue;
+                }
                 Err(error) if is_damage(&error) => {
                     tracing::error!(mailbox = %folder.old.name, uid = %copy.uid, %error, "message cannot be read in the backup");
                     result.unreadable += 1;
@@ -410,7 +467,31 @@ impl Messages<'_> {
         Ok(filter(&message.read_all(0..HEADER_OCTETS).await?))
     }
 
-    /// Checks whether the filter accepts a message, and whether an earlier restore has already added a
+    async fn is_recalled(&self, record: &MessageMetadata) -> Result<bool> {
+        let AccountRestore { backup, mail, is_archived, .. } = self.restore;
+        let is_recalled = self.listed_recalls.contains(&record.body)
+            || !mail.recalled_among(&[record.body]).await?.is_empty();
+        Ok(is_recalled && !is_archived(&backup.mail.local_header(record).await?))
+    }
+
+    /// Recalls the added messages that a concurrent recall has missed. Each pair is a body in the backup, and the
+    /// body of the restored message.
+    async fn follow_recalls(&self, bodies: &[(BodyId, BodyId)]) -> Result<()> {
+        let mail = self.restore.mail;
+        let old: Vec<BodyId> = bodies.iter().map(|(old, _)| *old).collect();
+        let recalled = mail.recalled_among(&old).await?;
+        let account = self.account;
+        let has_account = move |other: AccountId, _: DomainId| other == account;
+        let filter = CopyFilter { has_account: &has_account, is_archived: self.restore.is_archived };
+        for (old, new) in bodies {
+            if recalled.contains(old) {
+                Box::pin(mail.recall(DeliveredBody { domain: self.domain, body: *new }, filter)).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Checks whether the filter accepts a message, whether it is recalled, and whether an earlier restore has already added a
     /// message with the same text to the account.
     async fn message_state(
         &self,
@@ -420,6 +501,9 @@ impl Messages<'_> {
     ) -> Result<MessageState> {
         if !self.is_wanted(record).await? {
             return Ok(MessageState::Unwanted);
+        }
+        if self.is_recalled(record).await? {
+            return Ok(MessageState::Recalled);
         }
         let candidates = by_text.candidates(copy);
         if candidates.is_empty() {
@@ -446,10 +530,14 @@ impl Messages<'_> {
         let mut may_share = true;
         loop {
             let mut messages = Vec::with_capacity(records.len());
+            let mut bodies = Vec::with_capacity(records.len());
             let mut unreadable = 0;
             for record in records {
                 match self.message(record, may_share).await {
-                    Ok(message) => messages.push(message),
+                    Ok(message) => {
+                        bodies.push((record.body, message.body.id()));
+                        messages.push(message);
+                    }
                     Err(error) if is_damage(&error) => {
                         tracing::error!(uid = %record.uid, %error, "message cannot be read in the backup");
                         unreadable += 1;
@@ -457,6 +545,9 @@ impl Messages<'_> {
                     Err(error) => return Err(error),
                 }
             }
+            // A later recall finds the new bodies through the old ones.
+            let copied: Vec<_> = bodies.iter().copied().filter(|(old, new)| old != new).collect();
+            self.restore.mail.record_resealed(&copied, self.domain).await?;
             let restored = messages.len() as u64;
             match self.restore.mail.append(self.account, mailbox, messages, Quota::default()).await {
                 // A message was to share a body of the installation, but that body was deleted before the
@@ -466,7 +557,7 @@ impl Messages<'_> {
                     appended?;
                     result.restored += restored;
                     result.unreadable += unreadable;
-                    return Ok(());
+                    return self.follow_recalls(&bodies).await;
                 }
             }
         }

@@ -140,7 +140,14 @@ impl Installation {
         let directory = &self.directory;
         let mail = &self.mail;
         let bodies = &self.bodies;
-        let restore = AccountRestore { backup: &backup, directory, mail, bodies, progress: &|_| {} };
+        let restore = AccountRestore {
+            backup: &backup,
+            directory,
+            mail,
+            bodies,
+            is_archived: |_| false,
+            progress: &|_| {},
+        };
         restore.run(&selection).await.expect("restored")
     }
 
@@ -596,4 +603,51 @@ async fn backup_reads_only_changes_and_misses_none() {
         let backup = home.target.open(None).await.expect("opens");
         assert!(free_pairs(&backup.databases.mail).await == expected, "round {round}");
     }
+}
+
+#[tokio::test]
+async fn purged_account_regains_no_second_factor_code() {
+    let home = Installation::new().await;
+    let directory = home.directory.clone().with_cluster_key(Secret::new(KEY));
+    let enroll = async |account: AccountId| {
+        directory.start_second_factor(account, &Secret::new(vec![1; 20])).await.expect("started");
+        directory.confirm_second_factor(account, 5, &[[2; 16], [3; 16]], None).await.expect("confirmed");
+    };
+    let (ann, _) = home.account("ann@a.example").await;
+    let (bob, _) = home.account("bob@a.example").await;
+    enroll(ann).await;
+    let backup = home.back_up().await;
+    let used = sterna_storage_stores::directory::CodeMatch::Recovery([2; 16]);
+    directory.use_second_factor(ann, move |_| Some(used)).await.expect("used");
+    enroll(bob).await;
+    for account in [ann, bob] {
+        directory.delete_account(account).await.expect("deleted");
+    }
+
+    assert!(!home.restore(backup.at, selection("ann@a.example")).await.is_suspended);
+    let ann = directory.account_by_address(&address("ann@a.example")).await.expect("reads").expect("exists");
+    let factor = directory.second_factor(ann.id).await.expect("reads").expect("restored");
+    assert_eq!(factor.recovery_codes, [[3; 16]]);
+    let totals = home.restore(backup.at, selection("bob@a.example")).await;
+    assert!(totals.is_suspended, "the backup lacks the factor, and the password alone must not suffice");
+}
+
+#[tokio::test]
+async fn recall_outlasts_its_listing() {
+    use sterna_storage_stores::mailstore::{CopyFilter, DeliveredBody};
+
+    let home = Installation::new().await;
+    let (ann, domain) = home.account("ann@a.example").await;
+    home.append((ann, domain), "INBOX", &texts(2, 30)).await;
+    let backup = home.back_up().await;
+    let inbox = home.mail.mailbox(ann, &named("INBOX")).await.expect("exists").id;
+    let body = home.mail.record(ann, inbox, Uid::MIN).await.expect("exists").body;
+    let filter = CopyFilter { has_account: &|_, _| true, is_archived: |_| false };
+    home.mail.recall(DeliveredBody { domain, body }, filter).await.expect("recalled");
+    let next_year = Timestamp::now().plus(Duration::from_secs(400 * 24 * 60 * 60));
+    home.mail.run_due_tasks(next_year).await.expect("purged");
+    home.mail.delete_expired_arrivals(next_year).await.expect("expired");
+
+    let totals = home.restore(backup.at, selection("ann@a.example")).await;
+    assert_eq!((restored(&totals), totals.folders.iter().map(|folder| folder.recalled).sum::<u64>()), (0, 1));
 }

@@ -165,11 +165,16 @@ fn restored(at: Timestamp, totals: RestoreTotals) -> RestoredView {
         restored: folder.restored,
         present: folder.present,
         unreadable: folder.unreadable,
+        recalled: folder.recalled,
     });
     let mailboxes: Vec<_> = mailboxes.collect();
     RestoredView {
         at: at.as_millis(),
         account_created: totals.is_account_new,
+        account_suspended: totals.is_suspended,
+        password_removed: totals.is_password_removed,
+        script_inactive: totals.is_script_inactive,
+        recalled: mailboxes.iter().map(|mailbox| mailbox.recalled).sum(),
         restored: mailboxes.iter().map(|mailbox| mailbox.restored).sum(),
         mailboxes,
     }

@@ -13,5 +13,5 @@ mod suspensions;
 pub(super) use model::Endpoint;
 pub use model::{ScimId, ScimKind, ScimResource};
 pub use store::ScimStore;
-pub(super) use store::erase_user_of;
+pub(super) use store::{erase_user_of, move_user};
 pub use suspensions::HeldSuspensions;

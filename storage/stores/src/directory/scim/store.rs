@@ -134,6 +134,23 @@ pub(in crate::directory) async fn erase_user_of(tx: &mut Transaction, account: A
     }
 }
 
+/// Gives the user of a deleted account the account that replaces it, so that the user outlasts the purge.
+pub(in crate::directory) async fn move_user(
+    tx: &mut Transaction,
+    from: AccountId,
+    to: AccountId,
+) -> Result<()> {
+    let Some(value) = tx.get(&keys::scim_user_of(from)).await? else { return Ok(()) };
+    let layout = Layout(DomainId(number(&value, 0)?));
+    let user = resource_in(tx, layout, ScimKind::User, last_id(&value)?).await?;
+    if let Some(user) = user.filter(|user| user.account == Some(from.0)) {
+        let moved = ScimResource { account: Some(to.0), ..user.next_revision() };
+        tx.set(layout.resource(ScimKind::User, moved.id), moved.encode());
+        tx.set(keys::scim_user_of(to), value);
+    }
+    Ok(())
+}
+
 /// Fails if the domain has been deleted, or if a node would leave the keys behind when it deletes the domain.
 pub(super) async fn check_writable(tx: &mut Transaction, layout: Layout) -> Result<()> {
     if !tx.may_write(DataFormat::SCIM) {

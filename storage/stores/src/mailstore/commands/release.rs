@@ -45,6 +45,9 @@ impl MailStore {
         filter: CopyFilter<'_>,
         releaser: &dyn Releaser,
     ) -> Result<CopyCounts> {
+        if kind == WithheldKind::Recalled {
+            self.mark_recalled(body.body, false).await?;
+        }
         let release = |batch| self.release_batch(batch, kind, releaser).boxed();
         self.change_copies(body, Owner::EXPUNGED, filter, &release).await
     }

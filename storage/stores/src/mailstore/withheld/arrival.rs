@@ -127,11 +127,7 @@ impl MailStore {
     }
 
     /// Records that bodies (old, new) were encrypted again for a copy in `domain`.
-    pub(in crate::mailstore) async fn record_resealed(
-        &self,
-        bodies: &[(BodyId, BodyId)],
-        domain: DomainId,
-    ) -> Result<()> {
+    pub async fn record_resealed(&self, bodies: &[(BodyId, BodyId)], domain: DomainId) -> Result<()> {
         let oldest = Timestamp::now().minus(RECALL_WINDOW + FOLLOWED_DELAY);
         let recent = bodies.iter().filter(|(old, _)| old.time() >= oldest);
         let copies: Vec<Bytes> = recent.map(|(old, new)| keys::copy(*old, domain, *new)).collect();

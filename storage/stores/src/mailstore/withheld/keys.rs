@@ -8,6 +8,7 @@ use sterna_storage_types::{BodyId, DomainId, Error, QueueId, Result, Timestamp};
 const BODY: u8 = b'b';
 const COPY: u8 = b'c';
 const EXPIRY: u8 = b'e';
+const RECALLED: u8 = b'r';
 const MESSAGE: u8 = b'w';
 
 fn own(kind: u8) -> KeyWriter {
@@ -48,6 +49,11 @@ pub(super) fn accepted_before(time: Timestamp) -> KeyRange {
 /// Returns the [`copy`] keys of the bodies that were written before `time`.
 pub(super) fn copies_before(time: Timestamp) -> KeyRange {
     KeyRange::new(own(COPY).finish(), own(COPY).fixed(&BodyId::new(time).0).finish())
+}
+
+/// `q r body`: the body was recalled. This key never expires.
+pub(super) fn recalled(body: BodyId) -> Bytes {
+    own(RECALLED).fixed(&body.0).finish()
 }
 
 /// `q w domain kind queue-id`: a message that is withheld in the domain.

@@ -3,11 +3,12 @@
 //! under a legal hold. Copies are found through the references to the message's bodies.
 //!
 //! Reading order: `keys`, `listing` (the withheld messages of a domain), `arrival` (the bodies of a received
-//! message), `copies` (visits all copies), `releaser` (the caller's part in a release).
-//! The operations are `commands::recall` and `commands::release`.
+//! message), `copies` (visits all copies), `releaser` (the caller's part in a release), `recalled` (marks that
+//! outlast a recall). The operations are `commands::recall` and `commands::release`.
 
 pub(in crate::mailstore) mod arrival;
 pub(in crate::mailstore) mod copies;
 mod keys;
 pub(in crate::mailstore) mod listing;
+mod recalled;
 pub(in crate::mailstore) mod releaser;

@@ -144,14 +144,22 @@ function askToRestore(backups, address) {
 }
 
 /** @param {Schema<'RestoredView'>} result */
-function showRestored({ restored, account_created: isCreated, mailboxes }) {
+function showRestored(result) {
+  const { restored, mailboxes } = result;
   /** @type {[string, (mailbox: Schema<'RestoredMailboxView'>) => Child, string?][]} */
   const columns = [
     [t('Folder'), (mailbox) => mailbox.name, 'break'],
     [t('Restored'), (mailbox) => number(mailbox.restored), 'number right'],
     [t('Already there'), (mailbox) => number(mailbox.present), 'number right'],
     [t('Unreadable'), ({ unreadable }) => (unreadable ? badge(number(unreadable), 'bad') : '0'), 'number right'],
+    [t('Recalled'), ({ recalled }) => number(recalled ?? 0), 'number right'],
   ];
-  const content = [isCreated && h('p', {}, t('The account was created again.')), table(columns, mailboxes, t('Restored'))];
+  const content = [
+    result.account_created && h('p', {}, t('The account was created again.')),
+    result.account_suspended && h('p', {}, t('The account is suspended. Before you enable it, check that its user may still use it.')),
+    result.password_removed && h('p', {}, t('The account has no password, because the one in the backup was changed or removed since.')),
+    result.script_inactive && h('p', {}, t('The mail filter is inactive, because it may forward mail and was changed since the backup.')),
+    table(columns, mailboxes, t('Restored')),
+  ];
   dialog({ title: t('Messages restored: {count}', { count: number(restored) }), content });
 }

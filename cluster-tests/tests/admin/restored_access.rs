@@ -1,0 +1,189 @@
+//! What was taken away since a backup does not return with `sterna backup restore --account` (invariant I13).
+
+use std::fs;
+
+use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::line_client::LineClient;
+use sterna_cluster_tests::programs::{run, run_with};
+use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
+use tempfile::TempDir;
+
+use crate::support::incoming::{json, send};
+use crate::support::mail;
+use crate::support::many_accounts::QUICK_LOGINS;
+
+const NEW_PASSWORD: &str = "a newer and longer password";
+
+fn start(accounts: &[&str]) -> (TestServer, TempDir) {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let settings = format!(
+        "{QUICK_LOGINS}[scim]\nmax_suspensions_percent = 100\n\
+         [backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n",
+        folder.path().join("backups")
+    );
+    (TestServer::start_with(accounts, &Options { settings, ..Options::default() }), folder)
+}
+
+fn logs_in(server: &TestServer, account: &str, password: &str) -> bool {
+    let mut wire = LineClient::connect_tls(server.port(Service::Imaps), server.authority());
+    wire.expect("* OK");
+    wire.send_line(&format!("t LOGIN {} \"{password}\"", address(account)));
+    wire.expect_after("t ").pop().expect("a tagged line").starts_with("t OK")
+}
+
+/// Deletes an account, and purges it if its name begins with `purged`.
+fn delete(server: &TestServer, account: &str) {
+    server.cli(&["account", "delete", &address(account), "--yes"]);
+    if account.starts_with("purged") {
+        server.cli(&["account", "purge", &address(account), "--yes"]);
+    }
+}
+
+fn restore(server: &TestServer, account: &str) -> Value {
+    json(server, &["backup", "restore", "--account", &address(account)])
+}
+
+/// Sends a SCIM request that must succeed.
+fn scim(server: &TestServer, method: &str, path: &str, body: &Value) -> Value {
+    let token = ApiCaller::token(server).credentials;
+    let body = body.to_string();
+    let mut wire = LineClient::connect(server.port(Service::Http));
+    let request = format!(
+        "{method} /scim/v2/{DOMAIN}{path} HTTP/1.0\r\nHost: localhost\r\n{token}\
+         Content-Type: application/scim+json\r\nContent-Length: {}\r\n\r\n{body}",
+        body.len()
+    );
+    wire.send(request.as_bytes());
+    let answer = wire.until_closed();
+    assert!(answer.split(' ').nth(1).is_some_and(|status| status.starts_with('2')), "{answer}");
+    serde_json::from_str(&answer[answer.find('{').expect("a body")..]).expect("JSON")
+}
+
+#[test]
+fn leaver_is_restored_suspended() {
+    let names = ["left-before", "left-after", "purged", "stays"];
+    let (server, _folder) = start(&names);
+    let [before, after, purged, stays] = names.map(|name| {
+        let user =
+            json!({ "schemas": ["urn:ietf:params:scim:schemas:core:2.0:User"], "userName": address(name) });
+        format!("/Users/{}", scim(&server, "POST", "/Users", &user)["id"].as_str().expect("an id"))
+    });
+    let leave = |user: &str| {
+        let patch = json!({
+            "schemas": ["urn:ietf:params:scim:api:messages:2.0:PatchOp"],
+            "Operations": [{ "op": "replace", "path": "active", "value": false }],
+        });
+        scim(&server, "PATCH", user, &patch);
+    };
+    server.cli(&["backup", "run"]);
+    leave(&before);
+    leave(&purged);
+    for name in names {
+        delete(&server, name);
+    }
+    leave(&after);
+    for name in names {
+        let restored = restore(&server, name);
+        assert_eq!(logs_in(&server, name, PASSWORD), name == "stays", "{name}");
+        assert_eq!(restored["account_suspended"], name != "stays", "{name}");
+    }
+
+    // The restored account follows the provider, also after the deleted one is gone.
+    server.cli(&["account", "purge", &address("stays"), "--yes"]);
+    leave(&stays);
+    assert!(!logs_in(&server, "stays", PASSWORD));
+}
+
+#[test]
+fn restored_account_regains_nothing_it_lost() {
+    let changed = ["closed", "purged"];
+    let (server, folder) = start(&["closed", "purged", "purged-twice", "purged-same", "bob"]);
+    let script = folder.path().join("script");
+    fs::write(&script, format!("redirect \"{}\";\nkeep;\n", address("bob"))).expect("written");
+    for name in ["closed", "purged", "purged-same"] {
+        let own = address(name);
+        server.cli(&["account", "set", &own, "--forward", &address("bob"), "--keep-copy"]);
+        server.cli(&["sieve", "put", &own, "main", script.to_str().expect("a path"), "--activate"]);
+        server.cli(&["alias", "add", &address(&format!("sales-{name}")), &own]);
+    }
+    server.cli(&["account", "role", &address("purged-same"), "--domains", DOMAIN]);
+    server.cli(&["account", "app-password", &address("purged-same"), "--add", "old-phone"]);
+    server.cli(&["account", "token", &address("purged-same"), "--add", "old-token"]);
+    server.cli(&["account", "share", &address("purged-same"), "--with", &address("bob")]);
+    server.cli(&["backup", "run"]);
+    let api = ApiCaller::token(&server);
+    let shown = |name: &str, part: &str| api.get(&format!("/accounts/{}{part}", address(name)));
+    let has_alias = |name: &str| {
+        run(&mut server.command(&["alias", "show", &address(&format!("sales-{name}"))])).status.success()
+    };
+
+    for name in changed {
+        let own = address(name);
+        let mut change = server.command(&["account", "password", &own, "--password-stdin"]);
+        run_with(&mut change, format!("{NEW_PASSWORD}\n").as_bytes()).succeeded();
+        server.cli(&["account", "set", &own, "--no-forward"]);
+        server.cli(&["sieve", "activate", &own]);
+        server.cli(&["alias", "delete", &address(&format!("sales-{name}"))]);
+        delete(&server, name);
+        let restored = restore(&server, name);
+        assert!(!logs_in(&server, name, PASSWORD), "{name}");
+        assert_eq!(logs_in(&server, name, NEW_PASSWORD), name == "closed");
+        assert_eq!(restored["password_removed"], name == "purged");
+        assert_eq!(restored["script_inactive"], true);
+        assert_eq!(shown(name, "")["forward"], json!([]));
+        assert!(!has_alias(name), "{name}");
+        mail::deliver(&server, name, "for this account alone");
+    }
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(mail::count(&server, "bob"), 0);
+
+    // What a restored account loses counts for the next restore from the same backup.
+    delete(&server, "purged-twice");
+    restore(&server, "purged-twice");
+    assert!(logs_in(&server, "purged-twice", PASSWORD));
+    server.cli(&["account", "set", &address("purged-twice"), "--disable"]);
+    delete(&server, "purged-twice");
+    restore(&server, "purged-twice");
+    assert!(!logs_in(&server, "purged-twice", PASSWORD));
+
+    // An unchanged account gets everything back, except its grants.
+    delete(&server, "purged-same");
+    server.cli(&["alias", "delete", &address("sales-purged-same")]);
+    assert_eq!(restore(&server, "purged-same")["script_inactive"], false);
+    assert!(logs_in(&server, "purged-same", PASSWORD) && has_alias("purged-same"));
+    assert_eq!(shown("purged-same", "")["forward"], json!([address("bob")]));
+    for (command, grant) in [("app-password", "old-phone"), ("token", "old-token"), ("shares", "bob")] {
+        let listed = server.cli(&["account", command, &address("purged-same")]).stdout;
+        assert!(!listed.contains(grant), "{listed}");
+    }
+    let session = ApiCaller::log_in(&server, &address("purged-same"));
+    assert_ne!(session.call("GET", &format!("/accounts/{}", address("bob")), &Value::Null).0, 200);
+}
+
+#[test]
+fn recalled_message_is_not_restored() {
+    let (server, _folder) = start(&["ann", "purged"]);
+    let [ann, purged] = ["ann", "purged"].map(address);
+    let id = send(&server, "it@phish.test", &[&ann, &purged], "Subject: Password\r\n\r\nClick.\r\n");
+    mail::wait_for_empty_queue(&server);
+    mail::deliver(&server, "purged", "harmless");
+    server.cli(&["backup", "run"]);
+    // The recall finds no copy in the account that is gone.
+    delete(&server, "purged");
+    server.cli(&["recall", &id]);
+    for more in [&[][..], &["--into", "Restored"]] {
+        let restored = json(&server, &[&["backup", "restore", "--account", &ann][..], more].concat());
+        assert_eq!([&restored["restored"], &restored["recalled"]], [0, 1], "{more:?}");
+    }
+    assert_eq!(mail::count(&server, "ann"), 0);
+    let restored = restore(&server, "purged");
+    assert_eq!([&restored["restored"], &restored["recalled"]], [1, 1]);
+
+    // Once the recall is undone, the message is restored like any other, and can be recalled again.
+    server.cli(&["recall", "--restore", &id]);
+    let restored = restore(&server, "purged");
+    assert_eq!([&restored["restored"], &restored["recalled"]], [1, 0]);
+    server.cli(&["recall", &id]);
+    assert_eq!(mail::count(&server, "purged"), 1);
+}
