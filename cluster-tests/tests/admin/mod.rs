@@ -21,4 +21,5 @@ mod restored_access;
 mod scim;
 mod set_up;
 mod statistics;
+mod trial_restore;
 mod webhooks;

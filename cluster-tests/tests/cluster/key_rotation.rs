@@ -133,14 +133,14 @@ fn old_backups_open_with_old_and_new_key() {
         ("all", "new.key", &["before", "after"]),
     ] {
         let mut restored = TestServer::prepare(&backups_in(backups));
-        restored.cli(&["backup", "restore", "--all", "--cluster-key", text(&path(key))]);
+        restored.cli(&["backup", "restore", "--all", "--trial", "--cluster-key", text(&path(key))]);
         restored.run();
         deliver_long(&restored, "restored");
         wait_for_subjects(&restored, &[subjects, &["restored"]].concat());
     }
     let thief = TestServer::prepare(&backups_in("all"));
     let refusal = refused(&thief, &["backup", "restore", "--all", "--cluster-key", text(&path("old.key"))]);
-    assert!(refusal.contains("another cluster key"), "{refusal}");
+    assert!(refusal.contains("another cluster key. After a rotation"), "{refusal}");
 }
 
 #[test]

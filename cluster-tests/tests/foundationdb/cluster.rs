@@ -96,7 +96,8 @@ fn backups_are_exact_incremental_and_restorable() {
     let mut restored = empty.node(&options);
     fs::create_dir(restored.data()).expect("created");
     fs::copy(node.data().join("cluster.key"), restored.data().join("cluster.key")).expect("copied");
-    restored.cli(&["backup", "restore", "--all"]);
+    // The original still runs, but neither side makes another backup.
+    restored.cli(&["backup", "restore", "--all", "--ignore-running"]);
     restored.run();
     assert_eq!(mail::messages(&restored, "ann"), mail::messages(&node, "ann"));
     assert_eq!(mail::count(&restored, "bob"), 16_000);

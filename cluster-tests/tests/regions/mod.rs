@@ -9,6 +9,7 @@ mod majority;
 mod merge;
 mod pair;
 mod promotion;
+mod restore;
 mod spam_learning;
 mod switch;
 mod two_regions;

@@ -35,6 +35,7 @@ pub struct MailImports {
     /// The memory that running imports have taken from their common limit.
     pub(crate) common_octets: Arc<AtomicUsize>,
     resolver: GuardedResolver,
+    is_trial: bool,
     running: Running,
 }
 
@@ -64,6 +65,7 @@ impl MailImports {
             counters: SharedCounters::new(database),
             drain,
             resolver,
+            is_trial: config.is_trial,
             common_octets: Arc::default(),
             running: Arc::default(),
         })
@@ -84,6 +86,9 @@ impl MailImports {
     /// Returns the addresses of a server to which an import may connect. An unknown name gives the same error as
     /// a private one.
     pub(crate) async fn addresses(&self, host: &str, port: u16) -> Result<Vec<SocketAddr>, String> {
+        if self.is_trial {
+            return Err("a trial copy contacts no other server".to_owned());
+        }
         let mut addresses = self.resolver.addresses(host).await.unwrap_or_default();
         let listed = &self.settings.private_networks;
         addresses

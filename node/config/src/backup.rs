@@ -25,6 +25,9 @@ section_with_bucket! {
         pub keep_weekly: usize = 8,
         /// Number of months for which the last backup of the month is kept.
         pub keep_monthly: usize = 12,
+        /// Whether the backups are another installation's, as in a trial copy.
+        #[serde(skip)]
+        pub is_read_only: bool = false,
     }
 }
 

@@ -53,6 +53,11 @@ impl LdapSection {
         self.config.clone()
     }
 
+    /// Keeps the directory for logins only.
+    pub(super) fn stop_sync(&mut self) {
+        self.sync = None;
+    }
+
     /// Returns the directory as a source of accounts, if it has a `sync` table.
     pub fn source(&self) -> Option<LdapSource> {
         Some(LdapSource {

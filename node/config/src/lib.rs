@@ -5,7 +5,7 @@
 //! `outbound_route`, `bucket`, `bodies`, `standby`, `failover`, `backup`, `search`, `sharing`, `push`, `reports`,
 //! `dkim`, `doctor`, `ldap`, `sql`, `oidc`, `opentelemetry`, `audit` and `trace` (the modules from `sections` to
 //! `trace` define the sections of the file), `load` (reads a file), `environment` (variables that replace
-//! settings), `validate` (ranges, combinations, warnings), `error`.
+//! settings), `validate` (ranges, combinations, warnings), `trial` (what a trial copy ignores), `error`.
 
 mod acme;
 mod audit;
@@ -48,6 +48,7 @@ pub mod body_storage;
 pub mod cluster_key;
 pub mod data_folder;
 pub mod mail_servers;
+pub mod trial;
 
 pub use acme::{AcmeDnsSection, AcmeDomain, AcmeSection, CertificateName, ChallengeKind};
 pub use audit::AuditSection;

@@ -11,7 +11,7 @@ use super::outbound_route::RouteSection;
 use super::sections::any_address;
 use super::settings::Config;
 use super::sql::SqlSection;
-use super::validate;
+use super::{trial, validate};
 
 impl Config {
     /// Reads and checks a file. Relative paths in it are resolved from the file's folder.
@@ -41,7 +41,8 @@ impl Config {
 
     /// Returns warnings about valid settings that probably are mistakes.
     pub fn warnings(&self) -> Vec<String> {
-        validate::warnings(self).into_iter().chain(validate::short_host_name(self)).collect()
+        let trial = self.is_trial.then(|| trial::NOTICE.to_owned());
+        trial.into_iter().chain(validate::warnings(self)).chain(validate::short_host_name(self)).collect()
     }
 
     /// Adds a listen address for the port on which the certificate authority checks the ACME challenge. Does

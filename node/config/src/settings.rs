@@ -116,6 +116,9 @@ pub struct Config {
     pub backup: BackupSection,
     /// Memory budget and timeouts of all sessions.
     pub limits: LimitsSection,
+    /// Whether this is a trial copy, which must not affect its original or anyone else.
+    #[serde(skip)]
+    pub is_trial: bool,
 }
 
 impl Config {

@@ -15,6 +15,7 @@ mod mailbox_upkeep;
 mod monitoring;
 pub mod node;
 pub(crate) mod open_files;
+mod probes;
 pub mod recovery;
 mod sampling;
 mod services;

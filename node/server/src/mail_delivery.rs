@@ -27,7 +27,9 @@ pub(super) fn mail_filter(config: &Config, context: &NodeContext) -> MailFilter 
 /// Creates the queue worker without starting it. Fails if the resolver or TLS cannot be set up.
 pub(super) fn queue_worker(config: &Config, context: &NodeContext) -> anyhow::Result<Worker> {
     let resolver = Resolver::new(&config.dns.dns_config(&config.outbound))?;
-    let outbound = Outbound::new(resolver.clone(), config.outbound.outbound_config(&config.host_name()))?;
+    let mut settings = config.outbound.outbound_config(&config.host_name());
+    settings.stopped_because = config.is_trial.then_some("a trial copy sends no mail");
+    let outbound = Outbound::new(resolver.clone(), settings)?;
     if config.outbound.dane {
         outbound.follow_tlsa_records(resolver.clone());
         let outbound = outbound.clone();

@@ -43,7 +43,7 @@ use super::context::{NodeContext, SessionResources};
 use super::listeners::{self, BoundListener};
 use super::monitoring::MonitoringPorts;
 use super::services;
-use super::{cleanup, core_dumps, formerly_held, mail_delivery, mailbox_upkeep, recovery, tls_files};
+use super::{cleanup, core_dumps, formerly_held, mail_delivery, mailbox_upkeep, probes, recovery, tls_files};
 use crate::background;
 
 /// A running node.
@@ -491,6 +491,7 @@ impl Workers {
         }
         let syncing = Box::pin(context.sync.clone().run(sharing.shards(Duty::DirectorySync)));
         tasks.spawn(stop.clone().run_until_cancelled_owned(syncing));
+        probes::spawn(config, context, is_backup, tasks, stop);
         if let Some(backups) = &context.backups {
             backups::spawn(backups.clone(), sharing.shards(Duty::Backup), tasks, stop.clone());
         }

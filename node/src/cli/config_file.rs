@@ -5,7 +5,7 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use sterna_node_cluster::ClusterFolder;
-use sterna_node_config::Config;
+use sterna_node_config::{Config, trial};
 
 use super::args::GlobalOptions;
 
@@ -15,12 +15,14 @@ pub(super) const DEFAULT_CONFIG: &str = "/etc/sterna/sterna.toml";
 impl GlobalOptions {
     /// Loads the configuration file, or returns the defaults if there is none.
     pub fn configuration(&self) -> anyhow::Result<Config> {
-        let Some(path) = self.file()? else { return Ok(Config::default()) };
-        if self.names_server_and_token() && is_forbidden(path) {
-            return Ok(Config::default());
-        }
-        let mut config = Config::load(path)?;
-        if ClusterFolder::below(&config.server.data).is_promoted() {
+        let mut config = match self.file()? {
+            Some(path) if !(self.names_server_and_token() && is_forbidden(path)) => Config::load(path)?,
+            _ => Config::default(),
+        };
+        let data = &config.server.data;
+        if trial::is_marked(data).with_context(|| format!("reading {}", data.display()))? {
+            config.confine_to_trial();
+        } else if ClusterFolder::below(&config.server.data).is_promoted() {
             config.use_own_bodies();
         }
         Ok(config)

@@ -2,14 +2,15 @@
 
 use sterna_node_api::client::requests;
 use sterna_node_cluster::rejoin::prepare_return;
-use sterna_node_config::Config;
+use sterna_node_config::{Config, trial};
 use sterna_node_server::recovery::mark_restored;
 use sterna_storage_types::Timestamp;
 
 use super::api_client::connect;
 use super::api_commands::ApiCommands;
 use super::args::{
-    BackupCommand, BodiesCommand, ClusterCommand, Command, GlobalOptions, RegionCommand, SieveCommand,
+    BackupCommand, BodiesCommand, ClusterCommand, Command, DomainCommand, GlobalOptions, RegionCommand,
+    SieveCommand,
 };
 use super::commands::{backup, check, cluster, migrate, recovery, sieve};
 use super::mail_export;
@@ -22,6 +23,9 @@ pub async fn run(options: &GlobalOptions, command: Command) -> anyhow::Result<()
     }
     let config = options.configuration()?;
     let output = Output { json: options.json };
+    if config.is_trial && reaches_beyond_trial(&command) {
+        anyhow::bail!("this command is not available, because {}", trial::NOTICE);
+    }
     match &command {
         Command::Check(arguments) => {
             check::run(options, &config, arguments, &output)?;
@@ -59,6 +63,17 @@ pub async fn run(options: &GlobalOptions, command: Command) -> anyhow::Result<()
         _ => {}
     }
     Box::pin(run_on_server(ApiCommands { client: connect(options, &config)?, output }, config, command)).await
+}
+
+/// Returns whether a command itself changes other machines or buckets, and not through the server.
+fn reaches_beyond_trial(command: &Command) -> bool {
+    matches!(
+        command,
+        Command::Cluster(ClusterCommand::Init | ClusterCommand::Join { .. } | ClusterCommand::Recover { .. })
+            | Command::Domain(DomainCommand::Publish(_))
+            | Command::Region(_)
+            | Command::Migrate(_)
+    )
 }
 
 /// Promotes through the server if it runs, and otherwise in its data folder.

@@ -26,6 +26,8 @@ pub struct OutboundConfig {
     /// Maximum number of recipients in one transaction. Servers must accept at least 100 (RFC 5321
     /// §4.5.3.1.8).
     pub recipients_per_transaction: usize,
+    /// If set, no mail is sent. It stays in the queue, which shows this reason.
+    pub stopped_because: Option<&'static str>,
 }
 
 impl Default for OutboundConfig {
@@ -39,6 +41,7 @@ impl Default for OutboundConfig {
             waiting: 1000,
             replies: Vec::new(),
             recipients_per_transaction: 100,
+            stopped_because: None,
         }
     }
 }

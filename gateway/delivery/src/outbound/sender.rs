@@ -35,6 +35,8 @@ pub(super) const OUTBOUND_GREETING_TIMEOUT: Duration = Duration::from_secs(60);
 /// Time after which a delivery to another server counts as slow. Slow deliveries may use at most half of the
 /// connections.
 const OUTBOUND_SLOW_AFTER: Duration = Duration::from_secs(60);
+/// When a message is looked at again while no mail is sent.
+const STOPPED_RETRY_INTERVAL: Duration = Duration::from_secs(60 * 60);
 
 /// Delivers to other servers. Cheap to clone; clones share connections and host status.
 #[derive(Clone)]
@@ -163,6 +165,12 @@ impl Outbound {
     /// Makes one delivery attempt.
     pub async fn deliver(&self, request: &DeliveryRequest) -> DeliveryResult {
         let inner = &*self.inner;
+        if let Some(reason) = inner.config.stopped_because {
+            return DeliveryResult::Busy {
+                retry_after: STOPPED_RETRY_INTERVAL,
+                reason: Some(reason.to_owned()),
+            };
+        }
         let rule = inner.router.rule(&request.destination);
         let (sender, _permit) = match self.permits(request).await {
             Ok(permits) => permits,

@@ -100,6 +100,9 @@ impl BackupService {
         progress: &(dyn Fn(BackupProgress) + Send + Sync),
     ) -> Result<Option<BackupSummary>> {
         let Inner { stores, node_id, single_node, running, config, .. } = &*self.0;
+        if config.is_read_only {
+            return Err(Error::Invalid("a trial copy makes no backups".into()));
+        }
         let Ok(_running) = running.try_lock() else {
             return Err(Error::Overloaded("a backup is already running on this node".into()));
         };

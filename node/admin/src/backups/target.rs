@@ -9,8 +9,11 @@ use crate::folder_access::SystemUser;
 /// Opens the backup target, without sending a request to a bucket. Fails with `Invalid` if no target is
 /// configured.
 pub async fn open_target(config: &BackupSection, cluster_key: ClusterKey) -> Result<BackupTarget> {
-    match config.location() {
+    let target = match config.location() {
         None => Err(Error::Invalid("no place for backups is configured: set backup.store".into())),
+        Some(BackupLocation::Folder(path)) if config.is_read_only => {
+            BackupTarget::existing_folder(&path, cluster_key).await
+        }
         Some(BackupLocation::Folder(path)) => match BackupTarget::folder(&path, cluster_key).await {
             Err(error) => Err(with_cause(config, error).await),
             opened => opened,
@@ -22,7 +25,8 @@ pub async fn open_target(config: &BackupSection, cluster_key: ClusterKey) -> Res
                 error => error,
             })
         }
-    }
+    }?;
+    Ok(if config.is_read_only { target.read_only() } else { target })
 }
 
 /// Replaces the error by one that names the folder and the user, if the folder for backups is not writable.

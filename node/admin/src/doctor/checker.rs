@@ -47,6 +47,7 @@ pub struct CheckSettings {
     time_server: Option<SocketAddr>,
     authority: Option<PathBuf>,
     data: PathBuf,
+    is_trial: bool,
     /// `None` if this node reads no documents.
     converter: Option<DocumentConverter>,
 }
@@ -70,6 +71,7 @@ impl CheckSettings {
             time_server: config.doctor.time_server,
             authority: config.doctor.authority.clone(),
             data: config.server.data.clone(),
+            is_trial: config.is_trial,
             converter: config.search.document_converter().filter(|_| config.search.index),
         }
     }
@@ -105,6 +107,10 @@ impl Checker {
         let records = records.await;
         findings.extend(records.into_iter().flatten());
         findings.extend(issuers);
+        findings.extend(settings.is_trial.then(|| {
+            let text = text!("this is a trial copy from a backup: it sends no mail, and makes no backups");
+            Finding::new(SERVER, &text!("trial copy"), State::Problem, text)
+        }));
         findings.extend([check_disk(&settings.data), clock, outbound]);
         findings.extend(listings);
         findings.extend(Box::pin(check_sandbox(settings.converter.as_ref())).await);

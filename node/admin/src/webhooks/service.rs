@@ -26,6 +26,7 @@ pub struct Webhooks {
     /// The clients are separate, so that a domain's webhook cannot reuse a connection into a private network.
     of_server: GuardedClient,
     of_domains: GuardedClient,
+    is_trial: bool,
     /// The domains for which this node is sending a test event.
     testing: Arc<Mutex<HashSet<Option<DomainId>>>>,
 }
@@ -51,6 +52,7 @@ impl Webhooks {
             due: Arc::default(),
             of_server: GuardedClient::new(dns.clone(), &tls, settings.private_networks.clone())?,
             of_domains: GuardedClient::new(dns, &tls, settings.domain_private_networks.clone())?,
+            is_trial: config.is_trial,
             testing: Arc::default(),
         })
     }
@@ -62,6 +64,9 @@ impl Webhooks {
 
     /// Signs and posts one event.
     pub(super) async fn send(&self, webhook: &Webhook, event: [u8; 16], body: &str) -> Result<(), PostError> {
+        if self.is_trial {
+            return Err(PostError::new("a trial copy contacts no other server"));
+        }
         let secret = self.store.secret(webhook).map_err(PostError::new)?;
         let post = self.client(webhook.id.domain()).post(&webhook.url, |_, request| {
             let request = request.header(CONTENT_TYPE, "application/json").header(USER_AGENT, "Sterna");

@@ -1,32 +1,95 @@
 //! `sterna backup restore --all`: fills an empty installation from a backup, in the same way that a migration
 //! fills it from another installation. The command can be repeated after an interruption.
 
-use anyhow::Context;
+use std::path::Path;
+use std::{fs, io};
+
+use anyhow::{Context, bail};
 use sterna_node_admin::backups::open_target;
-use sterna_node_config::{Config, cluster_key};
+use sterna_node_config::{Config, MetadataEngine, body_storage, cluster_key, trial};
 use sterna_storage_kv::record_data_loss;
-use sterna_storage_transfer::backup::{BackupContents, BackupSummary};
+use sterna_storage_stores::bodies::Bucket;
+use sterna_storage_stores::bodies::objects::{BucketOwnerId, set_owner};
+use sterna_storage_transfer::backup::{BackupContents, BackupSummary, BackupTarget};
 use sterna_storage_transfer::migrate::{InstallationDatabases, MetadataMigration, ResumePoint};
+use sterna_storage_transfer::standby::copy_owner;
 use sterna_storage_types::Timestamp;
 
 use super::body_storage::BodyStorage;
 use super::installation::Installation;
 use super::run::into_anyhow;
 
+/// What to restore.
+#[derive(Debug, Clone, Copy)]
+pub struct RestoreOptions {
+    /// The latest backup that is not newer than this time is used.
+    pub at: Option<Timestamp>,
+    /// Whether to restore without asking whether a server still writes to the bucket or the backup target.
+    pub ignores_running: bool,
+}
+
 /// Result of a restore.
 pub struct RestoredInstallation {
     pub summary: BackupSummary,
     /// Number of objects with message bodies.
     pub objects: u64,
+    /// Whether the bodies are in `standby.bodies`, as they were when the backup was made.
+    pub uses_standby_bodies: bool,
 }
 
-/// Restores a backup into the installation that `config` names. Uses the latest backup that is not newer than
-/// `at`. The installation must be empty, apart from its cluster key. The original installation may have
-/// assigned more ids after the backup was made. To avoid reusing them, the restored server skips these ids at
-/// its next start.
+/// A restore whose backup is open, and whose place for the bodies is chosen.
+struct Restore<'a> {
+    target: &'a BackupTarget,
+    backup: &'a BackupContents,
+    bodies: Bucket,
+    /// The id for the marker in `bodies`.
+    owner: Option<BucketOwnerId>,
+    is_trial: bool,
+}
+
+/// Marks the data folder as that of a trial copy, and returns the copy's configuration. Fails if the folder may be
+/// an installation's, because the mark would then stop that installation's mail.
+pub fn begin_trial(config: &Config) -> anyhow::Result<Config> {
+    let data = &config.server.data;
+    if data.exists() {
+        // With FoundationDB, no particular file shows that a server uses the folder.
+        let is_external = config.metadata.involves(MetadataEngine::FoundationDb);
+        for entry in fs::read_dir(data).with_context(|| format!("reading {}", data.display()))? {
+            let entry = entry?;
+            let is_used = match entry.file_name().to_str() {
+                Some("cluster.key" | "lost+found") => false,
+                Some("metadata" | "groups" | "cluster") => true,
+                Some("bodies") => has_files(&entry.path())?,
+                _ => is_external,
+            };
+            if is_used {
+                bail!("a trial copy needs an empty data folder, but {} exists", entry.path().display());
+            }
+        }
+    }
+    trial::mark(data).with_context(|| format!("marking {} as a trial copy", data.display()))?;
+    let mut confined = config.clone();
+    confined.confine_to_trial();
+    Ok(confined)
+}
+
+/// Returns whether a folder has files at any depth. A refused restore leaves empty folders.
+fn has_files(folder: &Path) -> io::Result<bool> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_name() != "lost+found" && (!entry.file_type()?.is_dir() || has_files(&entry.path())?) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+/// Restores a backup into the installation that `config` names. The installation must be empty, apart from its
+/// cluster key. The original installation may have assigned more ids after the backup was made. To avoid reusing
+/// them, the restored server skips these ids at its next start.
 pub async fn restore_all(
     config: &Config,
-    at: Option<Timestamp>,
+    options: RestoreOptions,
     progress: &(dyn Fn(u64) + Send + Sync),
 ) -> anyhow::Result<RestoredInstallation> {
     let file = config.server.data.join("cluster.key");
@@ -34,33 +97,91 @@ pub async fn restore_all(
         format!("backups can only be read with the cluster key: put your copy of it at {}", file.display())
     })?;
     let target = open_target(&config.backup, key.clone()).await.map_err(into_anyhow)?;
-    let backup = target.open(at).await.map_err(into_anyhow)?;
+    let backup = target.open(options.at).await.map_err(into_anyhow)?;
+    let mut owner = backup.bucket_owner().await.map_err(into_anyhow)?;
+    if config.is_trial {
+        // With an id of its own, the copy is refused by the original's buckets and target even without its mark.
+        owner = owner.map(|original| BucketOwnerId(copy_owner(original.0, "trial copy")));
+    }
+    let (bodies, uses_standby_bodies) = choose_bodies(config, owner).await?;
+    if !config.is_trial && !options.ignores_running {
+        refuse_live_writer(&bodies, target.storage()).await?;
+    }
     let installation = Installation::target(config, &key).await?;
-    let restored = fill(config, &backup, &installation.databases(), progress).await;
+    let restore = Restore { target: &target, backup: &backup, bodies, owner, is_trial: config.is_trial };
+    let restored = restore.fill(&installation.databases(), progress).await;
     installation.close().await;
-    Ok(RestoredInstallation { summary: backup.summary, objects: restored? })
+    Ok(RestoredInstallation { summary: backup.summary, objects: restored?, uses_standby_bodies })
 }
 
-/// Copies bodies and metadata. Returns the number of objects.
-async fn fill(
-    config: &Config,
-    backup: &BackupContents,
-    databases: &InstallationDatabases,
-    progress: &(dyn Fn(u64) + Send + Sync),
-) -> anyhow::Result<u64> {
-    let begun = MetadataMigration::begin(Some(backup.databases.clone()), databases.clone()).await;
-    let (mut mover, beginning) = begun.map_err(into_anyhow)?;
-    if beginning == ResumePoint::Done {
-        anyhow::bail!("this installation is already restored: start the server");
+/// Returns the place for the bodies, and whether it is `standby.bodies`. That is so if `[bodies]` has another
+/// marker than `owner`, and `standby.bodies` has this one. The nodes make the same choice when they start.
+async fn choose_bodies(config: &Config, owner: Option<BucketOwnerId>) -> anyhow::Result<(Bucket, bool)> {
+    let home = BodyStorage::of(config).target().await?;
+    let owner = owner.map(|owner| owner.0);
+    let found = home.owner().await.map_err(into_anyhow)?;
+    if found.is_none() || found == owner {
+        return Ok((home, false));
     }
-    let bodies = BodyStorage::of(config).target().await?;
-    let objects = backup.copy_objects(bodies, progress).await.map_err(into_anyhow)?;
-    mover.copy_until_equal(&|pass| progress(objects + pass.pairs)).await.map_err(into_anyhow)?;
-    mover.carry_clocks().await.map_err(into_anyhow)?;
-    record_data_loss(&databases.mail).await?;
-    if !databases.mail.same_engine(&databases.config) {
-        record_data_loss(&databases.config).await?;
+    if let Some(other) = body_storage::open_other(config).await.map_err(into_anyhow)?
+        && other.owner().await.map_err(into_anyhow)? == owner
+    {
+        if !config.has_raft_region() {
+            bail!("the bodies of this backup were in {}: name it in [bodies]", other.name());
+        }
+        return Ok((other, true));
     }
-    mover.activate_target(true).await.map_err(into_anyhow)?;
-    Ok(objects)
+    bail!(
+        "{} belongs to another cluster, or did not have the bodies when this backup was made: name an empty bucket \
+         or folder in [bodies]",
+        home.name()
+    )
+}
+
+/// Fails if a running server writes to the bodies or to the backup target. Two installations would delete each
+/// other's bodies and backups there.
+async fn refuse_live_writer(bodies: &Bucket, target: &Bucket) -> anyhow::Result<()> {
+    tokio::try_join!(refuse_if_written(bodies), refuse_if_written(target)).map(drop)
+}
+
+async fn refuse_if_written(place: &Bucket) -> anyhow::Result<()> {
+    let name = place.name();
+    let writer = place.live_writer().await.map_err(into_anyhow);
+    let context = || format!("asking whether a server still uses {name} (--ignore-running skips this)");
+    match writer.with_context(context)? {
+        None => Ok(()),
+        Some(node) => bail!(
+            "{name} is in use by the running server {node}: stop all nodes of that installation first. To try the \
+             backup beside it, add --trial"
+        ),
+    }
+}
+
+impl Restore<'_> {
+    /// Copies bodies and metadata. Returns the number of objects.
+    async fn fill(
+        self,
+        databases: &InstallationDatabases,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> anyhow::Result<u64> {
+        let Self { target, backup, bodies, owner, is_trial } = self;
+        let begun = MetadataMigration::begin(Some(backup.databases.clone()), databases.clone()).await;
+        let (mut mover, beginning) = begun.map_err(into_anyhow)?;
+        if beginning == ResumePoint::Done {
+            bail!("this installation is already restored: start the server");
+        }
+        let objects = backup.copy_objects(bodies, owner, progress).await.map_err(into_anyhow)?;
+        mover.copy_until_equal(&|pass| progress(objects + pass.pairs)).await.map_err(into_anyhow)?;
+        mover.carry_clocks().await.map_err(into_anyhow)?;
+        match owner {
+            Some(owner) if is_trial => set_owner(&databases.mail, owner).await?,
+            _ => target.pass_to(&databases.mail).await.map_err(into_anyhow)?,
+        }
+        record_data_loss(&databases.mail).await?;
+        if !databases.mail.same_engine(&databases.config) {
+            record_data_loss(&databases.config).await?;
+        }
+        mover.activate_target(true).await.map_err(into_anyhow)?;
+        Ok(objects)
+    }
 }

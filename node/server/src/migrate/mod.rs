@@ -10,6 +10,6 @@ mod installation;
 pub mod run;
 
 pub use body_storage::stored_bodies;
-pub use from_backup::restore_all;
+pub use from_backup::{RestoreOptions, begin_trial, restore_all};
 pub(crate) use installation::Installation;
 pub use run::{Migration, MigrationProgress, MigrationResult, undo};

@@ -41,6 +41,14 @@ pub struct BackupRestoreArgs {
     /// Restore everything into an empty installation, while its server is stopped
     #[arg(long, conflicts_with_all = ["folder", "message", "into"])]
     pub all: bool,
+    /// With --all: make a copy that can run beside the original. It sends no mail, is no node of a cluster, makes
+    /// no backups, and keeps the bodies in its data folder
+    #[arg(long, conflicts_with = "account")]
+    pub trial: bool,
+    /// With --all: restore even if a running server uses the bucket or the backup target. If both keep running,
+    /// they delete each other's mail and backups
+    #[arg(long, conflicts_with_all = ["account", "trial"])]
+    pub ignore_running: bool,
     /// Copy of cluster.key, for --all. Default: the file in the data folder
     #[arg(long, value_name = "FILE", requires = "all")]
     pub cluster_key: Option<PathBuf>,

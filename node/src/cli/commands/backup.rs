@@ -4,8 +4,8 @@ use anyhow::Context as _;
 use parking_lot::Mutex;
 use sterna_node_api::client::requests;
 use sterna_node_api::{RestoreQuery, RestoredMailboxView, StoredBackupView, field};
-use sterna_node_config::{Config, cluster_key, data_folder};
-use sterna_node_server::migrate::restore_all as restore_all_mail;
+use sterna_node_config::{Config, cluster_key, data_folder, trial};
+use sterna_node_server::migrate::{RestoreOptions, begin_trial, restore_all as restore_all_mail};
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{BackupCommand, BackupRestoreArgs};
@@ -27,6 +27,7 @@ const RESTORED_COLUMNS: &[ApiColumn<RestoredMailboxView>] = &[
     ("RESTORED", |item| shown!(item, restored)),
     ("PRESENT", |item| shown!(item, present)),
     ("UNREADABLE", |item| shown!(item, unreadable)),
+    ("RECALLED", |item| shown!(item, recalled)),
 ];
 
 /// Restores everything into an empty installation.
@@ -35,6 +36,14 @@ pub(in crate::cli) async fn restore_all(
     wanted: &BackupRestoreArgs,
     output: &Output,
 ) -> anyhow::Result<()> {
+    let config = &match (wanted.trial, config.is_trial) {
+        (true, false) => begin_trial(config)?,
+        (false, true) => anyhow::bail!(
+            "{} is the data folder of a trial copy: add --trial, or empty the folder",
+            config.server.data.display()
+        ),
+        _ => config.clone(),
+    };
     let data = &config.server.data;
     let at = wanted.at.as_ref().map(|at| at.0);
     // An init container repeats the command at each start of its pod.
@@ -49,7 +58,8 @@ pub(in crate::cli) async fn restore_all(
     }
     let bar = Mutex::new(Bar::new());
     let progress = |done| drop(bar.lock().draw("restored", None, &format!("{done} objects and keys")));
-    let restored = restore_all_mail(config, at, &progress).await?;
+    let options = RestoreOptions { at, ignores_running: wanted.ignore_running };
+    let restored = Box::pin(restore_all_mail(config, options, &progress)).await?;
     std::fs::write(note, text)?;
     bar.lock().finish()?;
     output.value(&serde_json::json!({
@@ -58,6 +68,15 @@ pub(in crate::cli) async fn restore_all(
         "messages": restored.summary.messages,
         "objects": restored.objects,
     }))?;
+    if config.is_trial {
+        output.warn(format!("Note: {}.", trial::NOTICE))?;
+    }
+    if restored.uses_standby_bodies {
+        output.warn(
+            "The bodies are in standby.bodies, as they were at the time of the backup. Empty the bucket or folder of \
+             [bodies] before a standby joins.",
+        )?;
+    }
     Ok(output.say("Everything is restored: start the server.")?)
 }
 
@@ -113,6 +132,18 @@ impl ApiCommands {
         }
         if field!(report, account_created).or_default() {
             self.output.say("The account was deleted, and has been created again.")?;
+        }
+        if field!(report, account_suspended).or_default() {
+            self.output
+                .say("It is suspended. Before you enable it, check that its user may still use it.")?;
+        }
+        if field!(report, password_removed).or_default() {
+            self.output
+                .say("It has no password, because the one in the backup was changed or removed since.")?;
+        }
+        if field!(report, script_inactive).or_default() {
+            self.output
+                .say("Its mail filter is inactive, because it may forward mail and was changed since.")?;
         }
         self.output.table(&field!(report, mailboxes).items(), RESTORED_COLUMNS)?;
         let count = shown!(report, restored);

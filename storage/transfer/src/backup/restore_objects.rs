@@ -6,7 +6,7 @@ use futures::{TryStreamExt, stream};
 use sterna_storage_stores::bodies::Bucket;
 use sterna_storage_stores::bodies::ObjectName;
 use sterna_storage_stores::bodies::objects::{
-    CopySide, ExpectedOwner, ObjectClient, ObjectCopier, TransferRate,
+    BucketOwnerId, CopySide, ExpectedOwner, ObjectClient, ObjectCopier, TransferRate,
 };
 use sterna_storage_types::{Error, Result};
 
@@ -17,13 +17,23 @@ use super::target::BACKUP_CONCURRENCY;
 use crate::migrate::retry::MIGRATION_TIMEOUT;
 
 impl BackupContents {
+    /// Returns the id in the marker of the bucket that had the bodies when the backup was made.
+    pub async fn bucket_owner(&self) -> Result<Option<BucketOwnerId>> {
+        let owner = self.databases.mail.run(async |tx| ExpectedOwner::known(tx).await).await?;
+        Ok(owner.map(|owner| owner.cluster))
+    }
+
     /// Copies the backup's body objects to the bucket `to`, skipping those that the bucket already has. Also
-    /// writes the installation's ownership marker to that bucket. Returns the number of objects in the
+    /// writes the ownership marker of `owner` to that bucket. Returns the number of objects in the
     /// backup. Fails with `Invalid` if another installation uses `to`, and with `Corrupt` if an object is
     /// damaged in the backup.
-    pub async fn copy_objects(&self, to: Bucket, progress: &(dyn Fn(u64) + Send + Sync)) -> Result<u64> {
-        let owner = self.databases.mail.run(async |tx| ExpectedOwner::known(tx).await).await?;
-        let owner = owner.map(|owner| ExpectedOwner { is_placed: false, is_used: false, ..owner });
+    pub async fn copy_objects(
+        &self,
+        to: Bucket,
+        owner: Option<BucketOwnerId>,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> Result<u64> {
+        let owner = owner.map(|cluster| ExpectedOwner { cluster, is_placed: false, is_used: false });
         let copier = ObjectCopier {
             source: self.target.objects.clone(),
             target: ObjectClient::new(to, MIGRATION_TIMEOUT, owner),

@@ -16,6 +16,9 @@ const BACKUP_BLOB_OCTETS: usize = 512 << 20;
 /// First octets of every object with metadata. The last octet is the version of the format.
 const MAGIC: &[u8; 8] = b"sternaM1";
 const ZSTD_LEVEL: i32 = 3;
+/// Error text for an object that none of the keys opens.
+const OTHER_KEY: &str = "it is damaged, or encrypted with another cluster key. After a rotation of the key, use a \
+                         copy of cluster.key that was made since";
 
 /// Keyed hash of an object's content before compression. The hash is also the object's name.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -89,7 +92,7 @@ impl BackupKey {
             .iter()
             .rev()
             .find_map(|key| sealed::open(&encryption_key(key), context, rest))
-            .ok_or_else(|| corrupt("it is damaged, or encrypted with another cluster key"))?;
+            .ok_or_else(|| corrupt(OTHER_KEY))?;
         let (length, compressed) =
             plain.expose().split_first_chunk().ok_or_else(|| corrupt("it is too short"))?;
         let length = u32::from_be_bytes(*length) as usize;

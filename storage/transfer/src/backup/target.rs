@@ -23,7 +23,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::write_tracker::WriteTracker;
 use sterna_storage_stores::bodies::ObjectName;
 use sterna_storage_stores::bodies::objects::BucketOwnerId;
-use sterna_storage_stores::bodies::objects::{ObjectClient, TransferRate, local_folder};
+use sterna_storage_stores::bodies::objects::{ObjectClient, TransferRate, existing_folder, local_folder};
 use sterna_storage_stores::bodies::{Bucket, BucketConfig};
 use sterna_storage_types::{BodyId, ClusterKey, Error, Result, Timestamp};
 
@@ -52,6 +52,7 @@ pub struct BackupTarget {
     pub(super) bucket: Bucket,
     pub(super) cluster_key: ClusterKey,
     key: BackupKey,
+    is_read_only: bool,
     /// The mail database as this process has last copied it to the target.
     pub(super) last_copy: Arc<Mutex<Option<Arc<TableCopy>>>>,
 }
@@ -109,6 +110,19 @@ impl BackupTarget {
         ))
     }
 
+    /// Opens a folder that exists, without creating or removing anything in it.
+    pub async fn existing_folder(path: &FilePath, cluster_key: impl Into<ClusterKey>) -> Result<Self> {
+        let name = format!("the folder {}", path.display());
+        let folder = existing_folder(path).await;
+        let folder = folder.map_err(|error| Error::Unavailable(format!("{name}: {error}").into()))?;
+        Ok(Self::new(Bucket::shared_folder(folder, name), cluster_key.into()))
+    }
+
+    /// Makes this handle refuse backups, and mark no damaged objects. Nothing else writes to a target.
+    pub fn read_only(self) -> Self {
+        Self { is_read_only: true, ..self }
+    }
+
     fn new(bucket: Bucket, cluster_key: ClusterKey) -> Self {
         let objects = ObjectClient::new(bucket.clone(), MIGRATION_TIMEOUT, None);
         Self {
@@ -116,6 +130,7 @@ impl BackupTarget {
             bucket,
             key: BackupKey::new(cluster_key.clone()),
             cluster_key,
+            is_read_only: false,
             last_copy: Arc::default(),
         }
     }
@@ -125,11 +140,34 @@ impl BackupTarget {
         self.bucket.name()
     }
 
+    /// Returns the bucket or folder.
+    pub fn storage(&self) -> &Bucket {
+        &self.bucket
+    }
+
+    /// Lets the installation with the database `db`, which was restored from this target, continue the backups
+    /// here. The marker may have an id that the original got only after the restored backup.
+    pub async fn pass_to(&self, db: &Database) -> Result<()> {
+        let marker = match self.objects.get_named(&Path::from(MARKER)).await {
+            Err(Error::NotFound(_)) => return Ok(()),
+            marker => marker?,
+        };
+        let Some(id) = id_in(&marker) else { return Ok(()) };
+        let remember = db.run_idempotent(async |tx| {
+            tx.set(super::state::former_id(id.0), Bytes::new());
+            Ok(())
+        });
+        remember.await
+    }
+
     /// Checks that the target belongs to this installation, and writes the ownership marker if the target is
     /// empty. Fails with `Invalid` if the target has other content. If `is_known` is true, the target should
     /// already contain backups, so a missing marker also fails with `Invalid`.
     pub(super) async fn claim(&self, db: &Database, installation: [u8; 16], is_known: bool) -> Result<()> {
         let name = self.name();
+        if self.is_read_only {
+            return Err(Error::Invalid(format!("{name} is open for reading only").into()));
+        }
         let expected = format!("{MARKER_START}{}", BodyId(installation));
         let marker = Path::from(MARKER);
         match self.objects.get_named(&marker).await {
@@ -204,7 +242,9 @@ impl BackupTarget {
     /// Marks an object as damaged, so that the next backup writes it again. A failure is only logged, since
     /// a verification must also work on a full or read-only target.
     pub(super) async fn mark_damaged(&self, object: &Path) {
-        if let Err(error) = self.objects.put_named(&damaged_path(object), Bytes::new()).await {
+        if !self.is_read_only
+            && let Err(error) = self.objects.put_named(&damaged_path(object), Bytes::new()).await
+        {
             tracing::warn!(%object, %error, "cannot mark a damaged backup object for repair");
         }
     }
@@ -344,7 +384,11 @@ pub(super) fn blob_path(id: BlobId) -> Path {
 
 /// Returns whether a target's marker has an id that this installation had before a switch or a promotion.
 async fn names_former_id(db: &Database, marker: &[u8]) -> Result<bool> {
-    let text = str::from_utf8(marker.trim_ascii()).ok().and_then(|text| text.strip_prefix(MARKER_START));
-    let Some(id) = text.and_then(|text| text.parse::<BucketOwnerId>().ok()) else { return Ok(false) };
+    let Some(id) = id_in(marker) else { return Ok(false) };
     db.run(async |tx| Ok(tx.get(&super::state::former_id(id.0)).await?.is_some())).await
+}
+
+/// Returns the id of the installation that a target's marker names.
+fn id_in(marker: &[u8]) -> Option<BucketOwnerId> {
+    str::from_utf8(marker.trim_ascii()).ok()?.strip_prefix(MARKER_START)?.parse().ok()
 }

@@ -12,6 +12,8 @@ export const chinesePhrases = {
   "accounts follow {source}": "账户与 {source} 保持同步",
   "problems with entries of {source}: {count}": "{source} 中条目的问题：{count}",
   "backup": "备份",
+  "trial copy": "试用副本",
+  "this is a trial copy from a backup: it sends no mail, and makes no backups": "这是从备份恢复的试用副本：不发送邮件，也不进行备份",
   "no backup is set up": "尚未设置备份",
   "set [backup]: see docs/operate/backup.md": "请设置 [backup]：参见 docs/operate/backup.md",
   "the last backup failed: {reason}": "上次备份失败：{reason}",

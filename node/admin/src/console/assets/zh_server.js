@@ -7,6 +7,8 @@ export const chineseTemplates = {
   "* must stand alone or after the last /": "* 必须单独使用，或位于最后一个 / 之后",
   "`after` must be the `next` value of a page": "`after` 必须是某一页的 `next` 值",
   "a backup is already running on this node": "此节点上已有备份正在进行",
+  "a trial copy contacts no other server": "试用副本不会连接其他服务器",
+  "a trial copy makes no backups": "试用副本不进行备份",
   "a catch-all: use `sterna domain set {name} --catch-all {targets}`": "这是全收地址：请使用 `sterna domain set {name} --catch-all {targets}`",
   "a cluster on FoundationDB has no voters, learners or leaders": "基于 FoundationDB 的集群没有投票节点、学习节点或领导节点",
   "a description is one line of at most {most} characters": "描述只能有一行，最多 {most} 个字符",

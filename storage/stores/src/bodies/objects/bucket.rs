@@ -73,7 +73,7 @@ impl Bucket {
     }
 
     /// Returns whether other nodes or clusters can reach the bucket. Such a bucket needs an ownership marker.
-    pub(crate) fn is_shared(&self) -> bool {
+    pub fn is_shared(&self) -> bool {
         self.remote.is_some() || self.shared_folder.is_some()
     }
 

@@ -49,6 +49,16 @@ pub async fn open(path: &FilePath) -> sterna_storage_types::Result<Arc<dyn Objec
     Ok(Arc::new(made?))
 }
 
+/// Opens a folder without creating or removing anything in it. Fails if it does not exist.
+pub async fn open_existing(path: &FilePath) -> sterna_storage_types::Result<Arc<dyn ObjectStore>> {
+    let path = path.to_owned();
+    let opened = tokio::task::spawn_blocking(move || {
+        let inner = LocalFileSystem::new_with_prefix(&path).map_err(std::io::Error::other)?.with_fsync(true);
+        Ok::<_, std::io::Error>(LocalFolder { inner, path })
+    });
+    Ok(Arc::new(opened.await.map_err(std::io::Error::other).flatten()?))
+}
+
 /// Removes partial files of interrupted writes. The `object_store` crate gives files a temporary name (`…#1`)
 /// until they are complete, and does not list files with such names. Files younger than a day are kept, since
 /// another process may still be writing them.

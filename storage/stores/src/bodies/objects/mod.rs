@@ -3,7 +3,7 @@
 //! Reading order: `Bucket` (where it is stored), `BucketConfig` and
 //! credentials (how a bucket is reached), `ObjectClient` (requests with retries) with its circuit breaker and
 //! errors, listings, multipart uploads, objects with caller-chosen names, the copier between buckets, the
-//! checks of a bucket's owner and features, request metrics, and the local folder that can serve as a bucket.
+//! checks of a bucket's owner, features and writers, request metrics, and the local folder that can serve as a bucket.
 
 mod bucket;
 pub(crate) mod capabilities;
@@ -23,6 +23,7 @@ mod metrics;
 mod multipart;
 mod named_object;
 mod ownership;
+mod probe;
 mod reservation;
 mod service_url;
 #[cfg(test)]
@@ -42,5 +43,7 @@ pub use expected_owner::ExpectedOwner;
 pub use expected_owner::set_owner;
 pub(crate) use expected_owner::{claim, record_marked};
 pub use local_folder::open as local_folder;
+pub use local_folder::open_existing as existing_folder;
 pub(crate) use multipart::{MultipartWrite, Sending};
+pub use probe::PROBE_INTERVAL;
 pub use transfer_rate::TransferRate;
