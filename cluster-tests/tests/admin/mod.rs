@@ -15,6 +15,7 @@ mod migrate;
 mod monitoring;
 mod openapi;
 mod quarantine;
+mod quotas;
 mod readme;
 mod recall;
 mod restored_access;

@@ -150,3 +150,128 @@ fn recalled_message_is_not_released() {
     assert_eq!(json(&server, &["quarantine", "release", &id])["copies"], 1);
     assert_eq!(counts(&server, "ann"), [1, 0]);
 }
+
+fn set_script(server: &TestServer, account: &str, text: &str) {
+    let token = ApiCaller::token(server);
+    let path = format!("/accounts/{}", address(account));
+    token.ok("PUT", &format!("{path}/scripts/main"), &json!({ "text": text }));
+    token.ok("PUT", &format!("{path}/active-script"), &json!({ "name": "main" }));
+}
+
+#[test]
+fn released_mail_is_good_mail() {
+    let names = NameServer::start();
+    let server = start(&names);
+    server.cli(&["domain", "set", DOMAIN, "--mark-external"]);
+    let [ann, bob, boss] = ["ann", "bob", "boss"].map(address);
+    let script = format!(
+        r#"require ["copy", "spamtest", "relational", "comparator-i;ascii-numeric"];
+        if anyof (header :contains "X-Spam-Status" "Yes", spamtest :value "ge" :comparator "i;ascii-numeric" "5") {{
+            discard;
+        }} else {{
+            redirect :copy "{boss}";
+        }}"#
+    );
+    set_script(&server, "ann", &script);
+    let id = send_to(&server, "win@spam.test", &[&ann, &bob], SUBJECT);
+    assert_eq!(json(&server, &["quarantine", "list"])[0]["recipients"], json!([ann, bob]));
+    assert_eq!(json(&server, &["quarantine", "release", &id])["copies"], 2);
+    for account in ["ann", "bob", "boss"] {
+        let [text] = &mail::wait_for_messages(&server, account, 1)[..] else {
+            panic!("one copy for {account}")
+        };
+        assert!(
+            text.starts_with("Return-Path: <win@spam.test>") && text.contains("X-Spam-Status: No"),
+            "{text}"
+        );
+        assert!(!text.contains("X-Spam-Flag") && text.matches("X-External-Sender").count() == 1, "{text}");
+    }
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(json(&server, &["recall", &id])["copies"], 3);
+}
+
+#[test]
+fn user_learns_nothing_before_release() {
+    let names = NameServer::start();
+    let server = start(&names);
+    server.cli(&["domain", "set", DOMAIN, "--phishing-checks"]);
+    let [ann, bob] = ["ann", "bob"].map(address);
+    let script = r#"require ["foreverypart", "extracttext", "variables", "fileinto", "mailbox"];
+        foreverypart { extracttext :first 9 "text"; fileinto :create "${text}"; }"#;
+    set_script(&server, "ann", script);
+    let text = "zebrafish <a href=\"https://zebrafish.test/\">www.bank.test</a>";
+    let message = format!(
+        "From: win@spam.test\r\nSubject: casino zebrafish\r\nContent-Type: text/html\r\n\r\n{text}\r\n"
+    );
+    let id = send(&server, "win@spam.test", &[&ann, &bob], &message);
+    mail::wait_for_empty_queue(&server);
+    assert_eq!(json(&server, &["quarantine", "release", &id, "--recipient", &bob])["copies"], 1);
+    assert!(trace_with(&server, &id, "released").contains("evidence"));
+    let user = ApiCaller::log_in(&server, &ann);
+    for path in [format!("/accounts/{ann}/mailboxes"), format!("/trace/{id}")] {
+        let reply = user.get(&path).to_string();
+        assert!(!reply.contains("zebrafish"), "{reply}");
+    }
+    assert_eq!(json(&server, &["quarantine", "release", &id])["copies"], 1);
+    assert_eq!((counts(&server, "ann"), flags(&server, "ann", "zebrafish").len()), ([0, 0], 1));
+}
+
+#[test]
+fn release_and_restore_keep_within_quota() {
+    let names = NameServer::start();
+    let server = start(&names);
+    server.cli(&["domain", "set", DOMAIN, "--quota", "100kB"]);
+    set_script(&server, "bob", "keep;");
+    let lines = format!("{}\r\n", "x".repeat(98)).repeat(400);
+    let large = |to: &str, subject: &str| {
+        send(&server, "win@spam.test", &[&address(to)], &format!("Subject: {subject}\r\n\r\n{lines}"))
+    };
+    let held = ["bob", "ann", "bob", "ann"].map(|to| large(to, "casino"));
+    let boss = ApiCaller::log_in(&server, &address("boss"));
+    let release = |id: &String| {
+        let done = boss.ok("POST", &format!("/quarantine/{id}/release"), &json!({}));
+        ["copies", "over_quota"].map(|name| done[name].as_u64().unwrap_or(0))
+    };
+    assert_eq!(held.each_ref().map(release), [[1, 0], [1, 0], [0, 1], [0, 1]]);
+
+    boss.ok("POST", "/recalls", &json!({ "ids": [held[0]] }));
+    large("ann", "news");
+    assert_eq!(boss.ok("POST", "/recalls/restore", &json!({ "ids": [held[0]] }))["over_quota"], 1);
+    server.cli(&["domain", "set", DOMAIN, "--no-quota"]);
+    assert_eq!(boss.ok("POST", "/recalls/restore", &json!({ "ids": [held[0]] }))["copies"], 1);
+    assert_eq!([&held[2], &held[3]].map(release), [[1, 0]; 2]);
+}
+
+#[test]
+fn owners_see_each_look_at_their_mail() {
+    let names = NameServer::start();
+    let server = start(&names);
+    let token = ApiCaller::token(&server);
+    // An entry names at most 30 objects.
+    let mut recipients: Vec<String> = (0..35).map(|number| address(&format!("a{number}"))).collect();
+    for account in &recipients {
+        token.ok("POST", "/accounts", &json!({ "address": account }));
+    }
+    recipients.push(address("ann"));
+    let recipients: Vec<&str> = recipients.iter().map(String::as_str).collect();
+    let id = send_to(&server, "win@spam.test", &recipients, SUBJECT);
+    let plain = send_to(&server, "win@spam.test", &[&address("bob")], "news");
+    trace_with(&server, &plain, "filed");
+    let boss = ApiCaller::log_in(&server, &address("boss"));
+    boss.get(&format!("/quarantine/{id}"));
+    boss.ok("POST", &format!("/quarantine/{id}/release"), &json!({}));
+    for _ in 0..2 {
+        assert!(boss.get(&format!("/trace/{plain}")).to_string().contains("news"));
+    }
+    let seen = |account: &str| {
+        let path = format!("/audit?actor={}", address("boss"));
+        let found = ApiCaller::log_in(&server, &address(account)).get(&path);
+        let entries = found["items"].as_array().expect("a page").iter().rev();
+        json!(entries.map(|entry| json!([entry["action"], entry["mail_access"]])).collect::<Vec<_>>())
+    };
+    assert_eq!(
+        seen("ann"),
+        json!([["GET /quarantine/{id}", true], ["POST /quarantine/{id}/release", false]])
+    );
+    assert_eq!(seen("bob"), json!([["GET /trace", true]]));
+}

@@ -303,3 +303,34 @@ fn hidden_text_and_padding_do_not_save_junk() {
         assert!(send(&server, STRANGER, &["ann"], &rest).filed(&server, "ann").is_junk);
     }
 }
+
+#[test]
+fn explanation_hides_senders_of_colleagues() {
+    use base64::Engine as _;
+    let names = NameServer::start();
+    let server = start(&names, &["ann", "bob", "eve"]);
+    send(&server, "lawyer@signed.test", &["ann", "bob"], &body(OFFICE));
+    for account in ["ann", "bob"] {
+        mail::wait_for_messages(&server, account, 1);
+    }
+    server.cli(&["spam", "learn", DOMAIN]);
+    let eve = ApiCaller::log_in(&server, &address("eve"));
+    let own = format!("/accounts/{}", address("eve"));
+    let made_up =
+        "Authentication-Results: mx; dmarc=pass header.from=signed.test\r\nFrom: lawyer@signed.test\r\n\r\nx";
+    let request = json!({ "message_base64": base64::engine::general_purpose::STANDARD.encode(made_up) });
+    let tells = |reply: Value| reply["reasons"].to_string().contains("good-address-for-others");
+    let explain = format!("{own}/spam/explain");
+    wait_for("the reputation", || {
+        tells(ApiCaller::token(&server).ok("POST", &explain, &request)).then_some(())
+    });
+    assert!(!tells(eve.ok("POST", &explain, &request)));
+
+    imap(&server, "eve", &[&format!("APPEND INBOX {{{}+}}\r\n{made_up}", made_up.len())]);
+    send(&server, "lawyer@signed.test", &["eve"], &body(OFFICE)).filed(&server, "eve");
+    let mailboxes = eve.get(&format!("{own}/mailboxes"));
+    let inbox = mailboxes["items"].as_array().expect("a list").iter().find(|one| one["name"] == "INBOX");
+    let inbox = &inbox.expect("INBOX")["id"];
+    let stored = |uid: u32| tells(eve.get(&format!("{own}/mailboxes/{inbox}/messages/{uid}/spam")));
+    assert_eq!([stored(1), stored(2)], [false, true]);
+}

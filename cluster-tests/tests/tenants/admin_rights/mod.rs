@@ -3,6 +3,7 @@
 mod customers;
 
 mod account_changes;
+mod helpdesk;
 mod logs;
 mod mail_access;
 mod password_links;
