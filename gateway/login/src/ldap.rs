@@ -4,6 +4,7 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use ldap3::{
@@ -38,6 +39,9 @@ const LDAP_CANDIDATES: i32 = 20;
 /// Attributes that mark a user as disabled, in Active Directory, 389 Directory Server and OpenLDAP.
 pub(super) const DISABLING_ATTRIBUTES: [&str; 4] =
     ["userAccountControl", "accountExpires", "nsAccountLock", "pwdAccountLockedTime"];
+/// Attributes that show that an entry is a user of Active Directory. Its accounts can read them even where they
+/// cannot read `userAccountControl`.
+pub(super) const KIND_ATTRIBUTES: [&str; 3] = ["objectClass", "sAMAccountName", "sAMAccountType"];
 /// The result code `noSuchObject`.
 pub(super) const NO_SUCH_OBJECT: u32 = 32;
 
@@ -125,12 +129,20 @@ pub(super) struct LdapDirectory {
     /// One permit for each connection.
     connections: Semaphore,
     failover: Failover,
+    /// Whether the log has said that `userAccountControl` cannot be read.
+    has_warned: AtomicBool,
 }
 
 impl LdapDirectory {
     pub(super) fn new(config: LdapConfig) -> Result<Self, TlsError> {
         let tls = tls::verified(config.authority.as_deref())?;
-        Ok(Self { config, tls, connections: Semaphore::new(LDAP_CONNECTIONS), failover: Failover::default() })
+        Ok(Self {
+            config,
+            tls,
+            connections: Semaphore::new(LDAP_CONNECTIONS),
+            failover: Failover::default(),
+            has_warned: AtomicBool::new(false),
+        })
     }
 
     /// Returns the domains that this LDAP directory serves. An empty list means all domains.
@@ -202,6 +214,7 @@ impl LdapDirectory {
                 let mut wanted = vec![attribute];
                 if attempt.password.is_none() {
                     wanted.extend(DISABLING_ATTRIBUTES);
+                    wanted.extend(KIND_ATTRIBUTES);
                 }
                 wanted.extend(followed.map(Followed::attributes).unwrap_or_default());
                 let found = ldap.search(base, Scope::Subtree, &filter, wanted).await.map_err(text)?;
@@ -216,6 +229,16 @@ impl LdapDirectory {
                 let Some(entry) = entry.filter(|entry| !is_disabled(entry)) else {
                     return Ok(LdapAnswer::Checked(false));
                 };
+                if attempt.password.is_none()
+                    && self.config.ids.is_none()
+                    && hides_state(&entry)
+                    && !self.has_warned.swap(true, Ordering::Relaxed)
+                {
+                    tracing::warn!(
+                        entry = entry.dn,
+                        "cannot read userAccountControl, disabled users keep their credentials"
+                    );
+                }
                 if hash_attribute.is_some() {
                     let _ = ldap.unbind().await;
                     return hashes(entry, attribute);
@@ -347,6 +370,17 @@ pub(super) fn is_disabled(entry: &SearchEntry) -> bool {
     })
 }
 
+/// Returns whether the entry is a user of Active Directory without `userAccountControl`. All such users have the
+/// attribute, so the reader lacks the permission, and cannot tell whether the user is disabled.
+pub(super) fn hides_state(entry: &SearchEntry) -> bool {
+    let values = |wanted: &str| {
+        entry.attrs.iter().find(|(name, _)| name.eq_ignore_ascii_case(wanted)).map(|(_, values)| values)
+    };
+    let is_user = values("objectClass").into_iter().flatten().any(|class| class.eq_ignore_ascii_case("user"));
+    (is_user || values("sAMAccountName").is_some() || values("sAMAccountType").is_some())
+        && values("userAccountControl").is_none()
+}
+
 /// Returns whether a value of `accountExpires` is in the past. It counts 100 ns since 1601; 0 means never.
 fn has_expired(ticks: i64) -> bool {
     const SECONDS_BEFORE_1970: i64 = 11_644_473_600;
@@ -357,7 +391,9 @@ fn has_expired(ticks: i64) -> bool {
 /// password. The attribute may exist: a server omits it if the DN used for the search has no permission to
 /// read it.
 fn hashes(entry: SearchEntry, attribute: &str) -> Result<LdapAnswer, String> {
-    let is_hash = |name: &str| !DISABLING_ATTRIBUTES.iter().any(|other| other.eq_ignore_ascii_case(name));
+    let is_hash = |name: &str| {
+        !DISABLING_ATTRIBUTES.iter().chain(&KIND_ATTRIBUTES).any(|other| other.eq_ignore_ascii_case(name))
+    };
     let values = entry.attrs.into_iter().filter(|(name, _)| is_hash(name)).flat_map(|(_, values)| values);
     let hashes: Vec<_> = values.map(Secret::new).collect();
     match hashes.is_empty() {

@@ -10,7 +10,10 @@ use ldap3::{Ldap, Scope, SearchEntry};
 use sterna_gateway_net::client_tls as tls;
 use tokio::time::timeout;
 
-use super::ldap::{DISABLING_ATTRIBUTES, LdapConfig, NO_SUCH_OBJECT, bind_reader, connect, is_disabled};
+use super::ldap::{
+    DISABLING_ATTRIBUTES, KIND_ATTRIBUTES, LdapConfig, NO_SUCH_OBJECT, bind_reader, connect, hides_state,
+    is_disabled,
+};
 
 /// Maximum entries of one LDAP search of a sync. A run keeps them in memory.
 pub const SYNC_ENTRIES: usize = 200_000;
@@ -34,6 +37,8 @@ pub struct LdapEntry {
     pub dn: String,
     /// Whether an administrator has disabled it.
     pub is_disabled: bool,
+    /// Whether it is a user of Active Directory whose `userAccountControl` cannot be read.
+    pub hides_state: bool,
     /// The values of each attribute, under its name in lower case.
     pub attributes: HashMap<String, Vec<Vec<u8>>>,
 }
@@ -58,12 +63,13 @@ impl LdapEntry {
 
 impl From<SearchEntry> for LdapEntry {
     fn from(entry: SearchEntry) -> Self {
+        let hides_state = hides_state(&entry);
         let is_disabled = is_disabled(&entry);
         let texts = entry.attrs.into_iter();
         let texts = texts.map(|(name, values)| (name, values.into_iter().map(String::into_bytes).collect()));
         let attributes =
             texts.chain(entry.bin_attrs).map(|(name, values)| (name.to_ascii_lowercase(), values));
-        Self { dn: entry.dn, is_disabled, attributes: attributes.collect() }
+        Self { dn: entry.dn, is_disabled, hides_state, attributes: attributes.collect() }
     }
 }
 
@@ -105,7 +111,7 @@ impl LdapSearcher {
         filter: &str,
         names: &[&str],
     ) -> Result<Vec<LdapEntry>, String> {
-        let names = [names, &DISABLING_ATTRIBUTES[..]].concat();
+        let names = [names, &DISABLING_ATTRIBUTES[..], &KIND_ATTRIBUTES[..]].concat();
         let mut entries = Vec::new();
         let mut cookie = Vec::new();
         for _ in 0..SEARCH_REQUESTS {

@@ -50,7 +50,7 @@ pub struct SyncProblemView {
     pub entry: String,
     /// `no_id`, `repeated_id`, `invalid_address`, `foreign_domain`, `unknown_domain`, `repeated_address`,
     /// `address_of_leaver`, `address_taken`, `group_move`, `over_quota`, `invalid_name`, `too_many_aliases`,
-    /// `no_groups`, `edited_group`, `administrator` or `refused`.
+    /// `no_groups`, `edited_group`, `administrator`, `reserved_address`, `hidden_state` or `refused`.
     pub reason: String,
     /// The address or value concerned; may be empty.
     pub value: String,
@@ -114,4 +114,7 @@ pub struct SyncPreviewView {
 pub struct SyncApproval {
     /// The `id` of the waiting plan.
     pub plan: String,
+    /// Whether the waiting suspensions of a SCIM provider are dropped, and not carried out.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub discard: bool,
 }

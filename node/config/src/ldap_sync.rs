@@ -8,6 +8,24 @@ use sterna_gateway_login::{LdapConfig, is_ldap_filter};
 /// Longest name of a source, in characters.
 const NAME_CHARACTERS: usize = 40;
 
+/// Returns the local parts that speak for a domain: those that get reports about it (RFC 2142 §4 and §5), and those
+/// to which certificate authorities send their challenges.
+pub(super) fn reserved_names() -> Vec<String> {
+    [
+        "abuse",
+        "admin",
+        "administrator",
+        "hostmaster",
+        "mailer-daemon",
+        "noc",
+        "postmaster",
+        "security",
+        "webmaster",
+    ]
+    .map(str::to_owned)
+    .to_vec()
+}
+
 /// The settings of a sync.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -38,6 +56,10 @@ pub struct LdapSyncSection {
     pub group_filter: String,
     /// Address of a group that has none, with `{cn}` for its name; empty: such a group is left out.
     pub group_address: String,
+    /// Local parts that the sync gives to no user or group.
+    pub reserved_names: Vec<String>,
+    /// Whether a user that looks like one of Active Directory must have `userAccountControl`.
+    pub needs_account_control: bool,
 }
 
 impl Default for LdapSyncSection {
@@ -60,6 +82,8 @@ impl Default for LdapSyncSection {
                            (objectClass=posixGroup))"
                 .into(),
             group_address: String::new(),
+            reserved_names: reserved_names(),
+            needs_account_control: true,
         }
     }
 }

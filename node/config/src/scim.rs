@@ -3,6 +3,8 @@
 use serde::Deserialize;
 use sterna_storage_types::DomainName;
 
+use super::ldap_sync::reserved_names;
+
 /// `[scim]`
 #[derive(Debug, Clone, PartialEq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -13,10 +15,20 @@ pub struct ScimSection {
     pub max_suspensions_percent: u8,
     /// Domains whose providers never give a user's name to another person.
     pub trust_user_names: Vec<DomainName>,
+    /// Local parts that a provider cannot give to a user or group.
+    pub reserved_names: Vec<String>,
+    /// Domains in which a user that has only outside addresses gets an account under its `userName`.
+    pub accounts_for_guests: Vec<DomainName>,
 }
 
 impl Default for ScimSection {
     fn default() -> Self {
-        Self { public: false, max_suspensions_percent: 10, trust_user_names: Vec::new() }
+        Self {
+            public: false,
+            max_suspensions_percent: 10,
+            trust_user_names: Vec::new(),
+            reserved_names: reserved_names(),
+            accounts_for_guests: Vec::new(),
+        }
     }
 }

@@ -98,13 +98,24 @@ impl Plan {
         self.changes.iter().flat_map(|change| change.steps.iter().cloned()).collect()
     }
 
-    /// Returns an id that only a plan with the same steps for the same entries has.
+    /// Returns an id that only a plan with the same steps for the same entries has. Its end depends only on the
+    /// users that leave.
     pub fn id(&self) -> String {
         let mut hasher = blake3::Hasher::new();
         for change in self.changes.iter().filter(|change| !change.steps.is_empty()) {
             hasher.update(format!("{:?}{:?}", change.edit.link.id, change.steps).as_bytes());
         }
-        hasher.finalize().to_hex()[..16].to_owned()
+        format!("{}{}", &hasher.finalize().to_hex()[..16], self.leavers_id())
+    }
+
+    pub(crate) fn leavers_id(&self) -> String {
+        let ids: BTreeSet<&String> = self.leavers().map(|link| &link.id).collect();
+        blake3::hash(format!("{ids:?}").as_bytes()).to_hex()[..8].to_owned()
+    }
+
+    /// Returns the links of the users that were active until this plan.
+    pub(crate) fn leavers(&self) -> impl Iterator<Item = &Link> {
+        self.changes.iter().filter_map(Change::suspended_link).filter(|link| link.is_active)
     }
 
     /// Returns the existing accounts that the plan links or changes, or from which it takes an alias.
@@ -182,7 +193,7 @@ impl Planner<'_, '_> {
             change.leaving = self.managed_members(Some(link.object));
             change.steps.push(Step::plain(Action::Delete, Kind::Group, &holder.address));
         } else {
-            change.set_access(Some(holder), &holder.address);
+            change.set_access(self.matching.source, Some(holder), &holder.address);
         }
         change.writes().then_some(change)
     }
@@ -195,12 +206,13 @@ impl Planner<'_, '_> {
             LinkKind::Account => (Linked::Account(AccountId(0)), Kind::Account),
             LinkKind::Group => (Linked::Group(DomainId(0), 0), Kind::Group),
         };
+        let stays_inactive = entry.hides_state && own.is_some_and(|link| !link.is_active);
         let link = Link {
             source: self.matching.source.name.clone(),
             id: entry.id.clone(),
             object: matched.object().unwrap_or(placeholder),
             aliases: Vec::new(),
-            is_active: !entry.is_disabled,
+            is_active: !entry.is_disabled && !stays_inactive,
             is_gone: false,
             has_suspended: own.is_some_and(|link| link.has_suspended),
             data: entry.data.clone(),
@@ -232,7 +244,7 @@ impl Planner<'_, '_> {
         self.set_members(matched, &mut change);
         change.describe(holder, address, &removed)?;
         if kind == LinkKind::Account {
-            change.set_access(holder, address);
+            change.set_access(self.matching.source, holder, address);
         }
         Ok(change.writes().then_some(change))
     }
@@ -338,20 +350,29 @@ impl Change {
         Self { label, fate, address, edit, joining: Vec::new(), leaving: Vec::new(), steps: Vec::new() }
     }
 
+    /// Returns the stored link, if this change suspends the account that the link has.
+    pub(crate) fn suspended_link(&self) -> Option<&Link> {
+        let LinkEdit { before, link, enabled, .. } = &self.edit;
+        before.as_ref().filter(|before| *enabled == Some(false) && before.object == link.object)
+    }
+
     fn writes(&self) -> bool {
         !self.steps.is_empty() || self.edit.before.as_ref() != Some(&self.edit.link)
     }
 
     /// Suspends the account of an inactive entry, or resumes an account that the source has suspended. A shared
     /// mailbox has no login, and Active Directory describes it as a disabled user.
-    fn set_access(&mut self, holder: Option<&Holder>, address: &Address) {
+    fn set_access(&mut self, source: &Source, holder: Option<&Holder>, address: &Address) {
+        self.edit.only_disables = !source.revokes;
+        let must_revoke = source.revokes && holder.is_some_and(|holder| !holder.has_left);
         let LinkEdit { before, link, enabled, .. } = &mut self.edit;
         let is_enabled = holder.is_none_or(|holder| holder.is_enabled);
         let was_active = before.as_ref().is_none_or(|before| before.is_active);
         if link.is_active {
             *enabled = (link.has_suspended && !is_enabled).then_some(true);
             link.has_suspended = false;
-        } else if (is_enabled || was_active) && !holder.is_some_and(|holder| holder.is_shared) {
+        } else if (is_enabled || was_active || must_revoke) && !holder.is_some_and(|holder| holder.is_shared)
+        {
             *enabled = Some(false);
             link.has_suspended |= is_enabled;
         }

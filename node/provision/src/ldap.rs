@@ -67,6 +67,12 @@ fn wanted(
 ) -> Result<Wanted, String> {
     let mut problems = Vec::new();
     let entries: Vec<Entry> = users.iter().map(|user| entry(sync, user, &mut problems)).collect();
+    let is_own =
+        |entry: &Entry| entry.address.as_ref().is_some_and(|address| domains.contains(address.domain()));
+    let hidden: Vec<&Entry> = entries.iter().filter(|entry| entry.hides_state && is_own(entry)).collect();
+    if let Some(first) = hidden.first() {
+        problems.insert(0, Reason::HiddenState.of(&first.label, hidden.len()));
+    }
     let mut membership = Membership::default();
     for (user, entry) in users.iter().zip(&entries) {
         membership.users.insert(normalized(&user.dn), &entry.id);
@@ -85,9 +91,8 @@ fn wanted(
             let local_part = name.split_whitespace().collect::<Vec<_>>().join("-").to_lowercase();
             entry.address = parse(&sync.group_address.replace("{cn}", &local_part), &group.dn, &mut problems);
         }
-        let is_own = entry.address.as_ref().is_some_and(|address| domains.contains(address.domain()));
-        let members = if is_own { Some(membership.of(group)?) } else { None };
-        listed.push(Entry { members, is_disabled: false, ..entry });
+        let members = if is_own(&entry) { Some(membership.of(group)?) } else { None };
+        listed.push(Entry { members, is_disabled: false, hides_state: false, ..entry });
     }
     Ok(Wanted {
         users: entries,
@@ -121,6 +126,7 @@ fn entry(sync: &LdapSyncSection, found: &LdapEntry, problems: &mut Vec<Problem>)
         name: name.map(|name| name.trim().to_owned()),
         aliases: aliases.into_iter().filter_map(|text| parse(text, &found.dn, problems)).collect(),
         is_disabled: found.is_disabled,
+        hides_state: found.hides_state && sync.needs_account_control,
         ..Entry::default()
     }
 }

@@ -2,8 +2,9 @@
 //!
 //! Reading order:
 //! - [`model`] (a state of the directory) and [`plan`] (the steps between two states), which `sterna apply` uses too
-//! - `source` (what a source wants), `problem`, `present` (reads what the directory has), `matching` (finds the
-//!   account and address of each entry), `changes` (what is to be written), `execute` (writes it)
+//! - `source` (what a source wants), `problem`, `reserved` (addresses that no entry gets), `present` (reads what the
+//!   directory has), `matching` (finds the account and address of each entry), `changes` (what is to be written),
+//!   `suspensions` (the part of a plan that does not wait), `execute` (writes it)
 //! - `ldap` (turns an LDAP directory into entries), `status`, `service` (runs on a schedule and on command)
 
 mod changes;
@@ -14,9 +15,11 @@ pub mod model;
 pub mod plan;
 mod present;
 mod problem;
+mod reserved;
 mod service;
 mod source;
 mod status;
+mod suspensions;
 #[cfg(test)]
 mod tests;
 

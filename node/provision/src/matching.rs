@@ -9,6 +9,7 @@ use sterna_storage_types::Address;
 
 use crate::present::Present;
 use crate::problem::{Problem, Reason};
+use crate::reserved;
 use crate::source::{Entry, Source, Wanted};
 
 /// An entry with its account or group.
@@ -118,6 +119,9 @@ impl<'a> Matching<'a> {
         if self.leads_to(address, object) {
             return Ok(object);
         }
+        if self.is_reserved(address, object) {
+            return Err(Reason::ReservedAddress);
+        }
         if self.claims(address) > 1 {
             return Err(Reason::RepeatedAddress);
         }
@@ -131,6 +135,18 @@ impl<'a> Matching<'a> {
             }
             Occupant::Object(_) | Occupant::Alias { .. } => Err(Reason::AddressTaken),
         }
+    }
+
+    /// Returns whether the address has a reserved name, or is unassigned and gets mail for another object than this.
+    fn is_reserved(&self, address: &Address, object: Option<Linked>) -> bool {
+        let is_foreign =
+            |base: Address| *self.present.occupant(&base) != Occupant::Free && !self.leads_to(&base, object);
+        let is_group =
+            |group: Address| matches!(self.present.occupant(&group), Occupant::Object(Linked::Group(..)));
+        reserved::has_reserved_name(self.source, address)
+            || (*self.present.occupant(address) == Occupant::Free
+                && (reserved::base(address).is_some_and(is_foreign)
+                    || reserved::owned_group(address).is_some_and(is_group)))
     }
 
     /// Returns whether this source manages an object, or is about to.
@@ -211,6 +227,7 @@ impl<'a> Matching<'a> {
     /// Gives each entry without an object the one at its address, if no other entry has or wants that object.
     fn adopt(&mut self) {
         let present = self.present;
+        let source = self.source;
         let mut wishes: HashMap<String, usize> = HashMap::new();
         for address in self.matched.iter().filter_map(|matched| matched.new_address) {
             *wishes.entry(address.lookup_key()).or_default() += 1;
@@ -220,7 +237,10 @@ impl<'a> Matching<'a> {
                 && let Occupant::Object(object) = present.occupant(address)
                 && object.kind() == matched.kind
                 && wishes[&address.lookup_key()] == 1
-                && present.managers.get(object).is_none_or(|link| Some(link) == matched.link)
+                && match present.managers.get(object) {
+                    Some(link) => Some(link) == matched.link,
+                    None => !reserved::has_reserved_name(source, address),
+                }
                 && let Some(holder) = present.holders.get(object)
             {
                 matched.holder = Some(holder);

@@ -8,6 +8,7 @@ use sterna_storage_stores::directory::{
 use sterna_storage_stores::mailstore::MailStore;
 use sterna_storage_types::{Address, Result};
 
+use crate::reserved;
 use crate::source::{Source, Wanted};
 
 /// What the directory has now.
@@ -167,11 +168,16 @@ fn named_ids(wanted: &Wanted, kind: LinkKind) -> BTreeSet<String> {
     own.chain(gone).chain(members.filter(|_| kind == LinkKind::Account)).cloned().collect()
 }
 
-/// Returns the addresses that the entries want, and the aliases that the source manages for them.
+/// Returns the addresses that the entries want, those that get their mail now, and the aliases that the source
+/// manages for the entries.
 fn named_addresses(present: &Present, wanted: &Wanted) -> Vec<Address> {
     let mut addresses = Vec::new();
     for (kind, entry) in wanted.entries() {
-        addresses.extend(entry.address.iter().chain(&entry.aliases).cloned());
+        for address in entry.address.iter().chain(&entry.aliases) {
+            addresses.push(address.clone());
+            addresses.extend(reserved::base(address));
+            addresses.extend(reserved::owned_group(address));
+        }
         addresses.extend(present.link(kind, &entry.id).into_iter().flat_map(|link| link.aliases.clone()));
     }
     addresses

@@ -9,6 +9,8 @@ pub enum ProblemKind {
     Invalid,
     /// An address of the entry belongs to something else.
     Taken,
+    /// An address of the entry is one that only an administrator assigns.
+    Reserved,
     /// The directory has changed since the plan was made. A new plan may succeed.
     Changed,
 }
@@ -39,6 +41,8 @@ pub(crate) enum Reason {
     RepeatedAddress,
     AddressOfLeaver,
     AddressTaken,
+    ReservedAddress,
+    HiddenState,
     GroupMove,
     OverQuota,
     InvalidName,
@@ -51,7 +55,7 @@ pub(crate) enum Reason {
 impl Reason {
     /// Returns the problem that this cause gives an entry.
     pub(crate) fn of(self, entry: &str, value: impl ToString) -> Problem {
-        use ProblemKind::{Invalid, Taken};
+        use ProblemKind::{Invalid, Reserved, Taken};
         let (kind, reason, text) = match self {
             Self::NoId => (Invalid, "no_id", "the entry has no usable id"),
             Self::RepeatedId => (Invalid, "repeated_id", "several entries have the id {}"),
@@ -65,6 +69,17 @@ impl Reason {
                 "{} is the account of a user that has left: rename, delete or release that account",
             ),
             Self::AddressTaken => (Taken, "address_taken", "{} belongs to another account, alias or group"),
+            Self::ReservedAddress => (
+                Reserved,
+                "reserved_address",
+                "{} is reserved, or gets the mail of others: an administrator can add it as an alias",
+            ),
+            Self::HiddenState => (
+                Invalid,
+                "hidden_state",
+                "users without a readable userAccountControl: {}. They are neither suspended nor resumed: let \
+                 search_login read the attribute",
+            ),
             Self::GroupMove => (Invalid, "group_move", "a group cannot move to the domain of {}"),
             Self::OverQuota => {
                 (Invalid, "over_quota", "the account's mail exceeds the quota of the domain of {}")

@@ -17,7 +17,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use crate::changes::{Fate, Plan};
-use crate::execute::Provisioner;
+use crate::execute::{Outcome, Provisioner};
 use crate::ldap;
 use crate::plan::{Action, Step};
 use crate::problem::{Problem, Reason};
@@ -106,14 +106,14 @@ impl SyncService {
         self.view(self.store().update(name, |status, _| status.requested += 1).await?).await
     }
 
-    /// Approves the waiting plan. Fails with `Changed` unless it has this id. The next run applies its plan only
-    /// if that plan is the same.
+    /// Approves the waiting plan of an LDAP source. Fails with `Changed` unless it has this id. The next run
+    /// applies its plan only if that plan is the same.
     pub async fn approve(&self, name: &str, plan: &str) -> Result<SyncSourceView> {
         self.status(name).await?;
         let approve = self.store().update(name, |status, _| {
             if status.waiting.take_if(|waiting| waiting.id == plan).is_some() {
                 status.approved = Some(plan.to_owned());
-                status.requested += u64::from(!is_scim(name));
+                status.requested += 1;
             }
         });
         let status = approve.await?;
@@ -246,25 +246,39 @@ impl SyncService {
         Ok(())
     }
 
-    /// Makes a plan, and applies it if it is small or approved. Otherwise returns it, and only finishes what an interrupted run has begun.
+    /// Makes a plan, and applies it if it is small or approved. Otherwise returns it, and only suspends leavers
+    /// and finishes what an interrupted run has begun.
     async fn run_once(
         &self,
         ldap: &LdapSource,
         approved: Option<&str>,
     ) -> Result<(SyncRun, Option<WaitingPlan>), String> {
         let name = &ldap.sync.name;
-        let Review { mut plan, summary, needs_approval, .. } = self.plan(ldap).await?;
-        let mut problems = std::mem::take(&mut plan.problems);
-        let waiting = (needs_approval && approved != Some(summary.id.as_str())).then_some(summary);
+        let source = source_of(ldap);
+        let text = |error: Error| error.to_string();
+        let waits = |review: &Review| review.needs_approval && approved != Some(review.summary.id.as_str());
+        let mut review = Box::pin(self.plan(ldap)).await?;
+        let mut early = Outcome::default();
+        if waits(&review) {
+            let guard = Guard { percent: ldap.sync.max_changes_percent };
+            let suspensions = review.plan.suspensions(guard, review.summary.managed, approved);
+            if !suspensions.is_empty() {
+                early = Box::pin(self.provisioner().execute(&source, suspensions)).await.map_err(text)?;
+                // The plan that waits must be the one that the next run makes.
+                review = Box::pin(self.plan(ldap)).await?;
+            }
+        }
+        let waiting = waits(&review).then_some(review.summary);
+        let mut plan = review.plan;
+        let mut problems = [early.failed, std::mem::take(&mut plan.problems)].concat();
         if let Some(WaitingPlan { changed: accounts, id, .. }) = &waiting {
             tracing::warn!(source = name, accounts, plan = id, "directory sync waits for approval");
             problems = [std::mem::take(&mut plan.concerns), problems].concat();
             plan = plan.interrupted_part();
         }
-        let source = source_of(ldap);
-        let outcome = self.provisioner().execute(&source, plan).await.map_err(|error| error.to_string())?;
+        let outcome = self.provisioner().execute(&source, plan).await.map_err(text)?;
         problems.extend(outcome.failed);
-        let changes = outcome.done.len();
+        let changes = early.done.len() + outcome.done.len();
         counter!(CHANGES, "source" => name.clone()).increment(changes as u64);
         if changes > 0 {
             tracing::info!(source = name, changes, problems = problems.len(), "directory sync complete");
@@ -337,7 +351,13 @@ fn left_out(source: &Source, wanted: &Wanted) -> Vec<Problem> {
 }
 
 fn source_of(ldap: &LdapSource) -> Source {
-    Source { name: ldap.sync.name.clone(), domains: ldap.connection.domains.clone(), creates_inactive: false }
+    Source {
+        name: ldap.sync.name.clone(),
+        domains: ldap.connection.domains.clone(),
+        creates_inactive: false,
+        reserved_names: ldap.sync.reserved_names.clone(),
+        revokes: true,
+    }
 }
 
 /// Waits until this node has gained the shard, or has lost it if it `is_owner`.

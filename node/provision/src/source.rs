@@ -19,6 +19,10 @@ pub struct Source {
     pub domains: Vec<DomainName>,
     /// Whether a user that is disabled from the start gets an account.
     pub creates_inactive: bool,
+    /// Local parts that it gives to no entry.
+    pub reserved_names: Vec<String>,
+    /// Whether a suspension deletes credentials and pauses forwarding. Otherwise it only disables the account.
+    pub revokes: bool,
 }
 
 impl Source {
@@ -44,6 +48,8 @@ pub struct Entry {
     pub keeps_aliases: bool,
     /// Whether the user must not log in.
     pub is_disabled: bool,
+    /// Whether the source cannot tell if the user is disabled. Such a user is not resumed.
+    pub hides_state: bool,
     /// The ids of the users in the group; `None` leaves the members as they are.
     pub members: Option<BTreeSet<String>>,
     /// What the source wants to store in the link.

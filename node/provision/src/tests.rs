@@ -40,7 +40,13 @@ impl Fixture {
             MailStore::new(database, Box::pin(bodies).await.expect("opens"), MailStoreConfig::default());
         let domain = address(0).domain().clone();
         directory.create_domain(NewDomain::named(domain.clone())).await.expect("created");
-        let source = Source { name: "ldap".into(), domains: vec![domain], creates_inactive: false };
+        let source = Source {
+            name: "ldap".into(),
+            domains: vec![domain],
+            creates_inactive: false,
+            reserved_names: Vec::new(),
+            revokes: true,
+        };
         Self { provisioner: Provisioner::new(directory, mail, None), source, _folder: folder }
     }
 

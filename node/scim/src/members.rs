@@ -20,12 +20,13 @@ pub struct MemberChanges {
 }
 
 impl MemberChanges {
-    /// Reads the members in the body of a POST or PUT. Without the attribute they stay as they are, because
-    /// authentik leaves it out when it renames a group.
-    pub fn read(body: &Value) -> ScimResult<Self> {
+    /// Reads the members in the body of a POST or PUT. Without the attribute, a group `is_listed` loses its
+    /// members, and any other keeps them (RFC 7644 §3.5.1 allows both). keycloak-scim lists the members in each PUT,
+    /// and leaves the attribute out if there are none. authentik sets members by PATCH, and always leaves it out.
+    pub fn read(body: &Value, is_listed: bool) -> ScimResult<Self> {
         let mut changes = Self::default();
         let members = field(body, MEMBERS);
-        if !members.is_null() {
+        if is_listed || !members.is_null() {
             changes.clear();
             changes.add(ids(members)?);
         }

@@ -16,6 +16,7 @@ use sterna_node_cluster::key_rotation::KeyRotation;
 use sterna_node_cluster::mail_hosts::{MailHostSource, MailHosts};
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_cluster::region_merge::RegionMerge;
+use sterna_node_config::ScimSection;
 use sterna_node_jmap::JmapContext;
 use sterna_node_provision::SyncService;
 use sterna_storage_stores::auxiliary::reports::ReportStore;
@@ -112,10 +113,8 @@ pub struct ApiServices {
     pub doctor: Arc<Doctor>,
     /// Networks from which accounts may log in without TLS. Logins from this machine never need TLS.
     pub trusted_networks: Vec<Network>,
-    /// Share of its users that a SCIM provider may suspend within an hour without approval.
-    pub scim_suspensions_percent: u8,
-    /// Domains whose SCIM providers never give a user's name to another person.
-    pub scim_trusted_names: Vec<DomainName>,
+    /// What SCIM providers may do.
+    pub scim: ScimSection,
     /// Shortest password that may be set, in characters.
     pub password_characters: usize,
     /// Whether accounts may log in with a password.

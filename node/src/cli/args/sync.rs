@@ -21,6 +21,11 @@ pub enum SyncCommand {
         /// Id of the plan, as `sterna sync status` shows it
         plan: String,
     },
+    /// Drop the waiting suspensions of a SCIM provider. The accounts stay enabled
+    Discard {
+        /// Id of the plan, as `sterna sync status` shows it
+        plan: String,
+    },
     /// End the link between an account and its entry. The next entry with its address adopts it, with its mail
     Release {
         /// Address of the account

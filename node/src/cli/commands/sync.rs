@@ -59,14 +59,8 @@ impl ApiCommands {
                 }
                 self.await_sync(self.client.send(&requests::run_sync(&name)).await?.parse()?).await
             }
-            SyncCommand::Approve { plan } => {
-                let waits =
-                    |source: &SyncSourceView| source.waiting.as_ref().is_some_and(|one| one.id == plan);
-                let source = self.sync_sources().await?.into_iter().find(waits);
-                let source = source.context("no plan with this id waits: see `sterna sync status`")?;
-                let request = requests::approve_sync(&source.name, &SyncApproval { plan });
-                self.await_sync(self.client.send(&request).await?.parse()?).await
-            }
+            SyncCommand::Approve { plan } => self.decide_sync(SyncApproval { plan, discard: false }).await,
+            SyncCommand::Discard { plan } => self.decide_sync(SyncApproval { plan, discard: true }).await,
             SyncCommand::Release { address } => {
                 self.client.send(&requests::release_account(&address)).await?;
                 Ok(self.output.say(format!("{address} no longer follows an entry."))?)
@@ -76,6 +70,15 @@ impl ApiCommands {
                 Ok(self.output.say(format!("No account or group follows {source} any more."))?)
             }
         }
+    }
+
+    async fn decide_sync(&self, approval: SyncApproval) -> anyhow::Result<()> {
+        let waits =
+            |source: &SyncSourceView| source.waiting.as_ref().is_some_and(|one| one.id == approval.plan);
+        let source = self.sync_sources().await?.into_iter().find(waits);
+        let source = source.context("no plan with this id waits: see `sterna sync status`")?;
+        let request = requests::approve_sync(&source.name, &approval);
+        self.await_sync(self.client.send(&request).await?.parse()?).await
     }
 
     async fn sync_sources(&self) -> anyhow::Result<Vec<SyncSourceView>> {
@@ -105,7 +108,7 @@ impl ApiCommands {
         self.explain_source(&source)?;
         match state(&source) {
             "failed" => bail!("the sync has failed"),
-            "waiting" => bail!("nothing is changed: the sync waits for approval"),
+            "waiting" => bail!("the sync waits for approval"),
             _ => Ok(()),
         }
     }

@@ -44,6 +44,8 @@ pub struct LinkEdit {
     pub name: Option<String>,
     /// Enables the account, or disables it, revokes its sessions and credentials, and pauses its forwarding.
     pub enabled: Option<bool>,
+    /// Whether disabling only ends the sessions, and leaves credentials and forwarding as they are.
+    pub only_disables: bool,
     /// Aliases to create.
     pub aliases: Vec<Address>,
 }
@@ -58,6 +60,7 @@ impl LinkEdit {
             address: None,
             name: None,
             enabled: None,
+            only_disables: false,
             aliases: Vec::new(),
         }
     }
@@ -228,11 +231,11 @@ async fn edit_account(
     }
     if let Some(enabled) = edit.enabled {
         account.enabled = enabled;
-        account.set_left(!enabled);
+        account.set_left(!enabled && (account.has_left || !edit.only_disables));
         account.session_epoch += 1;
         account.revocations += 1;
         tx.clear_range(keys::web_sessions(id));
-        if !enabled {
+        if !enabled && !edit.only_disables {
             revocation::clear_credentials(tx, id);
             revocation::withdraw(&mut account);
         }

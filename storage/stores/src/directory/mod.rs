@@ -121,7 +121,7 @@ pub use relay_recipients::RELAY_RECIPIENTS_BATCH;
 pub use resolve::{ExternalForwards, Resolution, is_role};
 pub(crate) use revision::of_octets as revision_of;
 pub use revision::{Precondition, Revised};
-pub use scim::{HeldSuspensions, ScimId, ScimKind, ScimResource, ScimStore};
+pub use scim::{Departure, HeldSuspensions, ScimId, ScimKind, ScimResource, ScimStore, Suspension};
 pub use script_set::{ScriptId, ScriptSet, StoredScript};
 pub use scripts::{ACCOUNT_SCRIPTS, SCRIPT_NAME_CHARACTERS, check_script_name};
 pub use second_factor::{CodeMatch, CodeResult, SecondFactor};

@@ -49,6 +49,8 @@ pub struct Holder {
     pub is_enabled: bool,
     /// Whether it is a shared mailbox.
     pub is_shared: bool,
+    /// Whether a source has suspended it, and has revoked its credentials.
+    pub has_left: bool,
 }
 
 impl Directory {
@@ -88,12 +90,13 @@ fn record_key(object: Linked) -> Bytes {
 fn decode_holder(object: Linked, value: &[u8]) -> Result<Holder> {
     Ok(match object {
         Linked::Account(_) => {
-            let Account { address, name, enabled, shared, .. } = AccountRecord::decode(value)?.into();
-            Holder { object, address, name, is_enabled: enabled, is_shared: shared }
+            let Account { address, name, enabled, shared, has_left, .. } =
+                AccountRecord::decode(value)?.into();
+            Holder { object, address, name, is_enabled: enabled, is_shared: shared, has_left }
         }
         Linked::Group(..) => {
             let AddressGroup { address, name, .. } = GroupRecord::decode(value)?.into();
-            Holder { object, address, name, is_enabled: false, is_shared: false }
+            Holder { object, address, name, is_enabled: false, is_shared: false, has_left: false }
         }
     })
 }

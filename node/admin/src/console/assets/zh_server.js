@@ -339,6 +339,7 @@ export const chineseTemplates = {
   "the password was changed meanwhile": "密码已在别处被修改",
   "the password would travel without encryption: use HTTPS": "密码将以明文传输：请使用 HTTPS",
   "the period ends before it begins": "结束时间早于开始时间",
+  "only the suspensions of a SCIM provider can be discarded": "只能放弃 SCIM 身份提供方的停用操作",
   "the plan that waits for approval": "等待批准的计划",
   "the primary region does not answer": "主区域没有响应",
   "the provider does not redeem the code: {}": "身份提供商没有兑换授权码：{*0}",

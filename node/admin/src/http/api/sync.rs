@@ -3,13 +3,15 @@
 use axum::Json;
 use sterna_node_api::{Empty, Page, SyncApproval, SyncPreviewView, SyncSourceView};
 use sterna_storage_stores::directory::Linked;
-use sterna_storage_types::Address;
+use sterna_storage_types::{Address, DomainName};
 
 use super::account::load_or_404;
-use crate::http::error::{ApiResult, InField as _};
+use crate::http::author::Author;
+use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::progress::progress_response;
 use crate::http::reply::Lines;
+use crate::http::scim;
 use crate::http::state::Context;
 
 pub(in crate::http) async fn list(state: Context) -> ApiResult<Json<Page<SyncSourceView>>> {
@@ -35,9 +37,20 @@ pub(in crate::http) async fn preview(
 
 pub(in crate::http) async fn approve(
     state: Context,
+    author: Author,
     name: ApiPath<String>,
     given: ApiJson<SyncApproval>,
 ) -> ApiResult<Json<SyncSourceView>> {
+    if let Some(domain) = name.0.strip_prefix("scim:").and_then(|domain| domain.parse::<DomainName>().ok()) {
+        state.sync.source(&name.0).await?;
+        Box::pin(scim::decide(state.0.clone(), author, &domain, &given.0)).await?;
+        return Ok(Json(state.sync.source(&name.0).await?));
+    }
+    if given.0.discard {
+        return Err(
+            ApiError::invalid("only the suspensions of a SCIM provider can be discarded").in_field("discard")
+        );
+    }
     Ok(Json(state.sync.approve(&name.0, &given.0.plan).await.in_field("plan")?))
 }
 

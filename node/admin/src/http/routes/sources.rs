@@ -20,7 +20,10 @@ pub(super) fn directory_sync() -> Section {
             "Approves the changes of a sync",
             sync::approve,
         )
-        .details("If the source has changed meanwhile, its new plan waits for approval.")
+        .details(
+            "If the source has changed meanwhile, its new plan waits for approval. The suspensions of a SCIM \
+             provider are done before the reply; repeat an interrupted request.",
+        )
         .errors("412 if no plan with this id waits."),
         // A released account goes to the next entry with its address.
         delete("/sync/sources/{source}", Server, Always, "Releases all accounts of a source", sync::forget)

@@ -44,16 +44,17 @@ impl Endpoint {
     /// Sets `label` to the name of the resource, as soon as a failure is a problem to show for it.
     async fn attempt(&self, kind: ScimKind, change: Change<'_>, label: &mut String) -> Outcome<ScimResource> {
         label.clear();
-        let resource = match change {
+        let mut resource = match change {
             Change::Create(_) => ScimResource::new(ScimId::random()),
             Change::Replace(id, _) | Change::Patch(id, _) | Change::Delete(id) => self.load(kind, id).await?,
         };
         let old = document(kind, &resource)?;
         label.push_str(old.unique_name());
         let (new, members) = match change {
-            Change::Create(body) | Change::Replace(_, body) => {
-                (Document::read(resource_type(kind), body)?, MemberChanges::read(body)?)
-            }
+            Change::Create(body) | Change::Replace(_, body) => (
+                Document::read(resource_type(kind), body)?,
+                MemberChanges::read(body, resource.lists_members)?,
+            ),
             Change::Patch(_, body) => patch::apply(&old, body)?,
             Change::Delete(_) => {
                 match kind {
@@ -82,7 +83,14 @@ impl Endpoint {
                 };
                 Box::pin(self.change_user(resource, &new, active)).await
             }
-            ScimKind::Group => Box::pin(self.save_group(resource, &new, &members)).await,
+            ScimKind::Group => {
+                let was_listed = resource.lists_members;
+                if members != MemberChanges::default() {
+                    resource.lists_members = !matches!(change, Change::Patch(..));
+                }
+                let is_changed = resource.lists_members != was_listed;
+                Box::pin(self.save_group(resource, &new, &members, is_changed)).await
+            }
         }
     }
 }

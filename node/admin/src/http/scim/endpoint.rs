@@ -27,6 +27,8 @@ pub(super) struct Endpoint {
     pub(super) source: Source,
     /// The URL of the service.
     pub(super) base: String,
+    /// Whether an administrator has approved the suspensions, so that they are not counted.
+    pub(super) is_approved: bool,
 }
 
 /// Returns the name of the source for the service of a domain.
@@ -73,8 +75,22 @@ impl Endpoint {
             }
             domains.push(domain.name.clone());
         }
-        let source = Source { name: source_name(&home.name), domains, creates_inactive: true };
-        Ok(Self { state, author, home, store, source, base: format!("{origin}/scim/v2/{name}") })
+        let source = Source {
+            name: source_name(&home.name),
+            domains,
+            creates_inactive: true,
+            reserved_names: state.scim.reserved_names.clone(),
+            revokes: author.caller.has_mail_access() || !state.strict_mail_access,
+        };
+        Ok(Self {
+            state,
+            author,
+            home,
+            store,
+            source,
+            base: format!("{origin}/scim/v2/{name}"),
+            is_approved: false,
+        })
     }
 
     /// Returns a resource, if it exists.

@@ -30,12 +30,13 @@ struct Moves {
 }
 
 impl Endpoint {
-    /// Stores a new or changed group.
+    /// Stores a new or changed group. `is_changed` says that the caller has changed `group` itself.
     pub(super) async fn save_group(
         &self,
         mut group: ScimResource,
         new: &Document,
         members: &MemberChanges,
+        is_changed: bool,
     ) -> Outcome<ScimResource> {
         if group.is_new() && self.store.list(GROUP, 0, 0).await?.0 >= SCIM_GROUPS {
             return Err(Failure::new(413, format!("a provider may have at most {SCIM_GROUPS} groups")));
@@ -69,7 +70,7 @@ impl Endpoint {
         if group.is_new() {
             group = self.put(GROUP, group, new).await?;
             self.store.add_members(group.id, &moves.joining).await?;
-        } else if has_moves || group.attributes != new.to_stored() {
+        } else if has_moves || is_changed || group.attributes != new.to_stored() {
             self.store.remove_members(group.id, &moves.leaving).await?;
             if self.store.add_members(group.id, &moves.joining).await? || !moves.leaving.is_empty() {
                 group.mark_modified();
@@ -94,13 +95,19 @@ impl Endpoint {
         Ok(())
     }
 
-    /// Removes a user from the mail groups of its groups.
-    pub(super) async fn leave_mail_groups(&self, user: ScimId) -> Outcome<()> {
+    /// Returns the addresses of the mail groups of a user's groups.
+    pub(super) async fn mail_groups_of(&self, user: ScimId) -> Outcome<Vec<Address>> {
+        let mut addresses = Vec::new();
         for group in self.store.groups_of(user).await? {
-            if let (_, Some(holder)) = self.linked(GROUP, group).await? {
-                self.move_members(&holder.address, &Moves { leaving: vec![user], ..Moves::default() })
-                    .await?;
-            }
+            addresses.extend(self.linked(GROUP, group).await?.1.map(|holder| holder.address));
+        }
+        Ok(addresses)
+    }
+
+    /// Removes a user from these mail groups.
+    pub(super) async fn leave_mail_groups(&self, user: ScimId, groups: &[Address]) -> Outcome<()> {
+        for group in groups {
+            self.move_members(group, &Moves { leaving: vec![user], ..Moves::default() }).await?;
         }
         Ok(())
     }
@@ -166,26 +173,35 @@ impl Endpoint {
 
     /// Changes the members of a mail group. Returns the number of changes.
     async fn move_members(&self, group: &Address, moves: &Moves) -> Outcome<usize> {
-        let directory = &self.state.directory;
         let mut changes = 0;
         for (users, joins) in [(&moves.leaving, false), (&moves.joining, true)] {
             for users in users.chunks(GROUP_MEMBERS_BATCH) {
-                let addresses = self.addresses(users).await?;
-                let changed = match joins {
-                    true => directory.add_group_members(group, &addresses).await?,
-                    false => directory.remove_group_members(group, &addresses).await?,
-                };
-                if changed > 0 {
-                    let listed: Value = addresses.iter().map(ToString::to_string).collect();
-                    let [old, new] = if joins { [Value::Null, listed] } else { [listed, Value::Null] };
-                    let fields = vec![Difference { name: "members".into(), old, new }];
-                    let step = Step { fields, ..Step::plain(Action::Change, Kind::Group, group) };
-                    self.audit(self.author.caller.has_mail_access()).record(&self.source.name, &[step]).await;
-                }
-                changes += changed;
+                changes += self.move_addresses(group, &self.addresses(users).await?, joins).await?;
             }
         }
         Ok(changes)
+    }
+
+    /// Adds one batch of members to a mail group, or removes it. Returns the number of changes.
+    pub(super) async fn move_addresses(
+        &self,
+        group: &Address,
+        addresses: &[Address],
+        joins: bool,
+    ) -> Outcome<usize> {
+        let directory = &self.state.directory;
+        let changed = match joins {
+            true => directory.add_group_members(group, addresses).await?,
+            false => directory.remove_group_members(group, addresses).await?,
+        };
+        if changed > 0 {
+            let listed: Value = addresses.iter().map(ToString::to_string).collect();
+            let [old, new] = if joins { [Value::Null, listed] } else { [listed, Value::Null] };
+            let fields = vec![Difference { name: "members".into(), old, new }];
+            let step = Step { fields, ..Step::plain(Action::Change, Kind::Group, group) };
+            self.audit(self.author.caller.has_mail_access()).record(&self.source.name, &[step]).await;
+        }
+        Ok(changed)
     }
 
     /// Returns the addresses of the users' accounts, if they are still in the provider's domains.

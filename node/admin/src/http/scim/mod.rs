@@ -6,8 +6,9 @@
 //!
 //! Reading order: `failure`, `endpoint` (the service of one domain), `provision` (plans, rights, audit
 //! log), `status` (the page Directory, the guard against mass suspensions), `groups`, `users`, `change`, `search`,
-//! `routes`.
+//! `routes`, `approval`.
 
+mod approval;
 mod change;
 mod endpoint;
 mod failure;
@@ -18,5 +19,6 @@ mod search;
 mod status;
 mod users;
 
+pub(super) use approval::decide;
 pub(super) use routes::{routes, translate_errors};
 pub(super) use status::forget_domain;

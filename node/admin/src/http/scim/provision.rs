@@ -42,10 +42,19 @@ impl Endpoint {
         }
         Box::pin(self.check_former_addresses(&wanted)).await?;
         let plan = Box::pin(self.state.provisioner().plan(&source, wanted)).await?;
+        if let Some(problem) = plan.problems.iter().find(|problem| problem.kind == ProblemKind::Reserved) {
+            self.check_mail_access(&format!("ask for the address {}", problem.value))?;
+        }
         check(&plan.problems)?;
         let steps = plan.steps();
         self.check_accounts(&plan, &steps).await?;
-        let mut uses_mail_access = false;
+        let has = |action| steps.iter().any(|step| step.action == action);
+        if has(Action::Adopt) && has(Action::Suspend) && !self.source.revokes {
+            self.check_mail_access("give an existing account to an inactive user")?;
+        }
+        // With the right, a suspension deletes credentials. Without it, it does what the admin API allows.
+        let mut uses_mail_access =
+            self.author.caller.has_mail_access() && self.source.revokes && has(Action::Suspend);
         for step in &steps {
             if self.needs_mail_access(step).await? {
                 let to = if step.action == Action::Rename { " to" } else { "" };
@@ -162,7 +171,7 @@ fn check(problems: &[Problem]) -> Outcome<()> {
     let Some(problem) = problems.first() else { return Ok(()) };
     Err(match problem.kind {
         ProblemKind::Invalid => ScimError::invalid_value(&problem.text).into(),
-        ProblemKind::Taken => ScimError::in_use(&problem.text).into(),
+        ProblemKind::Taken | ProblemKind::Reserved => ScimError::in_use(&problem.text).into(),
         ProblemKind::Changed => Failure::Conflict,
     })
 }

@@ -4,7 +4,7 @@
 use sterna_node_provision::plan::{Action, Kind, Step};
 use sterna_node_provision::{Guard, Problem, ProblemKind, finished_run, waiting_plan};
 use sterna_storage_stores::auxiliary::sync_status::StoredProblem;
-use sterna_storage_stores::directory::{LinkKind, Linked};
+use sterna_storage_stores::directory::{Departure, LinkKind, Linked, Suspension};
 use sterna_storage_types::{AccountId, DomainName, Result};
 
 use super::endpoint::{Endpoint, source_name};
@@ -56,35 +56,71 @@ impl Endpoint {
     }
 
     /// Fails if the account must not be suspended until an administrator approves that.
-    pub(super) async fn admit_suspension(&self, account: AccountId) -> Outcome<()> {
-        let guard = Guard { percent: self.state.scim_suspensions_percent };
-        let name = &self.source.name;
-        // The id of the domain keeps an approval from applying to a later domain with the same name.
-        let prefix = format!("{}-", self.home.id.0);
-        let approved = self.state.sync.store().get(name).await?.approved;
-        let approved = approved.and_then(|id| id.strip_prefix(&prefix)?.parse().ok()).unwrap_or(0);
-        let managed = self.state.directory.count_links(name, LinkKind::Account).await?;
-        if self.store.admit_suspension(account, approved, move |count| guard.allows(count, managed)).await? {
+    pub(super) async fn admit_suspension(&self, account: AccountId, departure: Departure) -> Outcome<()> {
+        if self.is_approved {
             return Ok(());
         }
+        let guard = Guard { percent: self.state.scim.max_suspensions_percent };
+        let name = &self.source.name;
+        let approved = self.serial_of(self.state.sync.store().get(name).await?.approved.as_deref());
+        let managed = self.state.directory.count_links(name, LinkKind::Account).await?;
+        let suspension = Suspension { account, departure, is_limited: !self.source.revokes };
+        if self
+            .store
+            .admit_suspension(suspension, approved, move |count| guard.allows(count, managed))
+            .await?
+        {
+            return Ok(());
+        }
+        let waiting = self.show_waiting(None).await?;
+        tracing::warn!(source = name, waiting, "SCIM suspensions wait for approval");
+        let text = "too many users were suspended within an hour, so this one stays active until an administrator of \
+                    the server approves the suspensions on the console's page Directory";
+        Err(Failure::new(429, text))
+    }
+
+    /// Drops the waiting suspension of an account whose user the provider has made active again.
+    pub(super) async fn withdraw_suspension(&self, account: AccountId) -> Outcome<()> {
+        if self.store.withdraw_suspension(account, !self.source.revokes).await? {
+            self.show_waiting(None).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the serial number in the id of a plan, or 0. The id begins with that of the domain, so that an
+    /// approval does not apply to a later domain with the same name.
+    pub(super) fn serial_of(&self, plan: Option<&str>) -> u64 {
+        let prefix = format!("{}-", self.home.id.0);
+        plan.and_then(|id| id.strip_prefix(&prefix)?.parse().ok()).unwrap_or(0)
+    }
+
+    /// Stores the suspensions that wait in the status, with the plan that has just been `approved`. Returns their
+    /// number.
+    pub(super) async fn show_waiting(&self, approved: Option<&str>) -> Outcome<u64> {
+        let name = &self.source.name;
+        let managed = self.state.directory.count_links(name, LinkKind::Account).await?;
         let held = self.store.held_suspensions().await?;
         let accounts: Vec<Linked> =
             held.accounts.iter().take(NAMED_SUSPENSIONS).copied().map(Linked::Account).collect();
         let holders = self.state.directory.holders(&accounts).await?;
         let steps: Vec<Step> =
             holders.iter().map(|one| Step::plain(Action::Suspend, Kind::Account, &one.address)).collect();
-        let mut waiting = waiting_plan(format!("{prefix}{}", held.serial), held.count, managed, &steps);
-        waiting.totals.iter_mut().for_each(|(_, _, count)| *count = held.count);
+        let count = held.count;
+        let serial = held.serial;
+        let mut waiting = waiting_plan(format!("{}-{serial}", self.home.id.0), count, managed, &steps);
+        waiting.totals.iter_mut().for_each(|(_, _, total)| *total = count);
         let update = self.state.sync.store().update(name, |status, _| {
-            if status.approved.as_ref() != Some(&waiting.id) {
-                status.waiting = Some(waiting.clone());
+            if let Some(plan) = approved {
+                status.approved = Some(plan.to_owned());
+            }
+            // Another request may have stored a later plan meanwhile.
+            if self.serial_of(status.waiting.as_ref().map(|plan| plan.id.as_str())) <= serial {
+                let waits = count > 0 && self.serial_of(status.approved.as_deref()) != serial;
+                status.waiting = waits.then(|| waiting.clone());
             }
         });
         update.await?;
-        tracing::warn!(source = name, waiting = held.count, "SCIM suspensions wait for approval");
-        let text = "too many users were suspended within an hour, so this one stays active: an administrator of the \
-                    server must approve the suspensions on the console's page Directory; then repeat the request";
-        Err(Failure::new(429, text))
+        Ok(count)
     }
 }
 

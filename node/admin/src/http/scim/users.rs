@@ -4,7 +4,9 @@ use sterna_node_provision::plan::Action;
 use sterna_node_provision::{Entry, Wanted};
 use sterna_node_scim::document::Document;
 use sterna_node_scim::error::ScimError;
-use sterna_storage_stores::directory::{Holder, Link, LinkKind, Linked, ScimId, ScimKind, ScimResource};
+use sterna_storage_stores::directory::{
+    Departure, Holder, Link, LinkKind, Linked, ScimId, ScimKind, ScimResource,
+};
 use sterna_storage_types::Address;
 
 use super::endpoint::{Endpoint, document};
@@ -17,9 +19,9 @@ impl Endpoint {
     pub(super) async fn create_user(&self, mut user: ScimResource, new: &Document) -> Outcome<ScimResource> {
         let is_active = new.active().unwrap_or(true);
         let mut entry = self.entry(user.id, new).await?;
-        entry.address = entry.address.or_else(|| self.home_address(new.unique_name()));
+        entry.address = entry.address.or_else(|| self.named_address(new));
         entry.is_disabled = !is_active;
-        let address = entry.address.clone().ok_or_else(|| no_address(new))?;
+        let Some(address) = entry.address.clone() else { return self.store_guest(user, new).await };
         let mut changes = 0;
         // The link is left from an interrupted request, or from a deleted user that returns.
         if let Some((id, link)) = self.orphan_at(USER, &address).await?
@@ -38,7 +40,7 @@ impl Endpoint {
             }
         }
         changes += self.follow_new_user(entry).await?;
-        self.store_user(user, new, changes).await
+        self.store_user(user, new, changes, is_active).await
     }
 
     /// Stores a changed user, and changes its account. `active` is the value that this request itself sets.
@@ -64,15 +66,31 @@ impl Endpoint {
                 }
                 let is_renamed =
                     old.unique_name() != new.unique_name() && self.entry(id, &old).await?.address.is_none();
-                let named = self.home_address(new.unique_name()).filter(|_| is_renamed || holder.is_none());
+                let is_guest = user.account.is_none() && holder.is_none() && !self.admits_guests();
+                let named = self.named_address(new).filter(|_| (is_renamed || holder.is_none()) && !is_guest);
                 let present = holder.as_ref().map(|holder| holder.address.clone());
-                entry.address = Some(entry.address.or(named).or(present).ok_or_else(|| no_address(new))?);
+                entry.address = entry.address.or(named).or(present);
+                let Some(address) = entry.address.clone() else { return self.store_guest(user, new).await };
                 let plan = self.plan(users(entry), holder.as_ref()).await?;
+                if is_guest && plan.has(Action::Adopt) {
+                    let text = format!(
+                        "{address} is an existing account, which a user that had only outside addresses cannot adopt: \
+                         delete the user, and create it again"
+                    );
+                    return Err(ScimError::in_use(text).into());
+                }
                 // Another request has suspended the account since its link was read.
                 if active.is_none() && plan.has(Action::Resume) {
                     return Err(Failure::Conflict);
                 }
-                self.execute(plan).await?
+                // The first account of a user joins the groups that the user is in already.
+                let groups = if user.account.is_none() { self.mail_groups_of(id).await? } else { Vec::new() };
+                self.check_membership_change(&groups)?;
+                let mut changes = self.execute(plan).await?;
+                for group in &groups {
+                    changes += self.move_addresses(group, std::slice::from_ref(&address), true).await?;
+                }
+                changes
             }
             // Nothing else changes, so nothing keeps the account from being suspended. Entra ID also gives a
             // user in its recycle bin another name.
@@ -86,16 +104,16 @@ impl Endpoint {
                     data: link.data.clone(),
                     ..entry
                 };
-                self.leave(users(kept), holder).await?
+                self.leave(users(kept), link, holder).await?
             }
             // An administrator has deleted the account, and may restore it.
             (false, Some(link), None) => {
                 self.state.directory.deactivate_link(link, link.is_gone).await.map(|()| 0)?
             }
-            // An administrator has released the account.
+            // An administrator has released the account, or the user is a guest.
             (false, None, _) => 0,
         };
-        match self.store_user(user, new, changes).await {
+        match self.store_user(user, new, changes, active == Some(true)).await {
             // This request may have resumed the account of a user that was deleted meanwhile.
             Err(Failure::Conflict) if self.find(USER, id).await?.is_none() => {
                 self.execute(self.plan(gone(id), holder.as_ref()).await?).await?;
@@ -107,12 +125,18 @@ impl Endpoint {
 
     /// Deletes a user, and suspends its account.
     pub(super) async fn delete_user(&self, user: &ScimResource) -> Outcome<()> {
-        let changes = match self.linked(USER, user.id).await? {
-            (_, Some(holder)) => self.leave(gone(user.id), &holder).await?,
-            (Some(link), None) => self.state.directory.deactivate_link(&link, true).await.map(|()| 0)?,
-            (None, None) => 0,
+        let (link, holder) = self.linked(USER, user.id).await?;
+        let changes = match (&link, &holder) {
+            (Some(link), Some(holder)) => self.leave(gone(user.id), link, holder).await?,
+            (Some(link), None) => self.state.directory.deactivate_link(link, true).await.map(|()| 0)?,
+            (None, _) => 0,
         };
-        self.leave_mail_groups(user.id).await?;
+        let groups = self.mail_groups_of(user.id).await?;
+        // Any token may tidy up after a suspension that a token with `mail_access` has made.
+        if !self.source.revokes && holder.map_or(link.is_none(), |holder| !holder.has_left) {
+            self.check_membership_change(&groups)?;
+        }
+        self.leave_mail_groups(user.id, &groups).await?;
         self.store.delete(USER, user.id).await?;
         self.note(document(USER, user)?.unique_name(), changes, None).await;
         Ok(())
@@ -122,7 +146,7 @@ impl Endpoint {
     /// renamed it away from the new user's address. Returns whether the name is free now.
     pub(super) async fn displace_leaver(&self, id: ScimId, new: &Document) -> Outcome<bool> {
         let (Some(link), holder) = self.linked(USER, id).await? else { return Ok(false) };
-        let address = self.entry(id, new).await?.address.or_else(|| self.home_address(new.unique_name()));
+        let address = self.entry(id, new).await?.address.or_else(|| self.named_address(new));
         let Some(address) = address.filter(|_| !link.is_active) else { return Ok(false) };
         let Some(user) = self.find(USER, id).await? else { return Ok(true) };
         if let Some(holder) = holder {
@@ -138,9 +162,36 @@ impl Endpoint {
         Ok(true)
     }
 
+    fn admits_guests(&self) -> bool {
+        self.state.scim.accounts_for_guests.contains(&self.home.name)
+    }
+
+    /// Returns the address for a `userName` without a domain. A user that has addresses elsewhere gets none: it is a
+    /// guest, and may have chosen its name.
+    fn named_address(&self, user: &Document) -> Option<Address> {
+        self.home_address(user.unique_name()).filter(|_| user.emails().is_empty() || self.admits_guests())
+    }
+
+    /// Stores a user that has only outside addresses, without an account. Fails if its name is an outside address too.
+    async fn store_guest(&self, user: ScimResource, new: &Document) -> Outcome<ScimResource> {
+        let refusal = no_address(new);
+        if self.home_address(new.unique_name()).is_none() {
+            return Err(refusal.into());
+        }
+        let stored = self.put(USER, user, new).await?;
+        self.note(new.unique_name(), 0, Some(&format!("{}, and gets no account", refusal.detail))).await;
+        Ok(stored)
+    }
+
+    fn check_membership_change(&self, groups: &[Address]) -> Outcome<()> {
+        groups
+            .first()
+            .map_or(Ok(()), |group| self.check_mail_access(&format!("change the members of {group}")))
+    }
+
     /// Returns whether an entry is known to be the person for which a link was stored.
     fn is_same_person(&self, link: &Link, entry: &Entry) -> bool {
-        self.state.scim_trusted_names.contains(&self.home.name)
+        self.state.scim.trust_user_names.contains(&self.home.name)
             || (link.data == entry.data && is_generated(&link.data))
     }
 
@@ -200,31 +251,39 @@ impl Endpoint {
         };
         let plan = self.plan(users(entry), None).await?;
         if let Some(account) = adopted.filter(|account| account.enabled && plan.has(Action::Suspend)) {
-            self.admit_suspension(account.id).await?;
+            self.admit_suspension(account.id, Departure::CreatedInactive).await?;
         }
         self.execute(plan).await
     }
 
-    /// Suspends an account, unless too many have been suspended.
-    async fn leave(&self, wanted: Wanted, holder: &Holder) -> Outcome<usize> {
+    /// Suspends an account, unless too many have been suspended. A leaver that somebody has enabled again does not
+    /// count a second time.
+    async fn leave(&self, wanted: Wanted, link: &Link, holder: &Holder) -> Outcome<usize> {
+        let departure = if wanted.gone.is_empty() { Departure::Deactivated } else { Departure::Deleted };
         let plan = self.plan(wanted, Some(holder)).await?;
         if let Linked::Account(account) = holder.object
             && holder.is_enabled
+            && link.is_active
             && plan.has(Action::Suspend)
         {
-            self.admit_suspension(account).await?;
+            self.admit_suspension(account, departure).await?;
         }
         self.execute(plan).await
     }
 
+    /// Stores a user. `activates` says that this request itself makes it active.
     async fn store_user(
         &self,
         mut user: ScimResource,
         new: &Document,
         changes: usize,
+        activates: bool,
     ) -> Outcome<ScimResource> {
         if let (Some(Link { object: Linked::Account(account), .. }), _) = self.linked(USER, user.id).await? {
             user.account = Some(account.0);
+            if activates {
+                self.withdraw_suspension(account).await?;
+            }
         }
         let stored = self.put(USER, user, new).await?;
         self.note(new.unique_name(), changes, None).await;

@@ -46,7 +46,7 @@ use crate::client_setup::ClientSetup;
 use crate::doctor::{CheckSettings, Doctor};
 use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::readiness::Readiness;
-use sterna_node_config::Config;
+use sterna_node_config::{Config, ScimSection};
 
 const TOKEN: &str = "a-token-of-some-length";
 
@@ -160,9 +160,8 @@ impl Server {
             },
             calendar_host: None,
             trusted_networks: Vec::new(),
-            scim_suspensions_percent: 10,
+            scim: ScimSection::default(),
             strict_mail_access: true,
-            scim_trusted_names: Vec::new(),
             password_characters: 12,
             console_passwords: true,
             confirm_changes: true,

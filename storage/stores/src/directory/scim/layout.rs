@@ -68,7 +68,7 @@ impl Layout {
         self.table(MEMBERSHIP, ScimKind::User).fixed(&user.0)
     }
 
-    /// The serial number and the time of a suspension that was held back.
+    /// The serial number, the time and the request of a suspension that was held back.
     pub(super) fn held(self, account: AccountId) -> Bytes {
         self.table(HELD, ScimKind::User).u64(account.0).finish()
     }

@@ -14,4 +14,4 @@ pub(super) use model::Endpoint;
 pub use model::{ScimId, ScimKind, ScimResource};
 pub use store::ScimStore;
 pub(super) use store::{erase_user_of, move_user};
-pub use suspensions::HeldSuspensions;
+pub use suspensions::{Departure, HeldSuspensions, Suspension};

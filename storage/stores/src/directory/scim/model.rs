@@ -56,6 +56,9 @@ pub struct ScimResource {
     pub modified: Timestamp,
     /// How often it has been stored.
     pub(super) revision: u64,
+    /// Whether the provider has last set a group's members by POST or PUT, and not by PATCH.
+    #[serde(default)]
+    pub lists_members: bool,
 }
 
 impl ScimResource {
@@ -63,7 +66,16 @@ impl ScimResource {
     pub fn new(id: ScimId) -> Self {
         let created = Timestamp::now();
         let attributes = "{}".to_owned();
-        Self { id, attributes, terms: Vec::new(), account: None, created, modified: created, revision: 0 }
+        Self {
+            id,
+            attributes,
+            terms: Vec::new(),
+            account: None,
+            created,
+            modified: created,
+            revision: 0,
+            lists_members: false,
+        }
     }
 
     /// Returns whether it has never been stored.
@@ -100,6 +112,12 @@ pub(in crate::directory) struct Endpoint {
     pub(super) held: u64,
     /// Held suspensions up to this serial number are approved.
     pub(super) approved: u64,
+    /// Suspensions by tokens without `mail_access` in the period. They are not part of `suspended`.
+    #[serde(default)]
+    pub(super) suspended_by_limited: u64,
+    /// Whether all suspensions that wait come from such tokens.
+    #[serde(default)]
+    pub(super) holds_only_limited: bool,
 }
 
 impl Record for Endpoint {

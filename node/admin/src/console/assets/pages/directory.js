@@ -130,9 +130,9 @@ function details(source, mayRelease) {
  */
 function approvalText(source, plan) {
   const counts = { changed: number(plan.changed_accounts), managed: number(plan.managed_accounts) };
-  if (source.kind === 'scim') return t('The provider may repeat these suspensions after your approval. Its other changes go on.');
+  if (source.kind === 'scim') return t('Your approval suspends these accounts. The other changes of the provider go on.');
   return plan.managed_accounts
-    ? t('Accounts that would change: {changed}, while the source manages {managed}. Until you approve, nothing from this source applies.', counts)
+    ? t('Accounts that would change: {changed}, while the source manages {managed}. Until you approve, this source only suspends a few leavers.', counts)
     : t('Accounts that the first run would create or adopt: {changed}. Until you approve, nothing from this source applies.', counts);
 }
 
@@ -141,16 +141,18 @@ function approvalText(source, plan) {
  * @param {Schema<'SyncPlanView'>} plan
  */
 function approval(source, plan) {
-  const approve = async () => {
-    const approved = await unless(call('POST /sync/sources/{source}/approval', { path: { source: source.name }, body: { plan: plan.id } }), 412);
-    if (approved) return awaitRun(approved);
-    notice(t('The source has changed meanwhile. Check the new changes.'));
+  const decide = async (/** @type {boolean} */ discard) => {
+    const given = { plan: plan.id, ...(discard && { discard }) };
+    const decided = await unless(call('POST /sync/sources/{source}/approval', { path: { source: source.name }, body: given }), 412);
+    if (decided && !discard) return awaitRun(decided);
+    notice(decided ? t('The accounts stay enabled.') : t('The source has changed meanwhile. Check the new changes.'));
     return reloadPage();
   };
   return card(t('These changes wait for your approval'), body(
     h('p', {}, approvalText(source, plan)),
     totals(plan),
-    h('div', { class: 'row' }, button(t('Approve'), () => attempt(approve), 'primary'),
+    h('div', { class: 'row' }, button(t('Approve'), () => attempt(() => decide(false)), 'primary'),
+      source.kind === 'scim' && button(t('Do not suspend'), () => attempt(() => decide(true))),
       h('span', { class: 'small muted' }, t('If they are a mistake, correct the source.')))));
 }
 

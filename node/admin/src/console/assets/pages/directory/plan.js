@@ -69,6 +69,8 @@ function problemText({ reason, value, text }) {
     repeated_address: t('Another entry has the address {value} too.', { value }),
     address_of_leaver: t('{value} is the account of a user who has left. Rename or delete it, or release it if this is the same person.', { value }),
     address_taken: t('{value} belongs to another account, alias or group.', { value }),
+    reserved_address: t('{value} is reserved, or gets the mail of others. An administrator can add it as an alias.', { value }),
+    hidden_state: t('Users without a readable userAccountControl: {value}. They are neither suspended nor resumed. Let search_login read the attribute.', { value }),
     group_move: t('A group cannot move to the domain of {value}.', { value }),
     over_quota: t('The mail of the account exceeds the quota of the domain of {value}.', { value }),
     invalid_name: t('The name is too long or has control characters.'),
