@@ -110,7 +110,7 @@ async fn delete_held_junk(stores: &Stores, retention: Duration) -> Result<()> {
 }
 
 /// Returns the jobs that delete expired records. The name of a job determines its shard.
-fn expiry_jobs(stores: &Stores, kept: Retentions) -> [(&'static str, BoxFuture<'_, Result<()>>); 11] {
+fn expiry_jobs(stores: &Stores, kept: Retentions) -> [(&'static str, BoxFuture<'_, Result<()>>); 12] {
     let mail = &stores.mail_db;
     let results = async {
         stores.directory_db.delete_expired_results(stores.directory_db.now().await?).await?;
@@ -132,6 +132,7 @@ fn expiry_jobs(stores: &Stores, kept: Retentions) -> [(&'static str, BoxFuture<'
         ),
         ("held junk", delete_held_junk(stores, kept.held_junk).boxed()),
         ("old arrivals", async { stores.mail.delete_expired_arrivals(mail.now().await?).await }.boxed()),
+        ("derived bodies", sterna_storage_transfer::standby::delete_expired_derivations(mail).boxed()),
         ("journal", trim_journal(stores).boxed()),
         ("message trace", trim_trace(stores, kept.trace).boxed()),
         (

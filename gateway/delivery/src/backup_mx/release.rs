@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use sterna_storage_transfer::standby::Protection;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_transfer::standby::{Derivation, DerivedBody, Protection};
+use sterna_storage_types::{BodyId, Error, Result};
 use tokio::time::Instant;
 
 use super::accept::{BackupMx, Inner};
@@ -99,28 +99,49 @@ impl BackupMx {
         store.forget(kept.body).await
     }
 
-    /// Writes the message's body again if it cannot be read. Adds no message, so a message that its recipient
-    /// has moved or deleted stays where it is.
+    /// Writes those bodies of the message again that cannot be read. Adds no message, so a message that its
+    /// recipient has moved or deleted stays where it is.
     pub(super) async fn supply_body(&self, kept: &Kept) -> Result<()> {
-        let PrimaryStores { bodies, queue, .. } = self.inner.primary.stores()?;
-        let _memory = self.reserve(kept.body_size).await?;
-        if !bodies.is_damaged(kept.receipt.body).await? {
-            return Ok(());
+        let PrimaryStores { database, queue, .. } = self.inner.primary.stores()?;
+        let original = kept.receipt.body;
+        let mut is_written = self.supply(kept, original, None).await?;
+        for derived in DerivedBody::all(database, original).await? {
+            is_written |= self.supply(kept, derived.id, Some(&derived)).await?;
         }
-        let write = async {
-            let message = self.inner.store.read(kept.body, 0..kept.body_size).await?;
-            bodies.rewrite(kept.receipt.body, &message).await
-        };
-        match write.await {
-            Ok(()) => tracing::info!(id = %kept.id, "missing body written from the held message"),
-            // The message was deleted meanwhile.
-            Err(Error::NotFound(_)) => return Ok(()),
-            Err(error) => return Err(error),
-        }
+        DerivedBody::forget_all(database, original).await?;
         // A delivery may have failed for lack of the body, before this node joined the promoted cluster.
-        if let Err(error) = queue.retry_now(kept.id, queue.now()).await {
+        if is_written && let Err(error) = queue.retry_now(kept.id, queue.now()).await {
             tracing::debug!(id = %kept.id, %error, "no queue entry to retry");
         }
         Ok(())
+    }
+
+    /// Writes one body again if it cannot be read, and returns whether it did.
+    async fn supply(&self, kept: &Kept, body: BodyId, derived: Option<&DerivedBody>) -> Result<bool> {
+        let PrimaryStores { database, bodies, .. } = self.inner.primary.stores()?;
+        let write = async {
+            let Derivation { tail_octets, front } = match derived {
+                Some(derived) => derived.derivation(database).await?,
+                None => Derivation { tail_octets: kept.body_size, front: Vec::new() },
+            };
+            let copies = if front.is_empty() { 1 } else { 2 };
+            let _memory = self.reserve(copies * kept.body_size).await?;
+            if !bodies.is_damaged(body).await? {
+                return Ok(false);
+            }
+            let tail = kept.body_size.saturating_sub(tail_octets)..kept.body_size;
+            let mut text = self.inner.store.read(kept.body, tail).await?;
+            if !front.is_empty() {
+                text = [&front[..], &text[..]].concat().into();
+            }
+            bodies.rewrite(body, &text).await?;
+            tracing::info!(id = %kept.id, "missing body written from the held message");
+            Ok::<_, Error>(true)
+        };
+        match Box::pin(write).await {
+            // The message was deleted meanwhile, or another node has written the body.
+            Err(Error::NotFound(_)) => Ok(false),
+            written => written,
+        }
     }
 }

@@ -100,7 +100,7 @@ impl Deliverer {
     /// Creates a deliverer from its dependencies.
     pub fn with_limits(parts: DelivererParts, limits: SendingLimits) -> Self {
         let DelivererParts { database, bodies, mail, queue, drain, trace } = parts;
-        let local = LocalDelivery::new(bodies.clone(), mail, trace.clone());
+        let local = LocalDelivery::new(database.clone(), bodies.clone(), mail, trace.clone());
         Self {
             inner: Arc::new(Inner {
                 database,

@@ -13,6 +13,7 @@ use sterna_gateway_checks::spam_fields;
 use sterna_gateway_message::offload;
 use sterna_gateway_net::budget::{Reservation, committing, copying};
 use sterna_gateway_sieve::{self as sieve, HeaderEdit};
+use sterna_storage_kv::Database;
 use sterna_storage_stores::auxiliary::statistics::Measure;
 use sterna_storage_stores::auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_stores::bodies::{BodyStore, StagedBody};
@@ -21,8 +22,9 @@ use sterna_storage_stores::mailstore::{
     NewMessage, Quarantine, Quota, SpecialUse, arrives_late,
 };
 use sterna_storage_stores::queue::Entry;
+use sterna_storage_transfer::standby::{BodyText, record_derived};
 use sterna_storage_types::{
-    AccountId, DomainId, Error, Flags, Keyword, MailboxKey, OperationId, QueueId, Result,
+    AccountId, BodyId, DomainId, Error, Flags, Keyword, MailboxKey, OperationId, QueueId, Result,
 };
 use tokio::sync::OnceCell;
 
@@ -48,6 +50,8 @@ pub struct LocalMessage {
     summary: Bytes,
     /// The body of the message's queue entry, shared by the copies in [`Envelope::body_domain`].
     queued_body: Option<BodyRef>,
+    /// The queued body from which this version of the message is made, and its octets.
+    source: Option<(BodyId, Bytes)>,
     /// Whether a script has edited the header, so that this version of the message serves only one copy. If
     /// so, `octets` includes the envelope's added header.
     is_edited: bool,
@@ -72,7 +76,8 @@ impl LocalMessage {
         let summary =
             summary.map_err(|_| Error::Unavailable("cannot create the message's summary".into()))?;
         let queued_body = entry.map(|entry| BodyRef { id: entry.body, size: entry.body_size });
-        Ok(Self { octets, summary, queued_body, is_edited: false, _memory: memory })
+        let source = entry.map(|entry| (entry.body, octets.clone()));
+        Ok(Self { octets, summary, queued_body, source, is_edited: false, _memory: memory })
     }
 }
 
@@ -99,14 +104,15 @@ struct LocalCopy {
 /// Stores messages in local mailboxes. Cheap to clone.
 #[derive(Clone)]
 pub struct LocalDelivery {
+    database: Database,
     bodies: BodyStore,
     mail: MailStore,
     trace: Trace,
 }
 
 impl LocalDelivery {
-    pub(super) fn new(bodies: BodyStore, mail: MailStore, trace: Trace) -> Self {
-        Self { bodies, mail, trace }
+    pub(super) fn new(database: Database, bodies: BodyStore, mail: MailStore, trace: Trace) -> Self {
+        Self { database, bodies, mail, trace }
     }
 
     /// Returns the mailboxes.
@@ -294,11 +300,11 @@ impl LocalDelivery {
         copy: &LocalCopy,
         place: Place,
     ) -> Result<()> {
-        let write = || self.bodies.write(copy.domain, &message.octets);
+        let write = || Box::pin(self.write_body(copy.domain, message));
         let body = match message.queued_body {
             Some(body) if copy.domain == envelope.body_domain => BodySource::Shared(body),
             Some(_) => {
-                let write = || copying(message.octets.len(), Box::pin(write()));
+                let write = || copying(message.octets.len(), write());
                 BodySource::Staged(copy.domain_body.get_or_init(write).await.clone()?)
             }
             None if message.is_edited => BodySource::Staged(write().await?),
@@ -358,6 +364,16 @@ impl LocalDelivery {
             self.trace.record(TracedSteps { id, steps: Vec::new(), terms });
         }
         Ok(())
+    }
+
+    /// Writes a body for the copies that cannot share that of a queue entry.
+    async fn write_body(&self, domain: DomainId, message: &LocalMessage) -> Result<StagedBody> {
+        let staged = self.bodies.write(domain, &message.octets).await?;
+        if let Some((id, text)) = &message.source {
+            let body = BodyText { id: staged.id, text: &message.octets };
+            record_derived(&self.database, BodyText { id: *id, text }, body).await?;
+        }
+        Ok(staged)
     }
 
     /// Stores a copy, without its keywords if the mailbox has no room for further ones.
@@ -423,7 +439,7 @@ async fn edited(
     let changed =
         changed.await.map_err(|_| Error::Unavailable("cannot change the message's header".into()))?;
     let changed = LocalMessage::new(changed.into(), None, None).await?;
-    Ok(LocalMessage { is_edited: true, ..changed })
+    Ok(LocalMessage { is_edited: true, source: message.source.clone(), ..changed })
 }
 
 /// Returns a copy for each local recipient at these positions, unless its scripts have yet to run. The copies

@@ -18,6 +18,7 @@ use sterna_storage_stores::auxiliary::trace::Term;
 use sterna_storage_stores::bodies::{Owner, StagedBody};
 use sterna_storage_stores::directory::{AddressGroup, Directory, MemberToken};
 use sterna_storage_stores::queue::{Claim, Entry, QUEUE_PAYLOAD_OCTETS};
+use sterna_storage_transfer::standby::{BodyText, record_derived};
 use sterna_storage_types::{Address, Error, OperationId, QueueId, Result, Secret, Timestamp};
 
 use super::mailbox_servers::MailboxServers;
@@ -256,6 +257,9 @@ impl Worker {
             None => (message, None),
             Some(adapted) => {
                 let staged = parts.bodies.write(envelope.body_domain, &adapted).await?;
+                let source = BodyText { id: claim.entry.body, text: &message };
+                let body = BodyText { id: staged.id, text: &adapted };
+                record_derived(&parts.database, source, body).boxed().await?;
                 (adapted.into(), Some(staged))
             }
         };

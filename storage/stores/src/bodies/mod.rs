@@ -45,6 +45,7 @@ pub use named_objects::bodies_in;
 pub use named_objects::body_after;
 pub use named_objects::has_body;
 pub use named_objects::is_known;
+pub use named_objects::is_queued;
 pub use named_objects::last_body;
 pub use named_objects::naming_key;
 pub use named_objects::naming_ranges;

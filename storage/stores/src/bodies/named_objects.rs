@@ -93,6 +93,12 @@ pub async fn has_body(tx: &mut Transaction, id: BodyId) -> Result<bool> {
     Ok(tx.get_snapshot(&keys::body(id)).await?.is_some())
 }
 
+/// Returns whether a queue entry has this body.
+pub async fn is_queued(tx: &mut Transaction, id: BodyId) -> Result<bool> {
+    let options = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
+    Ok(tx.range(keys::references_of_kind(id, Owner::QUEUE), options).next().await?.is_some())
+}
+
 /// Returns at most `limit` owners of a body.
 pub async fn owners_of(tx: &mut Transaction, id: BodyId, limit: Option<usize>) -> Result<Vec<Owner>> {
     let options = RangeOptions { limit, snapshot: true, ..RangeOptions::default() };

@@ -1,13 +1,6 @@
 //! Tells a backup node when a message that it has handed over would survive the loss of the primary region
 //! (`docs/develop/decisions/0017`). The hand-over's transaction also writes a request to each standby. The
 //! standby finds the request in its replica, and deletes it once it has the message for good.
-//!
-//! | key | value |
-//! | --- | --- |
-//! | `o s node` | empty: this node is a standby that answers requests |
-//! | `o r node held` | a request: the body's id in the primary region, then 1 once the replica has the body |
-//!
-//! `held` is the id of the body in the backup node's holding store.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -17,13 +10,13 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction, data_loss};
-use sterna_storage_stores::bodies::{body_after, has_body, withdraw_standby};
+use sterna_storage_stores::bodies::{body_after, has_body, is_queued, withdraw_standby};
 use sterna_storage_types::{BodyId, Error, Result};
 
 use super::body_copy::{is_copied, next_page};
+use super::derived::{self, DerivedBody};
+use super::hand_over_keys::{STANDBY, derived_for, held_of, request_key, requests_of};
 
-const STANDBY: u8 = b's';
-const REQUEST: u8 = b'r';
 /// Interval at which a standby looks whether its replica has applied its own answers.
 const APPLIED_INTERVAL: Duration = Duration::from_millis(200);
 /// The wait for the replica ends after this many looks, a minute, since a request may be written again.
@@ -56,7 +49,8 @@ pub enum Protection {
     /// A standby lacks the hand-over or the body.
     Missing,
     /// The standbys have the message, but one has the body only in its replica. Packing will move the body to
-    /// a segment, and does not always wait until the standby has copied that segment.
+    /// a segment, and does not always wait until the standby has copied that segment. Or the message is still
+    /// queued, or a standby lacks a further body that delivery has made from it.
     Staged,
     /// The standbys have the message for good, or the message was deleted.
     Safe,
@@ -84,6 +78,9 @@ impl Standbys {
             tx.set(request_key(*node, held), Request { body, is_staged: false }.encode());
         }
         let is_awaited = !nodes.is_empty();
+        if is_awaited {
+            derived::track(tx, held, body, nodes);
+        }
         let losses = if is_awaited { data_loss::count(tx).await? } else { 0 };
         Ok(Receipt { body, is_awaited, losses })
     }
@@ -172,9 +169,10 @@ impl Confirmer<'_> {
             for (key, value) in page {
                 let request = Request::decode(&value)?;
                 match self.protection(request.body).await? {
-                    Protection::Safe => answers.push((key, None)),
+                    Protection::Safe => answers.push(Answer { key, body: request.body, value: None }),
                     Protection::Staged if !request.is_staged => {
-                        answers.push((key, Some(Request { is_staged: true, ..request }.encode())));
+                        let value = Some(Request { is_staged: true, ..request }.encode());
+                        answers.push(Answer { key, body: request.body, value });
                     }
                     _ => {}
                 }
@@ -186,6 +184,25 @@ impl Confirmer<'_> {
 
     async fn protection(&self, body: BodyId) -> Result<Protection> {
         let Some(records) = self.records else { return Ok(Protection::Safe) };
+        let own = self.body_protection(records, body).await?;
+        if own != Protection::Safe {
+            return Ok(own);
+        }
+        let derived = DerivedBody::all(self.replica, body).await?;
+        let bodies: Vec<BodyId> = derived.iter().map(|it| it.id).chain([body]).collect();
+        for id in bodies {
+            // Delivery may make further bodies from one that is queued.
+            if is_queued(&mut self.replica.begin(), id).await?
+                || self.body_protection(records, id).await? != Protection::Safe
+            {
+                return Ok(Protection::Staged);
+            }
+        }
+        let is_complete = DerivedBody::all(self.replica, body).await? == derived;
+        Ok(if is_complete { Protection::Safe } else { Protection::Staged })
+    }
+
+    async fn body_protection(&self, records: &Database, body: BodyId) -> Result<Protection> {
         match body_after(&mut self.replica.begin(), body).await?.filter(|(id, _)| *id == body) {
             // The replica has applied the hand-over, so the body was deleted later.
             None => Ok(Protection::Safe),
@@ -197,26 +214,36 @@ impl Confirmer<'_> {
 
     /// Sets or deletes requests, and waits until the replica shows that. Otherwise a lagging standby would
     /// repeat its answers, and thereby lengthen the log that it still has to receive.
-    async fn send(&self, answers: &[(Bytes, Option<Bytes>)]) -> Result<()> {
-        let Some((last, answer)) = answers.last() else { return Ok(()) };
+    async fn send(&self, answers: &[Answer]) -> Result<()> {
+        let Some(last) = answers.last() else { return Ok(()) };
         let write = self.metadata.run_idempotent(async |tx| {
-            for (key, answer) in answers {
-                match answer {
+            for Answer { key, body, value } in answers {
+                match value {
                     Some(value) => tx.set(key.clone(), value.clone()),
-                    None => tx.clear(key.clone()),
+                    None => {
+                        tx.clear(key.clone());
+                        tx.clear_range(derived_for(*body, self.node));
+                    }
                 }
             }
             Ok(())
         });
         write.await?;
         for _ in 0..APPLIED_LOOKS {
-            if self.replica.begin().get_snapshot(last).await? == *answer {
+            if self.replica.begin().get_snapshot(&last.key).await? == last.value {
                 break;
             }
             tokio::time::sleep(APPLIED_INTERVAL).await;
         }
         Ok(())
     }
+}
+
+/// The new state of a request. Without a value, the request is deleted.
+struct Answer {
+    key: Bytes,
+    body: BodyId,
+    value: Option<Bytes>,
 }
 
 #[derive(Clone, Copy)]
@@ -236,18 +263,4 @@ impl Request {
             _ => Err(Error::Corrupt("request to confirm a hand-over".into())),
         }
     }
-}
-
-fn requests_of(node: u64) -> KeyWriter {
-    KeyWriter::new(subspace::HAND_OVER).u8(REQUEST).u64(node)
-}
-
-fn request_key(node: u64, held: BodyId) -> Bytes {
-    requests_of(node).fixed(&held.0).finish()
-}
-
-fn held_of(key: &[u8]) -> Result<BodyId> {
-    let mut reader = KeyReader::new(key, subspace::HAND_OVER)?;
-    let (_, _, held) = (reader.u8()?, reader.u64()?, reader.fixed()?);
-    Ok(BodyId(held))
 }

@@ -2,15 +2,17 @@
 //! standby can take over without the primary region's bucket (`docs/develop/decisions/0021`).
 //!
 //! Reading order: `copy_queue` (the objects to copy, as found in the node's replica of the metadata),
-//! `body_copy` (copies objects and deletes copies), `hand_overs` (confirms held mail to the backup nodes),
-//! `missing` (messages that would lack their bodies if the
+//! `body_copy` (copies objects and deletes copies), `hand_overs` (confirms held mail to the backup nodes) with
+//! `hand_over_keys` and `derived` (further bodies of such mail), `missing` (messages that would lack their bodies if the
 //! standby were promoted now), `rehearsal` (dry run of a promotion), `takeover` (switches the body store to
 //! the standby's copy). After a promotion: `former` (the stores of the former primary region), `merge` (adds
 //! the mail that only that region has accepted), `refill` (fetches the objects that the standby had not copied).
 
 mod body_copy;
 mod copy_queue;
+mod derived;
 mod former;
+mod hand_over_keys;
 mod hand_overs;
 mod journal_reader;
 mod merge;
@@ -22,6 +24,7 @@ mod takeover;
 mod tests;
 
 pub use body_copy::{BodyCopy, BodyCopyConfig, BodyCopyStatus};
+pub use derived::{BodyText, Derivation, DerivedBody, delete_expired_derivations, record_derived};
 pub use former::FormerPrimary;
 pub use hand_overs::{Confirmer, Protection, Receipt, Standbys, register};
 pub use merge::{AccountMerge, MergedMailbox};

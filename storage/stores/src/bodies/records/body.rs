@@ -66,7 +66,7 @@ impl Owner {
 
     pub(crate) const MESSAGE: u8 = 1;
     pub(crate) const EXPUNGED: u8 = 2;
-    const QUEUE: u8 = 3;
+    pub(crate) const QUEUE: u8 = 3;
     const SEARCH_INDEX: u8 = 4;
 
     /// Encodes the owner in the form that reference keys and segment footers use.

@@ -1,0 +1,168 @@
+//! Tracks the further bodies that delivery makes from a message of a backup region: for another domain, or with a
+//! header that a script or a mailing list has changed. The standbys confirm them with the message, and after a
+//! promotion the backup node makes the missing ones again from its copy.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{BodyId, Error, Result};
+
+use super::hand_over_keys::{
+    derivations_before, derived_body_of, derived_from, derived_key, origin_key, request_key,
+};
+
+/// Longest changed header that is recorded, in octets. It must fit into one value.
+const DERIVED_HEADER_OCTETS: usize = 96_000;
+/// Number of records that one transaction reads.
+const DERIVED_BATCH: usize = 64;
+/// Records that no standby has deleted expire after this time, as the result of a hand-over does.
+const DERIVED_RETENTION: Duration = Duration::from_secs(35 * 24 * 60 * 60);
+
+/// The hand-over from which a body stems.
+#[derive(Serialize, Deserialize)]
+struct Origin {
+    held: BodyId,
+    original: BodyId,
+    /// The body ends with at most this many octets of the original.
+    tail_octets: u64,
+    /// The standbys that were asked to confirm the message.
+    nodes: Vec<u64>,
+}
+
+impl Record for Origin {
+    const VERSION: u8 = 1;
+}
+
+/// How a body is made from the message that was handed over.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Derivation {
+    /// The body ends with this many octets of the message.
+    pub tail_octets: u64,
+    /// The octets before them.
+    pub front: Vec<u8>,
+}
+
+impl Record for Derivation {
+    const VERSION: u8 = 1;
+}
+
+/// A body with its plaintext.
+#[derive(Clone, Copy)]
+pub struct BodyText<'a> {
+    /// The body.
+    pub id: BodyId,
+    /// All its octets.
+    pub text: &'a [u8],
+}
+
+/// Records that these standbys are asked to confirm `original`, and all bodies that are made from it.
+pub(super) fn track(tx: &mut Transaction, held: BodyId, original: BodyId, nodes: Vec<u64>) {
+    tx.set(origin_key(original), Origin { held, original, tail_octets: u64::MAX, nodes }.encode());
+}
+
+/// Records that `body` is made from the queued body `source`, if a backup node keeps that message. Must be called
+/// before `body` is committed.
+pub async fn record_derived(metadata: &Database, source: BodyText<'_>, body: BodyText<'_>) -> Result<()> {
+    let key = origin_key(source.id);
+    let origin = metadata.run(async |tx| tx.get_snapshot(&key).await).await?;
+    let Some(origin) = origin.map(|value| Origin::decode(&value)).transpose()? else { return Ok(()) };
+    let tail_octets = origin.tail_octets.min(common_tail(source.text, body.text) as u64);
+    let front = &body.text[..body.text.len() - tail_octets as usize];
+    if front.len() > DERIVED_HEADER_OCTETS {
+        tracing::warn!(body = %body.id, "changed header is too long, the backup region cannot protect this copy");
+        return Ok(());
+    }
+    let derivation = Derivation { tail_octets, front: front.to_vec() }.encode();
+    let origin = Origin { tail_octets, ..origin };
+    let id = body.id;
+    let record = metadata.run_idempotent(async |tx| {
+        for node in &origin.nodes {
+            // A standby deletes its records together with its request.
+            if tx.get(&request_key(*node, origin.held)).await?.is_some() {
+                tx.set(derived_key(origin.original, *node, id), derivation.clone());
+                tx.set(origin_key(id), origin.encode());
+            }
+        }
+        Ok(())
+    });
+    record.await
+}
+
+/// Returns the number of octets with which both texts end.
+fn common_tail(one: &[u8], other: &[u8]) -> usize {
+    const BLOCK_OCTETS: usize = 4096;
+    let blocks = one.rchunks_exact(BLOCK_OCTETS).zip(other.rchunks_exact(BLOCK_OCTETS));
+    let whole = BLOCK_OCTETS * blocks.take_while(|(one, other)| one == other).count();
+    let octets = one[..one.len() - whole].iter().rev().zip(other[..other.len() - whole].iter().rev());
+    whole + octets.take_while(|(one, other)| one == other).count()
+}
+
+/// A body that was made from a message of a backup region.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct DerivedBody {
+    /// The body.
+    pub id: BodyId,
+    key: Bytes,
+}
+
+impl DerivedBody {
+    /// Returns the bodies that were made from `original`, and that some standby has not confirmed.
+    pub async fn all(metadata: &Database, original: BodyId) -> Result<Vec<Self>> {
+        let mut found = BTreeMap::new();
+        let mut left = derived_from(original);
+        loop {
+            let options = RangeOptions { limit: Some(DERIVED_BATCH), ..RangeOptions::SNAPSHOT };
+            let page = metadata.begin().range(left.clone(), options).collect().await?;
+            for (key, _) in &page {
+                let id = derived_body_of(key)?;
+                found.insert(id.0, Self { id, key: Bytes::copy_from_slice(key) });
+            }
+            match page.last().filter(|_| page.len() == DERIVED_BATCH) {
+                Some((last, _)) => left.begin = KeyRange::key(last).end,
+                None => return Ok(found.into_values().collect()),
+            }
+        }
+    }
+
+    /// Returns how the body is made. Fails with `NotFound` if its record was deleted meanwhile.
+    pub async fn derivation(&self, metadata: &Database) -> Result<Derivation> {
+        let value = metadata.begin().get_snapshot(&self.key).await?;
+        Derivation::decode(&value.ok_or_else(|| Error::NotFound(format!("body {}", self.id).into()))?)
+    }
+
+    /// Deletes the records of all bodies that were made from `original`, and stops tracking it.
+    pub async fn forget_all(metadata: &Database, original: BodyId) -> Result<()> {
+        let forget = metadata.run_idempotent(async |tx| {
+            tx.clear(origin_key(original));
+            tx.clear_range(derived_from(original));
+            Ok(())
+        });
+        forget.await
+    }
+}
+
+/// Deletes the records of old messages.
+pub async fn delete_expired_derivations(metadata: &Database) -> Result<()> {
+    for range in derivations_before(BodyId::new(metadata.now().await?.minus(DERIVED_RETENTION))) {
+        metadata.clear_range_in_batches(range).await?;
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn common_tail_ends_at_last_difference() {
+        let text = vec![b'x'; 10_000];
+        assert_eq!(common_tail(&text, &text), 10_000);
+        assert_eq!(common_tail(&[b"a", &text[..]].concat(), &[b"bb", &text[..]].concat()), 10_000);
+        assert_eq!(common_tail(&text[..4096], &text), 4096);
+        assert_eq!(common_tail(&text, b"y"), 0);
+    }
+}
