@@ -27,6 +27,9 @@ pub(crate) struct Announcement {
     ephemeral_key: Vec<u8>,
     /// The newest key, encrypted for each node, by node number.
     envelopes: Vec<(u64, Vec<u8>)>,
+    /// Set in the directory's database once the mail database has the announcement too.
+    #[serde(default)]
+    pub(crate) is_complete: bool,
 }
 
 impl Record for Announcement {
@@ -46,7 +49,7 @@ impl Announcement {
             envelopes.push((node.0, sealed::seal(&key, ENVELOPE_CONTEXT, cluster_key.newest().expose())));
         }
         let keys = cluster_key.seal(KEYS_CONTEXT, cluster_key.to_octets().expose());
-        Ok(Self { rotations: cluster_key.rotations(), keys, ephemeral_key, envelopes })
+        Ok(Self { rotations: cluster_key.rotations(), keys, ephemeral_key, envelopes, is_complete: false })
     }
 
     /// Decrypts the cluster key with a node's private key (PKCS #8). Returns `None` unless it was encrypted

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use rcgen::PublicKeyData;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, Transaction, Watch};
+use sterna_storage_kv::{Database, LocalReplica, Transaction, Watch};
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{KeyHolder, Roster, key_holders};
 use sterna_storage_stores::auxiliary::key_arrival::{config_announcement_key, mail_announcement_key};
@@ -44,7 +44,9 @@ impl KeyDistribution {
     pub(crate) async fn follow(self) {
         loop {
             // A node that is cut off may have replicated secrets that need the new key.
-            if let Err(error) = self.receive_from_replica().await {
+            if let Some(replica) = self.roster.database().local_replica()
+                && let Err(error) = self.receive_from(&*replica).await
+            {
                 tracing::debug!(%error, "cannot read the cluster key from the local replica");
             }
             while let Ok(Ok(changed)) = timeout(KEY_CHECK_TIMEOUT, self.check()).await {
@@ -86,13 +88,18 @@ impl KeyDistribution {
                 database.run_idempotent(async |tx| complete(tx, key, newest).await).await?;
             }
         }
+        if !newest.is_complete && newest.rotations > self.file.key.rotations() {
+            let rotations = newest.rotations;
+            self.roster.database().run_idempotent(async |tx| mark_complete(tx, rotations).await).await?;
+        }
         self.adopt(newest).await.map(|()| newest.rotations)
     }
 
-    async fn receive_from_replica(&self) -> Result<()> {
-        let Some(replica) = self.roster.database().local_replica() else { return Ok(()) };
+    /// Adopts the key that a replica of the directory announces, if the mail database is known to have it too.
+    async fn receive_from(&self, replica: &dyn LocalReplica) -> Result<()> {
         let Some(value) = replica.get(&config_announcement_key()).await? else { return Ok(()) };
-        self.adopt(&Announcement::decode(&value)?).await
+        let announcement = Announcement::decode(&value)?;
+        if announcement.is_complete { self.adopt(&announcement).await } else { Ok(()) }
     }
 
     async fn adopt(&self, announcement: &Announcement) -> Result<()> {
@@ -104,10 +111,10 @@ impl KeyDistribution {
                 "the cluster key was rotated without this node: let it join the cluster again".into(),
             )
         })?;
-        self.file.adopt(key).await
+        self.file.adopt_announced(key).await
     }
 
-    /// Publishes this node's public key, and which rotation it has received. Returns `false` if the node list
+    /// Publishes this node's public key, and which rotation it has saved. Returns `false` if the node list
     /// does not have this node.
     pub(crate) async fn confirm(&self) -> Result<bool> {
         let key_pair = self.certificate.current().key_pair();
@@ -117,6 +124,7 @@ impl KeyDistribution {
             public_key: key_pair.subject_public_key_info(),
             rotations: self.file.key.rotations(),
         };
+        self.file.save().await?;
         self.roster.publish_key_holder(self.node, &holder).await
     }
 
@@ -156,6 +164,16 @@ async fn complete(tx: &mut Transaction, key: &Bytes, announcement: &Announcement
     Ok(())
 }
 
+/// Records in the directory's database that both databases announce this rotation.
+async fn mark_complete(tx: &mut Transaction, rotations: u16) -> Result<()> {
+    let stored = Announcement::read(tx, &config_announcement_key()).await?;
+    if let Some(mut stored) = stored.filter(|it| it.rotations == rotations && !it.is_complete) {
+        stored.is_complete = true;
+        tx.set(config_announcement_key(), stored.encode());
+    }
+    Ok(())
+}
+
 /// Returns the public keys of all nodes. Fails with `Invalid` if a node has published none.
 pub(crate) async fn public_keys(tx: &mut Transaction) -> Result<Vec<(NodeId, Vec<u8>)>> {
     let public_key = |(node, holder): (NodeId, Option<KeyHolder>)| match holder {
@@ -165,4 +183,44 @@ pub(crate) async fn public_keys(tx: &mut Transaction) -> Result<Vec<(NodeId, Vec
         )),
     };
     key_holders(tx).await?.into_iter().map(public_key).collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_node_config::cluster_key;
+    use sterna_storage_kv::MemoryEngine;
+    use sterna_storage_types::Timestamp;
+
+    use super::*;
+    use crate::files::ClusterFolder;
+    use crate::join::bootstrap;
+
+    #[tokio::test]
+    async fn key_is_unused_until_both_databases_announce() {
+        let data = tempfile::tempdir().expect("a folder");
+        let address = "127.0.0.1:8426".parse().expect("an address");
+        let credentials = bootstrap::init(data.path(), &address, Timestamp::now()).expect("created");
+        let old = cluster_key::load(&data.path().join("cluster.key")).expect("a key");
+        let [config, mail] = [(); 2].map(|()| Database::new(MemoryEngine::new()));
+        let process = || KeyDistribution {
+            node: credentials.facts.identity.node,
+            certificate: CurrentCertificate::new(credentials.clone()),
+            file: KeyFile::new(data.path(), old.snapshot()),
+            roster: Roster::new(config.clone(), old.snapshot()),
+            mail: mail.clone(),
+            secret: None,
+            has_deposit: false,
+        };
+        let [connected, cut_off] = [(); 2].map(|()| process());
+        let folder = ClusterFolder::below(data.path());
+        bootstrap::bootstrap(&connected.roster, &folder, &address).await.expect("stored");
+        assert!(connected.confirm().await.expect("published"));
+
+        connected.announce(&old.rotated().expect("rotates")).await.expect("announced");
+        cut_off.receive_from(&*config.as_replica()).await.expect("read");
+        assert_eq!(cut_off.file.key.rotations(), 0, "the mail database lacks the announcement");
+        assert_eq!(connected.receive().await.expect("completed"), 1);
+        cut_off.receive_from(&*config.as_replica()).await.expect("read");
+        assert_eq!(cut_off.file.key.rotations(), 1);
+    }
 }

@@ -33,6 +33,24 @@ impl KeyFile {
         });
         adopt.await.map_err(|error| Error::Unavailable(error.to_string().into()))?
     }
+
+    /// Like [`Self::adopt`], for a key that the metadata announces to this node. If the disk fails, the stores use it
+    /// all the same, since the next start receives it again. [`Self::save`] must follow.
+    pub(crate) async fn adopt_announced(&self, later: ClusterKey) -> Result<()> {
+        let Err(error) = self.adopt(later.clone()).await else { return Ok(()) };
+        if !error.is_temporary() {
+            return Err(error);
+        }
+        tracing::warn!(%error, "cannot save the rotated cluster key, using it from memory");
+        self.key.adopt(&later, || Ok(())).map(drop)
+    }
+
+    /// Saves the key in use, unless the file has it.
+    pub(crate) async fn save(&self) -> Result<()> {
+        let Self { key, path } = self.clone();
+        let save = tokio::task::spawn_blocking(move || cluster_key::save(&path, &key.snapshot()));
+        Ok(save.await.map_err(|error| Error::Unavailable(error.to_string().into()))??)
+    }
 }
 
 /// Returns a key that reads the stores in another node's data folder. A former primary region may have
