@@ -1,15 +1,17 @@
 //! What this process knows about the roles of the regions. The tasks in `regions` keep it current.
 
 use std::sync::Arc;
-use std::time::Instant;
+use std::sync::atomic::AtomicBool;
+use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use sterna_node_config::Config;
 use sterna_storage_raft::cluster::{ClusterId, Regions, Topology};
+use sterna_storage_types::Timestamp;
 use tokio::sync::{Notify, watch};
 
 use super::files::ClusterFolder;
-use super::region_files::{Promotion, Stage};
+use super::region_files::{PausedCopies, Promotion, Stage};
 use super::witness::client::WitnessClient;
 
 /// The node's role has changed. The process shuts down, and then starts again by itself.
@@ -47,6 +49,9 @@ pub(crate) struct Placement {
     pub(crate) leased_until: Mutex<Instant>,
     /// Why this standby would not take over by itself.
     pub(crate) obstacle: Mutex<Option<String>>,
+    /// Whether this process runs a backup MX in place of the services of the primary region.
+    pub(crate) runs_as_backup: AtomicBool,
+    paused_copies: Option<PausedCopies>,
     restart: watch::Sender<Option<Restart>>,
 }
 
@@ -67,6 +72,8 @@ impl Placement {
             granted: Mutex::new(Instant::now()),
             leased_until: Mutex::new(Instant::now()),
             obstacle: Mutex::default(),
+            runs_as_backup: AtomicBool::new(false),
+            paused_copies: folder.paused_copies()?,
             restart: watch::Sender::new(None),
         })
     }
@@ -99,6 +106,12 @@ impl Placement {
     /// Returns the turn of the switch for which this process keeps its stores closed.
     pub(crate) fn paused_turn(&self) -> Option<u64> {
         self.started.switch.as_ref().map(|_| self.started.turn)
+    }
+
+    /// Returns the highest age that the copies of a standby can have that has restarted for a switch.
+    pub(crate) fn paused_copy_age(&self) -> Option<Duration> {
+        let copies = self.paused_copies.filter(|copies| self.paused_turn() == Some(copies.turn))?;
+        Some(copies.age + Timestamp::now().since(copies.at))
     }
 
     /// Returns the latest topology.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 use std::io;
+use std::time::Duration;
 
 use anyhow::Context;
 use serde::de::DeserializeOwned;
@@ -9,11 +10,13 @@ use serde::{Deserialize, Serialize};
 use sterna_node_config::data_folder;
 use sterna_storage_raft::cluster::{NodeAddress, Regions, Succession};
 use sterna_storage_raft::membership::promotion::{GroupPromotion, LogEnd};
+use sterna_storage_types::Timestamp;
 
 use super::files::{ClusterFolder, read};
 
 const REGIONS: &str = "regions.json";
 const PROMOTION: &str = "promotion.json";
+const PAUSED_COPIES: &str = "paused-copies.json";
 const RETURNING: &str = "returning.json";
 
 /// This node's part in the latest promotion of its region.
@@ -75,6 +78,16 @@ impl Promotion {
     }
 }
 
+/// The age of a standby's copies when it restarted for a switch.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct PausedCopies {
+    /// The turn of the switch.
+    pub(crate) turn: u64,
+    pub(crate) age: Duration,
+    /// When the age was measured, by this machine's clock.
+    pub(crate) at: Timestamp,
+}
+
 /// Marks the folder of a removed node that is to join again, and whose mail is not merged yet.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct Returning {
@@ -98,6 +111,14 @@ impl ClusterFolder {
 
     pub(crate) fn save_promotion(&self, promotion: &Promotion) -> io::Result<()> {
         self.save(PROMOTION, promotion)
+    }
+
+    pub(crate) fn paused_copies(&self) -> anyhow::Result<Option<PausedCopies>> {
+        self.load(PAUSED_COPIES)
+    }
+
+    pub(crate) fn save_paused_copies(&self, copies: &PausedCopies) -> io::Result<()> {
+        self.save(PAUSED_COPIES, copies)
     }
 
     /// Returns the epoch to which the node's data belongs.

@@ -184,7 +184,7 @@ impl Standby {
     }
 
     /// Makes this node a learner, then measures at intervals how far its copy is behind.
-    async fn follow(&self) {
+    pub(crate) async fn follow(&self) {
         let said = LogRateLimit::new(WAITING_LOG_INTERVAL);
         loop {
             let outcome = match &self.mail {

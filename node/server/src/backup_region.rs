@@ -95,6 +95,7 @@ impl BackupRegion {
             directory => directory.context("opening the replica of the directory")?,
         };
         let directory = directory.with_cluster_key(cluster.registrar().cluster_key().clone());
+        cluster.run_as_backup();
         let store = open_store(config, cluster).await.context("opening the holding store")?;
         let trace = config.trace.recorder();
         let primary = Primary::new(trace, cluster.standbys());

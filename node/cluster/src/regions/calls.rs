@@ -42,6 +42,9 @@ pub(super) struct Report {
     pub(super) paused_turn: Option<u64>,
     pub(super) promotion: Option<Promotion>,
     pub(super) is_standby: bool,
+    /// Whether it votes in any group.
+    #[serde(default)]
+    pub(super) is_voter: bool,
     /// Age of a standby's copies.
     pub(super) copy_age: Option<Duration>,
     /// The id in the marker of the node's second bucket, or why it cannot be read. `None` without such a bucket.
@@ -104,6 +107,7 @@ impl ClusterNode {
             paused_turn: placement.paused_turn(),
             promotion: placement.promotion.borrow().clone(),
             is_standby: standby.is_some(),
+            is_voter: self.votes_anywhere(),
             copy_age: standby.and_then(|standby| standby.oldest_copy()),
             other_bucket,
         }
@@ -123,8 +127,8 @@ impl ClusterNode {
         let placement = &self.placement;
         // A promotion reads this time after it has begun, so it misses no lease.
         let mut granted = placement.granted.lock();
-        let is_granted =
-            self.is_standby() && epoch == placement.epoch() && placement.active_promotion().is_none();
+        // A node that is no standby any more grants too, since the witness may still have a list with it.
+        let is_granted = epoch == placement.epoch() && placement.active_promotion().is_none();
         if is_granted {
             *granted = Instant::now();
         }

@@ -1,17 +1,19 @@
 //! Keeps the primary region's lease. Each voter renews its own, so that a new leader has one. It needs the
-//! witness, or a majority of the standbys.
+//! witness, or a majority of the standbys (see `named_standbys`).
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use sterna_storage_raft::Lease;
+use sterna_storage_raft::cluster::Topology;
 
 use super::calls::Call;
+use super::named_standbys::has_majorities;
 use crate::groups::MAIL_GROUP;
 use crate::node::ClusterNode;
-use crate::placement::Observation;
 use crate::witness::protocol::{LEASE, Wish};
 
 /// Pause between two renewals at one grantor.
@@ -25,7 +27,8 @@ impl ClusterNode {
     pub(super) async fn renew_at_witness(&self) {
         let Some(witness) = &self.placement.witness else { return };
         loop {
-            let successors = self.next_renewal().await;
+            let topology = self.next_renewal().await;
+            let successors = self.list_for_witness(&topology);
             let asked = Instant::now();
             let epoch = self.placement.epoch();
             let Some(standing) = witness.ask(epoch, Wish::Lease { successors }).await else { continue };
@@ -42,38 +45,34 @@ impl ClusterNode {
     /// Renews the lease at the standbys, and never returns.
     pub(super) async fn renew_at_standbys(&self) {
         loop {
-            let successors = self.next_renewal().await;
+            let topology = self.next_renewal().await;
+            let lists = self.rival_lists(&topology);
+            let grantors: BTreeSet<u64> = lists.iter().flatten().copied().collect();
             let asked = Instant::now();
             let call = Call::Lease { epoch: self.placement.epoch() };
             let mut answers: FuturesUnordered<_> =
-                successors.iter().map(|node| self.ask_node(*node, call)).collect();
-            let mut granted = 0;
+                grantors.into_iter().map(|node| self.ask_node(node, call)).collect();
+            let mut granted = BTreeSet::new();
             while let Some(answer) = answers.next().await {
-                granted += usize::from(answer.is_some_and(|(_, report)| report.is_granted));
-                if 2 * granted > successors.len() {
+                granted.extend(answer.filter(|(_, report)| report.is_granted).map(|(node, _)| node));
+                if has_majorities(&lists, &granted) {
                     self.extend_lease(asked);
                 }
             }
         }
     }
 
-    /// Waits until a renewal is due, and returns the standbys that may take over.
-    async fn next_renewal(&self) -> BTreeSet<u64> {
+    /// Waits until a renewal is due, and returns the topology.
+    pub(super) async fn next_renewal(&self) -> Arc<Topology> {
         loop {
             tokio::time::sleep(RENEWAL_INTERVAL).await;
             let observation = self.placement.observed.borrow().clone();
             if let Some(observation) = observation.filter(|it| it.at.elapsed() < QUORUM_AGE)
                 && self.votes_anywhere()
             {
-                return self.successors(&observation);
+                return observation.topology;
             }
         }
-    }
-
-    fn successors(&self, observation: &Observation) -> BTreeSet<u64> {
-        // Until a promotion is recorded, the topology still lists its nodes as standbys.
-        let is_promoted = self.placement.epoch() > observation.topology.regions.epoch;
-        if is_promoted { BTreeSet::new() } else { observation.topology.successors() }
     }
 
     fn extend_lease(&self, asked: Instant) {
@@ -89,7 +88,8 @@ impl ClusterNode {
         let mut until = placement.leased_until.lock();
         let observation = placement.observed.borrow().clone();
         // No node can take over within a lease of the moment at which there was no standby.
-        let unrivalled = observation.filter(|it| self.successors(it).is_empty()).map(|it| it.at + LEASE);
+        let unrivalled =
+            observation.filter(|it| self.rival_lists(&it.topology).is_empty()).map(|it| it.at + LEASE);
         *until = unrivalled.map_or(*until, |end| end.max(*until));
         // Without the setting there is no takeover, or an operator has decided to go on without a lease.
         let is_needed = placement.witness.is_some();
@@ -99,12 +99,16 @@ impl ClusterNode {
         }
     }
 
+    /// Returns whether this node has just read from a quorum.
+    pub(super) fn has_quorum(&self) -> bool {
+        self.placement.observed.borrow().as_ref().is_some_and(|it| it.at.elapsed() < QUORUM_AGE)
+    }
+
     /// Returns whether this node is a voter that needs a lease, and has none.
     pub(crate) fn lacks_lease(&self) -> bool {
         let placement = &self.placement;
-        let has_quorum = placement.observed.borrow().as_ref().is_some_and(|it| it.at.elapsed() < QUORUM_AGE);
         placement.witness.is_some()
-            && has_quorum
+            && self.has_quorum()
             && self.votes_anywhere()
             && *placement.leased_until.lock() < Instant::now()
     }

@@ -1,16 +1,18 @@
 //! Follows the topology, and restarts the node when its role changes.
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use sterna_storage_kv::read_replica;
 use sterna_storage_raft::cluster::{Abilities, Regions, Topology};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, Timestamp};
 use tokio::time::{sleep, timeout};
 
 use crate::node::ClusterNode;
 use crate::node_table::NodeList;
 use crate::placement::Observation;
+use crate::region_files::PausedCopies;
 use crate::standby::delete_records;
 
 /// Interval at which a node reads the topology.
@@ -92,7 +94,11 @@ impl ClusterNode {
         }
         placement.observed.send_replace(Some(Observation { topology: topology.clone(), at }));
         self.apply_lease();
-        if is_promoting || placement.is_restarting() || placement.saved.lock().as_ref() == Some(regions) {
+        // An operator can move the votes here by `sterna cluster add` and `remove`, without a switch.
+        let is_own_backup =
+            placement.runs_as_backup.load(Ordering::Relaxed) && topology.primary == self.site.region;
+        let is_known = !is_own_backup && placement.saved.lock().as_ref() == Some(regions);
+        if is_promoting || placement.is_restarting() || is_known {
             return Ok(());
         }
         if placement.saved.lock().is_none() && *regions == Regions::default() && self.is_voter() {
@@ -104,17 +110,30 @@ impl ClusterNode {
             // The next start checks this again, but would need another restart.
             let _ = timeout(HOME_TIMEOUT, self.correct_bodies_home()).await;
         }
+        let age = self.standby().and_then(|standby| standby.oldest_copy());
+        if let Some(age) = age.filter(|_| has_turned && regions.switch.is_some()) {
+            self.folder.save_paused_copies(&PausedCopies {
+                turn: regions.turn,
+                age,
+                at: Timestamp::now(),
+            })?;
+        }
         self.folder.save_members(&NodeList::of(&topology.nodes, topology.primary.clone()))?;
         self.folder.save_regions(regions)?;
         *placement.saved.lock() = Some(regions.clone());
         match &regions.switch {
             Some(_) if has_turned => placement.request_restart("the primary region is being switched"),
-            None if has_turned || is_new_standby => {
+            None if has_turned || is_new_standby || is_own_backup => {
                 placement.request_restart("the roles of the regions have changed")
             }
             _ => {}
         }
         Ok(())
+    }
+
+    /// Records that this process runs a backup MX. It restarts if its region becomes the primary one.
+    pub fn run_as_backup(&self) {
+        self.placement.runs_as_backup.store(true, Ordering::Relaxed);
     }
 
     /// Returns the topology in this node's replica of the directory.

@@ -127,7 +127,7 @@ impl ClusterNode {
         Ok(self.folder.save_promotion(promotion)?)
     }
 
-    fn region_nodes(&self, topology: &Topology) -> Vec<u64> {
+    pub(super) fn region_nodes(&self, topology: &Topology) -> Vec<u64> {
         let here = topology.current().filter(|node| node.site.region == self.site.region);
         let others = here.filter(|node| !node.site.is_frontend && node.id != self.identity.node);
         others.map(|node| node.id.0).chain([self.identity.node.0]).collect()

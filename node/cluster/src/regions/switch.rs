@@ -183,6 +183,14 @@ impl ClusterNode {
         }
     }
 
+    /// Measures the age of a paused standby's copies, which a takeover needs.
+    pub(super) async fn compare_during_switch(&self) {
+        let is_paused = self.placement.paused_turn().is_some() && self.placement.active_promotion().is_none();
+        if let Some(standby) = self.standby().filter(|_| is_paused) {
+            standby.follow().await;
+        }
+    }
+
     async fn call_off_switch(&self, turn: u64) -> Result<()> {
         let call_off = |now: &mut Topology| {
             if now.regions.turn == turn && now.regions.switch.take_if(|it| !it.is_decided).is_some() {

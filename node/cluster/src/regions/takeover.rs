@@ -1,18 +1,24 @@
 //! Promotes this standby's region without an operator, once the primary region's leases have run out.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use sterna_storage_raft::cluster::Topology;
 
-use super::calls::Call;
+use super::calls::{Call, Report};
 use super::promotion::blocking_minority;
 use crate::node::ClusterNode;
 use crate::witness::client::WitnessClient;
-use crate::witness::protocol::{LEASE, LEASE_WAIT, Wish};
+use crate::witness::protocol::{LEASE, LEASE_WAIT, Standing, Wish};
 
 /// Pause between two questions of a standby to the witness.
 const TAKEOVER_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a standby waits for a silent primary region during a switch, for which all its nodes restart.
+const SWITCH_SILENCE: Duration = Duration::from_secs(40);
+
+const NO_WITNESS: &str = "the witness does not answer";
+const NOT_COMPARED: &str = "the copies were not compared with the primary region since the start";
+const VOTES_MOVED: &str = "a switch has begun to move the votes: if the primary region is lost, stop this region's nodes and promote one";
 
 /// What a standby knows about the primary region.
 struct Silence {
@@ -41,13 +47,20 @@ impl Silence {
 
 /// Returns why no standby may take over in this topology.
 fn obstacle(topology: &Topology) -> Option<String> {
-    if topology.regions.switch.is_some() {
-        return Some("a switch is under way".into());
-    }
     let mut primary =
         topology.current().filter(|node| node.site.region == topology.primary && !node.site.is_frontend);
     let unaware = primary.find(|node| !topology.has_witness(node.id))?;
     Some(format!("node {} of the primary region has no failover.witness", unaware.id))
+}
+
+/// Returns the time since each standby's last lease; zero for those without a report.
+fn idle_times(topology: &Topology, reports: &BTreeMap<u64, Report>) -> Vec<Duration> {
+    let idle = |node| reports.get(&node).map_or(Duration::ZERO, |report| report.idle);
+    topology.successors().into_iter().map(idle).collect()
+}
+
+fn takes_part(report: &Report, epoch: u64) -> bool {
+    report.promotion.as_ref().is_some_and(|promotion| promotion.epoch == epoch)
 }
 
 impl ClusterNode {
@@ -56,8 +69,13 @@ impl ClusterNode {
         let Some(witness) = &self.placement.witness else { return };
         loop {
             tokio::time::sleep(TAKEOVER_INTERVAL).await;
-            if self.is_standby() && !self.votes_anywhere() && self.placement.active_promotion().is_none() {
-                self.set_obstacle(self.consider_takeover(witness).await.err());
+            if !self.is_standby() || self.placement.active_promotion().is_some() {
+                continue;
+            }
+            if !self.votes_anywhere() {
+                self.set_obstacle(Box::pin(self.consider_takeover(witness)).await.err());
+            } else if self.placement.paused_turn().is_some() && !self.has_quorum() {
+                self.set_obstacle(Some(VOTES_MOVED.into()));
             }
         }
     }
@@ -66,38 +84,37 @@ impl ClusterNode {
     async fn consider_takeover(&self, witness: &WitnessClient) -> Result<(), String> {
         let node = self.identity.node.0;
         let epoch = self.placement.epoch();
-        let standing = witness.ask(epoch, Wish::Look).await.ok_or("the witness does not answer")?;
-        if standing.epoch > epoch {
-            // The witness's answer was lost, or this node has restarted since.
-            if standing.epoch == epoch + 1 && standing.successor == Some(node) {
-                self.join_promotion(standing.epoch, node, true);
-            }
-            return Ok(());
-        }
+        let standing = witness.ask(epoch, Wish::Look).await.ok_or(NO_WITNESS)?;
         let topology = self.replicated_topology().await.map_err(|error| error.to_string())?;
+        if standing.epoch > epoch {
+            return match standing.successor.filter(|_| standing.epoch == epoch + 1) {
+                Some(winner) if winner == node => self.resume_takeover(witness, standing, &topology).await,
+                Some(winner) => match self.ask_node(winner, Call::Look).await {
+                    Some((_, report)) if takes_part(&report, standing.epoch) => Ok(()),
+                    _ => Err(format!("the witness has given the primary role to node {winner}")),
+                },
+                None => Err("the witness knows of a later promotion than this node".into()),
+            };
+        }
         obstacle(&topology).map_or(Ok(()), Err)?;
         let copy_age = self.standby().and_then(|standby| standby.oldest_copy());
-        let copy_age =
-            copy_age.ok_or("the copies were not compared with the primary region since the start")?;
+        let copy_age = copy_age.or_else(|| self.placement.paused_copy_age()).ok_or(NOT_COMPARED)?;
         let successors = topology.successors();
-        let standbys =
-            if standing.idle >= LEASE_WAIT { self.idle_times(&successors).await } else { Vec::new() };
-        let silence = Silence { witness: standing.idle, standbys, copy_age };
-        let is_due = silence.without_renewal() >= LEASE_WAIT;
-        let lag =
-            if is_due { silence.lag() } else { (copy_age + LEASE).saturating_sub(standing.idle) }.as_secs();
-        let most = self.placement.config.failover.max_lag_seconds;
-        if lag > most {
-            return Err(format!(
-                "the copies may lack {lag} seconds of mail, and failover.max_lag_seconds is {most}"
-            ));
+        let asked = if standing.idle >= LEASE_WAIT { successors.clone() } else { BTreeSet::new() };
+        let reports = self.ask_nodes(asked, Call::Look).await;
+        let silence = Silence { witness: standing.idle, standbys: idle_times(&topology, &reports), copy_age };
+        let is_switching = topology.regions.switch.is_some() || self.placement.paused_turn().is_some();
+        if is_switching && reports.values().any(|report| report.is_voter) {
+            return Err(VOTES_MOVED.into());
         }
+        let is_due = silence.without_renewal() >= if is_switching { SWITCH_SILENCE } else { LEASE_WAIT };
+        let lag = if is_due { silence.lag() } else { (copy_age + LEASE).saturating_sub(standing.idle) };
+        self.check_lag(lag)?;
         if is_due && successors.contains(&node) {
             let wish = Wish::TakeOver { node, successors: Some(successors) };
-            let answer = witness.ask(epoch, wish).await.ok_or("the witness does not answer")?;
+            let answer = witness.ask(epoch, wish).await.ok_or(NO_WITNESS)?;
             if answer.is_granted {
-                tracing::warn!(lag_seconds = lag, "the primary region's lease has run out, taking over");
-                self.join_promotion(answer.epoch, node, true);
+                self.take_over(answer.epoch, lag);
             } else if answer.epoch <= epoch && answer.idle >= LEASE_WAIT {
                 return Err("the primary region has named other standbys to the witness".into());
             }
@@ -105,9 +122,61 @@ impl ClusterNode {
         Ok(())
     }
 
-    async fn idle_times(&self, standbys: &BTreeSet<u64>) -> Vec<Duration> {
-        let reports = self.ask_nodes(standbys.clone(), Call::Look).await;
-        standbys.iter().map(|node| reports.get(node).map_or(Duration::ZERO, |report| report.idle)).collect()
+    /// Goes on with an epoch that the witness has given to this node, if its answer was lost or this node has
+    /// restarted since. Meanwhile the primary region may have served with leases from the standbys.
+    async fn resume_takeover(
+        &self,
+        witness: &WitnessClient,
+        standing: Standing,
+        topology: &Topology,
+    ) -> Result<(), String> {
+        let node = self.identity.node.0;
+        let nodes = self.region_nodes(topology);
+        let reports = self.ask_nodes(nodes.clone(), Call::Look).await;
+        if reports.values().any(|report| takes_part(report, standing.epoch)) {
+            self.join_promotion(standing.epoch, node, true);
+            return Ok(());
+        }
+        let held = || format!("the witness has given the primary role to node {node}");
+        if self.standby().and_then(|standby| standby.copy_age()).is_some_and(|age| age < LEASE) {
+            // A node that does not answer may have joined the promotion, and relies on the witness's promise.
+            if reports.len() < nodes.len() {
+                return Err(held());
+            }
+            let answer = witness.ask(self.placement.epoch(), Wish::GiveBack { node }).await;
+            answer.filter(|answer| answer.is_granted).ok_or_else(held)?;
+            tracing::warn!("the primary region serves again, takeover called off");
+            return Ok(());
+        }
+        obstacle(topology).map_or(Ok(()), Err)?;
+        let standbys = idle_times(topology, &reports);
+        // Without a majority of other standbys, the primary region had no lease while this node was away.
+        let unchanged = (standbys.len() <= 2).then_some(Duration::ZERO);
+        let copy_age = reports.values().filter_map(|report| report.copy_age).min();
+        let copy_age = copy_age.or(unchanged).ok_or(NOT_COMPARED)?;
+        let silence = Silence { witness: standing.idle, standbys, copy_age };
+        if silence.without_renewal() < LEASE_WAIT {
+            return Err(held());
+        }
+        self.check_lag(silence.lag())?;
+        self.take_over(standing.epoch, silence.lag());
+        Ok(())
+    }
+
+    fn check_lag(&self, lag: Duration) -> Result<(), String> {
+        let lag = lag.as_secs();
+        let most = self.placement.config.failover.max_lag_seconds;
+        if lag > most {
+            return Err(format!(
+                "the copies may lack {lag} seconds of mail, and failover.max_lag_seconds is {most}"
+            ));
+        }
+        Ok(())
+    }
+
+    fn take_over(&self, epoch: u64, lag: Duration) {
+        tracing::warn!(lag_seconds = lag.as_secs(), "the primary region's lease has run out, taking over");
+        self.join_promotion(epoch, self.identity.node.0, true);
     }
 }
 

@@ -24,6 +24,8 @@ impl ClusterNode {
                     Box::pin(node.drive_promotion()),
                     Box::pin(node.renew_at_witness()),
                     Box::pin(node.renew_at_standbys()),
+                    Box::pin(node.keep_naming_standbys()),
+                    Box::pin(node.compare_during_switch()),
                     Box::pin(node.watch_primary()),
                     Box::pin(node.grant_missing_votes()),
                 )

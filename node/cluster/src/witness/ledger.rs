@@ -14,6 +14,9 @@ pub(super) struct Promises {
     successor: Option<u64>,
     /// The standbys that the last holder of the lease has named.
     successors: BTreeSet<u64>,
+    /// Whether a node of this epoch has asked for a lease.
+    #[serde(default)]
+    is_in_use: bool,
 }
 
 /// The state of one cluster.
@@ -44,7 +47,7 @@ impl Ledger {
         let is_granted = match wish {
             Wish::Lease { successors } if is_current => {
                 let successor = promises.successor.filter(|_| epoch == promises.epoch);
-                *promises = Promises { epoch, successor, successors };
+                *promises = Promises { epoch, successor, successors, is_in_use: true };
                 self.renewed = now;
                 now >= self.grants_from
             }
@@ -54,7 +57,16 @@ impl Ledger {
                     && successors.as_ref().is_none_or(|named| *named == promises.successors) =>
             {
                 let epoch = epoch.saturating_add(1);
-                *promises = Promises { epoch, successor: Some(node), successors: BTreeSet::new() };
+                *promises = Promises { epoch, successor: Some(node), ..Promises::default() };
+                true
+            }
+            Wish::GiveBack { node }
+                if epoch.checked_add(1) == Some(promises.epoch)
+                    && promises.successor == Some(node)
+                    && !promises.is_in_use =>
+            {
+                *promises = Promises { epoch, ..Promises::default() };
+                self.renewed = now;
                 true
             }
             _ => false,
@@ -96,6 +108,21 @@ mod tests {
         assert_eq!((second.is_granted, second.epoch, second.successor), (false, 1, Some(5)));
         assert!(!ledger.answer(0, lease(), later).is_granted);
         assert!(ledger.answer(1, lease(), later).is_granted);
+    }
+
+    #[test]
+    fn only_winner_gives_unused_epoch_back() {
+        let start = Instant::now();
+        let mut ledger = Ledger::new(start);
+        ledger.answer(0, lease(), start);
+        let later = start + LEASE_WAIT;
+        assert!(ledger.answer(0, take_over(4), later).is_granted);
+        let mut used = ledger.clone();
+        assert!(used.answer(1, lease(), later).is_granted);
+        assert!(!used.answer(0, Wish::GiveBack { node: 4 }, later).is_granted);
+        assert!(!ledger.answer(0, Wish::GiveBack { node: 5 }, later).is_granted);
+        assert!(ledger.answer(0, Wish::GiveBack { node: 4 }, later).is_granted);
+        assert!(ledger.answer(0, lease(), later).is_granted);
     }
 
     proptest! {

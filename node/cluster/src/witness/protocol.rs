@@ -42,6 +42,8 @@ pub(crate) enum Wish {
     Lease { successors: BTreeSet<u64> },
     /// The next epoch, for the region of `node`. `successors` is `None` if an operator has decided.
     TakeOver { node: u64, successors: Option<BTreeSet<u64>> },
+    /// The asker's epoch again: no node has begun the promotion for which `node` has got the next one.
+    GiveBack { node: u64 },
 }
 
 /// What the witness knows about a cluster after a question.

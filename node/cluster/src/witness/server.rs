@@ -6,7 +6,7 @@ use std::io::ErrorKind;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use anyhow::Context;
 use bytes::Bytes;
@@ -35,6 +35,9 @@ const WITNESS_QUESTION_OCTETS: usize = 16 * 1024;
 const WITNESS_CLUSTERS: usize = 256;
 /// Maximum connections. Further ones evict those of the busiest source.
 const WITNESS_CONNECTIONS: usize = 256;
+/// A question has no effect if its connection is older. Its sender has given up by then, and the question may name
+/// outdated standbys.
+const QUESTION_AGE: Duration = Duration::from_secs(5);
 
 /// Status and reason of a rejected request.
 type Refused = (StatusCode, String);
@@ -96,20 +99,23 @@ impl Witness {
     }
 
     async fn serve(self: Arc<Self>, connection: Connection) -> Result<(), String> {
+        let deadline = Instant::now() + QUESTION_AGE;
         let stream = tokio::time::timeout(CLUSTER_HANDSHAKE, self.tls.accept(connection.stream)).await;
         let stream =
             stream.map_err(|_| "the TLS handshake timed out")?.map_err(|error| error_chain(&error))?;
         let id = Arc::new(ConnectionId::of_server(stream.get_ref().1).map_err(|error| error_chain(&error))?);
-        single_request::serve(stream, move |request, _| self.clone().respond(request, id.clone())).await
+        single_request::serve(stream, move |request, _| self.clone().respond(request, id.clone(), deadline))
+            .await
     }
 
     async fn respond(
         self: Arc<Self>,
         request: Request<Incoming>,
         id: Arc<ConnectionId>,
+        deadline: Instant,
     ) -> Response<Full<Bytes>> {
         let (status, text) =
-            self.answer(request, &id).await.map_or_else(|no| no, |text| (StatusCode::OK, text));
+            self.answer(request, &id, deadline).await.map_or_else(|no| no, |text| (StatusCode::OK, text));
         let mut response = Response::new(Full::from(text));
         *response.status_mut() = status;
         response
@@ -119,6 +125,7 @@ impl Witness {
         self: Arc<Self>,
         request: Request<Incoming>,
         id: &ConnectionId,
+        deadline: Instant,
     ) -> Result<String, Refused> {
         let invalid = |reason: String| (StatusCode::BAD_REQUEST, reason);
         let body = Limited::new(request.into_body(), WITNESS_QUESTION_OCTETS).collect().await;
@@ -129,7 +136,7 @@ impl Witness {
         if !secret.verify(Side::Client, id, &proof) {
             return Err((StatusCode::UNAUTHORIZED, "another secret".into()));
         }
-        let decided = tokio::task::spawn_blocking(move || self.decide(message)).await;
+        let decided = tokio::task::spawn_blocking(move || self.decide(message, deadline)).await;
         let message = decided.unwrap_or_else(|error| Err(error.into())).map_err(|error| {
             tracing::error!(error = format!("{error:#}"), "cannot answer a node");
             (StatusCode::SERVICE_UNAVAILABLE, format!("{error:#}"))
@@ -139,10 +146,15 @@ impl Witness {
     }
 
     /// Answers a question, after saving what the answer promises. This call blocks.
-    fn decide(&self, Question { cluster, epoch, wish }: Question) -> anyhow::Result<Standing> {
+    fn decide(
+        &self,
+        Question { cluster, epoch, wish }: Question,
+        deadline: Instant,
+    ) -> anyhow::Result<Standing> {
         cluster.parse::<ClusterId>()?;
         let mut ledgers = self.ledgers.lock();
         let now = Instant::now();
+        anyhow::ensure!(now < deadline, "the question has arrived too late");
         let before = ledgers.get(&cluster);
         anyhow::ensure!(
             before.is_some() || ledgers.len() < WITNESS_CLUSTERS,

@@ -5,7 +5,7 @@ use sterna_storage_kv::fuzzing::{Check, assert_round_trip, record};
 use sterna_storage_types::Result;
 
 use super::records::{self, ClusterRecord, KeyHolderRecord, NodeRecord, PrimaryRegionRecord, TokenRecord};
-use super::regions::{Abilities, Regions};
+use super::regions::{Abilities, NamedStandbys, Regions};
 
 /// Checks of this module's decoders.
 pub const CHECKS: &[Check] = &[
@@ -17,6 +17,7 @@ pub const CHECKS: &[Check] = &[
     record::<Regions>,
     record::<Abilities>,
     record::<KeyHolderRecord>,
+    record::<NamedStandbys>,
 ];
 
 fn last_node(octets: &Bytes) -> Result<()> {

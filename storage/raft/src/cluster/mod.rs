@@ -20,5 +20,5 @@ mod tests;
 pub use key_holders::{KeyHolder, key_holders};
 pub use model::{ClusterId, ClusterIdentity, Fingerprint, JoinSecret, Node, NodeAddress, RegionName, Site};
 pub use records::{deposited_key, frontends_lease};
-pub use regions::{Abilities, Regions, Succession, Switch, Topology};
+pub use regions::{Abilities, NamedStandbys, Regions, Succession, Switch, Topology};
 pub use roster::{ClusterBootstrap, NewNode, Roster, TrustedNode};

@@ -21,6 +21,7 @@ const FRONTENDS_LEASE: u8 = 8;
 const KEY_HOLDER: u8 = 9;
 const REGIONS: u8 = 20;
 const ABILITIES: u8 = 21;
+const NAMED_STANDBYS: u8 = 22;
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct ClusterRecord {
@@ -169,6 +170,10 @@ pub(super) fn node_in(key: &[u8]) -> Result<NodeId> {
 
 pub(super) fn regions_key() -> Bytes {
     below(REGIONS).finish()
+}
+
+pub(super) fn named_standbys_key() -> Bytes {
+    below(NAMED_STANDBYS).finish()
 }
 
 pub(super) fn abilities_key(id: NodeId) -> Bytes {

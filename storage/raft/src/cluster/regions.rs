@@ -68,6 +68,19 @@ impl Record for Abilities {
     const VERSION: u8 = 1;
 }
 
+/// The lists of standbys that the witness may have. It lets a standby take over that names its list.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct NamedStandbys {
+    /// The lists count only in this epoch.
+    pub epoch: u64,
+    /// The voters name the last list. The others stay until the witness is known to have that one.
+    pub lists: Vec<BTreeSet<u64>>,
+}
+
+impl Record for NamedStandbys {
+    const VERSION: u8 = 1;
+}
+
 /// The nodes and regions of a cluster at one moment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Topology {
@@ -79,6 +92,8 @@ pub struct Topology {
     pub primary: Option<RegionName>,
     /// What switches and promotions have decided.
     pub regions: Regions,
+    /// The [`NamedStandbys::lists`] of the present epoch.
+    pub named_standbys: Vec<BTreeSet<u64>>,
 }
 
 impl Topology {
@@ -169,6 +184,20 @@ impl Roster {
         self.database.run_idempotent(write).await
     }
 
+    /// Replaces the lists of standbys that the witness may have. Does nothing if the epoch or the lists are no
+    /// longer those of `seen`.
+    pub async fn set_named_standbys(&self, seen: &Topology, lists: Vec<BTreeSet<u64>>) -> Result<()> {
+        let record = NamedStandbys { epoch: seen.regions.epoch, lists };
+        let write = async |tx: &mut Transaction| {
+            let now = read(tx).await?;
+            if now.regions.epoch == record.epoch && now.named_standbys == seen.named_standbys {
+                tx.set(records::named_standbys_key(), record.encode());
+            }
+            Ok(())
+        };
+        self.database.run_idempotent(write).await
+    }
+
     /// Stores a node's abilities.
     pub async fn set_abilities(&self, node: NodeId, abilities: Abilities) -> Result<()> {
         let write = async |tx: &mut Transaction| {
@@ -188,5 +217,8 @@ async fn read(tx: &mut Transaction) -> Result<Topology> {
     let primary = primary.map(|value| PrimaryRegionRecord::decode(&value)).transpose()?;
     let regions = tx.get(&records::regions_key()).await?.map(|value| Regions::decode(&value)).transpose()?;
     let regions = regions.unwrap_or_default();
-    Ok(Topology { nodes, abilities, primary: primary.map(|record| record.region), regions })
+    let named = tx.get(&records::named_standbys_key()).await?;
+    let named = named.map(|value| NamedStandbys::decode(&value)).transpose()?;
+    let named_standbys = named.filter(|it| it.epoch == regions.epoch).unwrap_or_default().lists;
+    Ok(Topology { nodes, abilities, primary: primary.map(|record| record.region), regions, named_standbys })
 }
