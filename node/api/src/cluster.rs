@@ -88,6 +88,9 @@ pub struct NodeView {
     /// Region of the node; `null` if its configuration names none.
     #[serde(default)]
     pub region: Option<String>,
+    /// Which Raft groups have stopped on the node, and why; `null` if none has, or if the node does not answer.
+    #[serde(default)]
+    pub trouble: Option<String>,
 }
 
 /// A Raft group, which replicates one part of the metadata.

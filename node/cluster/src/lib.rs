@@ -11,7 +11,7 @@
 //!   code that creates a cluster.
 //! - `formation`: nodes that know a common secret create a cluster, or join it, by themselves.
 //! - `renewal` and `node_sync`: background tasks that renew the certificate and sync the node list.
-//!   `propagation` waits until all nodes have applied a change.
+//!   `propagation` waits until all nodes have applied a change. `stopped_groups` asks them for their faults.
 //! - `generation` detects that a data folder is an old copy. `old_copies` then makes the Raft groups copy
 //!   their state to this node again.
 //! - `key_rotation` replaces the cluster key. `key_announcement` encrypts the new key for each node,
@@ -61,6 +61,7 @@ pub mod rpc_server;
 mod standby;
 mod startup;
 mod stated_data;
+mod stopped_groups;
 #[cfg(test)]
 mod tests;
 pub mod witness;

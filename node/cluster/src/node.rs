@@ -66,7 +66,7 @@ pub struct ClusterNode {
     pub(super) folder: ClusterFolder,
     pub(super) caller: Arc<RpcClient>,
     pub(super) registrar: Registrar,
-    answers: Arc<GroupRegistry>,
+    pub(super) answers: Arc<GroupRegistry>,
     pub(super) holding: HoldingCalls,
     /// Directory version that this node has applied.
     progress: AppliedVersion,

@@ -28,6 +28,8 @@ const PROPAGATION_POLLS: usize = 4096;
 const FORMAT: u8 = 1;
 /// First octet of the calls about regions, which use the same channel.
 pub(crate) const REGION_CALL: u8 = b'R';
+/// The only octet of the question for a node's stopped Raft groups. The answer is JSON.
+pub(crate) const STOPPED_GROUPS_CALL: u8 = b'S';
 
 /// The handler of the calls about regions. It is set once the node has started.
 pub(crate) type RegionCalls = Arc<OnceLock<Box<dyn RequestHandler>>>;
@@ -145,6 +147,9 @@ impl RequestHandler for RpcHandler {
                 Some(handler) => handler.handle(from, lane, request).await,
                 None => Bytes::new(),
             },
+            Channel::Changes if request[..] == [STOPPED_GROUPS_CALL] => {
+                serde_json::to_vec(&self.groups.stopped()).unwrap_or_default().into()
+            }
             Channel::Changes => self.reply(&request).await,
             Channel::Holding => self.holding.answer(from, &request).await,
             _ => self.groups.handle(from, lane, request).await,

@@ -1,5 +1,6 @@
 //! Background tasks of a cluster node: the node list, certificates, members of the groups, readiness.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -155,7 +156,13 @@ impl ClusterNode {
     /// Updates the node's readiness: whether the node was removed, whether its groups can be read, and
     /// whether its disk works.
     async fn watch_groups(&self) {
+        let mut stopped = BTreeSet::new();
         loop {
+            for (group, reason) in self.answers.stopped() {
+                if stopped.insert(group.clone()) {
+                    tracing::error!(group, reason, "Raft group stopped on this node");
+                }
+            }
             let mut health = ClusterHealth {
                 is_removed: self.peers.has_left(self.identity.node),
                 old_copy: self.old_copy(),

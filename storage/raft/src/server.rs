@@ -1,6 +1,6 @@
 //! Server side of requests: finds the group, checks the incarnations, and handles the request.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
@@ -63,6 +63,12 @@ impl GroupRegistry {
     /// Adds a group: it receives requests from now on.
     pub fn add(&self, group: Arc<Group>) {
         self.groups.write().insert(group.name().to_owned(), group);
+    }
+
+    /// Returns the groups that have stopped on this node, by name, each with the reason.
+    pub fn stopped(&self) -> BTreeMap<String, String> {
+        let groups: Vec<_> = self.groups.read().values().map(|group| group.status()).collect();
+        groups.into_iter().filter_map(|status| Some((status.group, status.stopped_reason?))).collect()
     }
 
     /// Removes a group: it receives no more requests.
@@ -155,11 +161,7 @@ impl Group {
     /// Handles a member's request. Consensus requests must name the expected incarnations of the sender's and
     /// the receiver's folders.
     async fn answer_member(&self, from: NodeId, envelope: GroupRequest) -> Response {
-        let is_consensus = matches!(
-            envelope.call,
-            Request::Append(_) | Request::Vote(_) | Request::PreVote(_) | Request::Lead(_) | Request::Part(_)
-        );
-        if is_consensus && !self.check_incarnations(from, &envelope) {
+        if is_consensus(&envelope.call) && !self.check_incarnations(from, &envelope) {
             return Response::Stranger(());
         }
         if matches!(envelope.call, Request::Append(_) | Request::Part(_)) {
@@ -205,6 +207,12 @@ impl Group {
 
     /// Handles a request for this group on this node.
     pub(crate) async fn answer_local(&self, call: Request) -> Response {
+        // A stopped openraft logs an error for each call.
+        if is_consensus(&call)
+            && let Err(error) = self.check_running()
+        {
+            return Response::Failed(error);
+        }
         match call {
             Request::Append(request) => match self.raft.append_entries(request).await {
                 Ok(appended) => Response::Appended(appended),
@@ -271,6 +279,9 @@ impl Group {
     /// Asks a majority to confirm that this node leads, and returns the read index plus one. A member must
     /// have applied all entries below the returned index before it reads.
     pub(crate) async fn read_index_local(&self) -> Response {
+        if self.check_running().is_err() {
+            return Response::NotLeader(None);
+        }
         match self.raft.get_read_linearizer(ReadPolicy::ReadIndex).await {
             Ok(linearizer) => Response::ReadIndex(linearizer.read_log_id().index() + 1),
             Err(RaftError::APIError(LinearizableReadError::ForwardToLeader(forward))) => {
@@ -314,6 +325,13 @@ fn here<T>(outcome: Result<Option<T>>) -> Result<T> {
 
 fn answer<T>(outcome: Result<T>, good: impl FnOnce(T) -> Response) -> Response {
     outcome.map_or_else(Response::Failed, good)
+}
+
+fn is_consensus(call: &Request) -> bool {
+    matches!(
+        call,
+        Request::Append(_) | Request::Vote(_) | Request::PreVote(_) | Request::Lead(_) | Request::Part(_)
+    )
 }
 
 fn unavailable(error: impl std::fmt::Display) -> Response {

@@ -25,6 +25,7 @@ const NODE_COLUMNS: &[ApiColumn<NodeView>] = &[
     ("STATE", |item| shown!(item, state)),
     ("REACHABLE", |item| shown!(item, answers)),
     ("CERTIFICATE EXPIRES", |item| shown!(item, certified_until)),
+    ("ERROR", |item| shown!(item, trouble)),
 ];
 
 const GROUP_COLUMNS: &[ApiColumn<GroupView>] = &[

@@ -219,6 +219,7 @@ export const chineseTemplates = {
   "node {node}": "节点 {0}",
   "node {node} is a frontend, which stores nothing": "节点 {node} 是前端节点，不存储数据",
   "node {node} is the last voter of the group {} and cannot be removed": "节点 {node} 是组 {1} 的最后一个投票节点，不能移除",
+  "group {group} has stopped: {why}": "组 {group} 已停止：{why}",
   "node {node} was removed": "节点 {node} 已被移除",
   "not a valid domain name": "不是有效的域名",
   "not JSON: {EXPECTED}": "不是 JSON：{*0}",

@@ -73,9 +73,12 @@ pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<ClusterVie
     // The status is needed most when the node list cannot be read, so the list is read with a short timeout.
     let timeout = STORES_ANSWER_TIMEOUT;
     let roster = membership.registrar().roster();
-    let (roster, silent) =
-        tokio::join!(tokio::time::timeout(timeout, roster.nodes()), membership.unreachable_nodes(timeout));
-    let (nodes, silence) = match roster {
+    let (roster, silent, stopped) = tokio::join!(
+        tokio::time::timeout(timeout, roster.nodes()),
+        membership.unreachable_nodes(timeout),
+        membership.stopped_groups(timeout)
+    );
+    let (mut nodes, silence): (Vec<NodeView>, _) = match roster {
         Ok(Ok(nodes)) => {
             let listed = nodes.iter().filter(|node| !(node.site.is_frontend && node.removed.is_some()));
             (listed.map(|one| node(membership, one, &silent)).collect(), None)
@@ -89,6 +92,12 @@ pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<ClusterVie
             Some("no quorum: the config group does not answer, showing the last known nodes".into()),
         ),
     };
+    for node in &mut nodes {
+        let groups = stopped.get(&NodeId(node.id)).into_iter().flatten();
+        let reasons: Vec<_> =
+            groups.map(|(group, why)| format!("group {group} has stopped: {why}")).collect();
+        node.trouble = Some(reasons.join("; ")).filter(|text| !text.is_empty());
+    }
     Ok(Json(ClusterView {
         id: identity.cluster.to_string(),
         node: identity.node.0,
@@ -113,6 +122,7 @@ fn node(membership: &ClusterNode, node: &Node, silent: &[NodeId]) -> NodeView {
         certified_until: Some(node.certified_until),
         joined: Some(node.joined),
         region: node.site.region.as_ref().map(ToString::to_string),
+        trouble: None,
     }
 }
 
@@ -130,6 +140,7 @@ fn known(membership: &ClusterNode, silent: &[NodeId]) -> Vec<NodeView> {
         certified_until: None,
         joined: None,
         region: None,
+        trouble: None,
     };
     members.addresses.iter().map(view).collect()
 }
@@ -201,6 +212,7 @@ pub(in crate::http) async fn remove(state: Context, id: ApiPath<u64>) -> ApiResu
             group.name()
         )));
     }
+    membership.check_removal(node).await?;
     for group in groups {
         group.remove(node).await?;
     }
