@@ -4,4 +4,5 @@ pub(crate) mod disks;
 pub(crate) mod faults;
 pub(crate) mod first_start;
 pub(crate) mod full;
+mod full_voter;
 pub(crate) mod power_loss;

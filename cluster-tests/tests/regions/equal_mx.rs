@@ -10,7 +10,7 @@ use sterna_cluster_tests::{needs, require};
 use super::backup_mx::{found, in_region, join, status};
 use crate::support::mail;
 
-fn activate(node: &TestServer, account: &str, script: &str) {
+pub(super) fn activate(node: &TestServer, account: &str, script: &str) {
     let file = tempfile::NamedTempFile::new().expect("a file");
     std::fs::write(&file, script).expect("written");
     node.cli(&["sieve", "put", &address(account), "main", &file.path().to_string_lossy(), "--activate"]);

@@ -11,6 +11,7 @@ mod pair;
 mod promotion;
 mod restore;
 mod spam_learning;
+mod standby_changes;
 mod switch;
 mod two_regions;
 mod witness;

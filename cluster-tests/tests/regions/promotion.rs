@@ -2,11 +2,12 @@
 
 use std::fs;
 
-use sterna_cluster_tests::cluster::join_command;
+use sterna_cluster_tests::cluster::{add, join_command};
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::server::TestServer;
 
 use super::pair::{Places, await_copies, await_subjects, is_primary, send};
+use crate::support::incoming::json;
 
 #[test]
 fn three_promoted_standbys_survive_loss_of_one() {
@@ -120,4 +121,27 @@ fn standby_that_missed_promotion_gets_its_vote() {
         (0..2).all(|group| status["groups"][group]["voters"].as_array().expect("a list").len() == 3)
     };
     wait_for("three voters", || has_three_voters().then_some(()));
+}
+
+#[test]
+fn voter_added_by_hand_serves_after_restart() {
+    let places = Places::new();
+    let (mut south, [mut north]) = places.start();
+    await_copies(&north);
+    south.kill();
+    north.cli(&["region", "promote", "--accept-loss"]);
+    rejoin(&mut south, &north);
+    await_merge(&south);
+    await_copies(&south);
+
+    let number = |node: &TestServer| json(node, &["cluster", "status"])["node"].as_u64().expect("a number");
+    let old_voter = number(&north).to_string();
+    add(&north, number(&south));
+    south.cli(&["cluster", "remove", &old_voter]);
+    south.stop();
+    north.kill();
+    south.launch();
+    wait_for("the new primary region", || is_primary(&south).then_some(()));
+    send(&south, "long").expect("accepted");
+    await_subjects(&south, &["long"]);
 }

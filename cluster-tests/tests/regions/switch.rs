@@ -111,3 +111,14 @@ fn switch_is_refused_unless_all_nodes_are_ready() {
     assert!(shown.contains("does not answer"), "{shown}");
     assert!(is_primary(&south) && status(&south)["switching_to"].is_null());
 }
+
+#[test]
+fn switch_replaces_lost_bucket_of_primary_region() {
+    let places = Places::new();
+    let [south, north] = start(&places);
+    fs::remove_dir_all(places.path("south")).expect("a folder");
+    south.cli(&["region", "switch"]);
+    wait_for("the new primary", || is_primary(&north).then_some(()));
+    await_subjects(&north, &["short", "long"]);
+    await_copies(&south);
+}

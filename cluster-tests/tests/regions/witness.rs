@@ -12,7 +12,7 @@ use super::backup_mx::{found, join, status};
 use super::pair::{Places, await_copies, await_subjects, is_primary, send};
 use super::promotion::await_merge;
 
-fn await_obstacle(standby: &TestServer, text: &str) {
+pub(super) fn await_obstacle(standby: &TestServer, text: &str) {
     let has_it = || status(standby)["failover"]["obstacle"].as_str().is_some_and(|it| it.contains(text));
     wait_for(text, || has_it().then_some(()));
     let is_blocked = |(_, metrics): &(u16, String)| metrics.contains("\nsterna_failover_blocked 1");

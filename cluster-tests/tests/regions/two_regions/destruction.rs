@@ -5,7 +5,6 @@
 //! one, and `STERNA_DESTRUCTIONS_PARALLEL` how many run at once.
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{LazyLock, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
@@ -13,10 +12,10 @@ use std::time::{Duration, Instant};
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Service, TestServer, address};
-use sterna_cluster_tests::test_env::{print_uncaptured, setting};
 use sterna_cluster_tests::{needs, require};
 
 use super::plan::{Heal, Outage, Plan, Restart};
+use super::seeds::Seeds;
 use super::small_installation::SmallInstallation;
 use crate::disk::full::incompressible;
 use crate::support::mail::{self, send_text};
@@ -178,47 +177,8 @@ fn destroy(plan: &Plan, inspect: impl FnOnce(&TestServer) + Send) -> usize {
 #[test]
 fn random_destructions_lose_no_acknowledged_mail() {
     require!(needs::network_namespaces());
-    let count = setting("STERNA_DESTRUCTIONS").unwrap_or(2);
-    let first = setting("STERNA_DESTRUCTION_SEED").unwrap_or(5321);
-    let next = AtomicU64::new(0);
-    let acknowledged = Mutex::new(Vec::new());
-    let failed = Mutex::new(Vec::new());
-    let take = || Some(next.fetch_add(1, Ordering::Relaxed)).filter(|number| *number < count);
-    let work = || {
-        while let Some(seed) = take().map(|number| first.wrapping_add(number)) {
-            let plan = Plan::draw(seed);
-            match thread::spawn(move || destroy(&plan, |_| ())).join() {
-                Ok(messages) => {
-                    print_uncaptured(&format!("seed {seed}: all {messages} messages arrived once; {plan:?}"));
-                    acknowledged.lock().expect("no panic").push(messages);
-                }
-                Err(panic) => {
-                    let reason = panic.downcast_ref::<String>().map_or("a panic", String::as_str);
-                    print_uncaptured(&format!("seed {seed}: FAILED: {reason}; {plan:?}"));
-                    failed.lock().expect("no panic").push(seed);
-                }
-            }
-        }
-    };
-    thread::scope(|scope| {
-        for _ in 0..setting("STERNA_DESTRUCTIONS_PARALLEL").unwrap_or(2).max(1) {
-            scope.spawn(work);
-        }
-    });
-    let acknowledged = acknowledged.into_inner().expect("no panic");
-    let failed = failed.into_inner().expect("no panic");
-    let passed = acknowledged.len();
-    let messages = acknowledged.iter().sum::<usize>();
-    print_uncaptured(&format!(
-        "{passed} destructions lost and doubled none of {messages} acknowledged messages, {} failed",
-        failed.len()
-    ));
-    if let Some(seed) = failed.first() {
-        panic!(
-            "seeds {failed:?} failed. Replay: STERNA_DESTRUCTION_SEED={seed} STERNA_DESTRUCTIONS=1 \
-             cargo test --workspace random_destructions"
-        );
-    }
+    let seeds = Seeds { variable: "STERNA_DESTRUCTION", first: 5321, test: "random_destructions" };
+    seeds.run(Plan::draw, |plan| destroy(plan, |_| ()));
 }
 
 /// The primary region gets all held mail, and none of it reaches the standby's replica.

@@ -12,8 +12,11 @@ use sterna_cluster_tests::server::{Service, TestServer, address};
 use tempfile::TempDir;
 
 use super::destruction::{readable_messages, wait_for_held_mail};
+use super::export::exported;
 use crate::disk::full::incompressible;
 use crate::regions::backup_mx::{found, in_region, join, status};
+use crate::regions::equal_mx::activate;
+use crate::support::incoming;
 use crate::support::mail::{self, send_text};
 
 struct Regions {
@@ -109,6 +112,46 @@ fn promotion_writes_uncopied_bodies_from_held_mail() {
         assert!(message.ends_with(&format!("Subject: {subject}\r\n\r\n{text}\r\n")), "{subject} differs");
     }
     assert_eq!(sample, ("problem".into(), "0 read, although mail is stored".into()));
+}
+
+#[test]
+fn promotion_writes_all_bodies_of_held_mail() {
+    let mut regions = Regions::start(1);
+    let Regions { primary, standby, south, .. } = &mut regions;
+    let [ann, bob, list] = ["ann", "bob", "list"].map(address);
+    let eve = "eve@other.test";
+    primary.cli(&["domain", "add", "other.test"]);
+    primary.cli(&["account", "add", eve, "--no-password"]);
+    activate(primary, "bob", r#"require "editheader"; addheader "X-Edited" "yes";"#);
+    primary.cli(&["group", "add", &list, "--list", "--owner", &ann, "--member", &format!("{bob},{eve}")]);
+    primary.cli(&["group", "set", &list, "--senders", "anyone"]);
+    // The first object uses up the rate limit, so the later ones are never copied. The list removes `List-Id`.
+    let long = incompressible(300_000);
+    for (subject, recipients) in [("direct", vec![&ann[..], &bob, eve]), ("listed", vec![&list[..]])] {
+        let message = format!("List-Id: <far.test>\r\nSubject: {subject}\r\n\r\n{long}");
+        incoming::send(standby, "someone@far.test", &recipients, &message);
+        wait_for("the delivery", || {
+            let is_last = |text: &String| text.contains(&format!("Subject: {subject}"));
+            mail::messages_now(primary, "bob")?.last().is_some_and(is_last).then_some(())
+        });
+        mail::wait_for_empty_queue(primary);
+    }
+    let delivered = std::time::Instant::now();
+    wait_for("a complete copy of the metadata", || {
+        let age = status(standby)["backup"]["copy_age_seconds"].as_u64()?;
+        (age + 1 < delivered.elapsed().as_secs()).then_some(())
+    });
+    let accounts = [&ann[..], &bob, eve];
+    let before = accounts.map(|account| exported(primary, account));
+    assert_eq!(before.each_ref().map(Vec::len), [1, 2, 2]);
+
+    primary.kill();
+    standby.kill();
+    fs::remove_dir_all(south.path()).expect("destroyed");
+    standby.cli(&["region", "promote", "--accept-loss"]);
+    standby.run();
+    wait_for_held_mail(std::slice::from_ref(standby));
+    assert!(accounts.map(|account| exported(standby, account)) == before, "the messages differ");
 }
 
 #[test]

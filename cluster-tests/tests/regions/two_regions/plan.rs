@@ -85,6 +85,6 @@ impl Plan {
     }
 }
 
-fn pick<T: Copy>(dice: &mut StdRng, choices: &[T]) -> T {
+pub(super) fn pick<T: Copy>(dice: &mut StdRng, choices: &[T]) -> T {
     choices[dice.random_range(0..choices.len())]
 }
