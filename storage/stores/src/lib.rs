@@ -5,6 +5,7 @@ pub mod account_index;
 pub mod auxiliary;
 pub mod bodies;
 pub mod directory;
+pub mod former_changes;
 pub mod mailstore;
 pub mod merge;
 pub mod metrics;

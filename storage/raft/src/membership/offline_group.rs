@@ -9,6 +9,7 @@ use crate::config::GroupConfig;
 use crate::open::OpenedGroup;
 use crate::storage::log_store::LogStore;
 use crate::storage::open_folder::OpenFolder;
+use crate::storage::replica_folder::ReplicaFolder;
 use crate::storage::state_machine::{ReplicaState, StateMachine};
 
 /// A group's folder, open for offline access. The group must not be running on this node.
@@ -18,11 +19,13 @@ pub(super) struct OfflineGroup {
     pub(super) state: Arc<ReplicaState>,
     pub(super) incarnation: u64,
     pub(super) ending: OpenFolder,
+    pub(super) folder: ReplicaFolder,
 }
 
 impl OfflineGroup {
     /// Opens the folder. Fails with `NotFound` if there is none.
     pub(super) async fn open(config: &GroupConfig) -> Result<Self> {
+        let folder = ReplicaFolder::of(config);
         let config = config.clone();
         let opened = tokio::task::spawn_blocking(move || {
             if !config.path.join("identity").exists() {
@@ -36,6 +39,6 @@ impl OfflineGroup {
             log.purge_to(received).await?;
         }
         let machine = StateMachine::new(state.clone(), log.clone());
-        Ok(Self { log, machine, state, incarnation: identity.incarnation, ending })
+        Ok(Self { log, machine, state, incarnation: identity.incarnation, ending, folder })
     }
 }

@@ -20,6 +20,11 @@ use crate::type_config::{GroupMembership, LogEntry, MemberInfo, Proposal, Vote, 
 /// nodes can have been this many versions ahead of that node.
 pub(crate) const SKIPPED_VERSIONS: u64 = 1 << 40;
 
+/// Returns a number that rises with each data loss before this version.
+pub fn era_of_version(version: u64) -> u64 {
+    version / SKIPPED_VERSIONS
+}
+
 /// The state that the survivor holds. A recovery loses all commits after this state, even if a majority
 /// acknowledged them.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -111,6 +116,9 @@ impl OfflineGroup {
         let next = self.log.get_log_state().await?.last_log_id.map_or(0, |last| last.index + 1);
         if next > index + 1 {
             return Ok(());
+        }
+        if next <= index {
+            self.folder.add_version_at_loss(self.last_version()?)?;
         }
         let era = era_of(&self.members().await?) + 1;
         let members = members.into_iter().map(|(node, incarnation)| (node, MemberInfo { incarnation, era }));

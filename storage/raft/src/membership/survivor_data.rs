@@ -70,6 +70,11 @@ impl SurvivorData {
         Ok(read_replica(Arc::new(PersistedTree(state.store()))))
     }
 
+    /// Returns the version of the last transaction that is applied.
+    pub fn applied_version(&self) -> u64 {
+        self.0.state.store().latest_version()
+    }
+
     /// Closes the folder.
     pub async fn close(self) {
         self.0.ending.end().await;

@@ -25,8 +25,10 @@ use super::small_file;
 use crate::config::GroupConfig;
 
 const GENERATION: &str = "generation";
+const LOSSES: &str = "losses";
 
-/// A group's folder. Only [`ReplicaFolder::set_generation`] and [`ReplicaFolder::delete_old_copy`] may be
+/// A group's folder. Only [`ReplicaFolder::set_generation`], [`ReplicaFolder::versions_at_losses`] and
+/// [`ReplicaFolder::delete_old_copy`] may be
 /// called while a process has the group open.
 #[derive(Debug, Clone)]
 pub struct ReplicaFolder(PathBuf);
@@ -66,6 +68,18 @@ impl ReplicaFolder {
     /// Saves the generation. It is durable when this returns.
     pub fn set_generation(&self, generation: u64) -> Result<()> {
         small_file::write(&self.0, GENERATION, &generation)
+    }
+
+    /// Returns the last version that this replica had received before each data loss that it has recorded.
+    pub fn versions_at_losses(&self) -> Result<Vec<u64>> {
+        Ok(small_file::read(&self.0, LOSSES)?.unwrap_or_default())
+    }
+
+    /// Adds to [`Self::versions_at_losses`].
+    pub(crate) fn add_version_at_loss(&self, version: u64) -> Result<()> {
+        let mut versions = self.versions_at_losses()?;
+        versions.push(version);
+        small_file::write(&self.0, LOSSES, &versions)
     }
 
     /// Moves an old copy aside and puts an empty replica in its place. The new replica has the generation

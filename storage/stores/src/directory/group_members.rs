@@ -48,7 +48,7 @@ pub(super) struct GroupMemberRecord {
     is_suspended: bool,
     /// The id of the member's account, if it is one. The membership ends with that account.
     #[serde(default)]
-    account: Option<u64>,
+    pub(super) account: Option<u64>,
 }
 
 impl Record for GroupMemberRecord {

@@ -61,6 +61,68 @@ const ALIAS_BY_TARGET: u8 = b'L';
 const ALIASES_INDEXED: u8 = b'M';
 const DKIM_TASK: u8 = b'I';
 
+/// What the merge of a former primary region takes a record for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum MergedAs {
+    Account,
+    ClosedAccount,
+    Domain,
+    Name,
+    Address,
+    Group,
+    GroupMember,
+    Role,
+    SecondFactor,
+    AppPassword,
+    ApiToken,
+    WebSession,
+    /// A link that logs in or sets a password.
+    SecretLink,
+    Link,
+    Scim,
+    Script,
+    DomainScript,
+    ActiveScript,
+    ActiveDomainScript,
+    Settings,
+    /// An index, a task or a counter. It follows the records that the merge changes.
+    Derived,
+    /// A record of a later release. A change of it is reported.
+    Unknown,
+}
+
+/// Returns what a merge takes the record with this key for. Every kind of record must be listed.
+pub(super) fn merged_as(key: &[u8]) -> MergedAs {
+    match key.get(1).copied().unwrap_or_default() {
+        ACCOUNT => MergedAs::Account,
+        RESTORABLE_ACCOUNT => MergedAs::ClosedAccount,
+        DOMAIN => MergedAs::Domain,
+        NAME => MergedAs::Name,
+        ADDRESS => MergedAs::Address,
+        GROUP => MergedAs::Group,
+        GROUP_MEMBER => MergedAs::GroupMember,
+        ADMIN_ROLE => MergedAs::Role,
+        SECOND_FACTOR => MergedAs::SecondFactor,
+        APP_PASSWORD => MergedAs::AppPassword,
+        API_TOKEN => MergedAs::ApiToken,
+        WEB_SESSION => MergedAs::WebSession,
+        PASSWORD_LINK | LOGIN_LINK => MergedAs::SecretLink,
+        LINK => MergedAs::Link,
+        SCIM => MergedAs::Scim,
+        SCRIPT => MergedAs::Script,
+        DOMAIN_SCRIPT => MergedAs::DomainScript,
+        ACTIVE_SCRIPT => MergedAs::ActiveScript,
+        ACTIVE_DOMAIN_SCRIPT => MergedAs::ActiveDomainScript,
+        SETTINGS => MergedAs::Settings,
+        DOMAIN_BY_SHARD | ALIAS_DOMAIN | MEMBER | DELETED_ACCOUNT | DELETED_DOMAIN | NEXT_ID | LOG
+        | LOG_START | LATEST | SCIM_USER | MAIL_SECRET | GROUP_TOKEN | HELD | LINK_INDEX
+        | UNFINISHED_RESTORE | FORMER_ADDRESS | PERSONAL_ALIAS | OWNED_ALIAS | ALIAS_EXPIRY
+        | ACCOUNT_EXPIRY | FORMER_PLACE | UNSETTLED | CHANGED_ACCOUNT | KEY_USER | ALIAS_BY_TARGET
+        | ALIASES_INDEXED | DKIM_TASK | LAST_ACCESS | b'K' => MergedAs::Derived,
+        _ => MergedAs::Unknown,
+    }
+}
+
 fn writer(kind: u8) -> KeyWriter {
     KeyWriter::new(SUBSPACE).u8(kind)
 }
@@ -778,4 +840,19 @@ pub(super) fn latest() -> Bytes {
 /// The key of an address, by its case-folded local part.
 pub(super) fn address_of(domain: DomainId, address: &Address) -> Bytes {
     self::address(domain, &folded(address.local_part()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn merge_knows_every_kind_of_record() {
+        let kinds = include_str!("keys.rs").lines().filter(|line| line.starts_with("const "));
+        let kinds: Vec<_> = kinds.filter_map(|line| line.split_once(": u8 = b'")).collect();
+        assert!(kinds.len() > 40);
+        for (name, letter) in kinds {
+            assert_ne!(merged_as(&[SUBSPACE, letter.as_bytes()[0]]), MergedAs::Unknown, "{name}");
+        }
+    }
 }

@@ -16,6 +16,7 @@
 //! - what ends the tokens, webhooks, shares and scheduled messages of an account
 //! - the users and groups that providers send by SCIM
 //! - the new encryption of all secrets after a rotation of the cluster key
+//! - the merge of what a former primary region has changed
 //! - resolution of addresses, the search for what refers to an address, and the addresses of an account
 
 mod account;
@@ -53,6 +54,7 @@ mod links;
 mod login_link;
 mod lookup;
 mod mail_rule;
+mod merge;
 mod model;
 mod occupants;
 mod password_hint;
@@ -106,6 +108,7 @@ pub use link_edits::{LinkEdit, interim_address};
 pub use linked::{LinkKind, Linked};
 pub use links::{LINK_ID_OCTETS, Link};
 pub use mail_rule::{MailRule, RuleAction, RuleTest, SenderPattern};
+pub(crate) use merge::{DIRECTORY_TABLE, DirectoryMerger};
 pub use model::{
     Account, Alias, AliasDomain, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin,
     Domain, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity, FailureAction, FilterScript,

@@ -5,12 +5,14 @@
 
 mod backlog;
 mod keys;
+mod merge;
 mod records;
 mod store;
 #[cfg(test)]
 mod tests;
 
 pub use backlog::{Attempt, EventsOfEntry, NewEvent, WaitingEvent};
+pub(crate) use merge::WEBHOOK_TABLE;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub use records::CHECKS;
 pub use records::{DeliveryState, Ownership, Webhook, WebhookId};

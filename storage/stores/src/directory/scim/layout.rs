@@ -7,14 +7,14 @@ use sterna_storage_types::{AccountId, DomainId, Error, Result};
 use super::model::{ScimId, ScimKind};
 use crate::directory::keys;
 
-const ENDPOINT: u8 = 0;
-const RESOURCE: u8 = 1;
-const ORDER: u8 = 2;
-const COUNT: u8 = 3;
-const TERM: u8 = 4;
-const MEMBER: u8 = 5;
-const MEMBERSHIP: u8 = 6;
-const HELD: u8 = 7;
+pub(super) const ENDPOINT: u8 = 0;
+pub(super) const RESOURCE: u8 = 1;
+pub(super) const ORDER: u8 = 2;
+pub(super) const COUNT: u8 = 3;
+pub(super) const TERM: u8 = 4;
+pub(super) const MEMBER: u8 = 5;
+pub(super) const MEMBERSHIP: u8 = 6;
+pub(super) const HELD: u8 = 7;
 
 /// Builds the keys of a domain.
 #[derive(Clone, Copy)]

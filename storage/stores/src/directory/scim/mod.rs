@@ -5,10 +5,12 @@
 
 mod layout;
 mod members;
+mod merge;
 mod model;
 mod store;
 mod suspensions;
 
+pub(super) use merge::{apply_scim, describe_scim, scim_facts};
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub(super) use model::Endpoint;
 pub use model::{ScimId, ScimKind, ScimResource};
