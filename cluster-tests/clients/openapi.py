@@ -100,6 +100,7 @@ check("POST", "/session", 422, {"login": ann})
 samples = {"address": ann, "name": "new.test", "id": "38M3ASWA0JFQCZ25", "mailbox": "1", "nonce": "once", "script": "main"}
 missing = {"/queue/{id}": 404, "/trace/{id}": 404, "/cluster": 400, "/region/held": 400, "/session": 400}
 missing["/region/drill"] = 400
+missing["/region/merges"] = 400
 missing["/domains/{name}/dns/changes"] = 400
 missing["/move"] = 400
 missing["/quarantine/{id}"] = 404

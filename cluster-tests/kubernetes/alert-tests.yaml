@@ -131,6 +131,7 @@ tests:
       - {series: 'sterna_standby_copy_age_seconds{job="mail"}', values: 2x5 400x200}
       - {series: 'sterna_standby_bodies_age_seconds{job="mail"}', values: 2x5 400x200}
       - {series: 'sterna_failover_blocked{job="mail"}', values: 0x5 1x200}
+      - {series: 'sterna_region_unfinished_merges{job="mail"}', values: 0x5 1x200}
       - {series: 'sterna_backup_last_success_timestamp_seconds{job="mail"}', values: -85000x205}
       - {series: 'sterna_backup_enabled{job="mail"}', values: 1x205}
       - {series: 'sterna_doctor_alerts{job="mail"}', values: 0x5 1x200}
@@ -168,6 +169,7 @@ tests:
           - {labels: '{alertname="SternaStandbyBehind"}', value: 1}
           - {labels: '{alertname="SternaStandbyBodiesBehind"}', value: 1}
           - {labels: '{alertname="SternaFailoverBlocked"}', value: 1}
+          - {labels: '{alertname="SternaMergeUnfinished"}', value: 1}
           - {labels: '{alertname="SternaBackupOld"}', value: 1}
           - {labels: '{alertname="SternaDoctorFindings"}', value: 1}
           - {labels: '{alertname="SternaAccountSendsSpam"}', value: 1}

@@ -158,6 +158,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The standby {{ $labels.instance }} would not take over by itself: see `sterna region status` there"
+      - alert: SternaMergeUnfinished
+        expr: max by (job) (sterna_region_unfinished_merges) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The merge of a former primary region is unfinished: see `sterna region merges`"
       - alert: SternaBackupOld
         expr: |
           time() - max by (job) (sterna_backup_last_success_timestamp_seconds) > 24 * 3600

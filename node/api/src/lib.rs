@@ -114,7 +114,7 @@ pub use queue::{
 pub use reference::{ReferenceView, WithReferences};
 pub use region::{
     BackupView, BodyCopyView, DrillView, FailoverView, MergeView, MergedCountsView, MergedMailboxView,
-    MissingAccountView, RegionView, SwitchRequest,
+    MissingAccountView, RegionView, SwitchRequest, UnfinishedMergeView, UnfinishedMergesView, UnmergedView,
 };
 pub use relay::{RecipientsChange, RecipientsChanged, RelayTarget};
 pub use reply::{Empty, ErrorReply, ErrorView, ProblemView, ProgressLine, ProofView};

@@ -23,6 +23,9 @@ pub struct RegionView {
     /// State of automatic failover; `null` without `failover.witness`.
     #[serde(default)]
     pub failover: Option<FailoverView>,
+    /// States of a former primary region that nodes of the cluster have not merged and deleted yet.
+    #[serde(default)]
+    pub unfinished_merges: u64,
 }
 
 /// State of automatic failover on a node.
@@ -142,6 +145,47 @@ pub struct MergeView {
     /// Accounts that do not exist here, at most 10,000. Their messages stay in the data folder of the former
     /// primary region.
     pub missing_accounts: Vec<MissingAccountView>,
+    /// What stays unmerged, mail first; at most 10,000 lines. A dry run also lists the changes that it would apply.
+    #[serde(default)]
+    pub unmerged: Vec<UnmergedView>,
+    /// Number of those lines, including the ones that are not listed.
+    #[serde(default)]
+    pub unmerged_total: u64,
+}
+
+/// Something that only the former primary region has.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct UnmergedView {
+    /// The account, domain or other object.
+    pub object: String,
+    /// What has happened to it.
+    pub change: String,
+    /// Whether mail is lost if the former region's state is deleted.
+    pub is_mail: bool,
+}
+
+/// The merges of returned nodes that still have their former state.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct UnfinishedMergesView {
+    /// One item for each former state.
+    pub items: Vec<UnfinishedMergeView>,
+}
+
+/// The merge of one former state.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct UnfinishedMergeView {
+    /// The node that has the state.
+    pub node: u64,
+    /// Id of the report; `null` until all that can be merged is merged.
+    pub report: Option<String>,
+    /// Why the last attempt has failed.
+    pub problem: Option<String>,
+    /// Whether the report names mail.
+    pub loses_mail: bool,
+    /// Whether the report is confirmed, so that the node is about to delete the state.
+    pub is_confirmed: bool,
+    /// The lines of the report, mail first.
+    pub unmerged: Vec<UnmergedView>,
 }
 
 /// What became of the messages that only the former primary region had accepted.

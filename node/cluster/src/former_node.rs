@@ -64,6 +64,11 @@ impl FormerNode {
         }
     }
 
+    /// Returns the latest versions of the directory's database and of the mail store's.
+    pub(crate) fn versions(&self) -> [u64; 2] {
+        self.groups.each_ref().map(SurvivorData::applied_version)
+    }
+
     /// Closes the folder.
     pub(crate) async fn close(self) {
         for group in self.groups {

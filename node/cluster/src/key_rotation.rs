@@ -11,7 +11,7 @@ use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{Roster, key_holders};
 use sterna_storage_stores::auxiliary::webhooks::WebhookStore;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{ClusterKey, Error, Result};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
@@ -25,6 +25,9 @@ use crate::stores::Stores;
 const NODES_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval at which a rotation looks at the nodes during those waits.
 const NODES_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Returns a key that continues the given one.
+pub(crate) type NextKey<'a> = dyn Fn(&ClusterKey) -> Result<ClusterKey> + Sync + 'a;
 
 /// Rotates the cluster key; cheap to clone.
 #[derive(Clone)]
@@ -59,6 +62,12 @@ impl KeyRotation {
     /// Rotates the key. Each call makes a new key, and also finishes the work of an interrupted call. Fails with
     /// `Invalid`, and changes nothing, if a node could not get the key.
     pub async fn run(&self) -> Result<RotationReport> {
+        self.rotate_to(&ClusterKey::rotated).await
+    }
+
+    /// Like [`Self::run`], with the key that `next` makes from the present one. If that is no new key, only
+    /// finishes an interrupted rotation.
+    pub(crate) async fn rotate_to(&self, next: &NextKey<'_>) -> Result<RotationReport> {
         let Inner { stores, file, cluster, running } = &*self.0;
         let Ok(_running) = running.try_lock() else {
             return Err(Error::Overloaded("a key rotation is already running on this node".into()));
@@ -71,8 +80,8 @@ impl KeyRotation {
             sleep(NODES_INTERVAL).await;
         }
         let pending_nodes = match cluster {
-            Some(cluster) => self.distribute(cluster).await?,
-            None => file.adopt(file.key.rotated()?).await.map(|()| Vec::new())?,
+            Some(cluster) => self.distribute(cluster, next).await?,
+            None => file.adopt(next(&file.key)?).await.map(|()| Vec::new())?,
         };
         let domains = stores.bodies.renew_domain_keys().await?;
         let mut secrets = stores.directory.reseal().await?;
@@ -114,10 +123,10 @@ impl KeyRotation {
     }
 
     /// Announces a new key, and waits until the running nodes use it. Returns the other nodes.
-    async fn distribute(&self, cluster: &ClusterNode) -> Result<Vec<NodeId>> {
+    async fn distribute(&self, cluster: &ClusterNode, next: &NextKey<'_>) -> Result<Vec<NodeId>> {
         let distribution = cluster.key_distribution();
         distribution.receive().await?;
-        distribution.announce(&self.0.file.key.rotated()?).await?;
+        distribution.announce(&next(&self.0.file.key)?).await?;
         distribution.receive().await?;
         distribution.confirm().await?;
         let silent = cluster.unreachable_nodes(PROPAGATION_TIMEOUT).await;

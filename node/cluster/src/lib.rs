@@ -23,7 +23,8 @@
 //! - `regions`: switches and promotions, with `placement` and `region_files` as their state. `witness` decides
 //!   about a promotion without an operator, and `rejoin` lets a removed node return.
 //! - `region_peers` and `holding_calls`: the two sides of the calls about a backup region's held mail.
-//! - `FormerNode`: the data folder of a node of a former primary region.
+//! - `FormerNode`: the data folder of a node of a former primary region. `region_merge` adds its mail,
+//!   `merge_changes` the rest, and `own_past` does both for a node that has returned.
 //! - [`ClusterNode`]: assembles these parts for one process; `workers` contains its background tasks.
 //!   [`OfflineGroups`] opens a node's groups while its server is stopped.
 
@@ -40,6 +41,7 @@ mod key_announcement;
 mod key_distribution;
 mod key_file;
 pub mod key_rotation;
+pub mod merge_changes;
 mod mirror;
 mod moving;
 pub mod node;
@@ -47,6 +49,7 @@ pub mod node_sync;
 pub mod node_table;
 mod offline;
 pub mod old_copies;
+pub mod own_past;
 pub mod pki;
 mod placement;
 pub mod propagation;

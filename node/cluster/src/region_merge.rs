@@ -3,7 +3,6 @@
 
 use std::path::Path;
 use std::sync::Arc;
-use std::time::Duration;
 
 use sterna_gateway_delivery::backup_mx::{MergedQueue, Primary, merge_queue};
 use sterna_gateway_delivery::trace::Trace;
@@ -18,15 +17,11 @@ use sterna_storage_types::{Address, Error, Result};
 use tokio::sync::Mutex;
 
 use super::stores::Stores;
-use crate::formation::returning::unmerged;
-use crate::recovery::recovery_state;
-use crate::{ClusterFolder, ClusterNode, FormerNode};
+use crate::merge_changes::ChangesMerge;
+use crate::{ClusterNode, FormerNode};
 
 /// Number of deleted accounts that the cleanup processes in one batch.
 pub const CLEANUP_BATCH: usize = 100;
-
-/// First and longest pause before a returned node repeats an incomplete merge.
-const MERGE_RETRY_INTERVALS: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(10 * 60)];
 
 /// Merges regions; cheap to clone.
 #[derive(Clone)]
@@ -57,6 +52,31 @@ pub struct MergeReport {
     pub unmerged: Vec<Unmerged>,
 }
 
+impl MergeReport {
+    /// Returns everything that stays in the former primary region, mail first.
+    pub fn lines(&self) -> Vec<Unmerged> {
+        let mut lines = self.unmerged.clone();
+        for (account, messages) in &self.missing {
+            let text = format!("does not exist here: {messages} messages wait. Create the account");
+            lines.push(Unmerged::mail(account, text));
+        }
+        let of_mailboxes = self
+            .mailboxes
+            .iter()
+            .map(|(account, mailbox)| (format!("{} of {account}", mailbox.name), mailbox.failed));
+        let others = [
+            ("queue".to_owned(), self.queue.failed),
+            ("bodies of older mail".to_owned(), self.objects.failed),
+        ];
+        for (object, failed) in of_mailboxes.chain(others).filter(|(_, failed)| *failed > 0) {
+            lines.push(Unmerged::mail(object, format!("{failed} could not be added: the log says why")));
+        }
+        lines.sort_by(|one, other| other.is_mail.cmp(&one.is_mail).then_with(|| one.cmp(other)));
+        lines.dedup();
+        lines
+    }
+}
+
 impl RegionMerge {
     /// Creates the service that merges mail into these stores.
     pub fn new(config: &Config, stores: Stores, cluster: Arc<ClusterNode>, trace: Trace) -> Self {
@@ -73,54 +93,23 @@ impl RegionMerge {
         is_dry_run: bool,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<MergeReport> {
-        let Inner { config, cluster, running, .. } = &*self.0;
+        let Inner { config, stores, cluster, running, .. } = &*self.0;
         let Ok(_running) = running.try_lock() else {
             return Err(Error::Overloaded("a region merge is already running on this node".into()));
         };
         let node = FormerNode::open(config, cluster, data).await;
         let node = node.map_err(|error| Error::Invalid(format!("{error:#}").into()))?;
-        let outcome = self.merge(&node, data, is_dry_run, progress).await;
+        let merge = async {
+            // Revocations come first: they need no bucket, and take less time than mail.
+            let changes = ChangesMerge { config, cluster, stores, is_dry_run };
+            let unmerged = Box::pin(changes.run(&node, data)).await?;
+            let mut report = Box::pin(self.merge(&node, data, is_dry_run, progress)).await?;
+            report.unmerged.extend(unmerged);
+            Ok(report)
+        };
+        let outcome = merge.await;
         node.close().await;
         outcome
-    }
-
-    /// Merges the mail that this node had before a promotion removed it, and then deletes that state. Retries
-    /// until nothing is left.
-    pub async fn merge_own_past(self) {
-        let [mut pause, longest] = MERGE_RETRY_INTERVALS;
-        while let Err(error) = Box::pin(self.merge_unmerged()).await {
-            tracing::warn!(
-                error = format!("{error:#}"),
-                "cannot merge all of this node's former mail, retrying"
-            );
-            tokio::time::sleep(pause).await;
-            pause = longest.min(2 * pause);
-        }
-    }
-
-    async fn merge_unmerged(&self) -> anyhow::Result<()> {
-        let mut config = self.0.config.clone();
-        for data in unmerged(&self.0.config.server.data)? {
-            config.server.data.clone_from(&data);
-            if recovery_state(&config).await?.iter().all(|(_, state)| !state.voters.is_empty()) {
-                let MergeReport { mailboxes, missing, queue, objects, .. } =
-                    self.run(&data, false, &|_| {}).await?;
-                let failed = queue.failed
-                    + objects.failed
-                    + mailboxes.iter().map(|(_, mailbox)| mailbox.failed).sum::<u64>();
-                anyhow::ensure!(failed == 0, "{failed} messages in {} were not added", data.display());
-                if let Some((address, _)) = missing.first() {
-                    anyhow::bail!(
-                        "{} accounts do not exist here, such as {address}: create them",
-                        missing.len()
-                    );
-                }
-            }
-            ClusterFolder::below(&data).delete_returning()?;
-            tokio::fs::remove_dir_all(&data).await?;
-            tracing::info!("this node's former state is merged and deleted");
-        }
-        Ok(())
     }
 
     async fn merge(

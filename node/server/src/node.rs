@@ -20,6 +20,8 @@ use sterna_gateway_net::dns::Resolver;
 use sterna_node_admin::acme::Acme;
 use sterna_node_admin::backups::{self, BackupService};
 use sterna_node_admin::metrics;
+use sterna_node_cluster::merge_changes::prepare_merges;
+use sterna_node_cluster::own_past::OwnPast;
 use sterna_node_cluster::readiness::{Readiness, STORES_CHECK_INTERVAL};
 use sterna_node_cluster::region_merge::RegionMerge;
 use sterna_node_cluster::stores::{Metadata, Stores};
@@ -332,6 +334,10 @@ impl NodeStart<'_> {
         let metadata = Metadata::open(self.config, self.cluster.as_ref()).await?;
         self.sessions.readiness.set_startup_phase("opening the stores");
         let stores = Stores::open(self.config, metadata).await?;
+        if let Some(cluster) = &self.cluster {
+            let prepared = Box::pin(prepare_merges(self.config, cluster, &stores)).await;
+            prepared.context("recording the state after data loss")?;
+        }
         recovery::skip_lost_ids(&stores).await.context("recovering after data loss")?;
         let backup = match self.backup_parts().filter(|_| may_be_backup) {
             Some(parts) => BackupRegion::start_first(&parts).await?,
@@ -480,7 +486,9 @@ impl Workers {
         if let Some(cluster) = &context.cluster {
             cluster.spawn_workers(tasks, stop);
             let merge = RegionMerge::new(config, stores.clone(), cluster.clone(), context.trace.clone());
-            tasks.spawn(stop.clone().run_until_cancelled_owned(merge.merge_own_past()));
+            let own_past = OwnPast::new(config, stores.clone(), cluster.clone(), merge);
+            tasks.spawn(stop.clone().run_until_cancelled_owned(own_past.run()));
+            tasks.spawn(stop.clone().run_until_cancelled_owned(metrics::watch_merges(cluster.clone())));
         }
         if !is_backup {
             if context.cluster.as_ref().is_none_or(|cluster| cluster.is_in_primary_region()) {

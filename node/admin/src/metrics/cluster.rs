@@ -1,7 +1,14 @@
-//! Metrics of this node's Raft groups.
+//! Metrics of this node's Raft groups, and of the cluster's unfinished merges.
+
+use std::sync::Arc;
+use std::time::Duration;
 
 use metrics::{describe_gauge, gauge};
+use sterna_node_cluster::ClusterNode;
 use sterna_storage_raft::{Group, Role};
+
+/// Interval at which the unfinished merges are counted.
+const MERGES_INTERVAL: Duration = Duration::from_secs(5);
 
 const ROLES: [(Role, &str); 6] = [
     (Role::New, "new"),
@@ -29,6 +36,19 @@ pub(super) fn describe() {
         "sterna_raft_lag_entries",
         "Log entries that the slowest member has not confirmed, by group; 0 on nodes that do not lead"
     );
+    describe_gauge!(
+        "sterna_region_unfinished_merges",
+        "States of a former primary region that nodes have not merged and deleted yet"
+    );
+}
+
+/// Counts the unfinished merges periodically, and never returns.
+pub async fn watch_merges(cluster: Arc<ClusterNode>) {
+    loop {
+        let merges = cluster.unfinished_merges().await.len();
+        gauge!("sterna_region_unfinished_merges").set(merges as f64);
+        tokio::time::sleep(MERGES_INTERVAL).await;
+    }
 }
 
 /// Updates the metrics of a Raft group from its current state.

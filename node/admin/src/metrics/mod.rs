@@ -12,6 +12,7 @@ mod queue;
 mod stores;
 
 pub use backup::watch as watch_backup;
+pub use cluster::watch_merges;
 pub use exporter::{MetricsExporter, describe};
 pub use queue::watch as watch_queue;
 pub use stores::MeasuredNode;

@@ -29,7 +29,7 @@ use crate::{
 };
 use crate::{DkimKeysView, QuarantinedView, RecallRequest, RecallView, ReleaseRequest, WithheldView};
 use crate::{NewWebhookReply, NewWebhookView, WebhookChange, WebhookTestView, WebhookView};
-use crate::{SyncApproval, SyncPreviewView, SyncSourceView};
+use crate::{SyncApproval, SyncPreviewView, SyncSourceView, UnfinishedMergesView};
 
 type Changed<T> = WithPropagation<T>;
 
@@ -287,6 +287,8 @@ requests! {
     cancel_held(id: QueueId) -> Empty = DELETE "/region/held/{id}";
     retry_held(id: QueueId) -> Empty = POST "/region/held/{id}/retry";
     merge_region() query(data: &str, dry_run: bool) -> ProgressLine<MergeView> = POST "/region/merge";
+    merges() -> UnfinishedMergesView = GET "/region/merges";
+    confirm_merge(id: &str) query(accept_loss: bool) -> Empty = POST "/region/merges/{id}/confirm";
     move_status() -> MoveView = GET "/move";
     start_move() body(MoveRequest) -> Empty = POST "/move";
     cancel_move() -> Empty = DELETE "/move";

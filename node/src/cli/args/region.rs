@@ -46,8 +46,8 @@ pub enum RegionCommand {
         #[arg(long, value_name = "FILE")]
         authority: Option<PathBuf>,
     },
-    /// After this region was promoted, add the mail that exists only in the former primary region. Can be run
-    /// repeatedly
+    /// After this region was promoted, add the mail and the revocations that exist only in the former primary
+    /// region. Can be run repeatedly
     Merge {
         /// Data folder of a stopped node of the former primary region, copied to this machine
         #[arg(value_name = "FOLDER")]
@@ -55,6 +55,16 @@ pub enum RegionCommand {
         /// Show what would be added, and add nothing
         #[arg(long)]
         dry_run: bool,
+    },
+    /// Show the unfinished merges of nodes that have returned, and what they leave unmerged
+    Merges,
+    /// Confirm the report of a merge, so that its nodes delete their former state
+    Confirm {
+        /// Id of the report, from `sterna region merges`
+        report: String,
+        /// Also if the report names mail, which is then lost
+        #[arg(long)]
+        accept_loss: bool,
     },
     /// List the messages that this node holds for the primary region, oldest first
     Held,

@@ -21,6 +21,14 @@ impl ApiCommands {
                 sentences(&status).into_iter().try_for_each(|line| Ok(self.output.say(line)?))
             }
             RegionCommand::Merge { data, dry_run } => self.region_merge(&data, dry_run).await,
+            RegionCommand::Merges => self.region_merges().await,
+            RegionCommand::Confirm { report, accept_loss } => {
+                let result = self.client.send(&requests::confirm_merge(&report, accept_loss)).await?;
+                self.changed(
+                    &format!("Report {report} is confirmed. Its nodes delete their former state."),
+                    &result,
+                )
+            }
             // Unreachable: these subcommands are dispatched elsewhere.
             RegionCommand::Promote { .. } | RegionCommand::Rejoin { .. } | RegionCommand::Drill { .. } => {
                 Ok(())
@@ -44,6 +52,10 @@ pub(super) fn sentences(status: &RegionView) -> Vec<String> {
     lines.extend(status.switching_to.iter().map(|region| format!("A switch to {region} is under way.")));
     if status.is_changing {
         lines.push("This node is changing its role.".into());
+    }
+    if status.unfinished_merges > 0 {
+        let count = status.unfinished_merges;
+        lines.push(format!("Merge:           UNFINISHED on {count} nodes: see `sterna region merges`"));
     }
     if let Some(FailoverView { witness_problem, obstacle, lease_seconds }) = &status.failover {
         let state = match (witness_problem, obstacle) {

@@ -414,6 +414,8 @@ export const chineseTemplates = {
   "this node is not in a backup region": "此节点不在备用区域",
   "this node is not in a cluster's primary region": "此节点不在集群的主区域",
   "this path": "此路径",
+  "this report": "此报告",
+  "the report names mail that would be lost: merge it, or accept the loss": "报告中列有将会丢失的邮件：请先合并，或接受丢失",
   "this server": "此服务器",
   "this server does not store the password of this account: change it in your organization's directory, or ask an administrator": "此账户的密码不在本服务器上：请在您单位的目录中修改，或联系管理员",
   "this server is not a node of a cluster": "此服务器不是集群的节点",

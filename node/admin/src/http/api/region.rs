@@ -59,7 +59,12 @@ pub(in crate::http) async fn status(State(state): State<RegionState>) -> ApiResu
     };
     let RegionStatus { switching_to, is_changing, failover } =
         cluster.map(|cluster| cluster.region_status()).unwrap_or_default();
+    let unfinished_merges = match cluster {
+        Some(cluster) => cluster.unfinished_merges().await.len() as u64,
+        None => 0,
+    };
     Ok(Json(RegionView {
+        unfinished_merges,
         switching_to: switching_to.map(|region| region.to_string()),
         is_changing,
         failover: failover.map(|FailoverStatus { witness_problem, obstacle, lease }| FailoverView {

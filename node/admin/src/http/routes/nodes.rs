@@ -61,6 +61,23 @@ pub(super) fn regions() -> Section {
              path.",
         ),
     );
+    routes.push(
+        get("/region/merges", Server, Free, "Lists unfinished merges with their reports", region_merge::list)
+            .errors("400 on a server that is not part of a cluster."),
+    );
+    routes.push(
+        post(
+            "/region/merges/{id}/confirm",
+            Server,
+            Always,
+            "Confirms the report of a merge",
+            region_merge::confirm,
+        )
+        .details("The nodes with this report then delete their former state.")
+        .errors(
+            "400 if the report names mail, and `accept_loss` is not set; 404 if no node has this report.",
+        ),
+    );
     Section { title: "Region", introduction: "", routes }
 }
 

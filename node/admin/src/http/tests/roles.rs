@@ -272,6 +272,8 @@ const SERVER: &[&str] = &[
     "POST /backups/verify",
     "POST /backups/restore",
     "POST /region/merge",
+    "GET /region/merges",
+    "POST /region/merges/{id}/confirm",
     "GET /search",
     "POST /search/rebuild",
     "GET /bodies",
