@@ -6,6 +6,7 @@ pub mod auxiliary;
 pub mod bodies;
 pub mod directory;
 pub mod former_changes;
+pub mod former_pairs;
 pub mod mailstore;
 pub mod merge;
 pub mod metrics;

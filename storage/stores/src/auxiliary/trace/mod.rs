@@ -14,6 +14,7 @@ mod feed_reader;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 mod keys;
+mod merge;
 mod scope;
 mod search;
 mod step;
