@@ -2,6 +2,7 @@
 
 pub(in crate::bodies) mod collect;
 pub(in crate::bodies) mod deletion;
+mod lost_uploads;
 pub(in crate::bodies) mod objects;
 pub(in crate::bodies) mod repack;
 pub(in crate::bodies) mod unreferenced;
