@@ -221,6 +221,12 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("gateway/delivery/src/queue/attempt.rs", "when an attempt failed, for reports"),
     ("gateway/delivery/src/queue/bounce.rs", "the date of a report"),
     ("gateway/delivery/src/scripts/return_path.rs", "the day in a return path"),
+    (
+        "gateway/delivery/src/backup_mx/former_progress.rs",
+        "the time that a sender has chosen; only holds mail",
+    ),
+    ("gateway/delivery/src/backup_mx/former_queue.rs", "converts that time to the store's clock"),
+    ("storage/stores/src/mailstore/former/add.rs", "SAVEDATE"),
     ("gateway/delivery/src/backup_mx/primary.rs", "the day in a return path"),
     ("node/server/src/mailbox_upkeep.rs", "the lag of the store's clock, to compare SAVEDATE"),
     ("gateway/delivery/src/reports/send.rs", "the date of a report"),

@@ -4,15 +4,11 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use sterna_gateway_delivery::backup_mx::{MergedQueue, Primary, merge_queue};
-use sterna_gateway_delivery::trace::Trace;
+use sterna_gateway_delivery::backup_mx::{MergedQueue, merge_mail};
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_stores::bodies::objects::ExpectedOwner;
-use sterna_storage_stores::directory::Account;
 use sterna_storage_stores::merge::Unmerged;
-use sterna_storage_transfer::standby::{
-    AccountMerge, FormerPrimary, MergedMailbox, Refill, Standbys, refill,
-};
+use sterna_storage_transfer::standby::{FormerPrimary, MergedMailbox, Refill, refill};
 use sterna_storage_types::{Address, Error, Result};
 use tokio::sync::Mutex;
 
@@ -31,7 +27,6 @@ struct Inner {
     config: Config,
     stores: Stores,
     cluster: Arc<ClusterNode>,
-    trace: Trace,
     running: Mutex<()>,
 }
 
@@ -79,9 +74,9 @@ impl MergeReport {
 
 impl RegionMerge {
     /// Creates the service that merges mail into these stores.
-    pub fn new(config: &Config, stores: Stores, cluster: Arc<ClusterNode>, trace: Trace) -> Self {
+    pub fn new(config: &Config, stores: Stores, cluster: Arc<ClusterNode>) -> Self {
         let config = config.clone();
-        Self(Arc::new(Inner { config, stores, cluster, trace, running: Mutex::default() }))
+        Self(Arc::new(Inner { config, stores, cluster, running: Mutex::default() }))
     }
 
     /// Merges the mail from `data`, the data folder of a stopped node. Safe to repeat. Fails with `Invalid`
@@ -119,66 +114,26 @@ impl RegionMerge {
         is_dry_run: bool,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<MergeReport> {
-        let Inner { config, stores, trace, .. } = &*self.0;
+        let Inner { config, stores, .. } = &*self.0;
         let owner =
             ExpectedOwner::known(&mut node.databases.mail.begin()).await?.map(|owner| owner.cluster.0);
         let bucket = body_storage::open_former(config, data, owner).await?;
         let key = crate::key_file::for_reading(data, &stores.cluster_key);
         let former = FormerPrimary::open(node.databases.clone(), bucket, key, &stores.mail).await?;
-        let database = &stores.mail_db;
-        let mail = &stores.mail;
-        let bodies = &stores.bodies;
-        let merge = AccountMerge { former: &former, database, mail, bodies, is_dry_run, progress };
         let mut report = MergeReport::default();
         if !is_dry_run {
-            report.objects = Box::pin(refill(&former, database, bodies)).await?;
+            report.objects = Box::pin(refill(&former, &stores.mail_db, &stores.bodies)).await?;
         }
-        let mut last = None;
-        loop {
-            let accounts = former.directory.accounts_by_id(last, CLEANUP_BATCH).await?;
-            let Some(account) = accounts.last() else { break };
-            last = Some(account.id);
-            for account in &accounts {
-                self.merge_account(&merge, account, &mut report).await?;
-            }
-        }
-        let here = Primary::new(trace.clone(), Standbys::default());
-        here.opened(stores.for_hand_over());
-        report.queue = merge_queue(&former, &here, &stores.queue, is_dry_run).await?;
+        let mail = Box::pin(merge_mail(&former, &stores.for_hand_over(), is_dry_run, progress)).await?;
+        report.mailboxes = mail.mailboxes;
+        report.missing = mail.missing;
+        report.queue = mail.queue;
+        report.unmerged.extend(mail.unmerged);
         if !is_dry_run {
             let messages: u64 = report.mailboxes.iter().map(|(_, mailbox)| mailbox.new).sum();
             let (queued, objects) = (report.queue.new, report.objects.copied);
             tracing::info!(messages, queued, objects, "mail of the former primary region merged");
         }
         Ok(report)
-    }
-
-    async fn merge_account(
-        &self,
-        merge: &AccountMerge<'_>,
-        old: &Account,
-        report: &mut MergeReport,
-    ) -> Result<()> {
-        let received = match merge.count(old.id).await {
-            // The account was being created or deleted when the node of the former primary region stopped.
-            Err(Error::NotFound(_)) => 0,
-            received => received?,
-        };
-        if received == 0 {
-            return Ok(());
-        }
-        let directory = &self.0.stores.directory;
-        let account = match directory.account(old.id).await? {
-            Some(account) => Some(account),
-            None => directory.account_by_address(&old.address).await?,
-        };
-        match account {
-            Some(account) => {
-                let merged = merge.run(old.id, &account).await?.into_iter();
-                report.mailboxes.extend(merged.map(|mailbox| (account.address.clone(), mailbox)));
-            }
-            None => report.missing.push((old.address.clone(), received)),
-        }
-        Ok(())
     }
 }

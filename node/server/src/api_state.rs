@@ -38,7 +38,7 @@ pub(super) fn api_state(
         .cluster
         .clone()
         .filter(|_| is_primary)
-        .map(|cluster| RegionMerge::new(config, context.stores.clone(), cluster, context.trace.clone()));
+        .map(|cluster| RegionMerge::new(config, context.stores.clone(), cluster));
     Ok(ApiState::new(ApiServices {
         directory: context.stores.directory.clone(),
         jmap: Some(jmap),

@@ -338,6 +338,7 @@ impl NodeStart<'_> {
             let prepared = Box::pin(prepare_merges(self.config, cluster, &stores)).await;
             prepared.context("recording the state after data loss")?;
         }
+        recovery::protect_unmerged(self.config, &stores).await.context("recovering after a promotion")?;
         recovery::skip_lost_ids(&stores).await.context("recovering after data loss")?;
         let backup = match self.backup_parts().filter(|_| may_be_backup) {
             Some(parts) => BackupRegion::start_first(&parts).await?,
@@ -485,7 +486,7 @@ impl Workers {
         }
         if let Some(cluster) = &context.cluster {
             cluster.spawn_workers(tasks, stop);
-            let merge = RegionMerge::new(config, stores.clone(), cluster.clone(), context.trace.clone());
+            let merge = RegionMerge::new(config, stores.clone(), cluster.clone());
             let own_past = OwnPast::new(config, stores.clone(), cluster.clone(), merge);
             tasks.spawn(stop.clone().run_until_cancelled_owned(own_past.run()));
             tasks.spawn(stop.clone().run_until_cancelled_owned(metrics::watch_merges(cluster.clone())));

@@ -4,6 +4,7 @@
 //! `docs/develop/decisions/0015`).
 
 use anyhow::bail;
+use sterna_gateway_delivery::backup_mx::hold_overdue;
 use sterna_node_cluster::region_merge::CLEANUP_BATCH;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, MetadataEngine};
@@ -12,6 +13,7 @@ use sterna_storage_stores::directory::Account;
 use sterna_storage_stores::mailstore::AccountAfterLoss;
 use sterna_storage_types::{Error, Result};
 
+use crate::backup_region;
 use crate::migrate::Installation;
 
 /// Marks the metadata as restored from a backup. No server may be running.
@@ -33,10 +35,28 @@ pub(crate) async fn skip_lost_ids(stores: &Stores) -> Result<()> {
         return Ok(());
     }
     tracing::warn!("the most recent commits may be lost: skipping the ids that they may have used");
+    stores.mail.record_state_at_loss().await?;
     mend_accounts(stores).await?;
     stores.queue.record_known_ids().await?;
     stores.mail.skip_lost_ids().await?;
     tracing::info!("recovery after data loss finished");
+    Ok(())
+}
+
+/// Protects what the former primary region may have used after the standby's last copy, if this is the first start
+/// after a promotion. Must precede [`skip_lost_ids`].
+pub(crate) async fn protect_unmerged(config: &Config, stores: &Stores) -> Result<()> {
+    let was_in_backup_region = config.server.data.join(backup_region::FOLDER).exists();
+    if !was_in_backup_region || !stores.mail.has_lost_ids().await? {
+        return Ok(());
+    }
+    let has_one_bucket = config.standby.bodies.is_none() && config.standby.former_bodies.is_none();
+    if has_one_bucket {
+        stores.bodies.keep_lost_uploads().await?;
+    }
+    if config.standby.hold_overdue_mail {
+        hold_overdue(&stores.queue).await?;
+    }
     Ok(())
 }
 

@@ -1,15 +1,20 @@
 //! Merges the queue of a former primary region into this installation's queue. The merge adds the undelivered
-//! messages that only the former region had accepted. Afterwards they are ordinary queued mail.
+//! messages that only the former region had accepted, with their holds and schedules.
 
-use sterna_storage_kv::record::Record as _;
-use sterna_storage_stores::queue::{Entry, Queue};
+use std::collections::HashSet;
+
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::{KeyRange, Transaction, idempotency};
+use sterna_storage_stores::bodies::Owner;
+use sterna_storage_stores::former_pairs::next_missing;
+use sterna_storage_stores::merge::Unmerged;
+use sterna_storage_stores::queue::{Entry, FormerEntry, entry_ids};
 use sterna_storage_transfer::standby::FormerPrimary;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result, Timestamp};
 
-use super::hand_over::HAND_OVER_BATCH;
-use super::primary::Primary;
-use crate::deliver::Envelope;
-use crate::deliver::envelope::{DeliveryTarget, RecipientState, local_operation};
+use super::former_progress::former_envelope;
+use super::primary::{HAND_OVER_RETENTION, PrimaryStores};
+use crate::deliver::{Envelope, queue_id_reservation, reserve_queue_id};
 
 /// Result of the merge: the number of queued messages for each outcome.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -23,67 +28,146 @@ pub struct MergedQueue {
     pub failed: u64,
 }
 
-/// Adds the messages that are queued only in `former` to the queue of `here`. `queue` must be the queue of
-/// `here`. The call is idempotent. With `is_dry_run` it only counts the messages.
-pub async fn merge_queue(
+/// Adds the messages that are queued only in `former` to the queue of `here`. The call is idempotent. With
+/// `is_dry_run` it only counts the messages.
+pub(super) async fn merge_queue(
     former: &FormerPrimary,
-    here: &Primary,
-    queue: &Queue,
+    here: &PrimaryStores,
     is_dry_run: bool,
+    unmerged: &mut Vec<Unmerged>,
 ) -> Result<MergedQueue> {
     let mut merged = MergedQueue::default();
+    let mut queued = HashSet::new();
     let mut after = None;
     loop {
-        let entries = former.queued(after, HAND_OVER_BATCH).await?;
-        let Some(last) = entries.last() else { return Ok(merged) };
-        after = Some(last.id);
-        for entry in &entries {
-            if queue.is_known_id(entry.id).await? {
-                merged.known += 1;
-                continue;
-            }
-            match merge_entry(former, here, entry, is_dry_run).await {
+        let ids = entry_ids(former.database(), after).await?;
+        let Some(last) = ids.last() else { break };
+        after = Some(*last);
+        for id in ids {
+            queued.insert(queue_id_reservation(id));
+            match Box::pin(merge_entry(former, here, id, is_dry_run)).await {
+                Ok(true) if former.is_stale() => {
+                    merged.new += 1;
+                    let change =
+                        "is put on hold: a node that had stopped earlier has it, so it may have been sent";
+                    unmerged.push(Unmerged::change(format!("queued message {id}"), change));
+                }
                 Ok(true) => merged.new += 1,
                 Ok(false) => merged.known += 1,
                 Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => {
-                    tracing::error!(id = %entry.id, %error, "queued message of the former primary region cannot be read");
+                    tracing::error!(%id, %error, "queued message of the former primary region cannot be read");
                     merged.failed += 1;
-                    continue;
                 }
                 Err(error) => return Err(error),
             }
-            if !is_dry_run {
-                queue.add_known_ids(&[entry.id]).await?;
-            }
         }
     }
+    if !is_dry_run {
+        record_finished(former, here, &queued).await?;
+    }
+    Ok(merged)
 }
 
-/// Merges one queue entry. Returns `false` if the former region had already finished the entry.
+/// Returns the id of the marker which says that a merged node has finished a message.
+fn finished(reservation: OperationId) -> OperationId {
+    OperationId::derived(&[b"finished by a former primary region", &reservation.0])
+}
+
+/// Records the messages that `former` has finished: those with a reservation that is not among the `queued` ones. A
+/// node that has stopped earlier may still have their entries.
+async fn record_finished(
+    former: &FormerPrimary,
+    here: &PrimaryStores,
+    queued: &HashSet<OperationId>,
+) -> Result<()> {
+    let mut left = KeyRange::prefix(&[subspace::OPERATION]);
+    while !left.is_empty() {
+        let mut markers = Vec::new();
+        for (key, _) in next_missing(former.database(), &here.database, &mut left).await? {
+            let Some(operation) = key.last_chunk().copied().map(OperationId) else { continue };
+            // The result of a reservation is a body id. A marker for any other operation does no harm.
+            let result = idempotency::load_result::<BodyId>(&mut former.database().begin(), operation).await;
+            match result {
+                Ok(Some(_)) if !queued.contains(&operation) => markers.push(finished(operation)),
+                Ok(_) | Err(Error::Corrupt(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        let record = async |tx: &mut Transaction| {
+            tx.read_ahead(|| markers.iter().map(|marker| idempotency::key(*marker)));
+            let until = tx.now().await?.plus(HAND_OVER_RETENTION);
+            for marker in &markers {
+                idempotency::renew_marker(tx, *marker, until).await?;
+            }
+            Ok(())
+        };
+        here.database.run_idempotent(record).await?;
+    }
+    Ok(())
+}
+
+/// Returns whether this installation has the entry, or knows a later state in which it was finished.
+async fn is_known(former: &FormerPrimary, here: &PrimaryStores, id: QueueId) -> Result<bool> {
+    let reservation = queue_id_reservation(id);
+    let mut tx = here.database.begin();
+    Ok(idempotency::is_done(&mut tx, reservation).await?
+        || idempotency::is_done(&mut tx, finished(reservation)).await?
+        || here.queue.is_known_id(id).await?
+        // The records of delivered copies outlast the reservation.
+        || (former.mail().delivered_bodies(id).await?.is_empty()
+            && !here.mail.delivered_bodies(id).await?.is_empty()))
+}
+
+/// Merges one queue entry. Returns `false` if it is known, or if the former region had finished it.
 async fn merge_entry(
     former: &FormerPrimary,
-    here: &Primary,
-    entry: &Entry,
+    here: &PrimaryStores,
+    id: QueueId,
     is_dry_run: bool,
 ) -> Result<bool> {
-    let mut envelope = Envelope::decode(&entry.payload)?;
-    for position in 0..envelope.recipients.len() {
-        let recipient = &envelope.recipients[position];
-        let DeliveryTarget::Local { account, .. } = recipient.target else { continue };
-        // The node may have stopped after it delivered the copy and before it updated the entry.
-        if !recipient.is_final() && former.has_done(local_operation(entry.id, account)).await? {
-            envelope.finish_recipient(position, RecipientState::Delivered);
-        }
-    }
-    if envelope.is_done() {
+    if is_known(former, here, id).await? {
         return Ok(false);
     }
+    let Some(mut theirs) = FormerEntry::read(former.database(), id).await? else { return Ok(false) };
+    let mut envelope = former_envelope(former, &theirs).await?;
+    if envelope.is_done() || is_dry_run {
+        return Ok(!envelope.is_done());
+    }
+    let PrimaryStores { database, bodies, queue, mail, .. } = here;
+    if let Some(account) = theirs.submitter()
+        && mail.retained_domain(account).await?.is_none()
+    {
+        theirs.forget_submitter();
+    }
+    let staged = former.copy_body(theirs.entry.body, bodies, envelope.body_domain).await?;
+    let now = queue.now();
+    let due = reschedule(&mut envelope, now);
     // `holds_on_failure` suppresses failure DSNs. The message may have waited long for this merge, so
     // external senders get no DSN (invariant I7 in docs/develop/architecture.md). Local users still get one.
     envelope.holds_on_failure |= envelope.origin.account.is_none();
-    if !is_dry_run {
-        let message = former.queued_message(entry).await?;
-        here.commit(entry, envelope, &message).await?;
+    let held = theirs.entry.held || former.is_stale();
+    let entry = Entry { due, held, ..Entry::new(id, now, staged.id, staged.size, envelope.payload()) };
+    let shift = now.since(former.now());
+    let add = async |tx: &mut Transaction| {
+        reserve_queue_id(tx, &entry).await?;
+        staged.commit_into(tx, Owner::Queue(id)).await?;
+        queue.put_former(tx, &theirs, &entry, shift).await
+    };
+    match database.run_once(OperationId::random(), add).await {
+        // Another node of the former region is merging the same entry.
+        Err(Error::Exists(_)) => Ok(false),
+        added => added.map(|()| true),
     }
-    Ok(true)
+}
+
+/// Converts the envelope's times to this installation's store clock, which shows `now`. Returns when it is due.
+fn reschedule(envelope: &mut Envelope, now: Timestamp) -> Timestamp {
+    envelope.recipients.iter_mut().for_each(|recipient| recipient.next_attempt = now);
+    match envelope.future_release.as_mut().filter(|release| !release.is_released) {
+        Some(release) => {
+            release.due = now.plus(release.at.since(Timestamp::now()));
+            release.due
+        }
+        None => now,
+    }
 }

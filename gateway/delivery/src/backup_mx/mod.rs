@@ -7,13 +7,16 @@
 //! Reading order: [`HoldingStore`], [`Primary`] (access to the stores of the primary region), [`BackupMx`]
 //! (accepts a message), `hand_over` (passes held messages to the primary region), `kept` and `release` (keep
 //! them for the standbys), [`Peers`] (calls to the region's other nodes), `copying` (sends them copies),
-//! `answer` and `copies` (store the copies), `take_over` (drops them or hands them over), `former_queue`
-//! (merges the queue of a former primary region).
+//! `answer` and `copies` (store the copies), `take_over` (drops them or hands them over). The merge of a former
+//! primary region: `former_mail` (its steps), `former_progress` (entries that both regions have), `former_queue`
+//! (entries that only that region has).
 
 mod accept;
 mod answer;
 mod copies;
 mod copying;
+mod former_mail;
+mod former_progress;
 mod former_queue;
 mod hand_over;
 mod holding_store;
@@ -27,7 +30,9 @@ mod take_over;
 mod tests;
 
 pub use accept::{BackupMx, Orphans};
-pub use former_queue::{MergedQueue, merge_queue};
+pub use former_mail::{MergedMail, merge_mail};
+pub use former_progress::hold_overdue;
+pub use former_queue::MergedQueue;
 pub use holding_store::{HeldCounts, HoldingStore};
 pub use peers::{PeerError, Peers};
 pub use primary::{Primary, PrimaryStores};

@@ -52,4 +52,5 @@ pub use claim_end::EndBackoff;
 pub use envelope::Envelope;
 pub use failure::{RecipientFailure, reply_excerpt};
 pub use local::{LocalDelivery, LocalMessage};
+pub(crate) use queue_id::reservation as queue_id_reservation;
 pub use queue_id::reserve as reserve_queue_id;

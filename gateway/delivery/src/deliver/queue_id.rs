@@ -10,7 +10,7 @@ use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result};
 
 /// Returns the id of the operation that queues a message under this queue id. The operation's stored result
 /// is the message's body id.
-pub(super) fn reservation(id: QueueId) -> OperationId {
+pub(crate) fn reservation(id: QueueId) -> OperationId {
     // Stored operation ids are derived from the string `accept`, so do not change that string.
     OperationId::derived(&[b"accept", &id.0])
 }

@@ -15,7 +15,7 @@
 //! - the search index
 //! - withheld mail: recall and quarantine
 //! - the index of Emails and Threads
-//! - deferred tasks, and recovery after data loss
+//! - deferred tasks, recovery after data loss, and the merge of a former primary region
 
 mod activity;
 mod checkpoint;
@@ -25,6 +25,7 @@ mod deferred;
 mod delivery_batches;
 mod email_index;
 mod email_records;
+mod former;
 mod imported_message;
 mod keys;
 mod locks;
@@ -77,6 +78,10 @@ pub use email_index::reader::{EmailIndex, IndexPositions, ListedEmail};
 pub use email_index::view::{EmailView, IndexedEmail, MessageCopy, SharedView};
 pub use email_records::keys::{EmailKey, EmailList};
 pub use email_records::records::{DescribeEmail, EmailCounts, EmailFacts};
+pub use former::add::MergedCopy;
+pub use former::origin::CopyOrigin;
+pub use former::read::{RetainedCopy, RetainedMailbox};
+pub use former::withheld::OpenRecalls;
 pub use imported_message::{ImportOutcome, ImportedMessage};
 pub(crate) use keys::ACTIVITY_MARK;
 pub use mailbox_name::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS};
@@ -109,6 +114,7 @@ pub use views::user_view::UserView;
 pub use views::view::View;
 pub use withheld::arrival::{DeliveredBody, RECALL_WINDOW, arrives_late};
 pub use withheld::copies::{CopyCounts, CopyFilter};
+pub use withheld::hidden::Hidden;
 pub use withheld::listing::{WithheldKind, WithheldMessage};
 pub use withheld::releaser::{QuarantinedCopy, Releaser};
 pub use word_tables::pattern::SearchPattern;

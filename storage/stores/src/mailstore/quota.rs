@@ -150,7 +150,13 @@ pub(in crate::mailstore) async fn move_domain_usage(
     Ok(())
 }
 
-fn add_domain_usage(tx: &mut Transaction, account: AccountId, domain: DomainId, octets: i64) {
+/// Adds to the usage of the domain alone.
+pub(in crate::mailstore) fn add_domain_usage(
+    tx: &mut Transaction,
+    account: AccountId,
+    domain: DomainId,
+    octets: i64,
+) {
     let shard = (account.0 % u64::from(keys::USAGE_SHARDS)) as u8;
     tx.add(keys::domain_usage(domain, shard), octets);
 }

@@ -3,17 +3,18 @@
 //! remember from before the loss.
 
 use bytes::Bytes;
-use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
+use sterna_storage_kv::data_loss::{self, IdAllocator, PendingSkip};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Uid};
+use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Timestamp, Uid};
 
 use super::commands::mailboxes::pass_over_mailboxes;
 use super::records::at_loss;
 use super::records::deferred_task::DeferredTask;
 use super::records::loss_epoch::{SKIPPED_MODSEQ_BITS, loss_epoch};
 use super::records::mailbox::{CountersRecord, MailAccountRecord, UidReservation};
+use super::withheld::listing::WithheldKind;
 use super::{Counters, MailStore, keys};
 
 /// UIDs (of 2^32) that a mailbox skips after a data loss. The lost commits cannot have assigned this many
@@ -40,6 +41,44 @@ impl MailStore {
     pub async fn has_lost_ids(&self) -> Result<bool> {
         let pending = async |tx: &mut Transaction| PendingSkip::of(tx, IdAllocator::Mail).await;
         Ok(self.inner.db.run(pending).await?.is_some())
+    }
+
+    /// Records the time of the last data loss and the recalls until then, for a merge. Safe to repeat. Must be
+    /// called before any client is served.
+    pub async fn record_state_at_loss(&self) -> Result<()> {
+        let record_time = async |tx: &mut Transaction| {
+            let key = at_loss::time(data_loss::count(tx).await?);
+            let now = tx.now().await?;
+            if tx.get(&key).await?.is_none() {
+                tx.set(key, now.as_millis().to_be_bytes().to_vec());
+            }
+            Ok(now)
+        };
+        let now = self.inner.db.run_idempotent(record_time).await?;
+        let recalls = self.all_withheld(WithheldKind::Recalled, now).await?;
+        for some in recalls.chunks(SKIPPED_STEP_RECORDS) {
+            let record = async |tx: &mut Transaction| {
+                for recall in some {
+                    tx.set(at_loss::recall(recall.domain, recall.id, recall.record.since), Bytes::new());
+                }
+                Ok(())
+            };
+            self.inner.db.run_idempotent(record).await?;
+        }
+        Ok(())
+    }
+
+    /// Returns the time of data loss number `loss` by the store clock, unless an earlier release has recovered
+    /// from it.
+    pub async fn time_of_loss(&self, loss: u64) -> Result<Option<Timestamp>> {
+        let value = self.inner.db.begin().get_snapshot(&at_loss::time(loss)).await?;
+        let millis = value.and_then(|value| value.first_chunk().copied()).map(i64::from_be_bytes);
+        Ok(millis.map(Timestamp::from_millis))
+    }
+
+    /// Returns whether the account existed after data loss number `loss`.
+    pub async fn had_account_at(&self, loss: u64, account: AccountId) -> Result<bool> {
+        at_loss::has_account(&mut self.inner.db.begin(), loss, account).await
     }
 
     /// Skips all ids that may have been lost, in several transactions. If a call is interrupted, the next

@@ -99,6 +99,9 @@ pub(super) struct EntryHeader {
     /// Whether the entry waits for its release. Until then no delivery begins, and `submitter` can cancel it.
     #[serde(default)]
     pub(super) is_scheduled: bool,
+    /// Whether the only reason for `held` is that a former primary region may have sent this scheduled entry.
+    #[serde(default)]
+    pub(super) is_overdue: bool,
 }
 
 impl Record for EntryHeader {
@@ -123,6 +126,7 @@ impl EntryHeader {
             junk_since: None,
             submitter: None,
             is_scheduled: false,
+            is_overdue: false,
         }
     }
 

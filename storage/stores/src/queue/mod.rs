@@ -7,12 +7,13 @@
 //! can follow or cancel, entries that cause crashes,
 //! entries that cannot be read, entries that may be committed late, the index of due times, and the wait for
 //! the next due entry. The module also stores the counts of external recipients, and the ids of the entries
-//! that were in the queue after a data loss.
+//! that were in the queue after a data loss. `former` takes over the entries of a former primary region.
 
 mod claim;
 mod crashes;
 mod due_index;
 mod entry;
+mod former;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 mod heartbeat;
@@ -33,7 +34,7 @@ mod tests;
 pub use claim::Claim;
 pub use entry::QUEUE_PAYLOAD_OCTETS;
 pub use entry::{Entry, Incarnation, ListedEntry};
+pub use former::{FormerEntry, entry_ids};
 pub(crate) use heartbeat::heartbeat_key;
-pub use known_ids::read_entries;
 pub use sent::{DailyLimit, RecipientCounter, SentRecipients};
 pub use store::{Counts, Queue, QueueConfig};

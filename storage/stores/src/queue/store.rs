@@ -208,6 +208,7 @@ impl Queue {
             }
             (head.held, head.is_held_for_crashes) = (held, false);
             head.junk_since = None;
+            head.is_overdue = false;
             Ok(())
         };
         self.change(id, set).await
@@ -289,7 +290,7 @@ impl Queue {
         self.inner.bodies.drop_reference(tx, head.body, Owner::Queue(id));
     }
 
-    async fn change(
+    pub(super) async fn change(
         &self,
         id: QueueId,
         change: impl Fn(&mut EntryHeader) -> Result<()> + Send + Sync,

@@ -3,8 +3,9 @@
 //! entry, and outlasts it.
 //!
 //! Reading order: `records`, `scheduled` (limits on the mail that waits for its release), `write` (changes within a
-//! transaction), `store` (reads).
+//! transaction), `store` (reads), `former` (the merge of regions).
 
+pub(crate) mod former;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 mod records;

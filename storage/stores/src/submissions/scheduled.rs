@@ -36,8 +36,19 @@ pub(crate) async fn add(
     max_recipients: u32,
 ) -> Result<()> {
     check(tx, account, new, max_recipients).await?;
-    tx.set(key(account, Kind::Scheduled, id), new.encode());
+    set(tx, account, id, new);
     Ok(())
+}
+
+/// Counts a waiting message, whatever the limits.
+pub(crate) fn set(tx: &mut Transaction, account: AccountId, id: QueueId, new: Scheduled) {
+    tx.set(key(account, Kind::Scheduled, id), new.encode());
+}
+
+/// Returns what a message counts for, if it waits.
+pub(crate) async fn read(tx: &mut Transaction, account: AccountId, id: QueueId) -> Result<Option<Scheduled>> {
+    let value = tx.get_snapshot(&key(account, Kind::Scheduled, id)).await?;
+    value.map(|value| Scheduled::decode(&value)).transpose()
 }
 
 /// Fails with `Denied` if the account would have too much waiting mail. All of it may be released at once, so together

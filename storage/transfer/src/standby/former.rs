@@ -1,18 +1,23 @@
 //! The stores of a former primary region. Such a region may have kept accepting mail on its own after another
 //! region had taken over.
 
-use bytes::Bytes;
+use std::collections::HashMap;
+use std::time::Duration;
+
+use futures::TryStreamExt as _;
 use sterna_storage_kv::{Database, data_loss, idempotency};
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, Bucket};
+use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, Bucket, StagedBody};
 use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
-use sterna_storage_stores::queue::{self, Entry};
-use sterna_storage_types::{ClusterKey, Error, OperationId, QueueId, Result};
+use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig, WithheldMessage};
+use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, OperationId, QueueId, Result, Timestamp};
 
 use crate::migrate::InstallationDatabases;
 
 /// Octets of decrypted bodies that a rehearsal keeps in memory.
 pub(super) const REHEARSED_CACHE_OCTETS: u64 = 1 << 20;
+
+/// How far the time that a promotion records can be ahead of the separation, by the store clock.
+const SEPARATION_TOLERANCE: Duration = Duration::from_secs(5 * 60);
 
 /// The data that a node of the former primary region has on its disk. It is read-only.
 pub struct FormerPrimary {
@@ -24,6 +29,12 @@ pub struct FormerPrimary {
     /// Sequence number of the data loss that this installation recorded when it took over from the former
     /// primary region.
     pub(super) loss: u64,
+    /// The time of its store clock when the node stopped.
+    stopped: Timestamp,
+    /// The time of the promotion by the store clock, unless an earlier release has made it.
+    promoted: Option<Timestamp>,
+    /// The messages in its quarantine, by their bodies.
+    pub(super) quarantine: HashMap<BodyId, (QueueId, WithheldMessage)>,
 }
 
 impl FormerPrimary {
@@ -48,23 +59,66 @@ impl FormerPrimary {
         let bodies = BodyStore::open_copy(database.clone(), bucket, cluster_key, settings).await?;
         let settings = MailStoreConfig { single_node: true, ..MailStoreConfig::default() };
         let mail = MailStore::new(database.clone(), bodies.clone(), settings);
-        Ok(Self { directory: Directory::open(config).await?, mail, bodies, database, loss })
+        let stopped = database.now().await?;
+        let promoted = now.time_of_loss(loss).await?;
+        let quarantine = mail.quarantine_by_body(stopped).await?;
+        let directory = Directory::open(config).await?;
+        Ok(Self { directory, mail, bodies, database, loss, stopped, promoted, quarantine })
     }
 
-    /// Returns queued messages after `after`, oldest first. An empty result means that there are no more.
-    pub async fn queued(&self, after: Option<QueueId>, limit: usize) -> Result<Vec<Entry>> {
-        queue::read_entries(&mut self.database.begin(), after, limit).await
+    /// Returns its mail database.
+    pub fn database(&self) -> &Database {
+        &self.database
     }
 
-    /// Reads a queued message. The result does not include the added header fields that are stored in its
-    /// envelope.
-    pub async fn queued_message(&self, entry: &Entry) -> Result<Bytes> {
-        let reader = self.bodies.open_body(entry.body).await?;
-        reader.read_all(0..reader.len()).await
+    /// Returns its mailboxes.
+    pub fn mail(&self) -> &MailStore {
+        &self.mail
+    }
+
+    /// Returns the number of the data loss that has separated the regions.
+    pub fn loss(&self) -> u64 {
+        self.loss
+    }
+
+    /// Returns the time of its store clock, which has stopped with the node.
+    pub fn now(&self) -> Timestamp {
+        self.stopped
+    }
+
+    /// Returns a time of the store clock that precedes all changes that this installation lacks, if one is known.
+    pub fn earliest_change(&self) -> Option<Timestamp> {
+        self.promoted.map(|promoted| promoted.minus(SEPARATION_TOLERANCE))
+    }
+
+    /// Returns whether the node had stopped before the regions were separated.
+    pub fn is_stale(&self) -> bool {
+        self.earliest_change().is_some_and(|earliest| self.stopped < earliest)
+    }
+
+    /// Writes one of its bodies to `bodies`, encrypted with the key of `domain`.
+    pub async fn copy_body(&self, body: BodyId, bodies: &BodyStore, domain: DomainId) -> Result<StagedBody> {
+        match Box::pin(copy_body(&self.bodies, body, bodies, domain)).await {
+            // A body from before the separation may have moved to another object of a shared bucket.
+            Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => {
+                Box::pin(copy_body(bodies, body, bodies, domain)).await.map_err(|_| error)
+            }
+            copied => copied,
+        }
     }
 
     /// Returns whether an operation had taken effect in the former primary region.
     pub async fn has_done(&self, operation: OperationId) -> Result<bool> {
         idempotency::is_done(&mut self.database.begin(), operation).await
     }
+}
+
+async fn copy_body(from: &BodyStore, body: BodyId, to: &BodyStore, domain: DomainId) -> Result<StagedBody> {
+    let reader = from.open_body(body).await?;
+    let mut chunks = reader.read(0..reader.len());
+    let mut writer = to.writer(domain);
+    while let Some(chunk) = chunks.try_next().await? {
+        writer.write(&chunk).await?;
+    }
+    writer.finish().await
 }

@@ -1,24 +1,26 @@
 //! Merges an account's mail from a former primary region into this installation. Mail that the former primary
-//! region accepted after the two regions were separated is added as new messages. Repeating the merge creates
-//! no duplicates, because the transaction that adds a message also records the message's import id.
+//! region accepted after the two regions were separated is added as new messages, and stays deleted or withheld
+//! if it was there. Repeating the merge creates no duplicates, because the transaction that adds a message also
+//! records the message's import id.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 
-use futures::{Stream, StreamExt, TryStreamExt, stream};
+use futures::stream::BoxStream;
+use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_kv::Database;
-use sterna_storage_stores::bodies::{BodyStore, Owner, has_body, owners_of};
-use sterna_storage_stores::directory::Account;
+use sterna_storage_stores::bodies::BodyStore;
 use sterna_storage_stores::mailstore::{
-    ImportOutcome, ImportedMessage, MailStore, Mailbox, MailboxName, MessageMetadata, Quota,
+    BodyRef, BodySource, CopyOrigin, ImportOutcome, MailStore, MailboxName, MergedCopy, MessageMetadata,
+    NewMessage, Quota, RetainedCopy, RetainedMailbox, WithheldMessage,
 };
-use sterna_storage_types::{AccountId, ImportId, MailboxId, MailboxKey, Result, Timestamp, Uid};
+use sterna_storage_types::{
+    AccountId, BodyId, DomainId, Error, ImportId, MailboxId, MailboxKey, Result, Uid,
+};
 
 use super::former::FormerPrimary;
-use crate::backup::foreign_message::{self, CopiedBody, MessageBatch, is_damage};
+use super::twins::Twins;
+use crate::backup::foreign_message::{self, MessageBatch, is_damage};
 
-/// Maximum references to one body that are read when mail from the former primary region is merged. The
-/// references show whether the message was moved or copied.
-const MERGED_BODY_OWNERS: usize = 100;
 /// Messages that are looked up or copied in parallel. Each takes several round trips to the primary region.
 const MERGE_CONCURRENCY: usize = 16;
 
@@ -54,211 +56,190 @@ pub struct MergedMailbox {
     pub failed: u64,
 }
 
-/// Messages that have arrived here since the regions were separated, keyed by date and size.
-type Arrivals = HashMap<(Timestamp, u64), Vec<(MailboxId, Uid)>>;
+/// A mailbox of the former primary region, while it is merged.
+struct MailboxMerge {
+    old: RetainedMailbox,
+    /// The first UID from after the separation.
+    first: Uid,
+    /// The account that gets the messages, and its domain.
+    account: AccountId,
+    domain: DomainId,
+    /// The mailbox that gets them, once it is needed.
+    target: Option<MailboxId>,
+    merged: MergedMailbox,
+}
 
 impl AccountMerge<'_> {
-    /// Counts the messages that an account received only in the former primary region. Used for accounts that
-    /// do not exist in this installation.
-    pub async fn count(&self, old: AccountId) -> Result<u64> {
+    /// Counts the messages that an account received only in the former primary region.
+    pub(super) async fn count(&self, old: AccountId) -> Result<u64> {
+        let former = &self.former.mail;
         let mut count = 0;
-        for mailbox in self.former.mail.mailboxes(old).await? {
-            let records = self.received_alone(old, mailbox.id).await?;
-            count += records.try_fold(0, async |count, _| Ok(count + 1)).await?;
+        for mailbox in former.retained_mailboxes(old).await? {
+            let first = self.mail.first_lost_uid(self.former.loss, mailbox.key()).await?;
+            let mut copies =
+                former.shown_copies(&mailbox, first).chain(former.hidden_copies(&mailbox, first));
+            while copies.try_next().await?.is_some() {
+                count += 1;
+            }
         }
         Ok(count)
     }
 
-    /// Merges the mail of the former primary region's account `old` into `account`. Returns the mailboxes
-    /// that had received messages. Quotas are ignored.
-    pub async fn run(&self, old: AccountId, account: &Account) -> Result<Vec<MergedMailbox>> {
+    /// Merges the mail of the former primary region's account `old` into `account`, which is in `domain` and may
+    /// be closed. Returns the mailboxes that had received messages. Quotas are ignored.
+    pub async fn run(
+        &self,
+        old: AccountId,
+        account: AccountId,
+        domain: DomainId,
+    ) -> Result<Vec<MergedMailbox>> {
+        let former = &self.former.mail;
+        let mut twins = Twins::read(self.former, self.mail, account).await?;
         let mut mailboxes = Vec::new();
-        let mut arrivals = None;
-        for mailbox in self.former.mail.mailboxes(old).await? {
-            let mut records = std::pin::pin!(self.received_alone(old, mailbox.id).await?);
-            let mut merged = MergedMailbox::of(&mailbox);
-            let mut target = None;
-            loop {
-                let batch = next_batch(&mut records).await?;
-                if batch.is_empty() {
-                    break;
-                }
-                let arrivals = match &mut arrivals {
-                    Some(arrivals) => arrivals,
-                    none => none.insert(self.arrivals(account.id).await?),
+        for old in former.retained_mailboxes(old).await? {
+            let first = self.mail.first_lost_uid(self.former.loss, old.key()).await?;
+            let merged = MergedMailbox { name: old.mailbox.name.clone(), new: 0, known: 0, failed: 0 };
+            mailboxes.push(MailboxMerge { old, first, account, domain, target: None, merged });
+        }
+        // Hidden copies come last. If one took the twin of a shown copy, the user would see the message twice.
+        for is_hidden in [false, true] {
+            for mailbox in &mut mailboxes {
+                let copies = match is_hidden {
+                    false => former.shown_copies(&mailbox.old, mailbox.first),
+                    true => former.hidden_copies(&mailbox.old, mailbox.first),
                 };
-                let new = self.unknown(&batch, account.id, arrivals).await?;
-                merged.known += (batch.len() - new.len()) as u64;
-                (self.progress)(batch.len() as u64);
-                if self.is_dry_run || new.is_empty() {
-                    merged.new += new.len() as u64;
-                    continue;
-                }
-                let mailbox = match target {
-                    Some(target) => target,
-                    None => *target.insert(self.ensure_mailbox(&mailbox, account.id).await?),
-                };
-                self.add(&new, account, mailbox, &mut merged).await?;
-            }
-            if merged != MergedMailbox::of(&mailbox) {
-                mailboxes.push(merged);
+                Box::pin(self.merge_copies(copies.fuse().boxed(), mailbox, &mut twins)).await?;
             }
         }
-        Ok(mailboxes)
+        let merged = mailboxes.into_iter().map(|mailbox| mailbox.merged);
+        Ok(merged.filter(|merged| merged.new + merged.known + merged.failed > 0).collect())
     }
 
-    /// Returns the messages that a mailbox of the former primary region received after the regions were
-    /// separated.
-    async fn received_alone(
+    async fn merge_copies(
         &self,
-        account: AccountId,
-        mailbox: MailboxId,
-    ) -> Result<impl Stream<Item = Result<MessageMetadata>> + Send + use<'_>> {
-        let first = self.mail.first_lost_uid(self.former.loss, MailboxKey { account, mailbox }).await?;
-        Ok(self.former.mail.records(account, mailbox, first..=Uid::MAX).map_ok(|(_, record)| record))
-    }
-
-    /// Returns the messages that have arrived in this installation since the regions were separated.
-    async fn arrivals(&self, account: AccountId) -> Result<Arrivals> {
-        let mut arrivals = Arrivals::new();
-        for mailbox in self.mail.mailboxes(account).await? {
-            let key = MailboxKey { account, mailbox: mailbox.id };
-            let first = self.mail.first_lost_uid(self.former.loss, key).await?;
-            let mut records = std::pin::pin!(self.mail.records(account, mailbox.id, first..=Uid::MAX));
-            while let Some((uid, record)) = records.try_next().await? {
-                let alike = (record.internal_date, record.size_octets);
-                arrivals.entry(alike).or_default().push((mailbox.id, uid));
+        mut copies: BoxStream<'static, Result<RetainedCopy>>,
+        mailbox: &mut MailboxMerge,
+        twins: &mut Twins<'_>,
+    ) -> Result<()> {
+        loop {
+            let batch = next_batch(&mut copies).await?;
+            let compared = batch.len() as u64;
+            if batch.is_empty() {
+                return Ok(());
+            }
+            let new = self.unknown(batch, mailbox, twins).await?;
+            mailbox.merged.known += compared - new.len() as u64;
+            (self.progress)(compared);
+            if self.is_dry_run || new.is_empty() {
+                mailbox.merged.new += new.len() as u64;
+            } else {
+                Box::pin(self.add(&new, mailbox)).await?;
             }
         }
-        Ok(arrivals)
     }
 
-    /// Returns the messages in `batch` that this installation does not have and never had.
-    async fn unknown<'r>(
+    /// Returns the copies in `batch` that this installation does not have and never had. Repeats the restores of
+    /// older messages.
+    async fn unknown(
         &self,
-        batch: &'r [MessageMetadata],
-        account: AccountId,
-        arrivals: &mut Arrivals,
-    ) -> Result<Vec<&'r MessageMetadata>> {
-        let ids: Vec<_> = batch.iter().map(merge_id).collect();
-        let lookups: Vec<_> = batch.iter().map(|record| self.was_elsewhere(record)).collect();
-        let elsewhere: Vec<bool> = stream::iter(lookups).buffered(MERGE_CONCURRENCY).try_collect().await?;
+        batch: Vec<RetainedCopy>,
+        mailbox: &mut MailboxMerge,
+        twins: &mut Twins<'_>,
+    ) -> Result<Vec<RetainedCopy>> {
+        let account = mailbox.account;
+        let FormerPrimary { mail: former, loss, .. } = self.former;
+        let ids: Vec<_> = batch.iter().map(|copy| merge_id(&copy.record)).collect();
+        let lookups: Vec<_> =
+            batch.iter().map(|copy| self.mail.origin_of(former, *loss, &copy.record, account)).collect();
+        let origins: Vec<CopyOrigin> =
+            stream::iter(lookups).buffered(MERGE_CONCURRENCY).try_collect().await?;
         let imported = self.mail.imported(account, &ids).await?;
         let mut unknown = Vec::new();
-        for ((record, merged_before), was_elsewhere) in batch.iter().zip(imported).zip(elsewhere) {
-            if merged_before.is_some() {
-                // An earlier merge added this message, so `arrivals` may list it. Remove it from that list,
-                // so that it is not mistaken for a duplicate of another message.
-                self.take_arrival(record, account, arrivals).await?;
-            } else if !was_elsewhere && !self.take_arrival(record, account, arrivals).await? {
-                unknown.push(record);
+        let mut matched = Vec::new();
+        for (at, copy) in batch.into_iter().enumerate() {
+            if imported[at].is_some() {
+                // The copy that an earlier merge has added must not be mistaken for the twin of another one.
+                twins.take(&copy.record).await?;
+                continue;
             }
+            match origins[at] {
+                CopyOrigin::Restored(from, uid) if copy.hidden.is_none() && !self.is_dry_run => {
+                    let to = self.target(mailbox).await?;
+                    match self.mail.restore(from, &[uid], to, Quota::default()).await {
+                        // The account is closed.
+                        Ok(_) | Err(Error::NotFound(_)) => {}
+                        Err(error) => return Err(error),
+                    }
+                }
+                CopyOrigin::Restored(..) | CopyOrigin::Known => {}
+                CopyOrigin::New => match twins.take(&copy.record).await? {
+                    true => matched.push(ids[at]),
+                    false => unknown.push(copy),
+                },
+            }
+        }
+        if !matched.is_empty() && !self.is_dry_run {
+            // The twins may be purged before the merge is repeated.
+            self.mail.mark_merged(account, &matched).await?;
         }
         Ok(unknown)
     }
 
-    /// Returns whether the message was already in a mailbox or in the queue before the regions were
-    /// separated. Such a message is not new mail: the former primary region has moved or copied it.
-    async fn was_elsewhere(&self, record: &MessageMetadata) -> Result<bool> {
-        if has_body(&mut self.database.begin(), record.body).await? {
-            return Ok(true);
+    /// Returns the mailbox with the same id and UIDVALIDITY as the former one, even if it has another name now.
+    /// If there is none, returns the mailbox with the same name, and creates it if necessary. The messages of a
+    /// deleted mailbox are hidden, so INBOX takes them in place of a new mailbox.
+    async fn target(&self, mailbox: &mut MailboxMerge) -> Result<MailboxId> {
+        if let Some(target) = mailbox.target {
+            return Ok(target);
         }
-        // This installation may have deleted the body after the separation. So also check whether, in the
-        // former primary region, a message from before the separation refers to the body.
-        let mut tx = self.former.database.begin();
-        for owner in owners_of(&mut tx, record.body, Some(MERGED_BODY_OWNERS)).await? {
-            if let Owner::Message { mailbox, uid } | Owner::Expunged { mailbox, uid } = owner
-                && uid < self.mail.first_lost_uid(self.former.loss, mailbox).await?
-            {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// Returns whether the same message has arrived here too. That happens if a backup region handed the
-    /// message to the former primary region but received no acknowledgement. The backup region then sends the
-    /// message again, to this installation. Removes the matching message from `arrivals`.
-    async fn take_arrival(
-        &self,
-        record: &MessageMetadata,
-        account: AccountId,
-        arrivals: &mut Arrivals,
-    ) -> Result<bool> {
-        let Some(alike) = arrivals.get_mut(&(record.internal_date, record.size_octets)) else {
-            return Ok(false);
-        };
-        let text = match foreign_message::hash(&self.former.mail, record).await {
-            Ok(text) => text,
-            // `add` counts the damaged message as failed.
-            Err(error) if is_damage(&error) => return Ok(false),
-            Err(error) => return Err(error),
-        };
-        for (position, (mailbox, uid)) in alike.iter().enumerate() {
-            if foreign_message::has_text(self.mail, MailboxKey { account, mailbox: *mailbox }, *uid, text)
-                .await?
-            {
-                alike.swap_remove(position);
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// Returns the mailbox with the same id and UIDVALIDITY as `old`, even if it has another name now. If
-    /// there is none, returns the mailbox with the same name, and creates it if necessary.
-    async fn ensure_mailbox(&self, old: &Mailbox, account: AccountId) -> Result<MailboxId> {
+        let account = mailbox.account;
+        let old = &mailbox.old.mailbox;
         let present = self.mail.mailboxes(account).await?;
-        let same_id = present.iter().find(|mailbox| mailbox.id == old.id);
-        let is_same = |mailbox: &&Mailbox| mailbox.uid_validity == old.uid_validity;
-        if let Some(mailbox) =
-            same_id.filter(is_same).or_else(|| present.iter().find(|mailbox| mailbox.name == old.name))
+        let same = present.iter().find(|own| own.id == old.id && own.uid_validity == old.uid_validity);
+        let target = match same.or_else(|| present.iter().find(|own| own.name == old.name)).map(|own| own.id)
         {
-            return Ok(mailbox.id);
-        }
-        let created = foreign_message::ensure_mailbox(self.mail, account, &old.name, None).await?;
-        self.mail.set_subscribed(account, &old.name, old.subscribed).await?;
-        Ok(created)
+            Some(own) => own,
+            None if mailbox.old.deleted.is_some() => {
+                self.mail.mailbox_id(account, &MailboxName::inbox()).await?
+            }
+            None => {
+                let created = foreign_message::ensure_mailbox(self.mail, account, &old.name, None).await?;
+                self.mail.set_subscribed(account, &old.name, old.subscribed).await?;
+                created
+            }
+        };
+        mailbox.target = Some(target);
+        Ok(target)
     }
 
-    async fn add(
-        &self,
-        records: &[&MessageMetadata],
-        account: &Account,
-        mailbox: MailboxId,
-        merged: &mut MergedMailbox,
-    ) -> Result<()> {
-        let FormerPrimary { mail, bodies, .. } = self.former;
-        let mut messages = Vec::with_capacity(records.len());
-        let body = CopiedBody::New(account.domain);
-        let copies =
-            records.iter().map(|record| foreign_message::copy(mail, bodies, record, self.bodies, body));
-        let copies = stream::iter(copies.collect::<Vec<_>>()).buffered(MERGE_CONCURRENCY);
-        for (record, copied) in records.iter().zip(copies.collect::<Vec<_>>().await) {
-            match copied {
-                Ok(message) => {
-                    let id = merge_id(record);
-                    messages.push(ImportedMessage {
-                        copy: id,
-                        source: id,
-                        content: id,
-                        message: Some(message),
-                    });
-                }
+    async fn add(&self, copies: &[RetainedCopy], mailbox: &mut MailboxMerge) -> Result<()> {
+        let account = mailbox.account;
+        let target = MailboxKey { account, mailbox: self.target(mailbox).await? };
+        let bodies = self.new_bodies(copies, mailbox.domain).await?;
+        let merged = &mut mailbox.merged;
+        let mut prepared = Vec::with_capacity(copies.len());
+        for copy in copies {
+            let one = match bodies[&copy.record.body].clone() {
+                Ok(body) => self.prepare(copy, body).await,
+                Err(error) => Err(error),
+            };
+            match one {
+                Ok(one) => prepared.push(one),
                 Err(error) if is_damage(&error) => {
-                    tracing::error!(account = %account.address, mailbox = %merged.name, uid = %record.uid, %error, "message of the former primary region cannot be read");
+                    let uid = copy.record.uid;
+                    tracing::error!(%account, mailbox = %merged.name, %uid, %error, "message of the former primary region cannot be read");
                     merged.failed += 1;
                 }
                 Err(error) => return Err(error),
             }
         }
-        for outcome in self.mail.import(account.id, mailbox, &messages, Quota::default()).await? {
+        for outcome in self.mail.add_merged(target, &prepared).await? {
             match outcome {
                 Ok(ImportOutcome::Stored) => merged.new += 1,
                 Ok(ImportOutcome::Existed | ImportOutcome::TextNeeded) => merged.known += 1,
                 Err(error) => {
                     tracing::error!(
-                        account = %account.address, mailbox = %merged.name, %error,
+                        %account, mailbox = %merged.name, %error,
                         "cannot import a message from the former primary region"
                     );
                     merged.failed += 1;
@@ -267,25 +248,74 @@ impl AccountMerge<'_> {
         }
         Ok(())
     }
-}
 
-impl MergedMailbox {
-    fn of(mailbox: &Mailbox) -> Self {
-        Self { name: mailbox.name.clone(), new: 0, known: 0, failed: 0 }
+    /// Returns a body of this installation for each body of the copies.
+    async fn new_bodies(
+        &self,
+        copies: &[RetainedCopy],
+        domain: DomainId,
+    ) -> Result<HashMap<BodyId, Result<BodySource>>> {
+        let mut old = BTreeMap::new();
+        for RetainedCopy { record, .. } in copies {
+            old.insert(record.body, record.size_octets.saturating_sub(record.local_header_octets.into()));
+        }
+        let writes: Vec<_> = old.iter().map(|(id, size)| self.new_body(*id, *size, domain)).collect();
+        let written: Vec<_> = stream::iter(writes).buffered(MERGE_CONCURRENCY).collect().await;
+        Ok(old.into_keys().zip(written).collect())
+    }
+
+    /// Returns the body that an earlier copy has got, so that all copies remain one message. Otherwise writes it.
+    async fn new_body(&self, old: BodyId, size: u64, domain: DomainId) -> Result<BodySource> {
+        match self.mail.merged_body(old, domain).await? {
+            Some(id) => Ok(BodyRef { id, size }.into()),
+            None => Ok(self.former.copy_body(old, self.bodies, domain).await?.into()),
+        }
+    }
+
+    async fn prepare(&self, copy: &RetainedCopy, body: BodySource) -> Result<MergedCopy> {
+        let RetainedCopy { record, hidden } = copy;
+        let former = &self.former.mail;
+        let summary = former.summary_with_expunged(record.account, record.mailbox, record.uid).await?;
+        let message = NewMessage {
+            body,
+            local_header: former.local_header(record).await?,
+            summary: summary.unwrap_or_default(),
+            flags: record.flags.clone(),
+            internal_date: record.internal_date,
+        };
+        // The time until the merge does not count: nobody could restore or release the copy then.
+        let shift = self.database.now().await?.since(self.former.now());
+        let is_quarantined = hidden.is_some_and(|hidden| hidden.is_quarantined());
+        let listed = self.former.quarantine.get(&record.body).filter(|_| is_quarantined).cloned();
+        Ok(MergedCopy {
+            id: merge_id(record),
+            former_body: record.body,
+            message,
+            hidden: hidden.map(|hidden| hidden.shifted(shift)),
+            quarantine: listed.map(|(id, listed)| {
+                let since = listed.since.plus(shift);
+                (id, WithheldMessage { since, expires: listed.expires.plus(shift), ..listed })
+            }),
+        })
     }
 }
 
-/// Returns the messages for the next commit; an empty list at the end.
-async fn next_batch(
-    records: &mut (impl Stream<Item = Result<MessageMetadata>> + Unpin),
-) -> Result<Vec<MessageMetadata>> {
+/// Returns the copies for the next commit; an empty list at the end.
+async fn next_batch(copies: &mut BoxStream<'static, Result<RetainedCopy>>) -> Result<Vec<RetainedCopy>> {
     let mut batch = MessageBatch::default();
+    let mut states = Vec::new();
     while !batch.is_full()
-        && let Some(record) = records.try_next().await?
+        && let Some(copy) = copies.try_next().await?
     {
-        batch.push(record);
+        batch.push(copy.record);
+        states.push(copy.hidden);
     }
-    Ok(batch.records)
+    Ok(batch
+        .records
+        .into_iter()
+        .zip(states)
+        .map(|(record, hidden)| RetainedCopy { record, hidden })
+        .collect())
 }
 
 /// Returns the import id that marks the message as merged. The id is the same no matter which node of the
@@ -307,9 +337,9 @@ mod tests {
 
     use sterna_storage_kv::{KeyRange, MemoryEngine, RangeOptions, Transaction, record_data_loss};
     use sterna_storage_stores::bodies::BodyStoreConfig;
-    use sterna_storage_stores::directory::{Directory, NewAccount, NewDomain};
-    use sterna_storage_stores::mailstore::{FlagChange, MailStoreConfig, NewMessage};
-    use sterna_storage_types::{Flags, Secret, SystemFlag, UidSet};
+    use sterna_storage_stores::directory::{Account, Directory, NewAccount, NewDomain};
+    use sterna_storage_stores::mailstore::{FlagChange, MailStoreConfig};
+    use sterna_storage_types::{Flags, Secret, SystemFlag, Timestamp, UidSet};
 
     use super::*;
     use crate::migrate::InstallationDatabases;
@@ -423,7 +453,7 @@ mod tests {
             let Region { database, mail, bodies } = &north;
             let progress = &|_| {};
             let merge = AccountMerge { former: &former, database, mail, bodies, is_dry_run, progress };
-            let merged = merge.run(ann.id, &ann).await.expect("merges");
+            let merged = merge.run(ann.id, ann.id, ann.domain).await.expect("merges");
             merged.into_iter().map(|one| (one.name.to_string(), one.new, one.known)).collect::<Vec<_>>()
         };
         let expected = [("Archive".to_owned(), 0, 1), ("INBOX".to_owned(), 1, 1), ("New".to_owned(), 1, 0)];

@@ -5,8 +5,9 @@
 //! `body_copy` (copies objects and deletes copies), `hand_overs` (confirms held mail to the backup nodes) with
 //! `hand_over_keys` and `derived` (further bodies of such mail), `missing` (messages that would lack their bodies if the
 //! standby were promoted now), `rehearsal` (dry run of a promotion), `takeover` (switches the body store to
-//! the standby's copy). After a promotion: `former` (the stores of the former primary region), `merge` (adds
-//! the mail that only that region has accepted), `refill` (fetches the objects that the standby had not copied).
+//! the standby's copy). After a promotion: `former` (the stores of the former primary region), `twins` (messages
+//! that both regions have), `merge` and `merge_accounts` (add the mail that only that region has accepted),
+//! `refill` (fetches the objects that the standby had not copied).
 
 mod body_copy;
 mod copy_queue;
@@ -16,18 +17,21 @@ mod hand_over_keys;
 mod hand_overs;
 mod journal_reader;
 mod merge;
+mod merge_accounts;
 mod missing;
 mod refill;
 mod rehearsal;
 mod takeover;
 #[cfg(test)]
 mod tests;
+mod twins;
 
 pub use body_copy::{BodyCopy, BodyCopyConfig, BodyCopyStatus};
 pub use derived::{BodyText, Derivation, DerivedBody, delete_expired_derivations, record_derived};
 pub use former::FormerPrimary;
 pub use hand_overs::{Confirmer, Protection, Receipt, Standbys, register};
 pub use merge::{AccountMerge, MergedMailbox};
+pub use merge_accounts::MergedAccounts;
 pub use missing::{MissingBodies, missing_bodies};
 pub use refill::{Refill, refill};
 pub use rehearsal::{Rehearsal, RehearsedData, rehearse};

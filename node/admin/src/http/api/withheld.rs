@@ -242,7 +242,9 @@ pub(super) async fn view(
     };
     let mut view = QuarantinedView { message, subject: String::new(), preview: String::new() };
     let mut copies = Vec::new();
-    let bodies = state.mail.delivered_bodies(id).await?;
+    let mut bodies = state.mail.delivered_bodies(id).await?;
+    // The copies that a merge of regions has added have new bodies.
+    state.mail.add_copied_bodies(&mut bodies).await?;
     for body in
         bodies.into_iter().filter(|body| body.domain == domain.id).take(SHOWN_RECIPIENTS).collect::<Vec<_>>()
     {

@@ -97,7 +97,7 @@ impl MailStore {
     }
 
     /// Returns how many octets and messages one transaction adds at most.
-    pub(super) fn single_commit_limits(&self) -> [usize; 2] {
+    pub(in crate::mailstore) fn single_commit_limits(&self) -> [usize; 2] {
         [SINGLE_COMMIT_OCTETS, SINGLE_COMMIT_MESSAGES].map(|usual| self.inner.db.batch_limit(usual))
     }
 

@@ -6,6 +6,8 @@
 //! | --- | --- |
 //! | `l u loss` | empty: all mailboxes are recorded |
 //! | `l u loss account mailbox` | UIDNEXT |
+//! | `l t loss` | the time of the store clock when the recovery began |
+//! | `l r domain queue-id since` | empty: this recall was listed at a loss, or a merge has taken it over |
 //!
 //! The records stay when a mailbox is deleted, so that a merge does not restore that mailbox's old messages.
 //!
@@ -16,12 +18,14 @@
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
-use sterna_storage_types::{MailboxKey, Result, Uid};
+use sterna_storage_types::{AccountId, DomainId, MailboxKey, QueueId, Result, Timestamp, Uid};
 
 /// Second octet of these keys. It must differ from the second octet of the keys in
 /// [`sterna_storage_kv::data_loss`], which use the same subspace. In those keys, the second octet identifies
 /// an id allocator.
 const UIDS: u8 = b'u';
+const TIME: u8 = b't';
+const RECALLS: u8 = b'r';
 
 fn of_loss(loss: u64) -> KeyWriter {
     KeyWriter::new(subspace::DATA_LOSS).u8(UIDS).u64(loss)
@@ -84,4 +88,35 @@ pub(in crate::mailstore) async fn first_lost_uid(
     }
     let uid = value.and_then(|value| value.first_chunk().map(|octets| u32::from_be_bytes(*octets)));
     Ok(uid.and_then(Uid::new).unwrap_or(Uid::MIN))
+}
+
+/// Returns whether the account had mailboxes after the loss.
+pub(in crate::mailstore) async fn has_account(
+    tx: &mut Transaction,
+    mut loss: u64,
+    account: AccountId,
+) -> Result<bool> {
+    let first = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
+    loop {
+        let mailboxes = KeyRange::prefix(&of_loss(loss).u64(account.0).finish());
+        if tx.range(mailboxes, first).next().await?.is_some() {
+            return Ok(true);
+        }
+        let is_complete = tx.get_snapshot(&of_loss(loss).finish()).await?.is_some();
+        match next_started(tx, loss).await? {
+            Some((next, _)) if !is_complete => loss = next,
+            _ => return Ok(false),
+        }
+    }
+}
+
+/// Returns the key that holds the time of a loss, in milliseconds, big-endian.
+pub(in crate::mailstore) fn time(loss: u64) -> Bytes {
+    KeyWriter::new(subspace::DATA_LOSS).u8(TIME).u64(loss).finish()
+}
+
+/// Returns the key that keeps a merge from repeating a recall that began at `since`.
+pub(in crate::mailstore) fn recall(domain: DomainId, id: QueueId, since: Timestamp) -> Bytes {
+    let key = KeyWriter::new(subspace::DATA_LOSS).u8(RECALLS).u64(domain.0).fixed(&id.0);
+    key.u64(since.as_millis().cast_unsigned()).finish()
 }

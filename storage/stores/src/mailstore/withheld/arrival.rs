@@ -6,13 +6,14 @@ use bytes::Bytes;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{BodyId, DomainId, QueueId, Result, Timestamp, Uid};
 
+use super::hidden::Hidden;
 use super::keys;
 use super::listing::{WithheldKind, WithheldMessage};
-use crate::bodies::Owner;
-use crate::mailstore::records::message::{ExpungedMessage, StoredMessage, WithheldMark, encode_summary};
-use crate::mailstore::write::expunged::schedule_purge;
+use crate::bodies::has_body;
+use crate::former_pairs::next_missing;
+use crate::mailstore::records::message::WithheldMark;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
-use crate::mailstore::{self, Delivery, MailStore, NewMessage};
+use crate::mailstore::{Delivery, MailStore, NewMessage};
 
 /// How long after its arrival a message can be recalled.
 pub const RECALL_WINDOW: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -96,6 +97,16 @@ pub(in crate::mailstore) async fn record_arrival(
     Ok(recall.map(|recall| Withholding { mark: WithheldMark::Recalled, expires: recall.expires }))
 }
 
+/// Records that a merge has given the copies of `old` in a domain the body `new`.
+pub(in crate::mailstore) fn record_new_body(
+    tx: &mut Transaction,
+    old: BodyId,
+    domain: DomainId,
+    new: BodyId,
+) {
+    tx.set(keys::copy(old, domain, new), Bytes::new());
+}
+
 impl MailStore {
     /// Stores a copy under the next UID that no mailbox shows, and that is purged when it has expired.
     pub(in crate::mailstore) async fn insert_withheld(
@@ -106,24 +117,8 @@ impl MailStore {
         withholding: Withholding,
     ) -> Result<Uid> {
         let Withholding { mark, expires } = withholding;
-        let mailbox = edit.mailbox;
-        let flags = edit.encode_flags(tx, &message.flags).await?;
-        // Uploads are the records without a MODSEQ, and their owner can read them.
-        let modseq = edit.modseq().0;
-        let stored = StoredMessage { flags, modseq, ..StoredMessage::from_new(message, Timestamp::now()) };
-        let uid = edit.skip_uid()?;
-        if !message.flags.keywords.is_empty() {
-            // The table of keywords is saved only with a new MODSEQ.
-            edit.own_flags_changed();
-        }
-        self.reference_body(tx, &message.body, Owner::Expunged { mailbox, uid }).await?;
         let at = expires.minus(self.inner.config.restore_window);
-        let kept = ExpungedMessage { at, moved: true, withheld: Some(mark), message: stored };
-        tx.set(mailstore::keys::expunged(mailbox, uid.get()), kept.encode());
-        let summary = encode_summary(&message.local_header, &message.summary);
-        tx.set(mailstore::keys::summary(mailbox, uid.get()), summary);
-        schedule_purge(tx, mailbox, at);
-        Ok(uid)
+        self.insert_hidden(tx, edit, message, Hidden { at, mark: Some(mark) }).await
     }
 
     /// Records that bodies (old, new) were encrypted again for a copy in `domain`.
@@ -176,6 +171,32 @@ impl MailStore {
             let copied = self.read_bodies(keys::copies(bodies[next].body), limit - bodies.len()).await?;
             bodies.extend(copied.into_iter().map(|(body, _)| body));
             next += 1;
+        }
+        Ok(())
+    }
+
+    /// Returns a stored body of the domain that has the same text as `old`, a body of a former primary region.
+    pub async fn merged_body(&self, old: BodyId, domain: DomainId) -> Result<Option<BodyId>> {
+        for (copy, _) in self.read_bodies(keys::copies(old), BODIES_BATCH).await? {
+            if copy.domain == domain && has_body(&mut self.inner.db.begin(), copy.body).await? {
+                return Ok(Some(copy.body));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Copies the records of the bodies that messages have in a former primary region. Together with those of
+    /// the merged copies, they lead from a queue id to these copies. Safe to repeat.
+    pub async fn merge_arrivals(&self, former: &Self) -> Result<()> {
+        for mut left in keys::all_arrivals() {
+            while !left.is_empty() {
+                let pairs = next_missing(&former.inner.db, &self.inner.db, &mut left).await?;
+                let record = async |tx: &mut Transaction| {
+                    pairs.iter().for_each(|(key, value)| tx.set(key.clone(), value.clone()));
+                    Ok(())
+                };
+                self.inner.db.run_idempotent(record).await?;
+            }
         }
         Ok(())
     }

@@ -170,7 +170,12 @@ impl MailStore {
         }
     }
 
-    async fn withheld_among(&self, owners: &[Owner], kind: WithheldKind) -> Result<Vec<(MailboxKey, Uid)>> {
+    /// Returns those of the owners that are withheld copies.
+    pub(in crate::mailstore) async fn withheld_among(
+        &self,
+        owners: &[Owner],
+        kind: WithheldKind,
+    ) -> Result<Vec<(MailboxKey, Uid)>> {
         let mut tx = self.inner.db.begin();
         let places = batches(owners).into_iter();
         let places: Vec<_> =

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{KeyRange, KeyWriter};
+use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter};
 use sterna_storage_types::{BodyId, DomainId, Error, QueueId, Result, Timestamp};
 
 const BODY: u8 = b'b';
@@ -25,7 +25,8 @@ pub(super) fn bodies(id: QueueId) -> KeyRange {
     KeyRange::prefix(&own(BODY).fixed(&id.0).finish())
 }
 
-/// `q c body domain new-body`: a user has copied a message to another domain, where it has a new body.
+/// `q c body domain new-body`: a user has copied a message to another domain, where it has a new body. Or a
+/// merge has added a message that has `body` in a former primary region.
 pub(super) fn copy(old: BodyId, domain: DomainId, new: BodyId) -> Bytes {
     own(COPY).fixed(&old.0).u64(domain.0).fixed(&new.0).finish()
 }
@@ -56,6 +57,11 @@ pub(super) fn recalled(body: BodyId) -> Bytes {
     own(RECALLED).fixed(&body.0).finish()
 }
 
+/// Returns all [`body`] keys, and all [`copy`] keys.
+pub(super) fn all_arrivals() -> [KeyRange; 2] {
+    [BODY, COPY].map(|kind| KeyRange::prefix(&own(kind).finish()))
+}
+
 /// `q w domain kind queue-id`: a message that is withheld in the domain.
 pub(super) fn message(domain: DomainId, kind: u8, id: QueueId) -> Bytes {
     own(MESSAGE).u64(domain.0).u8(kind).fixed(&id.0).finish()
@@ -63,6 +69,17 @@ pub(super) fn message(domain: DomainId, kind: u8, id: QueueId) -> Bytes {
 
 pub(super) fn messages(domain: DomainId, kind: u8) -> KeyRange {
     KeyRange::prefix(&own(MESSAGE).u64(domain.0).u8(kind).finish())
+}
+
+pub(super) fn all_messages() -> KeyRange {
+    KeyRange::prefix(&own(MESSAGE).finish())
+}
+
+/// Reads the domain and the kind from a [`message`] key.
+pub(super) fn read_list(key: &[u8]) -> Result<(DomainId, u8)> {
+    let mut reader = KeyReader::new(key, subspace::WITHHELD)?;
+    reader.u8()?;
+    Ok((DomainId(reader.u64()?), reader.u8()?))
 }
 
 /// Reads the queue id from a [`message`] key.

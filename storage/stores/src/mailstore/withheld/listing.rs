@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
+use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{DomainId, QueueId, Result, Timestamp};
 
 use super::keys;
@@ -14,6 +14,9 @@ use crate::mailstore::records::message::WithheldMark;
 
 /// Number of expired records that one transaction deletes.
 const WITHHELD_EXPIRY_BATCH: usize = 100;
+
+/// Number of records that one transaction reads for a list of all domains.
+const WITHHELD_SCAN_BATCH: usize = 500;
 
 /// Why a message is withheld. The numbers are stored in keys.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -46,6 +49,13 @@ pub struct WithheldMessage {
 
 impl Record for WithheldMessage {
     const VERSION: u8 = 1;
+}
+
+/// A withheld message with its place in the lists.
+pub(in crate::mailstore) struct ListedMessage {
+    pub(in crate::mailstore) domain: DomainId,
+    pub(in crate::mailstore) id: QueueId,
+    pub(in crate::mailstore) record: WithheldMessage,
 }
 
 impl WithheldMessage {
@@ -118,6 +128,39 @@ impl MailStore {
         let next = found.last().filter(|_| found.len() == limit).map(|(id, _)| *id);
         found.retain(|(_, record)| record.expires > now);
         Ok((found, next))
+    }
+
+    /// Lists the messages of all domains that are withheld at `now`.
+    pub(in crate::mailstore) async fn all_withheld(
+        &self,
+        kind: WithheldKind,
+        now: Timestamp,
+    ) -> Result<Vec<ListedMessage>> {
+        let options = RangeOptions { limit: Some(WITHHELD_SCAN_BATCH), ..RangeOptions::SNAPSHOT };
+        let mut found = Vec::new();
+        let mut left = keys::all_messages();
+        loop {
+            let pairs = self.inner.db.begin().range(left.clone(), options).collect().await?;
+            let Some((last, _)) = pairs.last() else { return Ok(found) };
+            left.begin = KeyRange::key(last).end;
+            for (key, value) in &pairs {
+                let (domain, stored_kind) = keys::read_list(key)?;
+                let record = WithheldMessage::decode(value)?;
+                if stored_kind == kind as u8 && record.expires > now {
+                    found.push(ListedMessage { domain, id: keys::read_message(key)?, record });
+                }
+            }
+        }
+    }
+
+    /// Returns whether a message has a record, even an expired one.
+    pub(in crate::mailstore) async fn is_listed(
+        &self,
+        domain: DomainId,
+        kind: WithheldKind,
+        id: QueueId,
+    ) -> Result<bool> {
+        Ok(self.inner.db.begin().get_snapshot(&keys::message(domain, kind as u8, id)).await?.is_some())
     }
 
     /// Removes a message from the list. Copies that are still withheld stay hidden until they are purged.

@@ -1,0 +1,136 @@
+//! Stores the copies of a former primary region with their marks, each once. Closed accounts get them too.
+
+use sterna_storage_kv::Transaction;
+use sterna_storage_kv::record::Record as _;
+use sterna_storage_types::{
+    AccountId, BodyId, DomainId, Error, ImportId, MailboxKey, QueueId, Result, Timestamp,
+};
+
+use crate::mailstore::quota::add_domain_usage;
+use crate::mailstore::records::import::ImportRecord;
+use crate::mailstore::records::mailbox::read_account;
+use crate::mailstore::snapshots::commit_delta::CommitDeltas;
+use crate::mailstore::withheld::arrival::record_new_body;
+use crate::mailstore::withheld::hidden::Hidden;
+use crate::mailstore::withheld::listing::{WithheldKind, WithheldMessage};
+use crate::mailstore::write::mailbox_edit::MailboxEdit;
+use crate::mailstore::{ImportOutcome, MailStore, NewMessage, keys};
+
+/// A copy of the former primary region, ready to be stored.
+#[derive(Debug, Clone)]
+pub struct MergedCopy {
+    /// Identifies the copy, as in an import.
+    pub id: ImportId,
+    /// Its body in the former region. A recall of that body reaches the new one.
+    pub former_body: BodyId,
+    /// The message, with a body of this installation.
+    pub message: NewMessage,
+    /// Set if it is deleted or withheld.
+    pub hidden: Option<Hidden>,
+    /// Its message in the list of the quarantine, if it can be released.
+    pub quarantine: Option<(QueueId, WithheldMessage)>,
+}
+
+impl MailStore {
+    /// Stores the copies that were not stored before. No quota applies. Returns a result for each copy.
+    pub async fn add_merged(
+        &self,
+        mailbox: MailboxKey,
+        copies: &[MergedCopy],
+    ) -> Result<Vec<Result<ImportOutcome>>> {
+        let [most_octets, most_copies] = self.single_commit_limits();
+        let mut outcomes = Vec::with_capacity(copies.len());
+        while outcomes.len() < copies.len() {
+            let rest = &copies[outcomes.len()..];
+            let mut octets = 0;
+            let fitting = rest.iter().take(most_copies).take_while(|copy| {
+                octets += copy.message.written_octets();
+                octets <= most_octets
+            });
+            let batch = &rest[..fitting.count().max(1)];
+            let _turn = self.inner.locks.lock(mailbox).await;
+            let add = async |tx: &mut Transaction| self.add_merged_in(tx, mailbox, batch).await;
+            outcomes.extend(self.commit_exactly_once(&[mailbox], add).await?);
+        }
+        Ok(outcomes)
+    }
+
+    async fn add_merged_in(
+        &self,
+        tx: &mut Transaction,
+        mailbox: MailboxKey,
+        copies: &[MergedCopy],
+    ) -> Result<(Vec<Result<ImportOutcome>>, CommitDeltas)> {
+        let account = read_account(tx, mailbox.account).await?;
+        let mut edit = MailboxEdit::begin(tx, mailbox).await?;
+        let before = edit.counters.size_octets;
+        let mut outcomes = Vec::with_capacity(copies.len());
+        for copy in copies {
+            outcomes.push(self.add_merged_copy(tx, &mut edit, account.domain, copy).await?);
+        }
+        if account.is_closed {
+            // Undoes what `finish` adds: the domain's usage includes the account only once it is reopened.
+            let added = (edit.counters.size_octets - before).cast_signed();
+            add_domain_usage(tx, mailbox.account, account.domain, -added);
+        }
+        Ok((outcomes, edit.finish(tx, account.domain).into_iter().collect()))
+    }
+
+    async fn add_merged_copy(
+        &self,
+        tx: &mut Transaction,
+        edit: &mut MailboxEdit,
+        domain: DomainId,
+        copy: &MergedCopy,
+    ) -> Result<Result<ImportOutcome>> {
+        let MergedCopy { id, former_body, message, hidden, quarantine } = copy;
+        let key = keys::imported(edit.mailbox.account, *id);
+        if tx.get(&key).await?.is_some() {
+            return Ok(Ok(ImportOutcome::Existed));
+        }
+        if let Err(error) = message.check() {
+            return Ok(Err(error));
+        }
+        // Check the keyword limits before anything is written for this copy.
+        if let Err(error) = edit.encode_flags(tx, &message.flags).await {
+            return if matches!(error, Error::TooLarge(_)) { Ok(Err(error)) } else { Err(error) };
+        }
+        match hidden {
+            Some(hidden) => self.insert_hidden(tx, edit, message, *hidden).await?,
+            None => self.insert_message(tx, edit, message, Timestamp::now()).await?,
+        };
+        record_new_body(tx, *former_body, domain, message.body.id());
+        if let Some((id, record)) = quarantine {
+            list_quarantined(tx, domain, *id, record).await?;
+        }
+        tx.set(key, ImportRecord { content: *id }.encode());
+        Ok(Ok(ImportOutcome::Stored))
+    }
+
+    /// Records that the account needs no copies with these ids.
+    pub async fn mark_merged(&self, account: AccountId, ids: &[ImportId]) -> Result<()> {
+        let mark = async |tx: &mut Transaction| {
+            read_account(tx, account).await?;
+            for id in ids {
+                tx.set(keys::imported(account, *id), ImportRecord { content: *id }.encode());
+            }
+            Ok(())
+        };
+        self.inner.db.run_idempotent(mark).await
+    }
+}
+
+async fn list_quarantined(
+    tx: &mut Transaction,
+    domain: DomainId,
+    id: QueueId,
+    record: &WithheldMessage,
+) -> Result<()> {
+    if WithheldMessage::read(tx, domain, WithheldKind::Quarantined, id).await?.is_none() {
+        // Only the record of a recall prevents a release, so the quarantine must not outlast it.
+        let recall = WithheldMessage::read(tx, domain, WithheldKind::Recalled, id).await?;
+        let expires = recall.map_or(record.expires, |recall| recall.expires.min(record.expires));
+        WithheldMessage { expires, ..record.clone() }.write(tx, domain, WithheldKind::Quarantined, id);
+    }
+    Ok(())
+}

@@ -1,0 +1,93 @@
+//! Tells the new mail of a former primary region from older mail that has got a new UID there.
+
+use sterna_storage_types::{AccountId, BodyId, MailboxId, MailboxKey, Result, Uid};
+
+use crate::bodies::{BodyStore, Owner};
+use crate::mailstore::records::message::ExpungedMessage;
+use crate::mailstore::{MailStore, MessageMetadata, keys};
+
+/// Maximum references of each kind that are read to find an account's copies of a body.
+const MERGED_BODY_OWNERS: usize = 100;
+
+/// Where a copy comes from that the former primary region has stored after the separation.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CopyOrigin {
+    /// The account has never had its body here.
+    New,
+    /// It was moved, copied or released, or both regions have delivered it from the queue.
+    Known,
+    /// Its user has restored this deleted message, which is still deleted here.
+    Restored(MailboxKey, Uid),
+}
+
+/// A copy that refers to a body.
+struct OwnedCopy {
+    mailbox: MailboxKey,
+    uid: Uid,
+    expunged: Option<ExpungedMessage>,
+}
+
+impl OwnedCopy {
+    /// Returns whether this is a deleted message that `later` shows as restored. A restore keeps the time of the
+    /// deletion, while a move has its own.
+    fn is_restored_in(&self, later: &Self) -> bool {
+        let (Some(own), Some(other)) = (&self.expunged, &later.expunged) else { return false };
+        let is_same = (self.mailbox, self.uid, own.at) == (later.mailbox, later.uid, other.at);
+        is_same && !own.moved && other.moved && other.withheld.is_none()
+    }
+}
+
+impl MailStore {
+    /// Returns the origin of `record`, a copy in `former` that belongs into `account`. `loss` is the number of the
+    /// data loss that has separated the regions.
+    pub async fn origin_of(
+        &self,
+        former: &Self,
+        loss: u64,
+        record: &MessageMetadata,
+        account: AccountId,
+    ) -> Result<CopyOrigin> {
+        let here = self.copies_of(account, record.body).await?;
+        let there = former.copies_of(record.account, record.body).await?;
+        if let Some(copy) = here.iter().find(|own| there.iter().any(|other| own.is_restored_in(other))) {
+            return Ok(CopyOrigin::Restored(copy.mailbox, copy.uid));
+        }
+        if !here.is_empty() {
+            return Ok(CopyOrigin::Known);
+        }
+        // This installation may have purged the message after the separation.
+        for copy in there {
+            if copy.uid < self.first_lost_uid(loss, copy.mailbox).await? {
+                return Ok(CopyOrigin::Known);
+            }
+        }
+        Ok(CopyOrigin::New)
+    }
+
+    /// Returns the account's copies of a body, expunged ones too. Uploads are not copies.
+    async fn copies_of(&self, account: AccountId, body: BodyId) -> Result<Vec<OwnedCopy>> {
+        let mut tx = self.inner.db.begin();
+        let mut copies = Vec::new();
+        for (mailbox, uid) in
+            self.inner.bodies.messages_with(&mut tx, body, account, MERGED_BODY_OWNERS).await?
+        {
+            copies.push(OwnedCopy { mailbox, uid, expunged: None });
+        }
+        // No mailbox has the id 0, so this owner precedes all those of the account.
+        let start = Owner::Expunged { mailbox: MailboxKey { account, mailbox: MailboxId(0) }, uid: Uid::MIN };
+        for owner in
+            BodyStore::owners(&mut tx, body, Owner::EXPUNGED, Some(start), MERGED_BODY_OWNERS).await?
+        {
+            let Owner::Expunged { mailbox, uid } = owner else { continue };
+            if mailbox.account != account {
+                break;
+            }
+            let Some(value) = tx.get_snapshot(&keys::expunged(mailbox, uid.get())).await? else { continue };
+            let expunged = ExpungedMessage::decode(&value)?;
+            if expunged.message.modseq != 0 {
+                copies.push(OwnedCopy { mailbox, uid, expunged: Some(expunged) });
+            }
+        }
+        Ok(copies)
+    }
+}

@@ -1,0 +1,162 @@
+//! Lists all that a store retains, including closed accounts, deleted mailboxes and hidden copies.
+
+use std::collections::HashSet;
+
+use futures::stream::{self, BoxStream};
+use futures::{StreamExt as _, TryStreamExt as _};
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::record::Record as _;
+use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, Result, Timestamp, Uid};
+
+use crate::mailstore::commands::subscriptions::read_subscriptions;
+use crate::mailstore::records::flag_ranges::FlagRanges;
+use crate::mailstore::records::mailbox::{MailAccountRecord, MailboxRecord, read_account};
+use crate::mailstore::records::message::ExpungedMessage;
+use crate::mailstore::views::load::read_keywords;
+use crate::mailstore::withheld::hidden::Hidden;
+use crate::mailstore::{MailStore, Mailbox, MessageMetadata, keys};
+
+/// The options with which one transaction reads.
+const PAGE: RangeOptions = RangeOptions { limit: Some(512), ..RangeOptions::SNAPSHOT };
+
+/// A mailbox that exists, or whose deleted messages are retained.
+#[derive(Debug, Clone)]
+pub struct RetainedMailbox {
+    /// Its account.
+    pub account: AccountId,
+    /// The mailbox. A deleted one has its last name.
+    pub mailbox: Mailbox,
+    /// When it was deleted, by the store clock.
+    pub deleted: Option<Timestamp>,
+}
+
+impl RetainedMailbox {
+    /// Returns the ids of the account and the mailbox.
+    pub fn key(&self) -> MailboxKey {
+        MailboxKey { account: self.account, mailbox: self.mailbox.id }
+    }
+}
+
+/// A message that is in a mailbox, deleted or withheld.
+#[derive(Debug, Clone)]
+pub struct RetainedCopy {
+    /// Its metadata.
+    pub record: MessageMetadata,
+    /// `None` if the mailbox shows it.
+    pub hidden: Option<Hidden>,
+}
+
+impl MailStore {
+    /// Returns all accounts that have mail, closed ones too, each with its domain.
+    pub async fn retained_accounts(&self) -> Result<Vec<(AccountId, DomainId)>> {
+        let mut accounts = Vec::new();
+        let mut left = KeyRange::prefix(&[subspace::ACCOUNT]);
+        loop {
+            let pairs = self.inner.db.begin().range(left.clone(), PAGE).collect().await?;
+            let Some((last, _)) = pairs.last() else { return Ok(accounts) };
+            left.begin = KeyRange::key(last).end;
+            for (key, value) in &pairs {
+                let account = AccountId(KeyReader::new(key, subspace::ACCOUNT)?.u64()?);
+                if *key == keys::account(account) {
+                    let record = MailAccountRecord::decode(value)?;
+                    accounts.extend((!record.deleted).then_some((account, record.domain)));
+                }
+            }
+        }
+    }
+
+    /// Returns the domain of an open or closed account; `None` if there is no such account.
+    pub async fn retained_domain(&self, account: AccountId) -> Result<Option<DomainId>> {
+        match read_account(&mut self.inner.db.begin(), account).await {
+            Err(Error::NotFound(_)) => Ok(None),
+            record => Ok(Some(record?.domain)),
+        }
+    }
+
+    /// Returns the account's mailboxes, deleted ones too, sorted by name.
+    pub async fn retained_mailboxes(&self, account: AccountId) -> Result<Vec<RetainedMailbox>> {
+        let mut tx = self.inner.db.begin();
+        let subscribed: HashSet<_> = read_subscriptions(&mut tx, account).await?.into_iter().collect();
+        let pairs = tx.range(keys::mailboxes(account), RangeOptions::SNAPSHOT).collect().await?;
+        let mut found = Vec::with_capacity(pairs.len());
+        for (key, value) in &pairs {
+            let record = MailboxRecord::decode(value)?;
+            let deleted = record.deleted;
+            let is_subscribed = subscribed.contains(&record.name);
+            let mailbox = record.listed(keys::mailbox_of(key)?, is_subscribed);
+            found.push(RetainedMailbox { account, mailbox, deleted });
+        }
+        found.sort_by(|one, other| one.mailbox.name.cmp(&other.mailbox.name));
+        Ok(found)
+    }
+
+    /// Streams the messages that a mailbox shows, from the UID `first` on.
+    pub fn shown_copies(&self, of: &RetainedMailbox, first: Uid) -> BoxStream<'static, Result<RetainedCopy>> {
+        if of.deleted.is_some() {
+            return stream::empty().boxed();
+        }
+        let records = self.records(of.account, of.mailbox.id, first..=Uid::MAX);
+        records.map_ok(|(_, record)| RetainedCopy { record, hidden: None }).boxed()
+    }
+
+    /// Streams the deleted and the withheld messages of a mailbox, from the UID `first` on. Leaves out uploads,
+    /// and the records that a move or a restore leaves behind.
+    pub fn hidden_copies(
+        &self,
+        of: &RetainedMailbox,
+        first: Uid,
+    ) -> BoxStream<'static, Result<RetainedCopy>> {
+        let expunged = self.hidden_pages(of.key(), first, None);
+        match of.deleted {
+            // A deferred task may not have expunged all its messages yet.
+            Some(at) => self.hidden_pages(of.key(), first, Some(at)).chain(expunged).boxed(),
+            None => expunged,
+        }
+    }
+
+    /// Reads the expunged messages or, with `deleted`, the other ones as if they had been expunged at that time.
+    fn hidden_pages(
+        &self,
+        mailbox: MailboxKey,
+        first: Uid,
+        deleted: Option<Timestamp>,
+    ) -> BoxStream<'static, Result<RetainedCopy>> {
+        let space = if deleted.is_some() { subspace::MESSAGE } else { subspace::EXPUNGED };
+        let all = keys::uids(space, mailbox, first.get(), u32::MAX);
+        let pages = stream::try_unfold((self.clone(), all), move |(store, mut left)| async move {
+            let page = store.hidden_page(mailbox, &mut left, deleted).await?;
+            Ok::<_, Error>(page.map(|page| (stream::iter(page).map(Ok::<_, Error>), (store, left))))
+        });
+        pages.try_flatten().boxed()
+    }
+
+    async fn hidden_page(
+        &self,
+        mailbox: MailboxKey,
+        left: &mut KeyRange,
+        deleted: Option<Timestamp>,
+    ) -> Result<Option<Vec<RetainedCopy>>> {
+        let mut tx = self.inner.db.begin();
+        let pairs = tx.range(left.clone(), PAGE).collect().await?;
+        let Some((last, _)) = pairs.last() else { return Ok(None) };
+        left.begin = KeyRange::key(last).end;
+        let keywords = read_keywords(&mut tx, mailbox).await?;
+        let ranges = FlagRanges::read(&mut tx, mailbox, true).await?;
+        let mut found = Vec::new();
+        for (key, value) in &pairs {
+            let uid = keys::uid_of(key)?;
+            let ExpungedMessage { at, moved, withheld, message } = match deleted {
+                Some(at) => {
+                    ExpungedMessage { at, moved: false, withheld: None, message: ranges.message(uid, value)? }
+                }
+                None => ExpungedMessage::decode(value)?,
+            };
+            if !moved || withheld.is_some() {
+                let record = message.metadata(mailbox, uid, keywords.decode_flags(&message.flags));
+                found.push(RetainedCopy { record, hidden: Some(Hidden { at, mark: withheld }) });
+            }
+        }
+        Ok(Some(found))
+    }
+}

@@ -1,0 +1,92 @@
+//! Finds the accounts that have received mail in a former primary region, and the account of this installation
+//! that gets the mail of each.
+
+use std::collections::HashMap;
+
+use sterna_storage_stores::directory::Directory;
+use sterna_storage_stores::merge::Unmerged;
+use sterna_storage_types::{AccountId, Address, DomainId, Result};
+
+use super::merge::{AccountMerge, MergedMailbox};
+
+/// Number of closed accounts that are read at once.
+const CLOSED_ACCOUNTS_PAGE: usize = 100;
+
+/// What the merge has done with the mail of all accounts.
+#[derive(Debug, Default)]
+pub struct MergedAccounts {
+    /// Each mailbox that has received messages in the former primary region, with the address of its account.
+    pub mailboxes: Vec<(Address, MergedMailbox)>,
+    /// Accounts that only the former primary region has created, each with the number of its messages. These are
+    /// not merged.
+    pub missing: Vec<(Address, u64)>,
+    /// Deleted accounts whose messages are not merged.
+    pub unmerged: Vec<Unmerged>,
+}
+
+impl AccountMerge<'_> {
+    /// Returns the accounts that are in another domain here, each with its domain in the former primary region.
+    pub async fn moved_accounts(&self) -> Result<HashMap<AccountId, DomainId>> {
+        let here: HashMap<_, _> = self.mail.retained_accounts().await?.into_iter().collect();
+        let former = self.former.mail.retained_accounts().await?.into_iter();
+        Ok(former.filter(|(id, domain)| here.get(id).is_some_and(|own| own != domain)).collect())
+    }
+
+    /// Merges the mail of all accounts. `directory` is that of this installation.
+    pub async fn run_all(&self, directory: &Directory) -> Result<MergedAccounts> {
+        let mut merged = MergedAccounts::default();
+        for (old, domain) in self.former.mail.retained_accounts().await? {
+            let received = self.count(old).await?;
+            if received == 0 {
+                continue;
+            }
+            let open = self.former.directory.account(old).await?.map(|account| account.address.clone());
+            let address = match directory.account(old).await? {
+                Some(account) => Some(account.address.clone()),
+                None if open.is_some() => open.clone(),
+                None => closed_address(directory, domain, old).await?,
+            };
+            let target = match (self.mail.retained_domain(old).await?, &address) {
+                (Some(domain), _) => Some((old, domain)),
+                // The address of a purged account may belong to someone else now.
+                (None, _) if open.is_none() || self.mail.had_account_at(self.former.loss, old).await? => None,
+                (None, None) => None,
+                (None, Some(address)) => match directory.account_by_address(address).await? {
+                    Some(account) => Some((account.id, account.domain)),
+                    None => {
+                        merged.missing.push((address.clone(), received));
+                        continue;
+                    }
+                },
+            };
+            match (target, address) {
+                (Some((account, domain)), Some(address)) => {
+                    let mailboxes = Box::pin(self.run(old, account, domain)).await?.into_iter();
+                    merged.mailboxes.extend(mailboxes.map(|mailbox| (address.clone(), mailbox)));
+                }
+                (_, address) => {
+                    let name =
+                        address.map_or_else(|| format!("account {old}"), |address| address.to_string());
+                    let change = "has received mail in the former region, which is not added: it is deleted";
+                    merged.unmerged.push(Unmerged::change(name, change));
+                }
+            }
+        }
+        Ok(merged)
+    }
+}
+
+/// Returns the address that a closed account had.
+async fn closed_address(directory: &Directory, domain: DomainId, id: AccountId) -> Result<Option<Address>> {
+    let Some(domain) = directory.domain_by_id(domain).await? else { return Ok(None) };
+    let mut after: Option<String> = None;
+    loop {
+        let page =
+            directory.restorable_accounts(&domain.name, after.as_deref(), CLOSED_ACCOUNTS_PAGE).await?;
+        let found = page.items.into_iter().find(|account| account.id == id);
+        after = page.next;
+        if found.is_some() || after.is_none() {
+            return Ok(found.map(|account| account.address));
+        }
+    }
+}
