@@ -103,6 +103,15 @@ async function noteAndForwarding(page) {
   for (const user of [bob, dan]) await arrived(user, 'INBOX', 'For both');
 }
 
+async function otherProgram(page) {
+  const path = `/accounts/${bob}/scripts/Sterna%20console`;
+  await api('PUT', path, { text: `${(await api('GET', path)).text}if size :over 1G { discard; }` });
+  for (const name of ['rules', 'absence']) {
+    await tab(page, name);
+    await page.getByText('Rules of another program in the script Sterna console: 1.').waitFor();
+  }
+}
+
 async function sendersAndSharing(page) {
   await tab(page, 'senders');
   await button(page, 'Block senders').click();
@@ -196,7 +205,7 @@ await createPeople({ staff: 2 });
 await withBrowser(async (page) => {
   await logIn(page, bob);
   assert.deepEqual(await page.locator('#pages a').allInnerTexts(), ['My account']);
-  for (const step of [rules, scripts, noteAndForwarding, sendersAndSharing, aliasAndDeletedMail, credentials]) await step(page);
+  for (const step of [rules, scripts, noteAndForwarding, otherProgram, sendersAndSharing, aliasAndDeletedMail, credentials]) await step(page);
   await tab(page, 'rules');
   await page.getByLabel('Language').selectOption({ label: '中文' });
   await button(page, '添加规则').waitFor();

@@ -11,6 +11,7 @@ pub(crate) mod offlineimap;
 pub(crate) mod python;
 pub(crate) mod radicale;
 pub(crate) mod roundcube;
+pub(crate) mod roundcube_filters;
 pub(crate) mod sieve_connect;
 pub(crate) mod smtp_source;
 pub(crate) mod swaks;

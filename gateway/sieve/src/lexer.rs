@@ -24,7 +24,7 @@ pub(super) enum TokenKind {
 
 /// Returns all tokens of a script.
 pub(super) fn tokens(script: &str) -> Result<Vec<Token>, ScriptError> {
-    let mut lexer = Lexer { rest: script.strip_prefix('\u{feff}').unwrap_or(script), line: 1 };
+    let mut lexer = Lexer::new(script);
     let mut tokens = Vec::new();
     while let Some(token) = lexer.next_token()? {
         tokens.push(token);
@@ -32,13 +32,23 @@ pub(super) fn tokens(script: &str) -> Result<Vec<Token>, ScriptError> {
     Ok(tokens)
 }
 
-struct Lexer<'s> {
+#[derive(Clone)]
+pub(super) struct Lexer<'s> {
     rest: &'s str,
     line: u32,
 }
 
 impl<'s> Lexer<'s> {
-    fn next_token(&mut self) -> Result<Option<Token>, ScriptError> {
+    pub(super) fn new(script: &'s str) -> Self {
+        Self { rest: script.strip_prefix('\u{feff}').unwrap_or(script), line: 1 }
+    }
+
+    /// Returns the text that has not been read yet.
+    pub(super) fn rest(&self) -> &'s str {
+        self.rest
+    }
+
+    pub(super) fn next_token(&mut self) -> Result<Option<Token>, ScriptError> {
         self.skip_white_space()?;
         let line = self.line;
         let Some(first) = self.rest.chars().next() else { return Ok(None) };
@@ -80,7 +90,7 @@ impl<'s> Lexer<'s> {
         consumed
     }
 
-    fn skip_white_space(&mut self) -> Result<(), ScriptError> {
+    pub(super) fn skip_white_space(&mut self) -> Result<(), ScriptError> {
         loop {
             let blank = self.rest.len() - self.rest.trim_start_matches([' ', '\t', '\r', '\n']).len();
             self.advance(blank);

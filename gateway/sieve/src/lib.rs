@@ -35,6 +35,7 @@ mod outcome;
 #[cfg(test)]
 mod tests;
 
+pub mod statements;
 pub mod string_literal;
 
 pub use address_list::AddressList;

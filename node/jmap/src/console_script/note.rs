@@ -39,8 +39,8 @@ pub struct Note {
     to_date: Option<String>,
 }
 
-/// Returns a Sieve test on the current time. The test is true until `time` if `is_end` is set, and from
-/// `time` on otherwise.
+/// Returns the test on the current time that earlier releases wrote. It is true until `time` if `is_end` is set, and
+/// from `time` on otherwise.
 fn since(time: Timestamp, is_end: bool) -> String {
     let text = dates::utc(time);
     let (day, clock) = text.trim_end_matches('Z').split_once('T').unwrap_or_default();
@@ -134,23 +134,45 @@ impl Note {
         }
     }
 
-    /// Returns the lines of the script that send the note.
-    pub(super) fn lines(&self) -> Vec<String> {
-        if !self.active {
-            return Vec::new();
+    /// Returns the statement that sends the note. Its tests are not nested, because Roundcube flattens them.
+    pub(super) fn statement(&self) -> String {
+        let test = |relation: &str, time: Timestamp| {
+            format!("currentdate :zone \"+0000\" :value \"{relation}\" \"iso8601\" \"{}\"", dates::utc(time))
+        };
+        let mut tests = Vec::from_iter(self.begins().map(|time| test("ge", time)));
+        tests.extend(self.ends().map(|time| test("lt", time)));
+        if tests.is_empty() {
+            tests.push("true".to_owned());
         }
+        self.below(&format!("if allof ({}) {{", tests.join(", ")))
+    }
+
+    /// Returns the statements that earlier releases may have written. `line` is the one for [`Self::read_zones`].
+    pub(super) fn former_statements(&self, line: &str) -> Vec<String> {
         let mut tests = vec!["true".to_owned()];
         tests.extend(self.begins().map(|time| since(time, false)));
         tests.extend(self.ends().map(|time| since(time, true)));
+        let mut statements = vec![self.below(&format!("if allof ({}) {{", tests.join(", ")))];
+        let mut days = "if allof (true".to_owned();
+        for (relation, day) in [("ge", &self.from), ("le", &self.until)] {
+            let end = format!("\" :value \"{relation}\" \"date\" \"{day}\"");
+            if let Some((_, zone)) = line.split_once(&end).and_then(|(before, _)| before.rsplit_once('"')) {
+                days += &format!(", currentdate :zone \"{zone}{end}");
+            } else if !day.is_empty() {
+                return statements;
+            }
+        }
+        statements.push(self.below(&format!("{days}) {{")));
+        statements
+    }
+
+    /// Returns the statement that begins with this line.
+    fn below(&self, line: &str) -> String {
         let subject = match self.subject.as_str() {
             "" => String::new(),
             subject => format!(":subject {} ", quote(subject)),
         };
-        vec![
-            format!("if allof ({}) {{", tests.join(", ")),
-            format!("    vacation {subject}{};", self.reason()),
-            "}".to_owned(),
-        ]
+        format!("{line}\r\n    vacation {subject}{};\r\n}}", self.reason())
     }
 
     /// Returns the last arguments of the command `vacation`.

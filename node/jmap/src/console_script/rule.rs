@@ -168,9 +168,18 @@ impl FilterRule {
         self.actions.iter().find(|action| action.kind == kind)
     }
 
+    pub(super) fn rejects(&self) -> bool {
+        self.action(ActionKind::Reject).is_some()
+    }
+
+    /// Returns the Sieve test for each condition.
+    pub(super) fn tests(&self) -> Vec<String> {
+        self.conditions.iter().map(RuleCondition::test).collect()
+    }
+
     /// Returns the Sieve test for the rule's conditions.
     pub(super) fn test(&self) -> String {
-        let tests: Vec<String> = self.conditions.iter().map(RuleCondition::test).collect();
+        let tests = self.tests();
         match &tests[..] {
             [] => "true".to_owned(),
             [test] => test.clone(),
@@ -178,14 +187,14 @@ impl FilterRule {
         }
     }
 
-    /// Returns the lines of the script for the rule.
-    pub(super) fn lines(&self) -> Vec<String> {
+    /// Returns the statement of the script for the rule.
+    pub(super) fn statement(&self) -> String {
         let mut actions: Vec<&RuleAction> = self.actions.iter().collect();
         actions.sort_by_key(|action| action.kind);
         let mut lines = vec![format!("if {} {{", self.test())];
         lines.extend(actions.iter().map(|action| format!("    {};", action.command())));
         lines.push("}".to_owned());
-        lines
+        lines.join("\r\n")
     }
 }
 

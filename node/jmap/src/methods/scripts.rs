@@ -22,6 +22,8 @@ const CHANGE_ATTEMPTS: usize = 10;
 /// The scripts of an account.
 pub(crate) struct Scripts {
     set: ScriptSet,
+    /// The settings in the console's script. Reading them may take as long as parsing the script.
+    stored: ConsoleScript,
     _memory: Held,
 }
 
@@ -43,7 +45,8 @@ impl Scripts {
     ) -> MethodResult<Self> {
         // A change needs the scripts as they were, as they become, and as its transaction reads them.
         let memory = budget.hold(3 * ACCOUNT_SCRIPTS * SIEVE_SCRIPT_OCTETS).await?;
-        Ok(Self { set: directory.script_set(account).await?, _memory: memory })
+        let set = directory.script_set(account).await?;
+        Ok(Self { stored: ConsoleScript::stored(&set), set, _memory: memory })
     }
 
     pub(super) async fn of(request: &Request<'_>) -> MethodResult<Self> {
@@ -76,7 +79,7 @@ impl Scripts {
 
     /// Returns the settings in the console's script, if the account has that script.
     fn console(&self) -> Option<ConsoleScript> {
-        ConsoleScript::stored(&self.set)
+        ConsoleScript::is_stored(&self.set).then(|| self.stored.clone())
     }
 
     fn active_console(&self) -> Option<ConsoleScript> {
@@ -91,7 +94,7 @@ impl Scripts {
     /// Returns all scripts.
     pub(super) fn shown(&self) -> Vec<ShownScript<'_>> {
         let active = self.active();
-        let has_console = self.console().is_some();
+        let has_console = ConsoleScript::is_stored(&self.set);
         let is_name_free = !self.set.scripts.contains_key(VACATION_NAME);
         let scripts = self.set.scripts.iter().map(|(name, StoredScript { id, text })| {
             let has_note = has_console && name == CONSOLE_SCRIPT;
@@ -108,12 +111,13 @@ impl Scripts {
 
     /// Returns the console's settings as they apply now. When they are saved, the active filter goes on working.
     pub(super) fn settings(&self) -> ConsoleScript {
-        ConsoleScript::current(&self.set)
+        self.stored.clone().within(&self.set)
     }
 
     /// Writes and activates the console's script.
     pub(super) fn save_settings(&mut self, console: &ConsoleScript) {
         console.activate(&mut self.set);
+        self.stored = ConsoleScript::stored(&self.set);
     }
 
     /// Adds a script, or replaces the one with this id. No other script may have the name.
@@ -123,7 +127,12 @@ impl Scripts {
         if let Some(old) = old {
             self.set.scripts.remove(&old);
         }
+        self.forget_missing_console();
+        let is_console = name == CONSOLE_SCRIPT;
         self.set.scripts.insert(name, StoredScript { id, text });
+        if is_console {
+            self.stored = ConsoleScript::stored(&self.set);
+        }
         if stays_active {
             self.activate(Some(id));
         }
@@ -132,6 +141,14 @@ impl Scripts {
     /// Removes a script that is not active.
     pub(super) fn remove(&mut self, id: ScriptId) {
         self.set.scripts.retain(|_, script| script.id != id);
+        self.forget_missing_console();
+    }
+
+    /// A script of another program under the console's name can be renamed and removed.
+    fn forget_missing_console(&mut self) {
+        if !self.set.scripts.contains_key(CONSOLE_SCRIPT) {
+            self.stored = ConsoleScript::default();
+        }
     }
 
     /// Makes a script the active one. With `None`, deactivates the active one. If that is a filter, the note and the

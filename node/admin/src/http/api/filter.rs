@@ -39,6 +39,12 @@ pub(in crate::http) struct FilterView {
     include: Option<String>,
     /// Whether the domain allows forwarding to other domains.
     external_forwarding: bool,
+    /// Number of rules that other programs have added to the script, or have changed there. A change keeps them.
+    other_rules: usize,
+    /// Whether one of these is an absence note. Switching `note` on switches it off.
+    other_note: bool,
+    /// Whether another program has changed or removed some of these settings. They are shown as off.
+    overridden: bool,
 }
 
 /// An absence note.
@@ -83,7 +89,7 @@ pub(in crate::http) async fn show(
 }
 
 async fn view(state: &ApiState, account: &Account, set: &ScriptSet) -> ApiResult<FilterView> {
-    let ConsoleScript { note, forwarding, rules, include } = ConsoleScript::current(set);
+    let ConsoleScript { note, forwarding, rules, include, edits } = ConsoleScript::current(set);
     let text = note.text().to_owned();
     let from = note.begins();
     let until = note.ends();
@@ -93,6 +99,9 @@ async fn view(state: &ApiState, account: &Account, set: &ScriptSet) -> ApiResult
         forwarding,
         rules,
         include,
+        other_rules: edits.other_rules(),
+        other_note: edits.has_other_note(),
+        overridden: edits.has_overridden,
         external_forwarding: state.directory.may_forward(account, None).await?,
     })
 }

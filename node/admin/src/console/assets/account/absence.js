@@ -5,7 +5,9 @@ import { call, messageOf } from '../client.js';
 import { h } from '../dom.js';
 import { fieldError, form, words } from '../forms.js';
 import { t } from '../i18n.js';
+import { reloadPage } from '../location.js';
 import { card, changed, checkbox, field } from '../ui.js';
+import { editsWarning } from './edits.js';
 
 /**
  * Saves a part of the filter. An error about `note.text` is shown at the input `text`.
@@ -17,8 +19,10 @@ async function save(address, filter, body) {
   const reply = await call('PATCH /accounts/{address}/filter', { path: { address }, body, unchanged: filter }).catch((error) => {
     throw fieldError(error.field?.split('.')[1] ?? '', messageOf(error));
   });
+  const isWarningOld = filter.overridden || filter.other_note !== reply.other_note;
   Object.assign(filter, reply);
   changed(t('Saved.'), reply);
+  if (isWarningOld) reloadPage();
 }
 
 /**
@@ -49,6 +53,7 @@ export function absence(address, filter) {
   const first = note.from ? dayOf(note.from) : '';
   const last = note.until ? dayOf(note.until - 1) : '';
   const content = [
+    editsWarning(filter),
     checkbox(t('Answer mail with this note'), 'active', note.active),
     h('div', { class: 'fields' },
       field(t('First day'), h('input', { name: 'from', type: 'date', value: first }), t('Empty: from now on')),
@@ -75,6 +80,7 @@ export function forwarding({ address, enabled, forward }, filter) {
   const { forwarding: { to, keep_copy: keepsCopy }, external_forwarding: isOpen } = filter;
   const input = h('textarea', { name: 'to', rows: 3, value: to.join('\n'), autocapitalize: 'none', spellcheck: 'false' });
   const content = [
+    editsWarning(filter),
     forward.length > 0 && h('p', { class: 'message' }, t('An administrator forwards this mail to {names}.', { names: forward.join(', ') })),
     !isOpen && h('p', { class: 'message warn' }, enabled
       ? t('The domain allows forwarding only to its own addresses.')

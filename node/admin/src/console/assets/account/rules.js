@@ -7,6 +7,7 @@ import { confirm } from '../forms.js';
 import { t } from '../i18n.js';
 import { reloadPage } from '../location.js';
 import { attempt, button, card, cardTitle, changed } from '../ui.js';
+import { editsWarning } from './edits.js';
 import { editRule } from './rule_editor.js';
 import { actionsInWords, conditionsInWords } from './rule_words.js';
 
@@ -74,7 +75,9 @@ export function rulesCard(address, filter, isOwn) {
   const show = () => {
     const { rules, active } = filter;
     const isOff = !active && rules.length > 0;
+    const warning = editsWarning(filter);
     fill(content,
+      warning && h('div', { class: 'body' }, warning),
       isOff && h('div', { class: 'body' }, h('p', { class: 'message warn row between' }, t('Another program has switched these rules off.'),
         button(t('Switch them on'), () => attempt(() => save(rules))))),
       rules.length

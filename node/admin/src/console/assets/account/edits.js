@@ -1,0 +1,19 @@
+// @ts-check
+// Says what other programs have changed in the script that has the absence note, the forwarding and the rules.
+
+import { h } from '../dom.js';
+import { number } from '../format.js';
+import { t } from '../i18n.js';
+
+/**
+ * Returns a warning, if another program has changed the script.
+ * @param {Schema<'FilterView'>} filter
+ */
+export function editsWarning({ other_rules: count, other_note: hasNote, overridden }) {
+  const sentences = [
+    overridden && t('Another program has changed or removed settings that were made here. They are shown as off.'),
+    count > 0 && t('Rules of another program in the script Sterna console: {count}. Saving here keeps them.', { count: number(count) }),
+    hasNote && t('One of them is an absence note. It is switched off when you switch on the note here.'),
+  ].filter(Boolean);
+  return sentences.length > 0 && h('p', { class: 'message warn' }, sentences.join(' '));
+}
