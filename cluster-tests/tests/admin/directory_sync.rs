@@ -691,3 +691,90 @@ fn other_domains_keep_their_meaning() {
     assert_eq!(aliases[address("payroll")], addresses(&["anna"]));
     assert_eq!(aliases[address("shop")], addresses(&["ann+shop"]));
 }
+
+#[test]
+fn sync_hands_out_no_reserved_address() {
+    require!(needs::program("slapd"));
+    let mut ldap = OpenLdap::with_entries(&(user(1, "ann", "") + &user(2, "eve", "")));
+    let mut server = start(&ldap, &["webmaster"], "");
+    sync(&server);
+    let before = state(&server);
+    let aliases =
+        ["postmaster", "ann+bank"].map(|local| format!("proxyAddresses: smtp:{}\n", address(local)));
+    let admins =
+        group(1, &format!("objectClass: groupOfNames\nmail: {}\nmember: {}\n", address("admin"), dn(2)));
+    let staff =
+        [user(1, "ann", ""), user(2, "hostmaster", &aliases.concat()), user(3, "webmaster", ""), admins];
+    ldap.replace_entries(&staff.concat());
+    assert_eq!(sync(&server), ["reserved_address"; 5]);
+    assert_eq!(state(&server), before);
+
+    server.restart_with("interval_seconds = 0", "interval_seconds = 0\nreserved_names = []");
+    assert_eq!(sync(&server), ["reserved_address"], "the subaddress is still Ann's");
+    assert_eq!(account(&server, "hostmaster")["source"], "ldap");
+}
+
+#[test]
+fn unreadable_account_control_is_reported() {
+    require!(needs::program("slapd"));
+    let staff = |ann: &str, bob: &str| {
+        user(1, "ann", &format!("sAMAccountName: ann\n{ann}"))
+            + &user(2, "bob", &format!("sAMAccountName: bob\n{bob}"))
+    };
+    let enabled = "userAccountControl: 512\n";
+    let mut ldap = OpenLdap::with_entries(&staff(enabled, enabled));
+    let mut server = start(&ldap, &[], "");
+    assert_eq!(sync(&server), [""; 0]);
+    ldap.replace_entries(&staff(enabled, "userAccountControl: 514\n"));
+    sync(&server);
+
+    ldap.replace_entries(&staff("", ""));
+    assert_eq!(sync(&server), ["hidden_state"]);
+    assert_eq!(["ann", "bob"].map(|local| account(&server, local)["enabled"].take()), [true, false]);
+    server.direct_doctor_here();
+    let findings = run(&mut server.command(&["doctor"])).all();
+    assert!(findings.contains("problems with entries of ldap"), "{findings}");
+
+    server.restart_with("interval_seconds = 0", "interval_seconds = 0\nneeds_account_control = false");
+    assert_eq!(sync(&server), [""; 0]);
+    assert_eq!(account(&server, "bob")["enabled"], true);
+}
+
+#[test]
+fn local_edits_hold_up_no_suspension() {
+    require!(needs::program("slapd"));
+    let staff = |from: usize| -> String {
+        (from..24).map(|number| user(number, &format!("u{number}"), "")).collect()
+    };
+    let mut ldap = OpenLdap::with_entries(&staff(0));
+    let server = TestServer::start_with(&[], &options(&ldap, "interval_seconds = 0"));
+    approve(&server, &waiting_plan(&server));
+    let admin = ApiCaller::token(&server);
+    let edit = |numbers: std::ops::Range<usize>, change: Value| {
+        for number in numbers {
+            admin.ok("PATCH", &format!("/accounts/{}", address(&format!("u{number}"))), &change);
+        }
+    };
+    let suspended = || {
+        let state = state(&server);
+        state["accounts"].as_object().expect("a table").values().filter(|one| one["enabled"] == false).count()
+    };
+    edit(18..24, json!({ "name": "Edited" }));
+    ldap.replace_entries(&staff(1));
+    waiting_plan(&server);
+    assert_eq!(suspended(), 1);
+
+    // Many leavers wait. Their approval holds although the rest of the plan has changed.
+    ldap.replace_entries(&staff(8));
+    let shown = waiting_plan(&server);
+    assert_eq!(suspended(), 1);
+    edit(18..24, json!({ "name": "Edited again" }));
+    assert!(refused(&server, &["sync", "approve", shown["id"].as_str().expect("an id")]).contains("waits"));
+    assert_eq!(suspended(), 8);
+
+    edit(0..8, json!({ "enabled": true }));
+    ldap.replace_entries(&staff(9));
+    let rest = waiting_plan(&server);
+    assert_eq!(suspended(), 9);
+    assert_eq!(approve(&server, &rest), 6);
+}

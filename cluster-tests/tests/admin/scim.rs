@@ -80,8 +80,9 @@ fn scim_newcomer_never_gets_mailbox_of_leaver() {
     require!(needs::program("python3"));
     let (mut server, https) = start("");
     run_against(&server, https, "scim_safety.py", &["newcomers", "reused_addresses"]);
-    server.restart_with("[scim]\n", "[scim]\ntrust_user_names = [\"trusted.example\"]\n");
+    server.restart_with("[scim]\n", "[scim]\ntrust_user_names = [\"trusted.example\"]\nreserved_names = []\naccounts_for_guests = [\"former.example\"]\n");
     run_against(&server, https, "scim_safety.py", &["trusted_names"]);
+    run_against(&server, https, "scim_takeovers.py", &["former_rules"]);
 }
 
 #[test]
@@ -117,6 +118,42 @@ fn scim_pages_and_filters_many_resources() {
 fn scim_mass_suspension_waits_for_approval() {
     require!(needs::program("python3"));
     run_script("", "scim_safety.py", &["mass_suspension"]);
+}
+
+#[test]
+fn scim_hands_out_no_reserved_address() {
+    require!(needs::program("python3"));
+    run_script("", "scim_takeovers.py", &["reserved_addresses"]);
+}
+
+#[test]
+fn scim_guest_gets_no_account() {
+    require!(needs::program("python3"));
+    run_script("", "scim_takeovers.py", &["guests"]);
+}
+
+#[test]
+fn scim_put_without_members_empties_listed_group() {
+    require!(needs::program("python3"));
+    run_script("", "scim_takeovers.py", &["emptied_groups"]);
+}
+
+#[test]
+fn scim_approval_suspends_without_repeated_requests() {
+    require!(needs::program("python3"));
+    run_script("", "scim_takeovers.py", &["approvals"]);
+}
+
+#[test]
+fn scim_allows_helpdesk_no_more_than_api() {
+    require!(needs::program("python3"));
+    run_script("", "scim_takeovers.py", &["helpdesk_rights"]);
+}
+
+#[test]
+fn scim_helpdesk_holds_up_no_suspension() {
+    require!(needs::program("python3"));
+    run_script("", "scim_takeovers.py", &["helpdesk_holds_up_nothing"]);
 }
 
 #[test]
