@@ -42,7 +42,8 @@ impl ApiCaller {
     /// Logs in with this password.
     pub fn log_in_with(server: &TestServer, address: &str, password: &str) -> Self {
         let login = json!({ "login": address, "password": password }).to_string();
-        let (head, body) = Self::with_credentials(server, String::new()).exchange("POST", "/session", &login);
+        let (head, body) =
+            Self::with_credentials(server, String::new()).exchange("POST", "/v1/session", &login);
         let cookie = head.lines().find_map(|line| line.strip_prefix("set-cookie: ")?.split(';').next());
         let cookie = cookie.unwrap_or_else(|| panic!("{address} logs in: {head} {body}"));
         let session: Value = serde_json::from_str(&body).expect("JSON");
@@ -53,11 +54,16 @@ impl ApiCaller {
 
     /// Sends any text as JSON. Returns the status and the body of the response.
     pub fn send(&self, method: &str, path: &str, body: &str) -> (u16, String) {
+        self.send_to(method, &format!("/v1{path}"), body)
+    }
+
+    /// Like [`Self::send`], for a path that is not below `/v1`.
+    pub fn send_to(&self, method: &str, path: &str, body: &str) -> (u16, String) {
         let mut answer = self.exchange(method, path, body);
         if let Some(password) = &self.password
             && answer.1.contains("\"kind\":\"confirmation_needed\"")
         {
-            self.exchange("POST", "/session/confirmation", &json!({ "password": password }).to_string());
+            self.exchange("POST", "/v1/session/confirmation", &json!({ "password": password }).to_string());
             answer = self.exchange(method, path, body);
         }
         let (head, body) = answer;
@@ -91,7 +97,7 @@ impl ApiCaller {
         let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, self.port)).expect("the API's port");
         stream.set_read_timeout(Some(TIMEOUT)).expect("a socket");
         let request = format!(
-            "{method} /v1{path} HTTP/1.0\r\nHost: localhost\r\n{}Content-Type: application/json\r\n\
+            "{method} {path} HTTP/1.0\r\nHost: localhost\r\n{}Content-Type: application/json\r\n\
              Content-Length: {}\r\n\r\n{body}",
             self.credentials,
             body.len()

@@ -37,11 +37,17 @@ pub struct WebSocket(BufReader<TcpStream>);
 pub fn request_text(calls: &[(&str, Value)]) -> String {
     // Earlier releases refuse a request that names the capability for Sieve.
     let sieve = calls.iter().any(|(name, _)| name.starts_with("SieveScript/")).then_some(&"sieve");
+    let principals = calls.iter().any(|(name, _)| name.starts_with("Principal/")).then_some(&"principals");
     let calls =
         calls.iter().enumerate().map(|(at, (name, arguments))| format!(r#"["{name}",{arguments},"{at}"]"#));
     let calls = calls.collect::<Vec<_>>().join(",");
     let using = json!(
-        USING.iter().chain(sieve).map(|name| format!("urn:ietf:params:jmap:{name}")).collect::<Vec<_>>()
+        USING
+            .iter()
+            .chain(sieve)
+            .chain(principals)
+            .map(|name| format!("urn:ietf:params:jmap:{name}"))
+            .collect::<Vec<_>>()
     );
     format!(r#"{{"@type":"Request","using":{using},"methodCalls":[{calls}]}}"#)
 }

@@ -10,6 +10,7 @@ mod memory_cap;
 mod neighbour;
 
 use std::collections::BTreeMap;
+use std::panic::catch_unwind;
 use std::process::ExitCode;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
@@ -19,7 +20,8 @@ use sterna_cluster_tests::process::{Process, raise_descriptors};
 use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::test_env::setting;
 use sterna_cluster_tests::worst_cases::case::{SENDER, WorstCase};
-use sterna_cluster_tests::worst_cases::{api, delivery, imap, jmap, scripts};
+use sterna_cluster_tests::worst_cases::stage::{FeatureCase, Stage};
+use sterna_cluster_tests::worst_cases::{api, delivery, features, imap, jmap, jobs, scripts};
 
 use crate::neighbour::{NEIGHBOUR, Neighbour};
 
@@ -27,6 +29,8 @@ use crate::neighbour::{NEIGHBOUR, Neighbour};
 const CONNECTIONS: u64 = 100;
 /// The server is killed if it needs more memory, together with its child processes.
 const MEMORY_CAP_OCTETS: u64 = 1 << 30;
+/// The neighbour must wait less than this for each answer, in milliseconds.
+const LONGEST_WAIT_MS: u64 = 500;
 /// Time for which the neighbour goes on after the last reply, because the queue and the indexer work
 /// afterwards.
 const AFTERMATH: Duration = Duration::from_secs(2);
@@ -39,35 +43,54 @@ fn main() -> ExitCode {
         return ExitCode::SUCCESS;
     }
     let wanted: Vec<&String> = arguments.iter().filter(|argument| !argument.starts_with("--")).collect();
-    let is_wanted =
-        |case: &&WorstCase| wanted.is_empty() || wanted.iter().any(|part| case.name.contains(*part));
+    let is_wanted = |name: &str| wanted.is_empty() || wanted.iter().any(|part| name.contains(*part));
     let connections = setting("STERNA_BENCH_CONNECTIONS").unwrap_or(CONNECTIONS);
     println!("| input on {connections} connections | NOOP | delivery | memory | time | outcomes |");
     println!("| --- | --- | --- | --- | --- | --- |");
     let idle = WorstCase { name: "none", prepare: |_| {}, send: |_| "idle".to_owned() };
     let cases = [scripts::CASES, jmap::CASES, imap::CASES, api::CASES, delivery::CASES].concat();
-    let cases = [&idle].into_iter().chain(cases.iter().filter(is_wanted));
-    let failed =
-        cases.filter(|case| !std::panic::catch_unwind(|| measure(case, connections)).unwrap_or(false));
-    let failed: Vec<&str> = failed.map(|case| case.name).collect();
+    let mut failed = Vec::new();
+    for case in [&idle].into_iter().chain(cases.iter().filter(|case| is_wanted(case.name))) {
+        let has_passed = catch_unwind(|| run_plain(case, connections)).unwrap_or(false);
+        failed.extend((!has_passed).then_some(case.name));
+    }
+    for case in jobs::CASES.iter().chain(features::CASES).filter(|case| is_wanted(case.name)) {
+        let has_passed = catch_unwind(|| run_staged(case, connections)).unwrap_or(false);
+        failed.extend((!has_passed).then_some(case.name));
+    }
     if failed.is_empty() {
         return ExitCode::SUCCESS;
     }
-    println!("not answered within the memory cap: {}", failed.join("; "));
+    println!(
+        "unanswered, above the memory cap, or {LONGEST_WAIT_MS} ms for the neighbour: {}",
+        failed.join("; ")
+    );
     ExitCode::FAILURE
 }
 
-/// Runs one case on a new server and prints its row. Returns whether every client got its answer.
-fn measure(case: &WorstCase, connections: u64) -> bool {
+fn run_plain(case: &WorstCase, connections: u64) -> bool {
     let options = Options { log_filter: Some("warn".to_owned()), ..Options::default() };
     let server = TestServer::start_with(&[SENDER, NEIGHBOUR], &options);
     (case.prepare)(&server);
-    let neighbour = Neighbour::start(&server);
+    measure(case.name, &server, &|| (case.send)(&server), connections)
+}
+
+fn run_staged(case: &FeatureCase, connections: u64) -> bool {
+    let divisor = setting("STERNA_BENCH_DIVISOR").unwrap_or(1);
+    let mut stage = Stage::start(&[NEIGHBOUR], divisor as usize);
+    (case.prepare)(&mut stage);
+    measure(case.name, &stage.server, &|| (case.send)(&stage), connections)
+}
+
+/// Runs one case on a prepared server and prints its row. Returns whether every client got its answer, within
+/// the limits for memory and for the neighbour's waits.
+fn measure(name: &str, server: &TestServer, input: &(dyn Fn() -> String + Sync), connections: u64) -> bool {
+    let neighbour = Neighbour::start(server);
     let is_over = AtomicBool::new(false);
     thread::scope(|scope| {
         let memory = scope.spawn(|| memory_cap::enforce(Process(server.pid()), MEMORY_CAP_OCTETS, &is_over));
         let started = Instant::now();
-        let senders: Vec<_> = (0..connections).map(|_| scope.spawn(|| send(case, &server))).collect();
+        let senders: Vec<_> = (0..connections).map(|_| scope.spawn(|| send(input))).collect();
         let outcomes: Vec<Option<String>> = senders.into_iter().map(|sender| sender.join().ok()).collect();
         let seconds = started.elapsed().as_secs_f32();
         thread::park_timeout(AFTERMATH);
@@ -78,16 +101,17 @@ fn measure(case: &WorstCase, connections: u64) -> bool {
         let [noop, delivery] = waits.map_or_else(failed, |waits| waits.map(|wait| format!("{wait} ms")));
         let peak = memory.join().expect("no panic");
         let summary = summarize(&outcomes);
-        println!("| {} | {noop} | {delivery} | {} MiB | {seconds:.0} s | {summary} |", case.name, peak >> 20);
-        peak <= MEMORY_CAP_OCTETS && waits.is_some() && outcomes.iter().all(Option::is_some)
+        println!("| {name} | {noop} | {delivery} | {} MiB | {seconds:.0} s | {summary} |", peak >> 20);
+        let is_prompt = waits.is_some_and(|waits| waits.iter().all(|wait| *wait < LONGEST_WAIT_MS));
+        peak <= MEMORY_CAP_OCTETS && is_prompt && outcomes.iter().all(Option::is_some)
     })
 }
 
 /// Sends the input from a thread of the lowest priority. Real clients do not use the server's processors.
-fn send(case: &WorstCase, server: &TestServer) -> String {
+fn send(input: &dyn Fn() -> String) -> String {
     // On Linux, this changes only the calling thread.
     rustix::process::nice(19).expect("a thread may lower its priority");
-    (case.send)(server)
+    input()
 }
 
 /// Counts equal outcomes: `96 × OK, 4 × NO [LIMIT]`.

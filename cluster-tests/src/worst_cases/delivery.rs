@@ -143,7 +143,7 @@ pub fn log_in(server: &TestServer, account: &str) -> Result<LineClient, String> 
 }
 
 /// Reads a reply. `Err` is its code, if that is another one.
-fn expect(wire: &mut LineClient, code: &str) -> Result<(), String> {
+pub(super) fn expect(wire: &mut LineClient, code: &str) -> Result<(), String> {
     loop {
         let line = wire.line().expect("a reply");
         if line.as_bytes().get(3) != Some(&b'-') {
@@ -156,14 +156,23 @@ fn to_all(server: &TestServer) -> String {
     submit(server, &[address("all")])
 }
 
-fn submit(server: &TestServer, recipients: &[String]) -> String {
+pub(super) fn submit(server: &TestServer, recipients: &[String]) -> String {
     submit_text(server, recipients, "Hello.")
 }
 
-/// Submits a message, and returns the code of the first refusal, or `250`.
 fn submit_text(server: &TestServer, recipients: &[String], text: &str) -> String {
+    submit_with(server, "", recipients, text)
+}
+
+/// Submits a message with these parameters of MAIL, and returns the code of the first refusal, or `250`.
+pub(super) fn submit_with(
+    server: &TestServer,
+    parameters: &str,
+    recipients: &[String],
+    text: &str,
+) -> String {
     let sender = address(SENDER);
-    let mut steps = vec![(format!("MAIL FROM:<{sender}>"), "250")];
+    let mut steps = vec![(format!("MAIL FROM:<{sender}>{parameters}"), "250")];
     steps.extend(recipients.iter().map(|recipient| (format!("RCPT TO:<{recipient}>"), "250")));
     steps.extend([
         ("DATA".to_owned(), "354"),

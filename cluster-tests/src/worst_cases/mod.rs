@@ -1,10 +1,13 @@
 //! The costliest inputs that one account can send, for the tests and the benchmark of invariant I9.
 
 pub mod case;
+pub mod stage;
 
 pub mod api;
 pub mod delivery;
+pub mod features;
 pub mod imap;
 mod imap_client;
 pub mod jmap;
+pub mod jobs;
 pub mod scripts;
