@@ -1,13 +1,16 @@
 //! `sterna recall` removes a message from all mailboxes, and restores it.
 
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 use std::{env, fs};
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
+use sterna_cluster_tests::{needs, require};
 
 use crate::support::incoming::{flags, json, send, trace_with};
 use crate::support::mail::{self, command};
@@ -73,7 +76,7 @@ fn message_is_recalled_everywhere_and_restored() {
     assert_eq!(of_members(&token), members.len() as u64);
 
     // Ann has two copies, and Bob none.
-    let expected = json!({ "messages": 1, "copies": recipients, "failed": 0 });
+    let expected = json!({ "messages": 1, "copies": recipients, "failed": 0, "over_quota": 0 });
     trace_with(&server, &id, "accepted");
     assert_eq!(json(&server, &["recall", "--message-id", "<1@phish.test>", "--dry-run"]), expected);
     assert_eq!(count(&token, &ann), 3);
@@ -131,7 +134,7 @@ fn recall_stays_within_administered_domains() {
         assert_eq!(caller.call("POST", "/recalls", &request).0, status, "{:.100}", request.to_string());
     }
     let done = boss.ok("POST", "/recalls", &json!({ "ids": [both, foreign], "reason": "case 7" }));
-    assert_eq!(done["result"], json!({ "messages": 1, "copies": 1, "failed": 0 }));
+    assert_eq!(done["result"], json!({ "messages": 1, "copies": 1, "failed": 0, "over_quota": 0 }));
     assert_eq!([count(&token, &ann), count(&token, EVE)], [0, 2]);
     let audit = boss.get("/audit").to_string();
     assert!(audit.contains("POST /recalls") && audit.contains("case 7") && audit.contains(&both), "{audit}");
@@ -188,4 +191,42 @@ fn notification_is_traced_and_recalled() {
     assert_eq!(json(&server, &["recall", "--message-id", message_id, "--dry-run"])["copies"], 1);
     assert_eq!(json(&server, &["recall", "--sender", &bob])["copies"], 1);
     assert_eq!([count(&token, &ann), count(&token, &bob)], [0, 1]);
+}
+
+#[test]
+fn recall_window_begins_with_arrival() {
+    require!(needs::faketime());
+    let clock = FakeClock::default();
+    let names = NameServer::start();
+    let options = Options {
+        environment: clock.environment(),
+        name_server: Some(names.address()),
+        settings: format!("{QUICK_LOGINS}[policy]\nunchecked_networks = []\n"),
+        ..Options::default()
+    };
+    let server = TestServer::start_with(&["ann", "bob", "cid", "dan"], &options);
+    let token = ApiCaller::token(&server);
+    let [ann, bob, cid, dan] = ["ann", "bob", "cid", "dan"].map(address);
+    server.cli(&["domain", "set", DOMAIN, "--rule", "quarantine header Subject: Password"]);
+    clock.set(-31 * 86_400);
+    let old = send(&server, PHISHER, &[&dan], "From: it@phish.test\r\n\r\nHello.\r\n");
+    let quarantined = send(&server, PHISHER, &[&cid], MESSAGE);
+    mail::wait_for_empty_queue(&server);
+    mail::submit_with(&server, "ann", "HOLDFOR=8", &[&bob], "Subject: later\r\n\r\nHello.\r\n");
+    clock.set(0);
+    token.ok("POST", &format!("/quarantine/{quarantined}/release"), &json!({}));
+    wait_for("both arrivals", || ([&bob, &cid].map(|one| count(&token, one)) == [1, 1]).then_some(()));
+
+    assert_eq!(token.call("POST", "/recalls", &json!({ "ids": [old] })).0, 404);
+    let by_id = token.ok("POST", "/recalls", &json!({ "ids": [quarantined], "dry_run": true }));
+    assert_eq!(by_id["result"]["copies"], 1);
+    let hour_ago = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_millis() as u64 - 3_600_000;
+    for sender in [&ann[..], PHISHER] {
+        let request = json!({ "sender": sender, "since": hour_ago });
+        wait_for("the arrival in the trace", || {
+            (token.call("POST", "/recalls", &request).0 == 200).then_some(())
+        });
+    }
+    assert_eq!([&bob, &cid, &dan].map(|one| count(&token, one)), [0, 0, 1]);
+    assert_eq!(token.ok("POST", "/recalls/restore", &json!({ "sender": ann }))["result"]["copies"], 1);
 }

@@ -4,6 +4,7 @@ mod customers;
 
 mod account_changes;
 mod helpdesk;
+mod jobs;
 mod logs;
 mod mail_access;
 mod password_links;

@@ -2,6 +2,7 @@
 
 mod attachments;
 mod costs;
+mod kept_memory;
 mod rights;
 mod shares;
 mod support;

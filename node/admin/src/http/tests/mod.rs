@@ -13,6 +13,7 @@ mod mail_access;
 mod openapi;
 mod password;
 mod problems;
+mod recall;
 mod roles;
 
 use super::metering::ADMIN_REQUEST_OCTETS;
