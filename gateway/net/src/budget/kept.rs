@@ -7,6 +7,10 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use tokio::sync::{OwnedSemaphorePermit, Semaphore};
+
+/// Parts that a payer may load at once. The size of a part is known only when it is in memory.
+const PARALLEL_LOADS: usize = 4;
 
 /// The sessions of a payer would keep more than its share.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
@@ -28,6 +32,7 @@ pub(super) struct KeptShare {
     limit_octets: usize,
     /// The size of each part, and the number of sessions that keep it.
     parts: Mutex<HashMap<usize, (usize, usize)>>,
+    loads: Arc<Semaphore>,
 }
 
 /// What one session keeps; released when dropped.
@@ -39,7 +44,11 @@ pub struct Kept {
 
 impl KeptShare {
     pub(super) fn new(limit_octets: usize) -> Arc<Self> {
-        Arc::new(Self { limit_octets, parts: Mutex::default() })
+        Arc::new(Self {
+            limit_octets,
+            parts: Mutex::default(),
+            loads: Arc::new(Semaphore::new(PARALLEL_LOADS)),
+        })
     }
 }
 
@@ -57,6 +66,11 @@ fn release(ids: &mut Vec<usize>, parts: &mut HashMap<usize, (usize, usize)>) {
 impl Kept {
     pub(super) fn new(share: Arc<KeptShare>) -> Self {
         Self { share, ids: Vec::new() }
+    }
+
+    /// Waits until the payer may load another part. Hold the permit until the part is counted or dropped.
+    pub async fn load_permit(&self) -> OwnedSemaphorePermit {
+        Arc::clone(&self.share.loads).acquire_owned().await.expect("the semaphore is never closed")
     }
 
     /// Replaces what the session keeps. Fails if the payer then exceeds its share and the session has added to

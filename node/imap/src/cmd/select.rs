@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use sterna_gateway_net::budget::Payer;
 use sterna_node_mailbox::object_id;
 use sterna_storage_stores::mailstore::Rights;
 use sterna_storage_types::{ModSeq, UidSet};
@@ -49,11 +50,14 @@ pub(super) async fn run(
     let read_only = examines || !found.rights.has_any(CHANGING.union(Rights::SEEN));
     // RFC 9051 §6.3.2: a read-only mailbox may still allow changes of per-user state.
     let changes_only_own = found.has_own_seen() && !found.rights.has_any(CHANGING);
+    let share = context.imap.budget.kept(Payer::Account(context.user()));
+    let loading = share.load_permit().await;
     let view = context.open_view(&found).await?;
     // Opening has brought the view up to date.
     let known = view.including(ModSeq(0)).await?;
     let kept = KeptMailbox::open(&context.imap.budget, context.user(), &view, &known, context.close);
     let kept = kept.map_err(|_| StatusResponse::no("LIMIT", "Too many large mailboxes are open"))?;
+    drop(loading);
     let saved = Default::default();
     let selected = Selected {
         mailbox,

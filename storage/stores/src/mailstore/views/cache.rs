@@ -12,6 +12,9 @@ use sterna_storage_types::{Error, MailboxKey, Result};
 use super::view::View;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 
+/// Size of a view after whose load idle views are evicted at once, in octets.
+const LARGE_VIEW_OCTETS: u64 = 4 << 20;
+
 pub(in crate::mailstore) struct ViewCache {
     db: Database,
     // Limits on the number of views and on their total octets. Above either limit, idle views are evicted.
@@ -46,8 +49,11 @@ impl ViewCache {
 
     async fn open_known(&self, mailbox: MailboxKey) -> Result<Arc<View>> {
         let view = self.entry(mailbox)?;
-        let current =
-            if view.has_snapshot() { view.refresh().await.map(|_| ()) } else { view.catch_up().await };
+        let is_loaded = view.has_snapshot();
+        let current = if is_loaded { view.refresh().await.map(|_| ()) } else { view.catch_up().await };
+        if !is_loaded && view.octets() >= LARGE_VIEW_OCTETS {
+            self.trim();
+        }
         match current {
             // Only `NotFound` removes the view. After any other error the view stays, because other callers
             // may be waiting for the same view and will try to load it themselves.
@@ -73,8 +79,8 @@ impl ViewCache {
         Ok(view)
     }
 
-    // Summing up the memory of all views is slow. It happens only in three cases: before every 64th view is
-    // added; when the number of views is at its limit; and periodically in the background.
+    // Summing up the memory of all views is slow. It happens only in four cases: before every 64th view is
+    // added; after a large one is loaded; when the number of views is at its limit; and periodically in the background.
     fn ensure_capacity(&self, views: &mut HashMap<MailboxKey, Arc<View>>) -> Result<()> {
         if views.len() >= self.most_views {
             self.evict_idle(views, self.most_views - self.most_views.div_ceil(8));
