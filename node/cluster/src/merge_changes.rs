@@ -8,6 +8,7 @@ use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::{data_loss, durable_fs};
 use sterna_storage_raft::ReplicaFolder;
 use sterna_storage_raft::membership::quorum_loss::era_of_version;
+use sterna_storage_stores::auxiliary::trace::TraceStore;
 use sterna_storage_stores::auxiliary::webhooks::WebhookStore;
 use sterna_storage_stores::former_changes::{self, DatabasePair, FormerChanges};
 use sterna_storage_stores::merge::{EraVersion, Unmerged, note_promotion};
@@ -85,6 +86,10 @@ impl ChangesMerge<'_> {
                     format!("rotated, and backups may need that key, but it cannot be taken over: {error}");
                 unmerged.push(Unmerged::mail("cluster key", text));
             }
+        }
+        if !self.is_dry_run {
+            let audit = TraceStore::audit(stores.mail_db.clone());
+            audit.merge_from(&TraceStore::audit(former.mail.clone()), None).await?;
         }
         Ok(unmerged)
     }
