@@ -18,7 +18,7 @@ mod quarantine;
 mod quotas;
 mod readme;
 mod recall;
-mod restored_access;
+pub(crate) mod restored_access;
 mod scim;
 mod set_up;
 mod statistics;

@@ -25,7 +25,7 @@ fn start(accounts: &[&str]) -> (TestServer, TempDir) {
     (TestServer::start_with(accounts, &Options { settings, ..Options::default() }), folder)
 }
 
-fn logs_in(server: &TestServer, account: &str, password: &str) -> bool {
+pub(crate) fn logs_in(server: &TestServer, account: &str, password: &str) -> bool {
     let mut wire = LineClient::connect_tls(server.port(Service::Imaps), server.authority());
     wire.expect("* OK");
     wire.send_line(&format!("t LOGIN {} \"{password}\"", address(account)));
@@ -45,7 +45,7 @@ fn restore(server: &TestServer, account: &str) -> Value {
 }
 
 /// Sends a SCIM request that must succeed.
-fn scim(server: &TestServer, method: &str, path: &str, body: &Value) -> Value {
+pub(crate) fn scim(server: &TestServer, method: &str, path: &str, body: &Value) -> Value {
     let token = ApiCaller::token(server).credentials;
     let body = body.to_string();
     let mut wire = LineClient::connect(server.port(Service::Http));

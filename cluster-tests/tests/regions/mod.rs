@@ -7,6 +7,7 @@ mod key_rotation;
 mod loss;
 mod majority;
 mod merge;
+mod merge_directory;
 mod pair;
 mod promotion;
 mod restore;

@@ -1,0 +1,254 @@
+//! What a merge does with the changes that only the former primary region has made, other than new mail.
+
+use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::cluster::{node, refused};
+use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
+use sterna_cluster_tests::programs::{run, run_with};
+use sterna_cluster_tests::server::{DOMAIN, PASSWORD, Service, TestServer, address};
+
+use super::backup_mx::{found, join, status};
+use super::pair::{Places, await_copies};
+use super::promotion::{await_merge, rejoin};
+use crate::admin::restored_access::{logs_in, scim};
+use crate::support::incoming::json;
+use crate::support::keys::{deliver_long, key, rotate, wait_for_subjects};
+use crate::support::mail;
+
+const DELETED: &str = "former state is merged and deleted";
+
+/// Stops the standby once it has everything. From then on, only the primary region has its changes.
+fn begin_gap(north: &mut TestServer) {
+    await_copies(north);
+    north.stop();
+}
+
+fn take_over(south: &mut TestServer, north: &mut TestServer) {
+    south.kill();
+    north.cli(&["region", "promote", "--accept-loss"]);
+    north.run();
+}
+
+fn set_password(node: &TestServer, account: &str, password: &str) {
+    let mut change = node.command(&["account", "password", &address(account), "--password-stdin"]);
+    run_with(&mut change, format!("{password}\n").as_bytes()).succeeded();
+}
+
+/// Runs a command line in which each `name@` stands for that address.
+fn cli(node: &TestServer, line: &str) -> String {
+    let line = line.replace('@', &format!("@{DOMAIN}"));
+    node.cli(&line.split(' ').collect::<Vec<_>>()).all()
+}
+
+fn get(node: &TestServer, account: &str, part: &str) -> Value {
+    ApiCaller::token(node).get(&format!("/accounts/{}{part}", address(account)))
+}
+
+/// Waits until the returned node has a report, or has deleted its former state.
+fn await_pass(south: &TestServer) {
+    let has_ended = |log: String| log.contains(DELETED) || log.contains("is not fully merged");
+    wait_within(2 * TIMEOUT, "the merge", || has_ended(south.log()).then_some(()));
+}
+
+/// Returns the id and the lines of the only report.
+fn report(node: &TestServer) -> (String, Vec<String>) {
+    let merge = json(node, &["region", "merges"])["items"][0].take();
+    let text = |value: &Value| value.as_str().expect("a text").replace(&format!("@{DOMAIN}"), "@");
+    let line = |line: &Value| format!("{}: {}", text(&line["object"]), text(&line["change"]));
+    (text(&merge["report"]), merge["unmerged"].as_array().expect("a list").iter().map(line).collect())
+}
+
+/// Grants what [`take_access_away`] takes. Returns the path of the leaver's SCIM user.
+fn grant_access(south: &TestServer) -> String {
+    ["leaver", "gone", "reset", "twice", "boss"].into_iter().for_each(|name| south.add_account(name));
+    for line in [
+        "account role boss@ --whole-server",
+        "account role bob@ --whole-server",
+        "account token bob@ --add leaked",
+        "account app-password ann@ --add stolen",
+        "account share ann@ --with bob@",
+        "account share boss@ --with bob@",
+        "account set ann@ --forward bob@ --keep-copy",
+        "group add team@ --owner ann@ --member bob@ --member boss@",
+        "alias add sales@ ann@ bob@",
+    ] {
+        cli(south, line);
+    }
+    // No message fails, so the webhook gets no event.
+    cli(
+        south,
+        &format!("webhook add https://127.0.0.1:{}/ --events trace.failed", south.port(Service::Http)),
+    );
+    let user =
+        json!({ "schemas": ["urn:ietf:params:scim:schemas:core:2.0:User"], "userName": address("leaver") });
+    format!("/Users/{}", scim(south, "POST", "/Users", &user)["id"].as_str().expect("an id"))
+}
+
+fn take_access_away(south: &TestServer, leaver: &str) {
+    let patch = json!({
+        "schemas": ["urn:ietf:params:scim:api:messages:2.0:PatchOp"],
+        "Operations": [{ "op": "replace", "path": "active", "value": false }],
+    });
+    scim(south, "PATCH", leaver, &patch);
+    set_password(south, "reset", "the password of the gap");
+    set_password(south, "twice", "the password of the gap");
+    let first_id = |list: Value| list["items"][0]["id"].as_str().expect("an id").to_owned();
+    for line in [
+        format!("account app-password ann@ --remove {}", first_id(get(south, "ann", "/app-passwords")))
+            .as_str(),
+        &format!("account token bob@ --remove {}", first_id(get(south, "bob", "/tokens"))),
+        &format!("webhook delete {}", first_id(ApiCaller::token(south).get("/webhooks"))),
+        "account role boss@ --none",
+        "account share ann@ --with bob@ --remove",
+        "account share boss@ --with bob@ --mailbox Sent --remove",
+        "account set ann@ --no-forward",
+        "group delete-member team@ bob@",
+        "alias set sales@ ann@",
+        "account hold boss@ --reason lawsuit",
+        "account delete gone@ --yes",
+    ] {
+        cli(south, line);
+    }
+    // The audit log is written in batches.
+    wait_for("the audit entry", || {
+        cli(south, "audit --json --object gone@").contains("DELETE").then_some(())
+    });
+}
+
+#[test]
+fn access_taken_away_in_gap_stays_away() {
+    let places = Places::new();
+    let [mut south, mut north] = ["south", "north"].map(|region| {
+        let mut options = places.options(region);
+        options.settings += "[webhooks]\nprivate_networks = [\"127.0.0.1\"]\n";
+        node(&options)
+    });
+    found(&mut south);
+    join(&mut north, &south);
+    let leaver = grant_access(&south);
+    begin_gap(&mut north);
+    take_access_away(&south, &leaver);
+    for line in
+        ["alias add info@ ann@", "account set bob@ --quota 5GB", "account app-password bob@ --add new"]
+    {
+        cli(&south, line);
+    }
+    take_over(&mut south, &mut north);
+    set_password(&north, "twice", "the password of the north");
+    set_password(&north, "bob", "the password of the north");
+    for line in ["account app-password ann@ --add later", "account share ann@ --with boss@"] {
+        cli(&north, line);
+    }
+    rejoin(&mut south, &north);
+    await_pass(&south);
+
+    wait_for("the suspension", || (get(&north, "leaver", "")["enabled"] == false).then_some(()));
+    for name in ["leaver", "gone", "reset", "twice", "bob"] {
+        assert!(!logs_in(&north, name, PASSWORD), "{name}");
+    }
+    assert_eq!(scim(&north, "GET", &leaver, &json!({}))["active"], false);
+    assert!(logs_in(&north, "reset", "the password of the gap"));
+    assert!(["twice", "bob"].iter().all(|name| logs_in(&north, name, "the password of the north")));
+    for (line, kept, removed) in [
+        ("account app-password ann@", "later", "stolen"),
+        ("account token bob@", "", "leaked"),
+        ("account role", "bob@", "boss@"),
+        ("account shares ann@", "boss@", "bob@"),
+        ("account show ann@", "ann@", "bob@"),
+        ("group members team@", "boss@", "bob@"),
+        ("alias show sales@", "ann@", "bob@"),
+        ("webhook list", "", "127.0.0.1"),
+    ] {
+        let shown = cli(&north, line);
+        assert!(shown.contains(kept) && !shown.contains(removed), "{line}: {shown}");
+    }
+    let rights = mail::command(&mut mail::log_in(&north, "boss"), "GETACL Sent").concat();
+    assert!(!rights.contains("bob@") && cli(&north, "account shares boss@").contains("bob@"), "{rights}");
+    assert_eq!(get(&north, "boss", "/hold")["reason"], "lawsuit");
+    assert!(cli(&north, "audit --json --object gone@").contains("DELETE"));
+
+    let (id, lines) = report(&north);
+    let expected = [
+        "account bob@: changed: quota",
+        "account twice@: changed: password",
+        "alias info@: created",
+        "app password \"new\" of bob@: created",
+    ];
+    assert_eq!(lines, expected);
+
+    // The merge is repeated at the next start, and undoes nothing that was done since.
+    cli(&north, "account undelete gone@");
+    cli(&north, "account role boss@ --whole-server");
+    south.stop();
+    let passes = south.log().matches("is not fully merged").count();
+    south.run();
+    wait_for("another pass", || (south.log().matches("is not fully merged").count() > passes).then_some(()));
+    assert!(logs_in(&north, "gone", PASSWORD) && cli(&north, "account role").contains("boss@"));
+    assert!(!south.log().contains(DELETED));
+    assert!(cli(&south, "region merges").contains(&format!("sterna region confirm {id}")));
+    assert!(refused(&north, &["region", "confirm", "0123456789ab"]).contains("not found"));
+    north.cli(&["region", "confirm", &id]);
+    await_merge(&south);
+    assert_eq!(json(&north, &["region", "merges"])["items"], json!([]));
+}
+
+#[test]
+fn key_rotated_in_gap_is_taken_over() {
+    let places = Places::new();
+    let (mut south, [mut north]) = places.start();
+    deliver_long(&south, "before");
+    begin_gap(&mut north);
+    rotate(&south);
+    let rotated = key(&south);
+    deliver_long(&south, "alone");
+    cli(&south, "account set bob@ --disable");
+    south.cli(&["backup", "run"]);
+    take_over(&mut south, &mut north);
+    assert_ne!(key(&north), rotated);
+
+    // Nothing is left to report, so the merge ends by itself.
+    rejoin(&mut south, &north);
+    await_merge(&south);
+    assert_eq!([key(&north), key(&south)], [rotated.clone(), rotated]);
+    assert!(!logs_in(&north, "bob", PASSWORD));
+    wait_for_subjects(&north, &["before", "alone"]);
+    north.cli(&["backup", "verify"]);
+    north.cli(&["backup", "run"]);
+    north.cli(&["backup", "verify"]);
+}
+
+#[test]
+fn mail_of_account_created_in_gap_waits_visibly() {
+    let places = Places::new();
+    let (mut south, [mut north]) = places.start();
+    begin_gap(&mut north);
+    south.add_account("eve");
+    mail::deliver(&south, "eve", "for a new account");
+    take_over(&mut south, &mut north);
+    rejoin(&mut south, &north);
+
+    let await_unfinished = |count: u64| {
+        for node in [&north, &south] {
+            wait_for("the status", || (status(node)["unfinished_merges"] == count).then_some(()));
+            let line = format!("\nsterna_region_unfinished_merges {count}\n");
+            wait_for("the metric", || {
+                node.get(Service::Monitoring, "/metrics").filter(|it| it.1.contains(&line))
+            });
+        }
+    };
+    await_unfinished(1);
+    await_pass(&south);
+    assert!(cli(&north, "region status").contains("UNFINISHED"));
+    let (id, lines) = report(&north);
+    assert_eq!(
+        lines,
+        ["eve@: does not exist here: 1 messages wait. Create the account", "account eve@: created"]
+    );
+    let shown = run(&mut north.command(&["region", "confirm", &id])).failed().all();
+    assert!(shown.contains("mail that would be lost"), "{shown}");
+
+    north.add_account("eve");
+    await_merge(&south);
+    mail::wait_for_messages(&north, "eve", 1);
+    await_unfinished(0);
+}
