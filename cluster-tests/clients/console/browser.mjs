@@ -6,7 +6,7 @@ import { delimiter, join } from 'node:path';
 
 import { PATIENCE, password, require, url } from './server.mjs';
 
-/* global axe, document, innerWidth, requestAnimationFrame */
+/* global axe, document, innerWidth, MutationObserver, requestAnimationFrame */
 
 const { chromium } = require('playwright-core');
 
@@ -21,6 +21,16 @@ const FURTHER_VIEWS = [['phone', PHONE, 'light'], ['desktop', DESKTOP, 'dark']];
 /** The folder for screenshots, and the folder whose files replace those in the binary. */
 const { STERNA_SCREENSHOTS: screenshots, STERNA_CONSOLE_FOLDER: sources } = process.env;
 
+/** Enters the password whenever the console asks for a confirmation, unless `confirmsByHand` is set. It runs in the browser. */
+function answerConfirmations(secret) {
+  new MutationObserver(() => {
+    const input = document.querySelector('dialog[data-confirms] [name=password]');
+    if (!input || input.value || globalThis.confirmsByHand) return;
+    input.value = secret;
+    input.form.requestSubmit();
+  }).observe(document, { childList: true, subtree: true });
+}
+
 /** Runs `work` with a Playwright page. Fails if a script has thrown, or was stopped by the content security policy. */
 export async function withBrowser(work, options = {}) {
   const executablePath = process.env.PATH.split(delimiter).map((folder) => join(folder, 'chromium')).find(existsSync);
@@ -29,6 +39,7 @@ export async function withBrowser(work, options = {}) {
   const page = await browser.newPage({ viewport: DESKTOP, locale: 'en-US', timezoneId: 'UTC', reducedMotion: 'reduce', ...options });
   const errors = [];
   page.setDefaultTimeout(PATIENCE);
+  await page.context().addInitScript(answerConfirmations, password);
   page.on('pageerror', (error) => errors.push(error.stack));
   page.on('console', (entry) => entry.text().includes('Content Security Policy') && errors.push(entry.text()));
   if (sources) {

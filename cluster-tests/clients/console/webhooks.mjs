@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { json } from 'node:stream/consumers';
 
 import { MARKUP, inspect, logIn, visit, withBrowser } from './browser.mjs';
-import { api, send, waitFor } from './server.mjs';
+import { api, password, send, waitFor } from './server.mjs';
 import { listen, serviceUrl } from './service.mjs';
 
 const ANN = 'ann@example.test';
@@ -33,7 +33,19 @@ await withBrowser(async (page) => {
   await dialog.locator('[name=url][aria-invalid]').waitFor();
   await inspect(page, 'webhook-add');
   await dialog.locator('[name=url]').fill(`${serviceUrl}/events`);
+  await page.evaluate(() => Object.assign(globalThis, { confirmsByHand: true }));
+  const question = page.getByRole('dialog', { name: 'Confirm that it is you' });
   await press('Add', dialog);
+  await press('Cancel', question);
+  await dialog.getByText('enter your password again').waitFor();
+  await press('Add', dialog);
+  await question.getByLabel('Your password').fill('wrong');
+  await press('Continue', question);
+  await question.locator('[name=password][aria-invalid]').waitFor();
+  await inspect(page, 'confirmation');
+  assert.equal(await stored(), undefined);
+  await question.locator('[name=password]').fill(password);
+  await press('Continue', question);
   assert.match(await page.locator('.secret output').innerText(), /^whsec_/);
   await press('Done');
   await press('Send a test event');

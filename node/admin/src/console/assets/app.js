@@ -1,7 +1,8 @@
 // @ts-check
 // Starts the console, and shows the login or the page that the URL selects.
 
-import { call, messageOf, whenLoggedOut } from './client.js';
+import { call, messageOf, whenLoggedOut, whenUnconfirmed } from './client.js';
+import { confirmSession } from './confirmation.js';
 import { fill, h } from './dom.js';
 import { frame } from './frame.js';
 import { t } from './i18n.js';
@@ -107,6 +108,7 @@ async function start() {
   }
 }
 
+whenUnconfirmed(confirmSession);
 whenLoggedOut(() => current && showLogin());
 // Another tab has replaced the session, and with it the CSRF token.
 logins.addEventListener('message', async () => (await currentSession())?.address === current?.session.address || start());

@@ -30,6 +30,7 @@ function translated(kind, message) {
     invalid: t('Not valid'),
     unauthorized: t('The login has failed'),
     code_needed: t('The code is missing or wrong'),
+    confirmation_needed: t('Not allowed'),
     forbidden: t('Not allowed'),
     not_found: t('Not found'),
     exists: t('Already in use'),
@@ -47,6 +48,7 @@ function translated(kind, message) {
 
 let csrfToken = '';
 let onLogout = () => {};
+let askToConfirm = () => Promise.resolve(false);
 
 /**
  * The `ETag` of each reply that has one.
@@ -71,6 +73,14 @@ export function whenLoggedOut(listener) {
 }
 
 /**
+ * Calls `ask` when a request needs a confirmed session, and repeats the request if the user has confirmed it.
+ * @param {() => Promise<boolean>} ask
+ */
+export function whenUnconfirmed(ask) {
+  askToConfirm = ask;
+}
+
+/**
  * Returns the parameters as the query of a URL, with its `?`. Empty parameters are left out.
  * @param {object} parameters
  */
@@ -92,7 +102,7 @@ export function urlOf(route, { path = {}, query = {} }) {
  * @param {string} route
  * @param {{path?: Record<string, string | number>, query?: object, body?: unknown, unchanged?: object, signal?: AbortSignal}} request
  */
-async function send(route, { path, query, body, unchanged, signal }) {
+async function sendOnce(route, { path, query, body, unchanged, signal }) {
   const [method, template] = route.split(' ');
   const url = urlOf(route, { path, query });
   const headers = new Headers({ 'X-CSRF-Token': csrfToken });
@@ -106,6 +116,16 @@ async function send(route, { path, query, body, unchanged, signal }) {
   if (response.status === 401 && !template.startsWith('/session')) onLogout();
   throw new ApiError(response.status, reply.error ?? { kind: 'offline', message: '' });
 }
+
+/** @type {typeof sendOnce} */
+const send = async (route, request) => {
+  try {
+    return await sendOnce(route, request);
+  } catch (error) {
+    if (error instanceof ApiError && error.kind === 'confirmation_needed' && await askToConfirm()) return sendOnce(route, request);
+    throw error;
+  }
+};
 
 /**
  * @param {Error} error

@@ -1,8 +1,10 @@
 // @ts-check
-// How a user confirms a new credential: with the password and a code, or by a recent login at the identity provider.
+// How a user confirms a new credential, or a change that outlasts the session: with the password and a code, or by a
+// recent login at the identity provider.
 
 import { call, messageOf } from './client.js';
 import { fill, h } from './dom.js';
+import { dialog } from './forms.js';
 import { t } from './i18n.js';
 import { currentSession } from './session.js';
 import { beginConfirmation, logins } from './single_sign_on.js';
@@ -49,4 +51,36 @@ export async function confirmationFields(address, { code = true } = {}) {
     field(t('Your password'), h('input', { name: 'password', type: 'password', required: true, autocomplete: 'current-password' })),
     needsCode && field(t('Code'), codeInput, t('From the authenticator app')),
   ];
+}
+
+/**
+ * The open question, which concurrent requests share.
+ * @type {Promise<boolean> | undefined}
+ */
+let question;
+
+async function ask() {
+  const session = await currentSession();
+  if (!session) return false;
+  const content = [h('p', {}, t('The effect of this change outlasts your session.')), await confirmationFields(session.address)];
+  let isConfirmed = false;
+  const submit = async (/** @type {FormValues} */ { password, code }) => {
+    if (password) await call('POST /session/confirmation', { body: { password, code } });
+    else if (!(await currentSession())?.confirmed_until) throw new Error(t('To confirm that it is you, log in again first.'));
+    isConfirmed = true;
+  };
+  const element = dialog({ title: t('Confirm that it is you'), content, submit, label: t('Continue') });
+  element.dataset.confirms = '';
+  await new Promise((closed) => {
+    element.addEventListener('close', closed);
+  });
+  return isConfirmed;
+}
+
+/** Asks the user to confirm the session, and returns whether that was done. */
+export function confirmSession() {
+  question ??= ask().finally(() => {
+    question = undefined;
+  });
+  return question;
 }

@@ -48,10 +48,14 @@ export function tokens(address, session) {
       element.reload();
     },
   });
-  const scope = (/** @type {Schema<'ApiTokenView'>} */ token) => [
-    h('span', { class: 'break' }, token.domains?.join(', ') ?? t('All domains of the role')), ' ',
-    token.read_only && badge(t('May only read')), token.mail_access && badge(t('Access to mail'), 'warn'),
-  ];
+  const scope = (/** @type {Schema<'ApiTokenView'>} */ { limit, domains, read_only, mail_access }) => {
+    const names = limit && !limit.server ? limit.domains ?? [] : domains;
+    if (names?.length === 0) return badge(t('Has lost its rights'), 'bad');
+    return [
+      h('span', { class: 'break' }, names?.join(', ') ?? t('All domains of the role')), ' ',
+      read_only && badge(t('May only read')), (limit?.mail_access ?? mail_access) && badge(t('Access to mail'), 'warn'),
+    ];
+  };
   const element = list({
     title: t('API tokens'),
     items: () => all('GET /accounts/{address}/tokens', { path: { address } }),
