@@ -1,6 +1,7 @@
 //! Logins to the console at a real OpenID provider: the package `oidc-provider`, which the scripts run.
 
 use sterna_cluster_tests::cluster::TestCluster;
+use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::server::{Options, Service, TestServer};
 use sterna_cluster_tests::{binary, needs, require};
 
@@ -62,6 +63,22 @@ fn made_up_codes_block_only_their_source() {
     let server = TestServer::start_with(&["ann"], &options(&provider, ""));
     provider.describe(std::slice::from_ref(&server));
     script::run(&server, "single_sign_on_limits");
+}
+
+#[test]
+fn tokens_and_webhooks_keep_no_withdrawn_role() {
+    require!(needs::node_package("oidc-provider"), needs::faketime());
+    let provider = HttpsService::prepare();
+    let clock = FakeClock::default();
+    let environment = clock.environment();
+    let file =
+        environment.iter().find(|(name, _)| *name == "FAKETIME_TIMESTAMP_FILE").expect("the clock's file").1;
+    let options =
+        Options { environment, ..options(&provider, "[webhooks]\nprivate_networks = [\"127.0.0.1\"]") };
+    let server = TestServer::start_with(&["ann", "bob"], &options);
+    std::fs::write(server.configuration().with_file_name("clock"), file).expect("written");
+    provider.describe(std::slice::from_ref(&server));
+    script::run(&server, "single_sign_on_holders");
 }
 
 #[test]

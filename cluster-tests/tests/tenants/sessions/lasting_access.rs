@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::openldap::OpenLdap;
-use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
+use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::{needs, require};
 
 use super::steps::{QUICK_LOGINS, TEMPORARY_PASSWORD, add_account, add_second_factor, at, text, with_token};
@@ -93,6 +93,55 @@ fn new_credential_needs_password_and_code() {
     }
     let audit = ann.ok("GET", "/audit", &Value::Null).to_string();
     assert!(audit.contains("(hidden)") && !audit.contains(PASSWORD) && !audit.contains(&text(&codes[0])));
+}
+
+#[test]
+fn lasting_changes_need_confirmed_session() {
+    require!(needs::program("python3"));
+    let webhooks = "[webhooks]\nprivate_networks = [\"127.0.0.1\"]\n";
+    let (server, admin) = start(webhooks);
+    add_account(&admin, "cid");
+    admin.ok("PUT", &at("cid", "/role"), &json!({ "domains": [DOMAIN] }));
+    add_second_factor(&admin, "bob", &Value::Null);
+    let url = format!("https://127.0.0.1:{}/", server.port(Service::Http));
+    let webhook = format!("/webhooks/{}", text(&admin.ok("POST", "/webhooks", &json!({ "url": url }))["id"]));
+    let changes = [
+        ("PATCH", at("bob", ""), json!({ "password": "a lasting password" })),
+        ("PATCH", at("bob", ""), json!({ "temporary_password": TEMPORARY_PASSWORD })),
+        ("POST", at("bob", "/password-link"), Value::Null),
+        ("DELETE", at("bob", "/second-factor"), Value::Null),
+        ("DELETE", at("bob", "/identity"), Value::Null),
+        ("PUT", at("bob", "/role"), json!({ "server": true })),
+        ("POST", at("cid", "/rename"), json!({ "address": address("new") })),
+        ("POST", "/webhooks".into(), json!({ "url": url })),
+        ("PATCH", webhook.clone(), json!({ "url": url })),
+        ("PATCH", webhook.clone(), json!({ "paused": false })),
+    ];
+    let log_in = |server: &TestServer| {
+        let mut session = ApiCaller::log_in(server, &address("ann"));
+        session.password = None;
+        session
+    };
+    let confirm = |session: &ApiCaller, password: &str| {
+        session.call("POST", "/session/confirmation", &json!({ "password": password })).0
+    };
+    let ann = log_in(&server);
+    assert_forbidden(&ann, &changes);
+    // What takes access away needs no confirmation.
+    ann.ok("PATCH", &webhook, &json!({ "paused": true }));
+    ann.ok("DELETE", &at("bob", "/credentials"), &Value::Null);
+    ann.ok("POST", "/webhooks", &json!({ "url": url, "password": PASSWORD }));
+    assert_eq!(confirm(&ann, "wrong"), 403);
+    assert_forbidden(&ann, &changes);
+    assert_eq!(confirm(&ann, PASSWORD), 200);
+    assert_forbidden(&log_in(&server), &changes);
+    for (method, path, body) in &changes {
+        ann.ok(method, path, body);
+    }
+    assert_eq!(confirm(&ann, ""), 403, "a confirmed session must not prolong its confirmation");
+
+    let (server, _) = start("confirm_changes = false\n");
+    log_in(&server).ok("PUT", &at("bob", "/role"), &json!({ "server": true }));
 }
 
 #[test]

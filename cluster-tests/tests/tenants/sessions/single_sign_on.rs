@@ -1,11 +1,13 @@
 //! Which tokens of an identity provider open a mailbox.
 
 use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::identity_provider::IdentityProvider;
-use sterna_cluster_tests::server::{Options, TestServer, address};
+use sterna_cluster_tests::openldap::{BASE, OpenLdap, READER, READER_PASSWORD};
+use sterna_cluster_tests::server::{DOMAIN, Options, TestServer, address};
 use sterna_cluster_tests::{needs, require};
 
-use super::steps::QUICK_LOGINS;
+use super::steps::{QUICK_LOGINS, at, scim, scim_user, text};
 use crate::login::identity_provider::log_in;
 
 struct Setup {
@@ -120,4 +122,62 @@ fn account_is_bound_to_first_subject() {
     assert_eq!(shown, json!({ "issuer": setup.provider.issuer(), "subject": "1", "role": null }));
     identity("--reset");
     setup.assert_logins(&[(other, true), (json!({}), false)]);
+}
+
+#[test]
+fn hosted_domains_refuse_private_accounts() {
+    require!(needs::program("openssl"));
+    Setup::start("hosted_domains = [\"example.test\"]").assert_logins(&[
+        (json!({}), false),
+        (json!({ "hd": "other.test" }), false),
+        (json!({ "hd": "example.test" }), true),
+    ]);
+}
+
+#[test]
+fn newcomer_cannot_sign_on_before_sync() {
+    require!(needs::program("openssl"), needs::program("slapd"));
+    let entry = |number: u8| {
+        format!(
+            "dn: uid=u{number},ou=people,{BASE}\nobjectClass: inetOrgPerson\nuid: u{number}\ncn: Ann\nsn: x\n\
+             entryUUID: 00000000-0000-4000-8000-{number:012}\nmail: {}\n",
+            address("ann")
+        )
+    };
+    let mut ldap = OpenLdap::with_entries(&entry(1));
+    let password = ldap.authority().with_file_name("password");
+    std::fs::write(&password, READER_PASSWORD).expect("a writable folder");
+    let setup = Setup::start(&format!(
+        "[[login.ldap]]\ndomains = [\"{DOMAIN}\"]\nservers = [\"{}\"]\ntls = \"off\"\nsearch_base = \"{BASE}\"\n\
+         search_filter = \"(mail={{address}})\"\nsearch_login = \"{READER}\"\nsearch_password_file = {password:?}\n\
+         [login.ldap.sync]\ninterval_seconds = 0\nmax_changes_percent = 100\n",
+        ldap.url()
+    ));
+    setup.server.cli(&["sync", "run"]);
+    assert!(ApiCaller::token(&setup.server).get(&at("ann", ""))["source"].is_string());
+    ldap.replace_entries(&entry(2));
+    setup.assert_logins(&[(json!({ "sub": "2" }), false)]);
+    ldap.replace_entries(&entry(1));
+    setup.assert_logins(&[(json!({}), true)]);
+}
+
+#[test]
+fn newcomer_cannot_sign_on_before_scim() {
+    require!(needs::program("openssl"));
+    const LEAVER: &str = "6f1c1f0e-0000-4000-8000-00000000000a";
+    const NEWCOMER: &str = "6f1c1f0e-0000-4000-8000-00000000000b";
+    let setup = Setup::start("");
+    let user = |is_active| scim_user(&address("ann"), LEAVER, is_active);
+    let (_, made) = scim(&setup.server, "POST", &format!("{DOMAIN}/Users"), &user(true));
+    let path = format!("{DOMAIN}/Users/{}", text(&made["id"]));
+    setup.assert_logins(&[
+        (json!({ "sub": NEWCOMER }), false),
+        (json!({ "sub": "2", "oid": NEWCOMER }), false),
+    ]);
+    // An administrator enables the account of the leaver, for example to read its mail.
+    assert_eq!(scim(&setup.server, "PUT", &path, &user(false)).0, 200);
+    ApiCaller::token(&setup.server).ok("PATCH", &at("ann", ""), &json!({ "enabled": true }));
+    setup.assert_logins(&[(json!({ "sub": "2" }), false)]);
+    assert_eq!(scim(&setup.server, "PUT", &path, &user(true)).0, 200);
+    setup.assert_logins(&[(json!({ "oid": LEAVER }), true)]);
 }
