@@ -190,3 +190,33 @@ impl Queue {
         self.inner.db.run_once(OperationId::random(), remove).await
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::queue::tests::Fixture;
+
+    #[tokio::test]
+    async fn merge_ends_only_the_hold_of_overdue_mail() {
+        let fixture = Fixture::new().await;
+        let queue = fixture.queue(false).await;
+        for (is_recent, is_held_by_hand, expected) in
+            [(true, false, false), (false, false, true), (true, true, true)]
+        {
+            let id = fixture.put(&queue, 0, 0, Bytes::new()).await.id;
+            fixture
+                .db
+                .run(async |tx| queue.schedule(tx, id, AccountId(7), None).await)
+                .await
+                .expect("scheduled");
+            let former = FormerEntry::read(&fixture.db, id).await.expect("reads").expect("queued");
+            queue.hold_overdue(id).await.expect("commits");
+            assert!(queue.entry(id).await.expect("queued").entry.held);
+            if is_held_by_hand {
+                queue.hold(id).await.expect("held");
+            }
+            queue.follow_former(&former, is_recent, &|_| Ok(None)).await.expect("commits");
+            assert_eq!(queue.entry(id).await.expect("queued").entry.held, expected);
+        }
+    }
+}

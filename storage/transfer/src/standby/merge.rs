@@ -334,6 +334,7 @@ fn merge_id(record: &MessageMetadata) -> ImportId {
 #[cfg(test)]
 mod tests {
     use std::path::Path;
+    use std::time::Duration;
 
     use sterna_storage_kv::{KeyRange, MemoryEngine, RangeOptions, Transaction, record_data_loss};
     use sterna_storage_stores::bodies::BodyStoreConfig;
@@ -354,8 +355,11 @@ mod tests {
 
     impl Region {
         async fn over(database: Database, folder: &Path) -> Self {
+            Self::with(database, folder, BodyStoreConfig::default()).await
+        }
+
+        async fn with(database: Database, folder: &Path, config: BodyStoreConfig) -> Self {
             let objects = BodyStore::local_folder(folder).await.expect("a folder");
-            let config = BodyStoreConfig::default();
             let bodies = BodyStore::open(database.clone(), objects, Secret::new(KEY), config).await;
             let bodies = bodies.expect("opens");
             let mail = MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default());
@@ -373,6 +377,33 @@ mod tests {
             };
             let added = self.mail.append(account.id, mailbox, vec![message], Quota::default());
             added.await.expect("appends").uids[0]
+        }
+
+        async fn create_ann(&self) -> Account {
+            let directory = Directory::open(self.database.clone()).await.expect("opens");
+            let domain = NewDomain::named("a.example".parse().expect("a name"));
+            directory.create_domain(domain).await.expect("made");
+            let ann = NewAccount::at("ann@a.example".parse().expect("an address"));
+            let ann = directory.create_account(ann, |id, domain| self.mail.init_account(id, domain));
+            Account::clone(&ann.await.expect("made"))
+        }
+
+        async fn promote(&self) {
+            record_data_loss(&self.database).await.expect("commits");
+            self.mail.skip_lost_ids().await.expect("skips");
+        }
+
+        /// Merges an account of `former`, whose bodies are in `folder`. Returns the added and the failed messages.
+        async fn merge(&self, former: &Self, folder: &Path, account: &Account) -> [u64; 2] {
+            let Self { database, mail, bodies } = self;
+            let databases =
+                InstallationDatabases { mail: former.database.clone(), config: former.database.clone() };
+            let bucket = BodyStore::local_folder(folder).await.expect("a folder").into();
+            let former = FormerPrimary::open(databases, bucket, Secret::new(KEY).into(), mail).await;
+            let former = &former.expect("opens");
+            let merge = AccountMerge { former, database, mail, bodies, is_dry_run: false, progress: &|_| {} };
+            let merged = merge.run(account.id, account.id, account.domain).await.expect("merges");
+            [merged.iter().map(|one| one.new).sum(), merged.iter().map(|one| one.failed).sum()]
         }
 
         async fn mailbox(&self, account: &Account, name: &str) -> MailboxId {
@@ -407,14 +438,68 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn upload_during_separation_survives_only_if_kept() {
+        for (is_kept, expected) in [(true, [1, 0]), (false, [0, 1])] {
+            let folder = tempfile::tempdir().expect("a folder");
+            let south = Region::over(Database::new(MemoryEngine::new()), folder.path()).await;
+            let ann = south.create_ann().await;
+            let inbox = south.mailbox(&ann, "INBOX").await;
+            let body = south.bodies.write(ann.domain, &vec![b'x'; 300 << 10]).await.expect("uploads");
+            // Both regions use one bucket, and north knows only that the upload has begun.
+            let config = BodyStoreConfig { upload_timeout: Duration::ZERO, ..BodyStoreConfig::default() };
+            let north = Region::with(copy_of(&south.database).await, folder.path(), config).await;
+            let message = NewMessage {
+                body: body.into(),
+                local_header: "".into(),
+                summary: "".into(),
+                flags: Flags::default(),
+                internal_date: Timestamp::from_secs(1_800_000_000),
+            };
+            south.mail.append(ann.id, inbox, vec![message], Quota::default()).await.expect("appends");
+            north.promote().await;
+            if is_kept {
+                north.bodies.keep_lost_uploads().await.expect("commits");
+            }
+            // The copied clock may be behind the time of the upload.
+            let begun = south.database.now().await.expect("reads");
+            while north.database.now().await.expect("reads") < begun {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+            // The first run abandons the upload, and the second deletes its object.
+            for _ in 0..2 {
+                north.bodies.run_gc().await.expect("collects");
+            }
+            let north = Region::over(north.database, folder.path()).await;
+            assert_eq!(north.merge(&south, folder.path(), &ann).await, expected);
+        }
+    }
+
+    #[tokio::test]
+    async fn closed_account_counts_merged_mail_once_reopened() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let south = Region::over(Database::new(MemoryEngine::new()), folder.path()).await;
+        let ann = south.create_ann().await;
+        let north = Region::over(copy_of(&south.database).await, folder.path()).await;
+        south.add(&ann, south.mailbox(&ann, "INBOX").await, "late").await;
+        north.promote().await;
+        let directory = Directory::open(north.database.clone()).await.expect("opens");
+        directory.close_account(ann.id).await.expect("closed");
+        north.mail.settle_account(&directory, ann.id).await.expect("settled");
+        assert_eq!(north.merge(&south, folder.path(), &ann).await, [1, 0]);
+        assert_eq!(north.mail.domain_usage(ann.domain).await.expect("reads"), 0);
+        let closed = directory.restorable_account(&ann.address, None).await.expect("listed");
+        directory.reopen_account(&closed).await.expect("reopened");
+        north.mail.settle_account(&directory, ann.id).await.expect("settled");
+        assert_eq!(north.texts(&ann, "INBOX").await, ["late"]);
+        let octets = south.mail.domain_usage(ann.domain).await.expect("reads");
+        assert_eq!(north.mail.domain_usage(ann.domain).await.expect("reads"), octets);
+    }
+
+    #[tokio::test]
     async fn merge_adds_each_lost_message_once() {
         let folder = tempfile::tempdir().expect("a folder");
         let south = Region::over(Database::new(MemoryEngine::new()), &folder.path().join("south")).await;
-        let directory = Directory::open(south.database.clone()).await.expect("opens");
-        directory.create_domain(NewDomain::named("a.example".parse().expect("a name"))).await.expect("made");
-        let ann = NewAccount::at("ann@a.example".parse().expect("an address"));
-        let ann = directory.create_account(ann, |id, domain| south.mail.init_account(id, domain));
-        let ann = ann.await.expect("made");
+        let ann = south.create_ann().await;
         let inbox = south.mailbox(&ann, "INBOX").await;
         south.add(&ann, inbox, "deleted").await;
         let moved = south.add(&ann, inbox, "moved").await;
