@@ -117,10 +117,14 @@ fn other_change(
     is_strict: bool,
 ) -> Option<Need> {
     let Some(fields) = body.as_object() else { return Some(Need::Route) };
+    // Junk may then go into quarantine, and its score follows `junk_score`.
+    let holds_junk =
+        present.and_then(|present| present.get("quarantine_score")).is_some_and(Value::is_number);
     let needs_right = |name: &str, value: &Value| {
         let before = present.map(|present| present.get(name).unwrap_or(&Value::Null));
         let is_free = match name {
-            "rules" if is_strict && adds_guarded_rule(value, before) => false,
+            "rules" if is_strict && adds_guarded_rule(value, before, holds_junk) => false,
+            "junk_score" if is_strict && holds_junk => false,
             _ => free.contains(&name) || (!is_strict && STRICT_FIELDS.contains(&name)),
         };
         !is_free && (SECRETS.contains(&name) || !before.is_some_and(|before| is_same(before, value)))
@@ -142,13 +146,15 @@ fn is_same(present: &Value, given: &Value) -> bool {
 
 /// Returns whether a list has a new rule that tests the content, or that puts mail into quarantine. The outcome of the
 /// first tells what a message contains, and mail in quarantine expires without a report.
-fn adds_guarded_rule(given: &Value, present: Option<&Value>) -> bool {
+fn adds_guarded_rule(given: &Value, present: Option<&Value>, holds_junk: bool) -> bool {
     let parse = |rule: &Value| MailRule::deserialize(rule).ok();
     let present: Vec<MailRule> =
         present.and_then(Value::as_array).into_iter().flatten().filter_map(parse).collect();
     // The handler refuses a list with an invalid rule.
     given.as_array().into_iter().flatten().filter_map(parse).any(|rule| {
-        let is_guarded = rule.action == RuleAction::Quarantine || !matches!(rule.test, RuleTest::Sender(_));
+        let may_hold =
+            rule.action == RuleAction::Quarantine || (holds_junk && rule.action == RuleAction::Junk);
+        let is_guarded = may_hold || !matches!(rule.test, RuleTest::Sender(_));
         is_guarded && !present.contains(&rule)
     })
 }

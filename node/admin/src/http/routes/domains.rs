@@ -38,7 +38,8 @@ pub(super) fn domains() -> Section {
         .errors("409 if the name is in use."),
         get("/domains/{name}", Domain, Free, "Shows a domain", domain::show).shows_object(),
         patch("/domains/{name}", Domain, Except(DOMAIN_POLICY), "Changes a domain", domain::update)
-.details("A new rule needs `mail_access` if it tests `header` or `attachment`, or has the action `quarantine`.")
+.details("A new rule needs `mail_access` if it tests `header` or `attachment`, or has the action `quarantine`. \
+                 With a `quarantine_score`, so do `junk_score` and the action `junk`.")
 .errors(
             "400 for a domain alias, for `mta_sts` without the setting `public.https`, and if \
              `relay_to` is this server; 413 above 100 `rules`.",
