@@ -224,6 +224,11 @@ fn mail_of_account_created_in_gap_waits_visibly() {
     begin_gap(&mut north);
     south.add_account("eve");
     mail::deliver(&south, "eve", "for a new account");
+    // A newcomer gets an address that still is another account's in the north.
+    cli(&south, "account rename bob@ robert@");
+    cli(&south, "alias delete bob@");
+    south.add_account("bob");
+    mail::deliver(&south, "bob", "for the newcomer");
     take_over(&mut south, &mut north);
     rejoin(&mut south, &north);
 
@@ -240,15 +245,23 @@ fn mail_of_account_created_in_gap_waits_visibly() {
     await_pass(&south);
     assert!(cli(&north, "region status").contains("UNFINISHED"));
     let (id, lines) = report(&north);
-    assert_eq!(
-        lines,
-        ["eve@: does not exist here: 1 messages wait. Create the account", "account eve@: created"]
-    );
+    let expected = [
+        "bob@: does not exist here: 1 messages wait. Create the account",
+        "eve@: does not exist here: 1 messages wait. Create the account",
+        "account bob@: created",
+        "account eve@: created",
+        "account robert@: changed: address",
+    ];
+    assert_eq!(lines, expected);
+    assert_eq!(mail::count(&north, "bob"), 0);
     let shown = run(&mut north.command(&["region", "confirm", &id])).failed().all();
     assert!(shown.contains("mail that would be lost"), "{shown}");
 
-    north.add_account("eve");
+    cli(&north, "account rename bob@ robert@");
+    cli(&north, "alias delete bob@");
+    ["bob", "eve"].into_iter().for_each(|name| north.add_account(name));
     await_merge(&south);
+    mail::wait_for_messages(&north, "bob", 1);
     mail::wait_for_messages(&north, "eve", 1);
     await_unfinished(0);
 }

@@ -158,7 +158,13 @@ impl OwnPast {
             loses_mail,
             "this node's former state is not fully merged: see `sterna region merges`"
         );
-        let missing = merged.missing.into_iter().take(AWAITED_ACCOUNTS).map(|(address, _)| address).collect();
+        let mut missing = Vec::new();
+        for (address, _) in merged.missing.into_iter().take(AWAITED_ACCOUNTS) {
+            // The address may still belong to an older account.
+            if self.stores.directory.account_by_address(&address).await?.is_none() {
+                missing.push(address);
+            }
+        }
         Ok(Some(Waiting { data, former_node, report, missing }))
     }
 

@@ -52,8 +52,11 @@ impl AccountMerge<'_> {
                 (None, _) if open.is_none() || self.mail.had_account_at(self.former.loss, old).await? => None,
                 (None, None) => None,
                 (None, Some(address)) => match directory.account_by_address(address).await? {
-                    Some(account) => Some((account.id, account.domain)),
-                    None => {
+                    // An older account is someone else's: the former region has renamed or deleted it.
+                    Some(account) if !self.mail.had_account_at(self.former.loss, account.id).await? => {
+                        Some((account.id, account.domain))
+                    }
+                    _ => {
                         merged.missing.push((address.clone(), received));
                         continue;
                     }
