@@ -46,6 +46,7 @@ pub fn all_checks() -> Vec<Check> {
         directory::fuzzing::LINK_CHECKS,
         sterna_storage_stores::auxiliary::sync_status::CHECKS,
         sterna_storage_stores::account_index::fuzzing::CHECKS,
+        directory::fuzzing::LAST_ACCESS_CHECKS,
     ]
     .concat()
 }

@@ -57,13 +57,14 @@ pub const SCIM_CHECKS: &[Check] = &[record::<ScimResource>, record::<Endpoint>];
 pub const ALIAS_CHECKS: &[Check] = &[record::<PersonalAliasRecord>];
 
 /// Fuzz checks for the stored forms of password links, and of what deleted accounts have lost.
-pub const ACCOUNT_CHECKS: &[Check] =
-    &[record::<PasswordLinkRecord>, record::<FormerPlace>, record::<LastAccess>];
+pub const ACCOUNT_CHECKS: &[Check] = &[record::<PasswordLinkRecord>, record::<FormerPlace>];
 
 /// Fuzz check for the stored form of the tasks of DKIM keys.
 pub const DKIM_CHECKS: &[Check] = &[record::<DkimTask>];
 /// Fuzz checks for the stored forms of links to outside sources.
 pub const LINK_CHECKS: &[Check] = &[record::<Link>, record::<PendingRename>];
+/// Fuzz check for the stored form of what deleted accounts could do last.
+pub const LAST_ACCESS_CHECKS: &[Check] = &[record::<LastAccess>];
 
 fn name(octets: &Bytes) -> Result<()> {
     assert_round_trip(octets, |octets| Ok(keys::name(&keys::read_name(octets)?)))
