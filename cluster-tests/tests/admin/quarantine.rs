@@ -230,15 +230,15 @@ fn release_and_restore_keep_within_quota() {
     let boss = ApiCaller::log_in(&server, &address("boss"));
     let release = |id: &String| {
         let done = boss.ok("POST", &format!("/quarantine/{id}/release"), &json!({}));
-        ["copies", "over_quota"].map(|name| done[name].as_u64().unwrap_or(0))
+        ["copies", "over_quota"].map(|name| done["result"][name].as_u64().unwrap_or(0))
     };
     assert_eq!(held.each_ref().map(release), [[1, 0], [1, 0], [0, 1], [0, 1]]);
 
     boss.ok("POST", "/recalls", &json!({ "ids": [held[0]] }));
     large("ann", "news");
-    assert_eq!(boss.ok("POST", "/recalls/restore", &json!({ "ids": [held[0]] }))["over_quota"], 1);
+    assert_eq!(boss.ok("POST", "/recalls/restore", &json!({ "ids": [held[0]] }))["result"]["over_quota"], 1);
     server.cli(&["domain", "set", DOMAIN, "--no-quota"]);
-    assert_eq!(boss.ok("POST", "/recalls/restore", &json!({ "ids": [held[0]] }))["copies"], 1);
+    assert_eq!(boss.ok("POST", "/recalls/restore", &json!({ "ids": [held[0]] }))["result"]["copies"], 1);
     assert_eq!([&held[2], &held[3]].map(release), [[1, 0]; 2]);
 }
 

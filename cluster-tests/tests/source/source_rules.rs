@@ -156,6 +156,8 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/jmap/src/domain_states.rs", "the hour in the state of a large domain"),
     ("gateway/smtp/src/driver.rs", "the latest time of release that a client may name"),
     ("gateway/delivery/src/queue/release.rs", "the time of release, for display; can only delay a release"),
+    ("gateway/delivery/src/deliver/release.rs", "queue ids"),
+    ("gateway/delivery/src/scripts/mail_filter.rs", "return paths that expire"),
     ("gateway/delivery/src/queue/groups.rs", "queue ids; signatures that expire"),
     ("storage/stores/src/directory/second_factor.rs", "when a second factor was created, for display"),
     ("node/admin/src/http/second_factor.rs", "codes of authenticator apps"),

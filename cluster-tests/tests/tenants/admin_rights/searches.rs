@@ -85,6 +85,7 @@ fn subject_is_shown_only_where_message_has_arrived() {
         [false, false, false, true]
     );
 
+    token.ok("PATCH", "/domains/other.test", &json!({ "rules": [] }));
     token.ok("PUT", "/domains/other.test/scripts/drop", &json!({ "text": "discard; stop;" }));
     token.ok("PATCH", "/domains/other.test/active-scripts", &json!({ "before": "drop" }));
     mail::submit(&server, "ann", &[EVE], message);

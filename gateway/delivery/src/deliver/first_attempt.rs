@@ -12,7 +12,7 @@ use sterna_storage_types::Timestamp;
 
 use super::claim_end::EndBackoff;
 use super::envelope::Envelope;
-use super::local::{LocalDelivery, LocalMessage};
+use super::local::{DueCopies, LocalDelivery, LocalMessage};
 use super::parties::count_failures;
 use super::{metrics, submission_status};
 
@@ -40,9 +40,9 @@ pub(super) async fn attempt(
 ) {
     let QueuedMessage { claim, mut envelope, octets, memory } = message;
     let id = claim.entry.id;
-    let all = 0..envelope.recipients.len();
+    let all = DueCopies { positions: (0..envelope.recipients.len()).collect(), quotas: HashMap::new() };
     let loaded = LocalMessage::new(octets, Some(&claim.entry), memory);
-    let failures = local.deliver(id, &mut envelope, all, loaded, &HashMap::new()).await;
+    let failures = local.deliver(id, &mut envelope, all, loaded).await;
     let retry_at = queue.now().plus(LOCAL_RETRY_FIRST);
     count_failures(local.tally(), &envelope, &failures);
     for (recipient, failure) in failures {

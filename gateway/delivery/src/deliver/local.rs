@@ -101,6 +101,14 @@ struct LocalCopy {
     limits: Quota,
 }
 
+/// The recipients of a queued message that are tried now.
+pub struct DueCopies {
+    /// Their positions in the envelope.
+    pub positions: Vec<usize>,
+    /// The limits of the accounts whose quota was not checked when the message was accepted.
+    pub quotas: HashMap<AccountId, Quota>,
+}
+
 /// Stores messages in local mailboxes. Cheap to clone.
 #[derive(Clone)]
 pub struct LocalDelivery {
@@ -125,21 +133,19 @@ impl LocalDelivery {
         self.trace.tally()
     }
 
-    /// Delivers a queued message to the local recipients among those at `positions`. Marks successful
+    /// Delivers a queued message to the local recipients among those that are `due`. Marks successful
     /// recipients as delivered, and returns the failed recipients with their failures. The caller decides
-    /// when to retry. Awaits `message` only if there is a local recipient. `quotas` has the limits of the accounts
-    /// whose quota was not checked when the message was accepted.
+    /// when to retry. Awaits `message` only if there is a local recipient.
     pub async fn deliver(
         &self,
         id: QueueId,
         envelope: &mut Envelope,
-        positions: impl IntoIterator<Item = usize>,
+        due: DueCopies,
         message: impl Future<Output = Result<LocalMessage>>,
-        quotas: &HashMap<AccountId, Quota>,
     ) -> Vec<(usize, RecipientFailure)> {
-        let mut copies = local_copies(id, envelope, positions);
+        let mut copies = local_copies(id, envelope, due.positions);
         for copy in &mut copies {
-            copy.limits = quotas.get(&copy.account).copied().unwrap_or_default();
+            copy.limits = due.quotas.get(&copy.account).copied().unwrap_or_default();
         }
         if copies.is_empty() {
             return Vec::new();

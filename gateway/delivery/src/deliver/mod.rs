@@ -51,6 +51,6 @@ pub use automatic::AutomaticMail;
 pub use claim_end::EndBackoff;
 pub use envelope::Envelope;
 pub use failure::{RecipientFailure, reply_excerpt};
-pub use local::{LocalDelivery, LocalMessage};
+pub use local::{DueCopies, LocalDelivery, LocalMessage};
 pub(crate) use queue_id::reservation as queue_id_reservation;
 pub use queue_id::reserve as reserve_queue_id;

@@ -26,7 +26,7 @@ use super::remote::DueRecipients;
 use super::slots::Slot;
 use super::worker::{QUEUE_BACKOFF, Worker};
 use crate::deliver::envelope::{Envelope, LastFailure, Recipient, RecipientState};
-use crate::deliver::{EndBackoff, LocalMessage, RecipientFailure, reserve_queue_id};
+use crate::deliver::{DueCopies, EndBackoff, LocalMessage, RecipientFailure, reserve_queue_id};
 use crate::deliver::{forwarding, further_domains, marking, metrics, parties, submission_status};
 use crate::outbound::content::QUEUE_MEMORY_TIMEOUT;
 use crate::trace::{Trace, steps};
@@ -203,7 +203,8 @@ impl Worker {
             ready?;
             self.load(&claim.entry).await
         };
-        let failures = local.deliver(id, envelope, positions.iter().copied(), message, &quotas).await;
+        let due = DueCopies { positions: positions.to_vec(), quotas };
+        let failures = local.deliver(id, envelope, due, message).await;
         self.record_failures(id, envelope, servers, failures);
     }
 

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::wait_for;
-use sterna_cluster_tests::server::{DOMAIN, Service, TestServer, address};
+use sterna_cluster_tests::server::{DOMAIN, PASSWORD, Service, TestServer, address};
 
 use super::free_routes::{self, FreeRoute};
 use crate::support::incoming::{checking_server, send, trace_with};
@@ -105,6 +105,7 @@ impl Fixture {
         let ids = vec![plain.clone(), held.clone(), filed, queued.clone()];
         let variables = vec![
             ("$DOMAIN", DOMAIN.to_owned()),
+            ("$PASSWORD", PASSWORD.to_owned()),
             ("$PLAIN", plain),
             ("$HELD", held),
             ("$QUEUED", queued),
