@@ -144,6 +144,9 @@ fn before_the_cut(south: &TestServer, ids: &mut Ids) {
     south.cli(&["recall", ids.of("restored")]);
     ids.deliver(south, "bob", "casino released");
     ids.deliver(south, "bob", "casino deleted");
+    ids.deliver(south, "gus", "casino disputed");
+    ids.deliver(south, "dora", "undeleted in vain");
+    delete_last(south, "dora");
     ids.deliver(south, "emil", "undeleted");
     delete_last(south, "emil");
     ids.schedule(south, LATER, "later cancelled");
@@ -160,7 +163,9 @@ fn after_the_cut(south: &TestServer, ids: &mut Ids) -> DataCopy {
     south.cli(&["recall", ids.of("older phishing")]);
     south.cli(&["recall", "--restore", ids.of("restored")]);
     south.cli(&["quarantine", "release", ids.of("casino released")]);
+    south.cli(&["quarantine", "release", ids.of("casino disputed")]);
     south.cli(&["quarantine", "delete", ids.of("casino deleted"), "--domain", DOMAIN]);
+    south.cli(&["account", "undelete", &address("dora"), "--since", "1h"]);
     south.cli(&["account", "undelete", &address("emil"), "--since", "1h"]);
     ids.deliver(south, "bob", "long casino");
     ids.deliver(south, "ann", "recalled");
@@ -252,12 +257,20 @@ fn merge_keeps_marks_and_returns_nothing() {
     north.cli(&["account", "purge", &address("fay"), "--yes"]);
     wait_for("the purge", || north.log().contains("removing the mail of a deleted account").then_some(()));
     north.add_account("fay");
+    north.cli(&["quarantine", "delete", ids.of("casino disputed"), "--domain", DOMAIN]);
 
     let mut wrong = Differences::default();
     wrong.check("overdue mail", queue(&north, &ids)["sent"].clone(), json!("held"));
     let report = merge(&north, &south);
     let named = [address("fay"), ids.of("restored").to_owned(), "does not exist".into()];
     wrong.check("report", json!(named.map(|text| report.contains(&text))), json!([true, true, false]));
+    let is_disputed =
+        |name| report.lines().any(|line| line.contains(&address(name)) && line.contains("older mail"));
+    wrong.check(
+        "disputed",
+        json!(["gus", "dora", "bob", "emma"].map(is_disputed)),
+        json!([true, true, false, false]),
+    );
     check_merged(&north, &ids, &mut wrong);
     wrong.check("sent mail", subjects(&sink.messages()), json!(["sent"]));
 

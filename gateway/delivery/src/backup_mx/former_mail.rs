@@ -44,6 +44,8 @@ pub async fn merge_mail(
         mail.merge_arrivals(former.mail()).await?;
         mail.merge_recalls(former.mail(), former.now()).await?;
         Box::pin(mail.repeat_recalls(former.mail(), &moved, is_archive_copy)).await?;
+        // A released copy that is still withheld after this counts as disputed.
+        Box::pin(mail.follow_quarantine(former.mail())).await?;
     }
     let MergedAccounts { mailboxes, missing, mut unmerged } = Box::pin(merge.run_all(directory)).await?;
     if !is_dry_run {

@@ -8,7 +8,7 @@ use futures::TryStreamExt as _;
 use sterna_storage_kv::{Database, data_loss, idempotency};
 use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, Bucket, StagedBody};
 use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig, WithheldMessage};
+use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig, Separation, WithheldMessage};
 use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, OperationId, QueueId, Result, Timestamp};
 
 use crate::migrate::InstallationDatabases;
@@ -89,6 +89,12 @@ impl FormerPrimary {
     /// Returns a time of the store clock that precedes all changes that this installation lacks, if one is known.
     pub fn earliest_change(&self) -> Option<Timestamp> {
         self.promoted.map(|promoted| promoted.minus(SEPARATION_TOLERANCE))
+    }
+
+    /// Returns when and how it was separated from this installation.
+    pub(super) fn separation(&self) -> Separation {
+        let begin = self.earliest_change().unwrap_or(Timestamp::from_millis(0));
+        Separation { loss: self.loss, gap: begin..=self.stopped }
     }
 
     /// Returns whether the node had stopped before the regions were separated.

@@ -54,6 +54,9 @@ pub struct MergedMailbox {
     pub known: u64,
     /// Messages that cannot be read, or were refused.
     pub failed: u64,
+    /// Those of the known messages that the former region shows, and that stay hidden or purged here. A dry run does
+    /// not count them.
+    pub disputed: u64,
 }
 
 /// A mailbox of the former primary region, while it is merged.
@@ -98,7 +101,8 @@ impl AccountMerge<'_> {
         let mut mailboxes = Vec::new();
         for old in former.retained_mailboxes(old).await? {
             let first = self.mail.first_lost_uid(self.former.loss, old.key()).await?;
-            let merged = MergedMailbox { name: old.mailbox.name.clone(), new: 0, known: 0, failed: 0 };
+            let merged =
+                MergedMailbox { name: old.mailbox.name.clone(), new: 0, known: 0, failed: 0, disputed: 0 };
             mailboxes.push(MailboxMerge { old, first, account, domain, target: None, merged });
         }
         // Hidden copies come last. If one took the twin of a shown copy, the user would see the message twice.
@@ -147,10 +151,13 @@ impl AccountMerge<'_> {
         twins: &mut Twins<'_>,
     ) -> Result<Vec<RetainedCopy>> {
         let account = mailbox.account;
-        let FormerPrimary { mail: former, loss, .. } = self.former;
+        let former = &self.former.mail;
+        let separation = self.former.separation();
         let ids: Vec<_> = batch.iter().map(|copy| merge_id(&copy.record)).collect();
-        let lookups: Vec<_> =
-            batch.iter().map(|copy| self.mail.origin_of(former, *loss, &copy.record, account)).collect();
+        let lookups: Vec<_> = batch
+            .iter()
+            .map(|copy| self.mail.origin_of(former, &separation, &copy.record, account))
+            .collect();
         let origins: Vec<CopyOrigin> =
             stream::iter(lookups).buffered(MERGE_CONCURRENCY).try_collect().await?;
         let imported = self.mail.imported(account, &ids).await?;
@@ -163,23 +170,26 @@ impl AccountMerge<'_> {
                 continue;
             }
             match origins[at] {
-                CopyOrigin::Restored(from, uid) if copy.hidden.is_none() && !self.is_dry_run => {
-                    let to = self.target(mailbox).await?;
-                    match self.mail.restore(from, &[uid], to, Quota::default()).await {
-                        // The account is closed.
-                        Ok(_) | Err(Error::NotFound(_)) => {}
-                        Err(error) => return Err(error),
-                    }
-                }
-                CopyOrigin::Restored(..) | CopyOrigin::Known => {}
                 CopyOrigin::New => match twins.take(&copy.record).await? {
                     true => matched.push(ids[at]),
                     false => unknown.push(copy),
                 },
+                _ if copy.hidden.is_some() || self.is_dry_run => {}
+                CopyOrigin::Restored(from, uid) => {
+                    let to = self.target(mailbox).await?;
+                    match self.mail.restore(from, &[uid], to, Quota::default()).await {
+                        Ok(_) => matched.push(ids[at]),
+                        // The account is closed.
+                        Err(Error::NotFound(_)) => mailbox.merged.disputed += 1,
+                        Err(error) => return Err(error),
+                    }
+                }
+                CopyOrigin::Known => matched.push(ids[at]),
+                CopyOrigin::Disputed => mailbox.merged.disputed += 1,
             }
         }
         if !matched.is_empty() && !self.is_dry_run {
-            // The twins may be purged before the merge is repeated.
+            // The copies here may be purged before the merge is repeated.
             self.mail.mark_merged(account, &matched).await?;
         }
         Ok(unknown)
@@ -390,11 +400,22 @@ mod tests {
 
         async fn promote(&self) {
             record_data_loss(&self.database).await.expect("commits");
+            self.mail.record_state_at_loss().await.expect("commits");
             self.mail.skip_lost_ids().await.expect("skips");
         }
 
         /// Merges an account of `former`, whose bodies are in `folder`. Returns the added and the failed messages.
         async fn merge(&self, former: &Self, folder: &Path, account: &Account) -> [u64; 2] {
+            let merged = self.merged_mailboxes(former, folder, account).await;
+            [merged.iter().map(|one| one.new).sum(), merged.iter().map(|one| one.failed).sum()]
+        }
+
+        async fn merged_mailboxes(
+            &self,
+            former: &Self,
+            folder: &Path,
+            account: &Account,
+        ) -> Vec<MergedMailbox> {
             let Self { database, mail, bodies } = self;
             let databases =
                 InstallationDatabases { mail: former.database.clone(), config: former.database.clone() };
@@ -402,12 +423,18 @@ mod tests {
             let former = FormerPrimary::open(databases, bucket, Secret::new(KEY).into(), mail).await;
             let former = &former.expect("opens");
             let merge = AccountMerge { former, database, mail, bodies, is_dry_run: false, progress: &|_| {} };
-            let merged = merge.run(account.id, account.id, account.domain).await.expect("merges");
-            [merged.iter().map(|one| one.new).sum(), merged.iter().map(|one| one.failed).sum()]
+            merge.run(account.id, account.id, account.domain).await.expect("merges")
         }
 
         async fn mailbox(&self, account: &Account, name: &str) -> MailboxId {
             self.mail.mailbox(account.id, &name.parse().expect("a name")).await.expect("exists").id
+        }
+
+        async fn delete(&self, account: &Account, mailbox: MailboxId, uid: Uid) {
+            let uids = UidSet::from_iter([uid]);
+            let flag = FlagChange::Add(Flags::system(&[SystemFlag::Deleted]));
+            self.mail.store_flags(account.id, mailbox, &uids, &flag, None).await.expect("stores");
+            self.mail.expunge(account.id, mailbox, Some(&uids)).await.expect("expunges");
         }
 
         /// Returns the texts of the messages in a mailbox.
@@ -493,6 +520,38 @@ mod tests {
         assert_eq!(north.texts(&ann, "INBOX").await, ["late"]);
         let octets = south.mail.domain_usage(ann.domain).await.expect("reads");
         assert_eq!(north.mail.domain_usage(ann.domain).await.expect("reads"), octets);
+    }
+
+    #[tokio::test]
+    async fn message_that_was_purged_here_is_added_or_disputed() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let south = Region::over(Database::new(MemoryEngine::new()), folder.path()).await;
+        let ann = south.create_ann().await;
+        let inbox = south.mailbox(&ann, "INBOX").await;
+        let undeleted = south.add(&ann, inbox, "undeleted").await;
+        let moved = south.add(&ann, inbox, "moved").await;
+        south.delete(&ann, inbox, undeleted).await;
+        let hour = Duration::from_secs(60 * 60);
+        south.database.advance_clock(hour).await.expect("commits");
+
+        let north = Region::over(copy_of(&south.database).await, folder.path()).await;
+        let from = MailboxKey { account: ann.id, mailbox: inbox };
+        south.mail.restore(from, &[undeleted], inbox, Quota::default()).await.expect("restores");
+        let archive = south.mailbox(&ann, "Archive").await;
+        south.mail.move_messages(ann.id, inbox, archive, &UidSet::from_iter([moved])).await.expect("moves");
+        north.promote().await;
+        north.delete(&ann, inbox, moved).await;
+        let later = north.database.now().await.expect("reads").plus(hour * 24 * 20);
+        north.mail.run_due_tasks(later).await.expect("purges");
+        assert!(north.mail.deleted_mail(ann.id).await.expect("lists").is_empty());
+
+        for added in [1, 0] {
+            let merged = north.merged_mailboxes(&south, folder.path(), &ann).await;
+            let counts: Vec<_> = merged.iter().map(|one| (one.new, one.disputed)).collect();
+            assert_eq!(counts, [(0, 1), (added, 0)], "Archive and INBOX");
+        }
+        assert_eq!(north.texts(&ann, "INBOX").await, ["undeleted"]);
+        assert!(north.texts(&ann, "Archive").await.is_empty());
     }
 
     #[tokio::test]

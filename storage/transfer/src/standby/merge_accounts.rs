@@ -20,7 +20,7 @@ pub struct MergedAccounts {
     /// Accounts that only the former primary region has created, each with the number of its messages. These are
     /// not merged.
     pub missing: Vec<(Address, u64)>,
-    /// Deleted accounts whose messages are not merged.
+    /// Deleted accounts whose messages are not merged, and accounts with disputed messages.
     pub unmerged: Vec<Unmerged>,
 }
 
@@ -64,8 +64,13 @@ impl AccountMerge<'_> {
             };
             match (target, address) {
                 (Some((account, domain)), Some(address)) => {
-                    let mailboxes = Box::pin(self.run(old, account, domain)).await?.into_iter();
-                    merged.mailboxes.extend(mailboxes.map(|mailbox| (address.clone(), mailbox)));
+                    let mailboxes = Box::pin(self.run(old, account, domain)).await?;
+                    if mailboxes.iter().any(|mailbox| mailbox.disputed > 0) {
+                        let change = "has older mail that was released, restored or moved in the former region, \
+                                      and stays withheld or deleted here";
+                        merged.unmerged.push(Unmerged::change(&address, change));
+                    }
+                    merged.mailboxes.extend(mailboxes.into_iter().map(|mailbox| (address.clone(), mailbox)));
                 }
                 (_, address) => {
                     let name =

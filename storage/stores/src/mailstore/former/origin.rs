@@ -1,6 +1,8 @@
 //! Tells the new mail of a former primary region from older mail that has got a new UID there.
 
-use sterna_storage_types::{AccountId, BodyId, MailboxId, MailboxKey, Result, Uid};
+use std::ops::RangeInclusive;
+
+use sterna_storage_types::{AccountId, BodyId, MailboxId, MailboxKey, Result, Timestamp, Uid};
 
 use crate::bodies::{BodyStore, Owner};
 use crate::mailstore::records::message::ExpungedMessage;
@@ -12,12 +14,23 @@ const MERGED_BODY_OWNERS: usize = 100;
 /// Where a copy comes from that the former primary region has stored after the separation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum CopyOrigin {
-    /// The account has never had its body here.
+    /// The account has never had its body here, or it was released or restored there and has expired here.
     New,
     /// It was moved, copied or released, or both regions have delivered it from the queue.
     Known,
     /// Its user has restored this deleted message, which is still deleted here.
     Restored(MailboxKey, Uid),
+    /// It was released, restored or moved there, and is withheld here or may have been removed on purpose.
+    Disputed,
+}
+
+/// How the former primary region was separated from this installation.
+#[derive(Debug, Clone)]
+pub struct Separation {
+    /// The number of the data loss.
+    pub loss: u64,
+    /// The times of that region's store clock at which it may have made changes alone.
+    pub gap: RangeInclusive<Timestamp>,
 }
 
 /// A copy that refers to a body.
@@ -28,40 +41,53 @@ struct OwnedCopy {
 }
 
 impl OwnedCopy {
-    /// Returns whether this is a deleted message that `later` shows as restored. A restore keeps the time of the
-    /// deletion, while a move has its own.
-    fn is_restored_in(&self, later: &Self) -> bool {
+    /// Returns whether this is a deleted or withheld message that `later` shows as restored or released. That keeps
+    /// the time of the record, while a move has its own.
+    fn is_revived_in(&self, later: &Self) -> bool {
         let (Some(own), Some(other)) = (&self.expunged, &later.expunged) else { return false };
         let is_same = (self.mailbox, self.uid, own.at) == (later.mailbox, later.uid, other.at);
-        is_same && !own.moved && other.moved && other.withheld.is_none()
+        is_same && (!own.moved || own.withheld.is_some()) && other.moved && other.withheld.is_none()
+    }
+
+    fn is_deleted(&self) -> bool {
+        self.expunged.as_ref().is_some_and(|expunged| !expunged.moved)
     }
 }
 
 impl MailStore {
-    /// Returns the origin of `record`, a copy in `former` that belongs into `account`. `loss` is the number of the
-    /// data loss that has separated the regions.
+    /// Returns the origin of `record`, a copy in `former` that belongs into `account`.
     pub async fn origin_of(
         &self,
         former: &Self,
-        loss: u64,
+        separation: &Separation,
         record: &MessageMetadata,
         account: AccountId,
     ) -> Result<CopyOrigin> {
         let here = self.copies_of(account, record.body).await?;
         let there = former.copies_of(record.account, record.body).await?;
-        if let Some(copy) = here.iter().find(|own| there.iter().any(|other| own.is_restored_in(other))) {
+        let revived: Vec<_> =
+            here.iter().filter(|own| there.iter().any(|other| own.is_revived_in(other))).collect();
+        if let Some(copy) = revived.iter().find(|copy| copy.is_deleted()) {
             return Ok(CopyOrigin::Restored(copy.mailbox, copy.uid));
+        }
+        if !revived.is_empty() && here.iter().all(|copy| copy.expunged.is_some()) {
+            return Ok(CopyOrigin::Disputed);
         }
         if !here.is_empty() {
             return Ok(CopyOrigin::Known);
         }
         // This installation may have purged the message after the separation.
+        let mut hidden_since = Vec::new();
         for copy in there {
-            if copy.uid < self.first_lost_uid(loss, copy.mailbox).await? {
-                return Ok(CopyOrigin::Known);
+            if copy.uid < self.first_lost_uid(separation.loss, copy.mailbox).await? {
+                let Some(expunged) = copy.expunged else { return Ok(CopyOrigin::Known) };
+                hidden_since.push(expunged.at);
             }
         }
-        Ok(CopyOrigin::New)
+        // If a mailbox has shown the message at the separation, its user has deleted it here.
+        let is_disputed = hidden_since.iter().any(|at| separation.gap.contains(at))
+            || (!hidden_since.is_empty() && !self.recalled_among(&[record.body]).await?.is_empty());
+        Ok(if is_disputed { CopyOrigin::Disputed } else { CopyOrigin::New })
     }
 
     /// Returns the account's copies of a body, expunged ones too. Uploads are not copies.

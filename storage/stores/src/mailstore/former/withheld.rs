@@ -126,12 +126,13 @@ impl MailStore {
     /// Releases the copies that `former` has released from quarantine, unless they are recalled. Removes the
     /// messages from the list that `former` has released to all, or deleted.
     pub async fn follow_quarantine(&self, former: &Self) -> Result<()> {
-        let now = self.inner.db.now().await?;
-        for ListedMessage { domain, id, .. } in self.all_withheld(Quarantined, now).await? {
+        // The copies of an expired message are still there until its record is deleted.
+        let listed = self.all_withheld(Quarantined, Timestamp::from_millis(0)).await?;
+        for ListedMessage { domain, id, .. } in listed {
             let (withheld, released) = former.accounts_by_quarantine(id, domain).await?;
             let is_unlisted = !former.is_listed(domain, Quarantined, id).await?;
             let mut is_done = is_unlisted && !withheld.is_empty();
-            if !released.is_empty() && self.withheld_message(domain, Recalled, id).await?.is_none() {
+            if !released.is_empty() && !self.is_listed(domain, Recalled, id).await? {
                 let has_account = |account: AccountId, _: DomainId| released.contains(&account);
                 let filter = CopyFilter { has_account: &has_account, is_archived: |_| false };
                 let mut counts = CopyCounts::default();
