@@ -157,6 +157,23 @@ fn recall_follows_copy_to_another_domain() {
 }
 
 #[test]
+fn recall_and_its_end_reach_deleted_accounts() {
+    let (server, token) = start(&["ann", "bob", "cid"]);
+    let [ann, bob, cid] = ["ann", "bob", "cid"].map(address);
+    let id = send(&server, PHISHER, &[&ann, &bob, &cid], MESSAGE);
+    mail::wait_for_empty_queue(&server);
+    for account in [&bob, &cid] {
+        server.cli(&["account", "delete", account, "--yes"]);
+    }
+    server.cli(&["recall", &id]);
+    server.cli(&["account", "undelete", &bob]);
+    assert_eq!(count(&token, &bob), 0);
+    server.cli(&["recall", "--restore", &id]);
+    server.cli(&["account", "undelete", &cid]);
+    assert_eq!([&ann, &bob, &cid].map(|account| count(&token, account)), [1, 1, 1]);
+}
+
+#[test]
 fn recall_keeps_archive_and_held_mail() {
     let (server, token) = start(&["ann", "archive"]);
     let ann = address("ann");

@@ -5,6 +5,7 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_types::{DomainId, Error, MailboxKey, QueueId, Result, Uid, UidSet};
 
 use crate::bodies::Owner;
+use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::records::message::{ExpungedMessage, WithheldMark, decode_summary};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::withheld::arrival::DeliveredBody;
@@ -95,7 +96,7 @@ impl MailStore {
         let mailbox = batch.mailbox;
         MailboxEdit::read_ahead(tx, mailbox);
         let uids: UidSet = unarchived(tx, mailbox, &batch.uids, is_archived).await?.into_iter().collect();
-        let domain = self.domain(tx, mailbox.account).await?;
+        let account = read_account(tx, mailbox.account).await?;
         let mut edit = MailboxEdit::begin(tx, mailbox).await?;
         let cursor = MessageCursor::new(mailbox, &uids, edit.counters.uid_next - 1);
         let (messages, _) = cursor.read(tx, batch.uids.len(), true).await?;
@@ -106,7 +107,7 @@ impl MailStore {
             edit.expunge(tx, &self.inner.bodies, uid, kept);
             schedule_purge(tx, mailbox, at);
         }
-        Ok((count, edit.finish(tx, domain).into_iter().collect()))
+        Ok((count, edit.finish_in(tx, &account).into_iter().collect()))
     }
 
     /// Marks the copies that their users have deleted.

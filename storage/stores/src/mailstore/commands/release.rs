@@ -7,6 +7,7 @@ use sterna_storage_types::{Error, MailboxKey, Result, Timestamp, Uid};
 use super::copy_move::SharedCopy;
 use crate::bodies::Owner;
 use crate::mailstore::quota::QuotaHeadroom;
+use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::records::message::{ExpungedMessage, WithheldMark, decode_summary, encode_summary};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::views::load::read_keywords;
@@ -95,7 +96,12 @@ impl MailStore {
         MailboxEdit::read_ahead(tx, to);
         tx.read_ahead(|| batch.uids.iter().map(|uid| keys::summary(from, uid.get())));
         let found = batch.expunged(tx).await?;
-        let domain = self.domain(tx, to.account).await?;
+        let account = read_account(tx, to.account).await?;
+        // A recall reaches a closed account, and so does its end. A release from quarantine is a delivery.
+        if account.is_closed && kind == WithheldKind::Quarantined {
+            return Err(Error::NotFound("account".into()));
+        }
+        let domain = account.domain;
         let mut edit = MailboxEdit::begin(tx, to).await?;
         let mut room = QuotaHeadroom::read(tx, to.account, domain, limits).await?;
         let keywords = read_keywords(tx, from).await?;
@@ -135,6 +141,6 @@ impl MailStore {
                 ExpungedMessage { moved, withheld: None, ..expunged }.encode(),
             );
         }
-        Ok((released, edit.finish(tx, domain).into_iter().collect()))
+        Ok((released, edit.finish_in(tx, &account).into_iter().collect()))
     }
 }

@@ -6,7 +6,6 @@ use sterna_storage_types::{
     AccountId, BodyId, DomainId, Error, ImportId, MailboxKey, QueueId, Result, Timestamp,
 };
 
-use crate::mailstore::quota::add_domain_usage;
 use crate::mailstore::records::import::ImportRecord;
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
@@ -63,17 +62,11 @@ impl MailStore {
     ) -> Result<(Vec<Result<ImportOutcome>>, CommitDeltas)> {
         let account = read_account(tx, mailbox.account).await?;
         let mut edit = MailboxEdit::begin(tx, mailbox).await?;
-        let before = edit.counters.size_octets;
         let mut outcomes = Vec::with_capacity(copies.len());
         for copy in copies {
             outcomes.push(self.add_merged_copy(tx, &mut edit, account.domain, copy).await?);
         }
-        if account.is_closed {
-            // Undoes what `finish` adds: the domain's usage includes the account only once it is reopened.
-            let added = (edit.counters.size_octets - before).cast_signed();
-            add_domain_usage(tx, mailbox.account, account.domain, -added);
-        }
-        Ok((outcomes, edit.finish(tx, account.domain).into_iter().collect()))
+        Ok((outcomes, edit.finish_in(tx, &account).into_iter().collect()))
     }
 
     async fn add_merged_copy(

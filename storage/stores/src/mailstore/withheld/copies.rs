@@ -11,6 +11,7 @@ use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, Result, Uid};
 use super::arrival::DeliveredBody;
 use super::listing::WithheldKind;
 use crate::bodies::{BodyStore, Owner};
+use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::records::message::ExpungedMessage;
 use crate::mailstore::{MailStore, keys};
 
@@ -82,8 +83,8 @@ impl CopyBatch {
 }
 
 impl MailStore {
-    /// Calls `change` for the owners of one kind, in the accounts that `filter` selects. `change` returns the
-    /// number of changed copies. A failure in one mailbox is counted, and does not hold up the others.
+    /// Calls `change` for the owners of one kind, in the open or closed accounts that `filter` selects. `change`
+    /// returns the number of changed copies. A failure in one mailbox is counted, and does not hold up the others.
     pub(in crate::mailstore) async fn change_copies<'a>(
         &'a self,
         body: DeliveredBody,
@@ -105,7 +106,7 @@ impl MailStore {
                 let change = change(batch);
                 changes.push(async move {
                     let changed = async {
-                        let domain = self.domain(&mut self.inner.db.begin(), mailbox.account).await?;
+                        let domain = read_account(&mut self.inner.db.begin(), mailbox.account).await?.domain;
                         if (filter.has_account)(mailbox.account, domain) { change.await } else { Ok(0) }
                     };
                     counted(mailbox, copies, changed.await)
@@ -197,7 +198,7 @@ fn counted(mailbox: MailboxKey, copies: u64, outcome: Result<u64>) -> Result<Cop
     match outcome {
         Ok(copies) => Ok(CopyCounts { copies, ..CopyCounts::default() }),
         Err(Error::OverQuota(_)) => Ok(CopyCounts { copies: 0, failed: copies, over_quota: copies }),
-        // The account is deleted.
+        // The account is purged, or takes no delivery.
         Err(Error::NotFound(_)) => Ok(CopyCounts::default()),
         Err(error @ (Error::Closed | Error::Unavailable(_) | Error::DiskFull(_))) => Err(error),
         Err(error) => {

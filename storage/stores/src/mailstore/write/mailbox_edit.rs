@@ -11,11 +11,11 @@ use sterna_storage_types::{DomainId, Error, Flags, MailboxKey, ModSeq, Result, U
 use super::expunged::retain_expunged;
 use crate::bodies::BodyStore;
 use crate::mailstore::email_records::schedule::{EMAIL_INDEX_DUE_CHANGES, schedule};
-use crate::mailstore::quota::add_usage;
+use crate::mailstore::quota::{add_domain_usage, add_usage};
 use crate::mailstore::records::change_log::{self, RangeChange};
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::keywords::{KeywordTable, StoredFlags};
-use crate::mailstore::records::mailbox::{CountersRecord, UidReservation};
+use crate::mailstore::records::mailbox::{CountersRecord, MailAccountRecord, UidReservation};
 use crate::mailstore::records::message::{ExpungedMessage, StoredMessage};
 use crate::mailstore::search_index::schedule::schedule_after_commit;
 use crate::mailstore::snapshots::commit_delta::CommitDelta;
@@ -232,6 +232,20 @@ impl MailboxEdit {
     /// message changed.
     pub(in crate::mailstore) fn own_flags_changed(&mut self) {
         self.has_own_changes = true;
+    }
+
+    /// Like [`Self::finish`], for an account that may be closed.
+    pub(in crate::mailstore) fn finish_in(
+        self,
+        tx: &mut Transaction,
+        account: &MailAccountRecord,
+    ) -> Option<CommitDelta> {
+        if account.is_closed {
+            // Undoes what `finish` adds: the domain's usage includes the account only once it is reopened.
+            let removed = self.before.size_octets.cast_signed() - self.counters.size_octets.cast_signed();
+            add_domain_usage(tx, self.mailbox.account, account.domain, removed);
+        }
+        self.finish(tx, account.domain)
     }
 
     /// Writes counters, usage and change log. Writes nothing if there was no change.
