@@ -90,6 +90,22 @@ fn rules_refuse_other_customer_unless_switched_off() {
 }
 
 #[test]
+fn changed_header_does_not_pass_rules() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann"], "");
+    let server = &customers.server;
+    server.cli(&["domain", "set", DOMAIN, "--rule", "quarantine header Subject: casino"]);
+    for (count, subject, expected) in [(1, "casino", "Subject: lunch"), (2, "dinner", "Subject: dinner")] {
+        let edit =
+            format!("require \"editheader\"; deleteheader \"Subject\"; addheader \"Subject\" \"{subject}\";");
+        put_script(server, EVE, &format!("{edit} redirect \"{}\";", address("ann")));
+        customers.submit_fields(EVE, &[EVE], &format!("From: {EVE}\r\nSubject: lunch"));
+        let copies = mail::wait_for_messages(server, "ann", count);
+        assert!(copies[count - 1].contains(expected), "{copies:?}");
+    }
+}
+
+#[test]
 fn other_customer_cannot_pose_as_colleague() {
     require!(needs::program("smtp-sink"));
     let customers = Customers::start(&["ann"], "");

@@ -2,11 +2,12 @@
 //! domain.
 
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use sterna_gateway_checks::{Action, DomainChecks, DomainVerdict, PassedMessage, Verdict};
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_stores::directory::Directory;
+use sterna_storage_stores::directory::{Directory, Domain};
 use sterna_storage_types::{DomainId, Result};
 
 use super::envelope::{DeliveryTarget, Envelope};
@@ -30,28 +31,59 @@ pub(crate) async fn check<Memory>(
     for id in checked {
         further.remove(id);
     }
-    let mut domains = Vec::new();
-    for id in further {
-        if let Some(domain) = directory.domain_by_id(id).await?.filter(|one| DomainChecks::concern(one)) {
-            domains.push((domain, envelope.verdict_for(id).cloned().unwrap_or_else(Verdict::of_submitted)));
-        }
-    }
+    let domains = concerned(directory, envelope, further).await?;
     if domains.is_empty() {
         return Ok(());
     }
     let ids: Vec<DomainId> = domains.iter().map(|(domain, _)| domain.id).collect();
     let (octets, _memory) = message.await?;
-    let message = PassedMessage {
+    let found = Box::pin(checks.judge(directory, passed(envelope, octets), domains)).await?;
+    record(&mut envelope.domain_verdicts, found);
+    envelope.checked_domains.get_or_insert_default().extend(ids);
+    Ok(())
+}
+
+/// Returns whether one of these domains finds something against the message that a script has changed. Awaits `changed`
+/// only if a domain needs it.
+pub(crate) async fn object_to(
+    checks: Option<&DomainChecks>,
+    directory: &Directory,
+    envelope: &Envelope,
+    ids: BTreeSet<DomainId>,
+    changed: impl Future<Output = Bytes>,
+) -> Result<bool> {
+    let Some(checks) = checks else { return Ok(false) };
+    let domains = concerned(directory, envelope, ids).await?;
+    if domains.is_empty() {
+        return Ok(false);
+    }
+    let message = passed(envelope, changed.await);
+    Ok(!Box::pin(checks.judge(directory, message, domains)).await?.is_empty())
+}
+
+/// Returns those of the domains that have asked for a check, each with its verdict so far.
+async fn concerned(
+    directory: &Directory,
+    envelope: &Envelope,
+    ids: BTreeSet<DomainId>,
+) -> Result<Vec<(Arc<Domain>, Verdict)>> {
+    let mut domains = Vec::new();
+    for id in ids {
+        if let Some(domain) = directory.domain_by_id(id).await?.filter(|one| DomainChecks::concern(one)) {
+            domains.push((domain, envelope.verdict_for(id).cloned().unwrap_or_else(Verdict::of_submitted)));
+        }
+    }
+    Ok(domains)
+}
+
+fn passed(envelope: &Envelope, octets: Bytes) -> PassedMessage {
+    PassedMessage {
         octets,
         sender: envelope.sender.as_ref().and_then(SmtpAddress::address),
         is_sender_confirmed: envelope.sending_account().is_some()
             || envelope.verdict.as_ref().is_some_and(|verdict| verdict.is_sender_confirmed),
         author_domain: None,
-    };
-    let found = Box::pin(checks.judge(directory, message, domains)).await?;
-    record(&mut envelope.domain_verdicts, found);
-    envelope.checked_domains.get_or_insert_default().extend(ids);
-    Ok(())
+    }
 }
 
 /// Replaces the verdicts of the domains in `found`. The message is accepted, so a refusal makes it junk.

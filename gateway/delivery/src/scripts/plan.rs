@@ -1,14 +1,16 @@
 //! Turns the actions of scripts into copies to file in mailboxes and recipients to forward to.
 
+use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 
+use bytes::Bytes;
 use sterna_gateway_message::{header, received};
-use sterna_gateway_net::budget::{Payer, compute, on_behalf_of};
+use sterna_gateway_net::budget::{Payer, compute, copying, on_behalf_of};
 use sterna_gateway_sieve::{Action, Destination, HeaderEdit, Outcome, SIEVE_HEADER_EDITS, apply_edits};
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_stores::directory::{Account, AddressGroup, Directory, Resolution};
 use sterna_storage_stores::mailstore::{MailStore, Mailbox, MailboxName, Quota, SpecialUse};
-use sterna_storage_types::{Address, Error, MailboxId, Result};
+use sterna_storage_types::{Address, DomainId, Error, MailboxId, Result};
 
 use super::edited_header;
 use super::rejection::Rejection;
@@ -20,7 +22,7 @@ use crate::deliver::metrics;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::routes::Route;
 use crate::deliver::sending_limits::LIMIT_REACHED;
-use crate::deliver::{Deliverer, PreparedMessage, expand, forwarding};
+use crate::deliver::{Deliverer, PreparedMessage, expand, forwarding, further_domains};
 use crate::trace::steps::StepBuilder;
 
 /// Maximum size of the header changes for one redirect, in octets. They stay in the queue entry.
@@ -207,8 +209,13 @@ impl Plan<'_> {
     }
 
     /// Returns the header changes for a redirect, and whether they break a signature. Returns `None` if there
-    /// are none, if they are too large, or if they name an author as which the account may not send.
-    async fn redirect_edits(&self, edits: &[HeaderEdit]) -> Result<Option<(RedirectEdits, bool)>> {
+    /// are none, if they are too large, if they name an author as which the account may not send, or if the domain of
+    /// one of the `targets` objects to the changed message.
+    async fn redirect_edits(
+        &self,
+        edits: &[HeaderEdit],
+        targets: &[Arc<Account>],
+    ) -> Result<Option<(RedirectEdits, bool)>> {
         if edits.is_empty() {
             return Ok(None);
         }
@@ -234,12 +241,33 @@ impl Plan<'_> {
             for author in &authors {
                 is_allowed &= self.directory.may_send_as(self.account.id, author).await?;
             }
-            if is_allowed {
+            if is_allowed && !Box::pin(self.is_objected_to(edits, domain, targets)).await? {
                 return Ok(Some((stored, breaks_signature)));
             }
         }
         tracing::warn!(%id, account = %self.account.address, "header changes not allowed, original header redirected");
         Ok(None)
+    }
+
+    /// Returns whether the checks of another domain find something against the changed message. That domain's verdict
+    /// is for the original, and also holds for its other copies, so the changes must not decide it.
+    async fn is_objected_to(
+        &self,
+        edits: &[HeaderEdit],
+        header_domain: DomainId,
+        targets: &[Arc<Account>],
+    ) -> Result<bool> {
+        let PreparedMessage { envelope, octets, .. } = self.message;
+        let others: BTreeSet<DomainId> =
+            targets.iter().map(|target| target.domain).filter(|id| *id != self.account.domain).collect();
+        if others.is_empty() {
+            return Ok(false);
+        }
+        let change =
+            || Bytes::from(apply_edits(envelope.added_header_in(header_domain).as_bytes(), octets, edits));
+        let checks = self.deliverer.domain_checks();
+        let check = further_domains::object_to(checks, self.directory, envelope, others, compute(change));
+        on_behalf_of(Payer::Account(self.account.id), copying(octets.len(), check)).await
     }
 
     /// Adds the recipients of a redirect. If the target is an address of the account itself, or the account
@@ -292,7 +320,8 @@ impl Plan<'_> {
             self.keep_instead(shown, "the mailbox is full", edits.len(), decision);
             return Ok(Ok(()));
         }
-        let (changes, breaks_signature) = Box::pin(self.redirect_edits(edits)).await?.unzip();
+        let (changes, breaks_signature) =
+            Box::pin(self.redirect_edits(edits, &wanted.accounts)).await?.unzip();
         let new =
             Redirect { recipients: expand::expand(&[wanted], self.recipient.next_attempt), edits: changes };
         let octets = new.octets() + decision.redirects.iter().map(Redirect::octets).sum::<usize>();
