@@ -120,8 +120,12 @@ mod tests {
         async fn over(database: Database) -> Self {
             let folder = tempfile::tempdir().expect("a folder");
             let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
-            let bodies =
-                BodyStore::open(database.clone(), objects, Secret::new([7; 32]), BodyStoreConfig::default());
+            let bodies = BodyStore::open(
+                database.clone(),
+                objects,
+                Secret::new([7_u8; 32]),
+                BodyStoreConfig::default(),
+            );
             let mail =
                 MailStore::new(database.clone(), bodies.await.expect("opens"), MailStoreConfig::default());
             let directory = Directory::open(database.clone()).await.expect("opens");
