@@ -63,7 +63,7 @@ impl Plan {
         steps.shuffle(&mut dice);
         Self {
             seed: dice.random(),
-            has_own_bodies: dice.random_ratio(2, 3),
+            has_own_bodies: seed % 3 != 2,
             steps,
             holds_mail: dice.random_ratio(1, 2),
             rotates_again: dice.random_ratio(1, 4),
@@ -159,7 +159,7 @@ fn merge_after_gap(plan: &Plan) -> usize {
 }
 
 #[test]
-fn random_gaps_lose_no_mail_and_return_no_access() {
+fn random_gaps_lose_no_mail_or_revocation() {
     let seeds = Seeds { variable: "STERNA_MERGE", first: 5500, test: "random_gaps" };
     seeds.run(Plan::draw, merge_after_gap);
 }
