@@ -76,6 +76,8 @@ export const chineseActions = {
   'Imports accounts': '导入账户',
   'Imports aliases': '导入别名',
   'Imports mail from an IMAP server': '从 IMAP 服务器导入邮件',
+  'Confirms the report of a merge': '确认合并报告',
+  'Confirms the session': '确认会话',
   'Sees subjects in the message trace': '在邮件跟踪中查看主题',
   'Imports mail from files': '从文件导入邮件',
   'Imports messages': '导入邮件',

@@ -1,5 +1,7 @@
 //! Puts withheld copies into their mailboxes: restores a recalled message, or releases one from quarantine.
 
+use std::sync::atomic::{AtomicU64, Ordering};
+
 use futures::FutureExt as _;
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{Error, MailboxKey, Result, Timestamp, Uid};
@@ -49,29 +51,42 @@ impl MailStore {
         if kind == WithheldKind::Recalled {
             self.mark_recalled(body.body, false).await?;
         }
-        let release = |batch| self.release_batch(batch, kind, releaser).boxed();
-        self.change_copies(body, Owner::EXPUNGED, filter, &release).await
+        let refused = AtomicU64::new(0);
+        let counter = &refused;
+        let release = |batch| self.release_batch(batch, kind, releaser, counter).boxed();
+        let counts = self.change_copies(body, Owner::EXPUNGED, filter, &release).await?;
+        let over_quota = refused.load(Ordering::Relaxed);
+        Ok(CopyCounts { failed: counts.failed + over_quota, over_quota, ..counts })
     }
 
+    /// Returns the number of released copies, and adds to `over_quota` those that do not fit.
     async fn release_batch(
         &self,
         batch: CopyBatch,
         kind: WithheldKind,
         releaser: &dyn Releaser,
+        over_quota: &AtomicU64,
     ) -> Result<u64> {
         let found = batch.expunged(&mut self.inner.db.begin()).await?;
-        if !found.iter().any(|(_, expunged)| expunged.withheld.map(WithheldKind::of) == Some(kind)) {
+        let withheld =
+            found.iter().filter(|(_, one)| one.withheld.map(WithheldKind::of) == Some(kind)).count();
+        if withheld == 0 {
             return Ok(0);
         }
         let account = batch.mailbox.account;
         let release = Release { batch: &batch, kind, limits: releaser.limits(account).await?, releaser };
-        let Released { added, taken_over } = match self.release_to(release, batch.mailbox).await {
+        let released = match self.release_to(release, batch.mailbox).await {
             Err(Error::NotFound(_)) => {
                 let mailbox = self.mailbox_id(account, &MailboxName::inbox()).await?;
-                self.release_to(release, MailboxKey { account, mailbox }).await?
+                self.release_to(release, MailboxKey { account, mailbox }).await
             }
-            released => released?,
+            released => released,
         };
+        if matches!(released, Err(Error::OverQuota(_))) {
+            over_quota.fetch_add(withheld as u64, Ordering::Relaxed);
+            return Ok(0);
+        }
+        let Released { added, taken_over } = released?;
         let count = added + taken_over.len() as u64;
         for uid in taken_over {
             releaser.taken_over(batch.mailbox, uid).await;

@@ -197,7 +197,6 @@ impl MailStore {
 fn counted(mailbox: MailboxKey, copies: u64, outcome: Result<u64>) -> Result<CopyCounts> {
     match outcome {
         Ok(copies) => Ok(CopyCounts { copies, ..CopyCounts::default() }),
-        Err(Error::OverQuota(_)) => Ok(CopyCounts { copies: 0, failed: copies, over_quota: copies }),
         // The account is purged, or takes no delivery.
         Err(Error::NotFound(_)) => Ok(CopyCounts::default()),
         Err(error @ (Error::Closed | Error::Unavailable(_) | Error::DiskFull(_))) => Err(error),
