@@ -3,7 +3,7 @@
 use serde_json::json;
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::wait_for;
-use sterna_cluster_tests::server::{TestServer, address};
+use sterna_cluster_tests::server::{DOMAIN, TestServer, address};
 
 use crate::support::mail;
 
@@ -40,4 +40,21 @@ fn full_mailbox_gets_no_mail_indirectly() {
         token.ok("POST", "/queue/actions/retry?all=true", &json!(null));
         (mail::count(&server, "bob") == 2).then_some(())
     });
+}
+
+#[test]
+fn groups_for_archive_and_abuse_deliver_over_quota() {
+    let server = TestServer::start(&["ann", "bob"]);
+    let token = ApiCaller::token(&server);
+    let [ann, bob] = ["ann", "bob"].map(address);
+    for group in ["abuse", "archive"].map(address) {
+        token.ok("POST", "/groups", &json!({ "address": group, "owners": [ann] }));
+        token.ok("PATCH", &format!("/groups/{group}/members"), &json!({ "add": [bob] }));
+    }
+    token.ok("PATCH", &format!("/accounts/{bob}"), &json!({ "quota_octets": 10 }));
+    mail::deliver(&server, "abuse", "complaint");
+    mail::wait_for_messages(&server, "bob", 1);
+    token.ok("PATCH", &format!("/domains/{DOMAIN}"), &json!({ "journal": address("archive") }));
+    mail::deliver(&server, "ann", "archived");
+    mail::wait_for_messages(&server, "bob", 2);
 }

@@ -3,11 +3,13 @@
 
 use std::collections::HashMap;
 
+use sterna_storage_stores::directory::is_role;
 use sterna_storage_stores::mailstore::Quota;
 use sterna_storage_types::{AccountId, Result};
 
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope};
+use crate::deliver::journal::is_archive_copy;
 use crate::deliver::paths::DeliveryPath;
 
 impl Worker {
@@ -24,7 +26,7 @@ impl Worker {
         let directory = &self.inner.parts.directory;
         for (route, positions) in routes.split(positions.iter().copied()) {
             let is_unchecked = match route.path {
-                DeliveryPath::Members | DeliveryPath::GroupOwners => true,
+                DeliveryPath::Members | DeliveryPath::GroupOwners => !is_exempt(envelope),
                 // RCPT did not count the other messages that were waiting.
                 DeliveryPath::Submission | DeliveryPath::JmapSubmission | DeliveryPath::Forward => {
                     envelope.future_release.is_some()
@@ -44,4 +46,12 @@ impl Worker {
         }
         Ok(quotas)
     }
+}
+
+/// Returns whether a group distributes mail that is accepted over quota: a copy for an archive, or mail to
+/// `postmaster` or `abuse`.
+fn is_exempt(envelope: &Envelope) -> bool {
+    let first_group = envelope.groups.as_ref().and_then(|groups| groups.passed.first());
+    is_archive_copy(envelope.added_header.as_bytes())
+        || first_group.is_some_and(|group| is_role(group.local_part()))
 }
