@@ -210,7 +210,7 @@ async fn warn_of_quota(stores: &Stores, account: &Arc<Account>, notices: Option<
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use sterna_storage_stores::directory::{AdminRole, NewAccount, NewDomain};
+    use sterna_storage_stores::directory::{AdminRole, Alias, NewAccount, NewDomain};
     use sterna_storage_stores::mailstore::{NewMessage, Quota};
     use sterna_storage_types::{DomainName, Flags};
 
@@ -354,6 +354,20 @@ mod tests {
             Ok(())
         };
         directory.update_domain(&other, journal).await.expect("changed");
+        // The archive of a third domain is behind too many aliases.
+        let third: DomainName = "c.example".parse().expect("a name");
+        directory.create_domain(NewDomain::named(third.clone())).await.expect("made");
+        let link = |number: u32| format!("link{number}@c.example").parse().expect("an address");
+        for number in 0..20 {
+            let alias = Alias { address: link(number), targets: vec![link(number + 1)] };
+            directory.create_alias(&alias).await.expect("made");
+        }
+        let deep = |domain: &mut Domain| {
+            domain.journal = Some(link(0));
+            Ok(())
+        };
+        directory.update_domain(&third, deep).await.expect("changed");
+        assert!(directory.resolve(&link(0)).await.is_err());
         let spare_none = RetentionSection { spare_archives: false, spare_administrators: false };
         for (retention, days, expected) in
             [(usual(), 2, [0, 0, 2, 2, 2]), (usual(), 31, [0, 0, 1, 1, 1]), (spare_none, 2, [0; 5])]

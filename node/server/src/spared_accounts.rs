@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use sterna_node_config::RetentionSection;
 use sterna_storage_stores::directory::{Account, Directory, Resolution};
-use sterna_storage_types::{AccountId, Address, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, Result};
 
 /// Number of domains or members that are read at once.
 const ARCHIVE_SEARCH_BATCH: usize = 100;
@@ -13,14 +13,19 @@ const ARCHIVE_SEARCH_BATCH: usize = 100;
 /// The accounts that one run of the upkeep spares.
 pub(super) struct SparedAccounts {
     archives: HashSet<AccountId>,
+    /// Domains with the address of an archive that cannot be resolved. Any of their accounts may be that archive.
+    unresolved: HashSet<DomainId>,
     spares_administrators: bool,
 }
 
 impl SparedAccounts {
     /// Reads the journals of all domains, because an archive may be in any domain.
     pub(super) async fn read(directory: &Directory, settings: RetentionSection) -> Result<Self> {
-        let mut spared =
-            Self { archives: HashSet::new(), spares_administrators: settings.spare_administrators };
+        let mut spared = Self {
+            archives: HashSet::new(),
+            unresolved: HashSet::new(),
+            spares_administrators: settings.spare_administrators,
+        };
         if settings.spare_archives {
             spared.add_archives(directory, journals(directory).await?).await?;
         }
@@ -31,8 +36,16 @@ impl SparedAccounts {
     async fn add_archives(&mut self, directory: &Directory, mut addresses: Vec<Address>) -> Result<()> {
         let mut known_groups = HashSet::new();
         while let Some(address) = addresses.pop() {
-            let Resolution::Deliver { accounts, groups, .. } = directory.resolve(&address).await? else {
-                continue;
+            let (accounts, groups) = match directory.resolve(&address).await {
+                Ok(Resolution::Deliver { accounts, groups, .. }) => (accounts, groups),
+                Ok(_) => continue,
+                // One customer's aliases may be nested too deeply, and must not stop the upkeep of the others.
+                Err(error) => {
+                    tracing::warn!(%address, %error, "cannot resolve an archive, age limits spare its domain");
+                    let domain = directory.receiving_domain(address.domain()).await?;
+                    self.unresolved.extend(domain.map(|domain| domain.id));
+                    continue;
+                }
             };
             self.archives.extend(accounts.iter().map(|account| account.id));
             for group in groups {
@@ -56,7 +69,7 @@ impl SparedAccounts {
 
     /// Returns whether the age limits of the account's domain leave it out.
     pub(super) async fn includes(&self, directory: &Directory, account: &Account) -> Result<bool> {
-        if self.archives.contains(&account.id) {
+        if self.archives.contains(&account.id) || self.unresolved.contains(&account.domain) {
             return Ok(true);
         }
         if !self.spares_administrators {
