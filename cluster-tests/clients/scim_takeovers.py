@@ -1,6 +1,7 @@
 """What users, guests and a helpdesk can make a provider ask for, and requests that a provider does not repeat."""
 
 from scim_service import (
+    PASSWORD,
     Object,
     Provider,
     account,
@@ -129,13 +130,19 @@ def approvals() -> None:
 def helpdesk_rights() -> None:
     provider = Provider.of_new_customer("desk.example")
     helpdesk = Provider(provider.domain, new_token("it@desk.example"))
-    api("POST", "/accounts", {"address": "ann@desk.example"})
+    api("POST", "/accounts", {"address": "ann@desk.example", "password": PASSWORD})
     password = app_password("ann@desk.example")
     assert "mail_access" in helpdesk.call(403, "POST", "/Users", {"userName": "ann", "active": False})["detail"]
     ann = helpdesk.add_user("ann", externalId=FIRST_ID)
     add_group(provider, "board@desk.example", ann)
+    api("PUT", "/accounts/ann@desk.example/role", {"domains": [provider.domain], "mail_access": False})
+    own = Provider(provider.domain, new_token("ann@desk.example"))
+    own.call(200, "GET", ann)
+    assert log_in("ann@desk.example", PASSWORD)
     helpdesk.set_active(200, ann, False)
     assert not log_in("ann@desk.example", password)
+    assert not log_in("ann@desk.example", PASSWORD)
+    own.call(401, "GET", ann)
     assert "mail_access" in helpdesk.call(403, "DELETE", ann)["detail"]
     helpdesk.set_active(200, ann, True)
     assert log_in("ann@desk.example", password)
