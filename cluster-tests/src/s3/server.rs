@@ -141,7 +141,10 @@ async fn answer(
     request: Request<Incoming>,
 ) -> Result<HttpResponse, Broken> {
     let query = request.uri().query().unwrap_or("");
-    let fault = plan.meet(RequestKind::of(request.method().as_str(), query));
+    let kind = RequestKind::of(request.method().as_str(), query);
+    // Nodes read this object at intervals. These reads must not be counted, nor use up planned faults.
+    let is_poll = kind == RequestKind::Get && request.uri().path().ends_with("/probe");
+    let fault = if is_poll && !plan.is_away() { None } else { plan.meet(kind) };
     let request = request.map(Body::from);
     match fault {
         Some(Fault::SlowDown) => return refused(503, "SlowDown", request).await,
