@@ -11,8 +11,9 @@ use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::cluster::{node, refused};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::run;
-use sterna_cluster_tests::s3::{ACCESS_KEY, S3Server, SECRET_KEY};
+use sterna_cluster_tests::s3::{ACCESS_KEY, Fault, S3Server, SECRET_KEY};
 use sterna_cluster_tests::server::{Options, TestServer, address};
+use sterna_storage_stores::bodies::RequestKind;
 
 use crate::regions::backup_mx::found;
 use crate::support::incoming::json;
@@ -76,6 +77,36 @@ fn restore_refuses_places_of_idle_original() {
     restore(&copies[0]).succeeded();
     copies[0].run();
     wait_for_subjects(&copies[0], &["before"]);
+}
+
+#[test]
+fn target_that_refuses_writes_is_restored() {
+    let s3 = S3Server::start(&["backups"]);
+    let options = Options {
+        settings: format!(
+            "[backup]\nstore = \"s3\"\nbucket = \"backups\"\nendpoint = {:?}\nplain_http = true\n\
+             interval_seconds = 0\n",
+            s3.endpoint()
+        ),
+        environment: vec![("AWS_ACCESS_KEY_ID", ACCESS_KEY), ("AWS_SECRET_ACCESS_KEY", SECRET_KEY)],
+        ..Options::default()
+    };
+    let mut original = TestServer::start_with(&["ann"], &options);
+    deliver_long(&original, "before");
+    original.cli(&["backup", "run"]);
+    original.kill();
+    let key = key_file(&original);
+    for refusal in [Fault::Refused(403, "AccessDenied"), Fault::Refused(400, "InvalidRequest")] {
+        s3.plan().clear();
+        for _ in 0..1000 {
+            s3.plan().next(RequestKind::Put, refusal);
+        }
+        let mut restored = TestServer::prepare(&options);
+        let mut command = restored.command(&["backup", "restore", "--all", "--cluster-key", &key]);
+        run(command.envs(options.environment.iter().copied())).succeeded();
+        restored.run();
+        wait_for_subjects(&restored, &["before"]);
+    }
 }
 
 #[test]

@@ -19,6 +19,9 @@ use super::body_storage::BodyStorage;
 use super::installation::Installation;
 use super::run::into_anyhow;
 
+/// How many times the backup target is asked for a running server, if its requests fail.
+const PROBE_ATTEMPTS: u32 = 3;
+
 /// What to restore.
 #[derive(Debug, Clone, Copy)]
 pub struct RestoreOptions {
@@ -35,6 +38,8 @@ pub struct RestoredInstallation {
     pub objects: u64,
     /// Whether the bodies are in `standby.bodies`, as they were when the backup was made.
     pub uses_standby_bodies: bool,
+    /// Why the backup target could not be asked for a running server, if that has failed.
+    pub probe_failure: Option<String>,
 }
 
 /// A restore whose backup is open, and whose place for the bodies is chosen.
@@ -104,14 +109,20 @@ pub async fn restore_all(
         owner = owner.map(|original| BucketOwnerId(copy_owner(original.0, "trial copy")));
     }
     let (bodies, uses_standby_bodies) = choose_bodies(config, owner).await?;
-    if !config.is_trial && !options.ignores_running {
-        refuse_live_writer(&bodies, target.storage()).await?;
-    }
+    let probe_failure = match config.is_trial || options.ignores_running {
+        true => None,
+        false => refuse_live_writer(&bodies, target.storage()).await?,
+    };
     let installation = Installation::target(config, &key).await?;
     let restore = Restore { target: &target, backup: &backup, bodies, owner, is_trial: config.is_trial };
     let restored = restore.fill(&installation.databases(), progress).await;
     installation.close().await;
-    Ok(RestoredInstallation { summary: backup.summary, objects: restored?, uses_standby_bodies })
+    Ok(RestoredInstallation {
+        summary: backup.summary,
+        objects: restored?,
+        uses_standby_bodies,
+        probe_failure,
+    })
 }
 
 /// Returns the place for the bodies, and whether it is `standby.bodies`. That is so if `[bodies]` has another
@@ -139,16 +150,35 @@ async fn choose_bodies(config: &Config, owner: Option<BucketOwnerId>) -> anyhow:
 }
 
 /// Fails if a running server writes to the bodies or to the backup target. Two installations would delete each
-/// other's bodies and backups there.
-async fn refuse_live_writer(bodies: &Bucket, target: &Bucket) -> anyhow::Result<()> {
-    tokio::try_join!(refuse_if_written(bodies), refuse_if_written(target)).map(drop)
+/// other's bodies and backups there. Returns the error if the target cannot be asked.
+async fn refuse_live_writer(bodies: &Bucket, target: &Bucket) -> anyhow::Result<Option<String>> {
+    let ((), probe_failure) = tokio::try_join!(ask_bodies(bodies), ask_target(target))?;
+    Ok(probe_failure)
 }
 
-async fn refuse_if_written(place: &Bucket) -> anyhow::Result<()> {
-    let name = place.name();
-    let writer = place.live_writer().await.map_err(into_anyhow);
+async fn ask_bodies(bodies: &Bucket) -> anyhow::Result<()> {
+    let writer = bodies.live_writer().await.map_err(into_anyhow);
+    let name = bodies.name();
     let context = || format!("asking whether a server still uses {name} (--ignore-running skips this)");
-    match writer.with_context(context)? {
+    refuse_writer(bodies, writer.with_context(context)?)
+}
+
+/// A target that is full or locked refuses the probe, with a different error at each service. It must still be
+/// restorable, so a lasting error is returned as a text.
+async fn ask_target(target: &Bucket) -> anyhow::Result<Option<String>> {
+    let mut failure = None;
+    for _ in 0..PROBE_ATTEMPTS {
+        match target.live_writer().await {
+            Ok(writer) => return refuse_writer(target, writer).map(|()| None),
+            Err(error) => failure = Some(error.to_string()),
+        }
+    }
+    Ok(failure)
+}
+
+fn refuse_writer(place: &Bucket, writer: Option<String>) -> anyhow::Result<()> {
+    let name = place.name();
+    match writer {
         None => Ok(()),
         Some(node) => bail!(
             "{name} is in use by the running server {node}: stop all nodes of that installation first. To try the \

@@ -71,6 +71,12 @@ pub(in crate::cli) async fn restore_all(
     if config.is_trial {
         output.warn(format!("Note: {}.", trial::NOTICE))?;
     }
+    if let Some(error) = &restored.probe_failure {
+        output.warn(format!(
+            "Cannot find out whether a server still uses the backup target: {error}. Make sure that the old \
+             installation is stopped before you start this one."
+        ))?;
+    }
     if restored.uses_standby_bodies {
         output.warn(
             "The bodies are in standby.bodies, as they were at the time of the backup. Empty the bucket or folder of \
