@@ -27,8 +27,18 @@ fn in_era(version: u64) -> EraVersion {
 }
 
 /// Records what later merges need to know of a promotion. Must be called at each start, before the stores recover
-/// from a data loss.
+/// from a data loss. Fails only if another attempt may succeed, since a region must start even without that record.
 pub async fn prepare_merges(config: &Config, cluster: &ClusterNode, stores: &Stores) -> Result<()> {
+    match record_promotion(config, cluster, stores).await {
+        Err(error) if !error.is_temporary() => {
+            tracing::error!(%error, "cannot record the state at the promotion, a merge may only report changes");
+            Ok(())
+        }
+        recorded => recorded,
+    }
+}
+
+async fn record_promotion(config: &Config, cluster: &ClusterNode, stores: &Stores) -> Result<()> {
     if !cluster.uses_raft() {
         return Ok(());
     }

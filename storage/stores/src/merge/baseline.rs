@@ -17,6 +17,8 @@ use super::pairs::next_batch;
 
 /// Number of data losses whose baselines are kept.
 const KEPT_BASELINES: u64 = 4;
+/// Octets of digests at which a transaction ends. Those of an access control list are much longer than the list.
+const BATCH_DIGEST_OCTETS: usize = 1 << 20;
 
 /// How far a baseline is recorded.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,8 +75,14 @@ pub(crate) async fn record(config: &Database, mail: &Database, tables: &[Table])
         after.table += usize::from(pairs.is_empty());
         after.is_complete = after.table == tables.len();
         let mut entries = Vec::new();
+        let mut octets = 0;
         for (key, value) in &pairs {
+            if octets >= BATCH_DIGEST_OCTETS {
+                after.next = key.to_vec();
+                break;
+            }
             let facts = table.facts(key, Some(value));
+            octets += facts.list.len() * size_of::<u64>();
             if !facts.list.is_empty() {
                 let identity = facts.identity.as_ref().unwrap_or(key);
                 entries.push((keys::entry(loss, identity), encode(&facts.digests())));
@@ -122,5 +130,35 @@ impl Baseline {
             Ok(())
         });
         write.await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_kv::key::subspace;
+    use sterna_storage_kv::{MemoryEngine, record_data_loss};
+
+    use super::*;
+    use crate::merge::facts::Facts;
+
+    /// As many facts as the longest access control list has.
+    fn many_facts(_: &[u8], _: &[u8]) -> Result<Option<Facts>> {
+        Ok(Some(Facts::default().with_each("rights", 0..11_000)))
+    }
+
+    #[tokio::test]
+    async fn digests_may_exceed_one_transaction() {
+        let database = Database::new(MemoryEngine::new());
+        let keys: Vec<_> = (0..120).map(|number| Bytes::from(vec![subspace::ACL, number])).collect();
+        let mut tx = database.begin();
+        keys.iter().for_each(|key| tx.set(key.clone(), Bytes::new()));
+        tx.commit().await.expect("commits");
+        record_data_loss(&database).await.expect("commits");
+        let table = Table { role: DatabaseRole::Mail, prefix: &[subspace::ACL], read: many_facts };
+        record(&database, &database, &[table]).await.expect("records");
+        let baseline = Baseline::open(&database, 1).await.expect("reads").expect("complete");
+        for key in &keys {
+            assert_eq!(baseline.digests(key).await.expect("reads").len(), 11_000);
+        }
     }
 }
