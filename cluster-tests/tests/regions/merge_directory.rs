@@ -16,6 +16,8 @@ use crate::support::keys::{deliver_long, key, rotate, wait_for_subjects};
 use crate::support::mail;
 
 const DELETED: &str = "former state is merged and deleted";
+/// A hash of `correct horse` that the first login replaces.
+const FOREIGN_HASH: &str = "{SSHA}gVo0yCOuyMbdYUdEQLBgnpwPTl2nALep";
 
 /// Stops the standby once it has everything. From then on, only the primary region has its changes.
 fn begin_gap(north: &mut TestServer) {
@@ -61,6 +63,8 @@ fn report(node: &TestServer) -> (String, Vec<String>) {
 /// Grants what [`take_access_away`] takes. Returns the path of the leaver's SCIM user.
 fn grant_access(south: &TestServer) -> String {
     ["leaver", "gone", "reset", "twice", "boss"].into_iter().for_each(|name| south.add_account(name));
+    let imported = json!({ "address": address("imported"), "password_hash": FOREIGN_HASH });
+    ApiCaller::token(south).ok("POST", "/accounts", &imported);
     for line in [
         "account role boss@ --whole-server",
         "account role bob@ --whole-server",
@@ -92,6 +96,7 @@ fn take_access_away(south: &TestServer, leaver: &str) {
     scim(south, "PATCH", leaver, &patch);
     set_password(south, "reset", "the password of the gap");
     set_password(south, "twice", "the password of the gap");
+    set_password(south, "imported", "the password of the gap");
     let first_id = |list: Value| list["items"][0]["id"].as_str().expect("an id").to_owned();
     for line in [
         format!("account app-password ann@ --remove {}", first_id(get(south, "ann", "/app-passwords")))
@@ -136,6 +141,8 @@ fn access_taken_away_in_gap_stays_away() {
     take_over(&mut south, &mut north);
     set_password(&north, "twice", "the password of the north");
     set_password(&north, "bob", "the password of the north");
+    assert!(logs_in(&north, "imported", "correct horse"));
+    wait_for("the new hash", || north.log().contains("password hash replaced").then_some(()));
     for line in ["account app-password ann@ --add later", "account share ann@ --with boss@"] {
         cli(&north, line);
     }
@@ -147,7 +154,8 @@ fn access_taken_away_in_gap_stays_away() {
         assert!(!logs_in(&north, name, PASSWORD), "{name}");
     }
     assert_eq!(scim(&north, "GET", &leaver, &json!({}))["active"], false);
-    assert!(logs_in(&north, "reset", "the password of the gap"));
+    assert!(!logs_in(&north, "imported", "correct horse"), "a new hash is no new password");
+    assert!(["reset", "imported"].iter().all(|name| logs_in(&north, name, "the password of the gap")));
     assert!(["twice", "bob"].iter().all(|name| logs_in(&north, name, "the password of the north")));
     for (line, kept, removed) in [
         ("account app-password ann@", "later", "stolen"),

@@ -533,7 +533,10 @@ impl Shared {
             }
             Ok(())
         };
-        let replaced = self.directory.update_account(account.id, replace);
+        let replaced = Box::pin(async {
+            self.directory.note_rehash(&old, &new).await?;
+            self.directory.update_account(account.id, replace).await
+        });
         let reason = match timeout(HASH_REPLACEMENT_TIMEOUT, replaced).await {
             Ok(Ok(_)) => {
                 tracing::info!(account = %account.address, "password hash replaced");

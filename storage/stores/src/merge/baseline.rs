@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{DataFormat, Database, KeyRange, Transaction};
+use sterna_storage_kv::{DataFormat, Database, KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::Result;
 
 use super::facts::Table;
@@ -48,6 +48,37 @@ async fn pending_loss(mail: &Database) -> Result<Option<u64>> {
 
 fn encode(digests: &BTreeSet<u64>) -> Bytes {
     digests.iter().flat_map(|digest| digest.to_be_bytes()).collect()
+}
+
+fn decode(value: &[u8]) -> BTreeSet<u64> {
+    value.as_chunks::<8>().0.iter().map(|octets| u64::from_be_bytes(*octets)).collect()
+}
+
+/// Returns the keys of a fact's earlier forms, one for each baseline, oldest first.
+async fn form_keys(tx: &mut Transaction, digest: u64) -> Result<Vec<Bytes>> {
+    // No record's key begins with this octet.
+    let identity = [&[0xff_u8][..], &digest.to_be_bytes()[..]].concat();
+    let baselines = tx.range(keys::all_baselines(), RangeOptions::SNAPSHOT).collect().await?;
+    let losses = baselines.iter().filter_map(|(key, _)| key.last_chunk::<8>().copied());
+    Ok(losses.map(|loss| keys::entry(u64::from_be_bytes(loss), &identity)).collect())
+}
+
+/// Returns the digests that a fact had before [`note_new_form`].
+pub(crate) async fn earlier_forms(tx: &mut Transaction, digest: u64) -> Result<BTreeSet<u64>> {
+    let mut forms = BTreeSet::new();
+    for key in form_keys(tx, digest).await? {
+        forms.extend(decode(&tx.get_snapshot(&key).await?.unwrap_or_default()));
+    }
+    Ok(forms)
+}
+
+/// Records that a fact gets another digest but keeps its meaning. The record is deleted with the latest baseline.
+pub(crate) async fn note_new_form(tx: &mut Transaction, old: u64, new: u64) -> Result<()> {
+    let Some(key) = form_keys(tx, new).await?.pop() else { return Ok(()) };
+    let mut forms = earlier_forms(tx, old).await?;
+    forms.insert(old);
+    tx.set(key, encode(&forms));
+    Ok(())
 }
 
 /// Records the baseline of a pending data loss. Several nodes may do so at once, and a later call continues an
@@ -117,8 +148,7 @@ impl Baseline {
     /// Returns the digests of a record; none if it did not exist.
     pub(super) async fn digests(&self, identity: &[u8]) -> Result<BTreeSet<u64>> {
         let value = self.config.begin().get_snapshot(&keys::entry(self.loss, identity)).await?;
-        let value = value.unwrap_or_default();
-        Ok(value.as_chunks::<8>().0.iter().map(|octets| u64::from_be_bytes(*octets)).collect())
+        Ok(decode(&value.unwrap_or_default()))
     }
 
     /// Replaces the digests of a record, after a merge has applied its changes.

@@ -29,7 +29,11 @@ impl Change {
     /// Returns whether the record had this fact at the promotion, and has lost it in the former region. For the
     /// present value of a field, that means that only the former region has changed the field.
     pub(crate) fn removes(&self, name: &str, value: impl Debug) -> bool {
-        let digest = digest(name, &value);
+        self.removes_digest(digest(name, &value))
+    }
+
+    /// Like [`Self::removes`], for the digest of a fact.
+    pub(crate) fn removes_digest(&self, digest: u64) -> bool {
         self.base_digests.contains(&digest) && !self.former_digests.contains(&digest)
     }
 

@@ -53,7 +53,7 @@ pub(crate) struct Facts {
 }
 
 /// Hashes the `Debug` text, which must show all of the value: expose secrets first.
-pub(super) fn digest(name: &str, value: &dyn Debug) -> u64 {
+pub(crate) fn digest(name: &str, value: &dyn Debug) -> u64 {
     let hash = blake3::hash(format!("{name}={value:?}").as_bytes());
     u64::from_be_bytes(*hash.as_bytes().first_chunk().expect("a hash has 32 octets"))
 }

@@ -4,7 +4,7 @@
 //! | key | value |
 //! | --- | --- |
 //! | `c M b loss` | how far the baseline of a data loss is recorded |
-//! | `c M e loss hash` | the digests of a record at that loss |
+//! | `c M e loss hash` | the digests of a record at that loss, or the earlier forms of a fact |
 //! | `c M p database era` | which versions of a former primary region are merged |
 //! | `c M u node` | the unfinished merge of a former node |
 //! | `c M l node number` | lines of its report |
@@ -21,6 +21,11 @@ fn writer(kind: u8) -> KeyWriter {
 
 pub(super) fn baseline(loss: u64) -> Bytes {
     writer(b'b').u64(loss).finish()
+}
+
+/// Returns the [`baseline`] keys, each of which ends with the number of its loss.
+pub(super) fn all_baselines() -> KeyRange {
+    KeyRange::prefix(&writer(b'b').finish())
 }
 
 pub(super) fn entry(loss: u64, identity: &[u8]) -> Bytes {

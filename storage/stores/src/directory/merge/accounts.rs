@@ -3,7 +3,7 @@
 
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Error, OperationId, Result};
+use sterna_storage_types::{AccountId, Error, OperationId, Result, Secret};
 
 use super::facts::{
     ENABLED, FORWARD, FORWARD_PAUSED, HAS_LEFT, IDENTITY, NEEDS_SECOND_FACTOR, NETWORKS, PASSWORD,
@@ -16,15 +16,31 @@ use crate::directory::model::{Account, Domain};
 use crate::directory::records::{AccountRecord, DomainRecord};
 use crate::directory::store::Directory;
 use crate::directory::{keys, tenure};
+use crate::merge::baseline::{earlier_forms, note_new_form};
 use crate::merge::compare::Change;
+use crate::merge::facts::digest;
 
 /// Returns whether the list `former` admits no network that `here` refuses. An empty list admits all.
 fn is_narrower(former: &[String], here: &[String]) -> bool {
     !former.is_empty() && (here.is_empty() || former.iter().all(|network| here.contains(network)))
 }
 
-fn restrict_account(account: &mut Account, former: &Account, change: &Change) {
-    if change.removes(PASSWORD, password_of(account)) {
+fn password_digest(hash: Option<&String>) -> u64 {
+    digest(PASSWORD, &hash)
+}
+
+impl Directory {
+    /// Records that two hashes are of the same password, so that a merge does not take the replacement for a change
+    /// of the password. Must be called before `new` is stored.
+    pub async fn note_rehash(&self, old: &Secret<String>, new: &Secret<String>) -> Result<()> {
+        let [old, new] = [old, new].map(|hash| password_digest(Some(hash.expose())));
+        self.shared.database.run_idempotent(async |tx| note_new_form(tx, old, new).await).await
+    }
+}
+
+/// `revoked` is the digest of a password hash here, if only the former region has changed that password.
+fn restrict_account(account: &mut Account, former: &Account, change: &Change, revoked: Option<u64>) {
+    if revoked == Some(password_digest(password_of(account))) {
         account.password_hash.clone_from(&former.password_hash);
         // SCRAM keys depend on the address.
         if account.address == former.address {
@@ -58,8 +74,12 @@ pub(super) async fn apply_account(directory: &Directory, change: &Change) -> Res
         return close(directory, &here).await;
     }
     let former = Account::from(AccountRecord::decode(change.value())?);
+    let password = password_digest(password_of(&here));
+    let mut forms = earlier_forms(&mut directory.shared.database.begin(), password).await?;
+    forms.insert(password);
+    let revoked = forms.into_iter().any(|form| change.removes_digest(form)).then_some(password);
     let restrict = |account: &mut Account| {
-        restrict_account(account, &former, change);
+        restrict_account(account, &former, change, revoked);
         Ok(())
     };
     directory.update_account(here.id, restrict).await?;
