@@ -62,7 +62,9 @@ fn report(node: &TestServer) -> (String, Vec<String>) {
 
 /// Grants what [`take_access_away`] takes. Returns the path of the leaver's SCIM user.
 fn grant_access(south: &TestServer) -> String {
-    ["leaver", "gone", "reset", "twice", "boss"].into_iter().for_each(|name| south.add_account(name));
+    ["leaver", "gone", "reset", "twice", "boss", "maiden"]
+        .into_iter()
+        .for_each(|name| south.add_account(name));
     let imported = json!({ "address": address("imported"), "password_hash": FOREIGN_HASH });
     ApiCaller::token(south).ok("POST", "/accounts", &imported);
     for line in [
@@ -74,7 +76,8 @@ fn grant_access(south: &TestServer) -> String {
         "account share boss@ --with bob@",
         "account set ann@ --forward bob@ --keep-copy",
         "group add team@ --owner ann@ --member bob@ --member boss@",
-        "alias add sales@ ann@ bob@",
+        "group add board@ --owner ann@ --owner maiden@ --member boss@ --member maiden@",
+        "alias add sales@ ann@ bob@ maiden@",
     ] {
         cli(south, line);
     }
@@ -108,6 +111,8 @@ fn take_access_away(south: &TestServer, leaver: &str) {
         "account share boss@ --with bob@ --mailbox Sent --remove",
         "account set ann@ --no-forward",
         "group delete-member team@ bob@",
+        "group set board@ --owner ann@",
+        "group delete-member board@ maiden@",
         "alias set sales@ ann@",
         "account hold boss@ --reason lawsuit",
         "account delete gone@ --yes",
@@ -143,7 +148,11 @@ fn access_taken_away_in_gap_stays_away() {
     set_password(&north, "bob", "the password of the north");
     assert!(logs_in(&north, "imported", "correct horse"));
     wait_for("the new hash", || north.log().contains("password hash replaced").then_some(()));
-    for line in ["account app-password ann@ --add later", "account share ann@ --with boss@"] {
+    for line in [
+        "account app-password ann@ --add later",
+        "account share ann@ --with boss@",
+        "account rename maiden@ married@",
+    ] {
         cli(&north, line);
     }
     rejoin(&mut south, &north);
@@ -165,6 +174,9 @@ fn access_taken_away_in_gap_stays_away() {
         ("account show ann@", "ann@", "bob@"),
         ("group members team@", "boss@", "bob@"),
         ("alias show sales@", "ann@", "bob@"),
+        ("alias show sales@", "ann@", "maiden@"),
+        ("group show board@", "ann@", "married@"),
+        ("group members board@", "boss@", "married@"),
         ("webhook list", "", "127.0.0.1"),
     ] {
         let shown = cli(&north, line);

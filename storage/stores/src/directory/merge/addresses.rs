@@ -26,8 +26,8 @@ pub(super) struct Addresses<'a> {
 }
 
 impl Addresses<'_> {
-    /// Returns the addresses of `here` that the former region has removed from its list. An account that it has
-    /// only renamed is not removed.
+    /// Returns the addresses of `here` that the former region has removed from its list. An account stays the
+    /// same if either region has renamed it.
     async fn removed(
         &self,
         change: &Change,
@@ -37,14 +37,12 @@ impl Addresses<'_> {
     ) -> Result<Vec<Address>> {
         let mut removed = Vec::new();
         for address in here {
-            if !change.removes(name, address) {
-                continue;
-            }
             let renamed = match self.directory.account_by_address(address).await? {
                 Some(account) => address_in(self.former, account.id).await?,
                 None => None,
             };
-            if !contains(former, renamed.as_ref().unwrap_or(address)) {
+            let there = renamed.as_ref().unwrap_or(address);
+            if (change.removes(name, address) || change.removes(name, there)) && !contains(former, there) {
                 removed.push(address.clone());
             }
         }
