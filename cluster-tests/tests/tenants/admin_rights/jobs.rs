@@ -65,6 +65,29 @@ fn abandoned_jobs_keep_their_few_slots() {
     wait_for("the end of all jobs", || (unfinished() == 0).then_some(()));
 }
 
+/// Each job is an import whose file has not arrived. The server asks for the file once the job has its memory.
+#[test]
+fn jobs_leave_room_for_requests_in_small_budget() {
+    let server = start("[limits]\nsession_octets = 67108864\n".into());
+    server.cli(&["account", "role", &address("ann"), "--domains", DOMAIN, "--mail-access"]);
+    let ann = ApiCaller::log_in(&server, &address("ann"));
+    let begin = |_| {
+        let port = server.port(Service::Http);
+        let mut stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port)).expect("a port");
+        stream.set_read_timeout(Some(2 * TIMEOUT)).expect("a socket");
+        let fields = format!("{}Content-Length: 100\r\nExpect: 100-continue\r\n", ann.credentials);
+        let request = format!("POST /v1/imports?kind=accounts HTTP/1.1\r\nHost: localhost\r\n{fields}\r\n");
+        stream.write_all(request.as_bytes()).expect("sent");
+        let mut start = [0; 12];
+        stream.read_exact(&mut start).expect("a response");
+        assert!(start.ends_with(b"100"), "{}", start.escape_ascii());
+        stream
+    };
+    let jobs: Vec<TcpStream> = (0..4).map(begin).collect();
+    ann.ok("GET", &format!("/accounts/{}", address("bob")), &Value::Null);
+    assert!(jobs.iter().all(is_open));
+}
+
 /// Each request tests a webhook that does not answer. The account's share of this budget has two pages.
 #[test]
 fn changing_requests_reserve_their_memory() {

@@ -81,8 +81,8 @@ async fn run(
         if cost == Cost::Job {
             let taken = budget.job_slot(payer, MEMORY_TIMEOUT).await;
             slot = Some(taken.ok_or_else(|| ApiError::unavailable("too many long operations are running"))?);
-        }
-        if matches!(cost, Cost::Page | Cost::Job) || matches!(parts.method, Method::GET | Method::HEAD) {
+            needed += job_octets(&budget);
+        } else if cost == Cost::Page || matches!(parts.method, Method::GET | Method::HEAD) {
             needed += page_octets(&budget);
         }
     }
@@ -99,6 +99,13 @@ async fn run(
 
 fn page_octets(budget: &Budget) -> usize {
     PAGE_MEMORY_OCTETS.min(budget.max_reservation_octets() / 8)
+}
+
+/// Jobs may run for hours. In a small budget they reserve less than a page, so that the four jobs of an
+/// account leave room for a page in its share.
+fn job_octets(budget: &Budget) -> usize {
+    let share = budget.max_reservation_octets() / 4;
+    PAGE_MEMORY_OCTETS.min((share - page_octets(budget)) / 4)
 }
 
 /// Reserves the memory for working on one page of a list.
