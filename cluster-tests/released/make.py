@@ -110,6 +110,7 @@ def fill(command):
     command("account", "rename", "moved@example.net", "moved@example.org")
     command("account", "share", "moved@example.org", "--with", "team@example.org", "--read-only")
     command("account", "password", "moved@example.org", "--link")
+    command("account", "password", "deleted@example.net", "--generate", "--revoke-all")
     command("account", "delete", "deleted@example.net", "--yes")
     for start in (100, 230):
         with smtplib.SMTP("127.0.0.1", MX) as mx:
