@@ -255,6 +255,30 @@ fn token_gains_no_right() {
 }
 
 #[test]
+fn token_list_shows_present_rights() {
+    let (server, admin) = start("");
+    add_account(&admin, "ann");
+    admin.ok("POST", "/domains", &json!({ "name": "lost.test" }));
+    let set_role = |role: Value| admin.ok("PUT", &at("ann", "/role"), &role);
+    let full = json!({ "domains": [DOMAIN, "lost.test"], "mail_access": true });
+    set_role(full.clone());
+    admin.ok("POST", &at("ann", "/tokens"), &json!({ "name": "Tool", "mail_access": true }));
+    // Each role is followed by the full one. The line ends with the domains, mail access and validity.
+    for (role, has_access, is_valid, line_end) in [
+        (full.clone(), true, true, "lost.test yes yes".to_owned()),
+        (json!({ "domains": [DOMAIN], "mail_access": false }), false, true, format!("{DOMAIN} no yes")),
+        (json!({}), false, false, " no no".to_owned()),
+    ] {
+        set_role(role);
+        set_role(full.clone());
+        let listed = admin.get(&at("ann", "/tokens"))["items"][0].take();
+        assert!(listed["mail_access"] == has_access && listed["valid"] == is_valid, "{listed}");
+        let table = server.cli(&["account", "token", &address("ann")]).stdout;
+        assert!(table.split_whitespace().collect::<Vec<_>>().join(" ").ends_with(&line_end), "{table}");
+    }
+}
+
+#[test]
 fn ended_token_reads_nothing() {
     let (server, admin) = start("");
     add_account(&admin, "ann");

@@ -40,8 +40,12 @@ const TOKEN_COLUMNS: &[ApiColumn<ApiTokenView>] = &[
     ("NAME", |item| shown!(item, name)),
     ("EXPIRES", |item| shown!(item, expires)),
     ("READ ONLY", |item| shown!(item, read_only)),
-    ("DOMAINS", |item| shown!(item, domains)),
+    ("DOMAINS", |item| match field!(item, role).present() {
+        Some(role) if !field!(role, server).or_default() => shown!(role, domains),
+        _ => shown!(item, domains),
+    }),
     ("MAIL ACCESS", |item| shown!(item, mail_access)),
+    ("VALID", |item| shown!(item, valid)),
 ];
 
 impl ApiCommands {

@@ -7,7 +7,7 @@ use axum::Json;
 use axum::extract::Extension;
 use sterna_gateway_net::http_client::Client;
 use sterna_node_api::{ApiTokenView, Empty, NewApiTokenReply, NewApiTokenView, Page, RoleView, shown_id};
-use sterna_storage_stores::directory::{AdminRole, ApiToken, StoredRole};
+use sterna_storage_stores::directory::{Account, AdminRole, ApiToken, RoleParts, StoredRole};
 use sterna_storage_types::{Address, Timestamp};
 
 use super::account::load_or_404;
@@ -31,9 +31,10 @@ pub(in crate::http) async fn list(
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<ApiTokenView>>> {
     let account = load_or_404(&state, &address.0).await?;
+    let parts = state.directory.admin_role_parts(account.id).await?;
     let mut items = Vec::new();
     for token in state.directory.api_tokens(account.id).await? {
-        items.push(view(&state, token).await?);
+        items.push(view(&state, &account, &parts, token).await?);
     }
     Ok(Json(Page { items, next: None }))
 }
@@ -90,7 +91,7 @@ pub(in crate::http) async fn create(
         return Err(ApiError::unauthorized());
     }
     tracing::info!(account = %account.address, name = new.name, "API token created");
-    Ok(Created(Json(NewApiTokenReply { token, view: view(&state, new).await? })))
+    Ok(Created(Json(NewApiTokenReply { token, view: view(&state, &account, &parts, new).await? })))
 }
 
 pub(in crate::http) async fn delete(
@@ -109,13 +110,24 @@ pub(in crate::http) async fn delete(
     Ok(Json(Empty {}))
 }
 
-async fn view(state: &ApiState, token: ApiToken) -> ApiResult<ApiTokenView> {
+/// Shows what a token can do now. `parts` is the role of its account.
+async fn view(
+    state: &ApiState,
+    account: &Account,
+    parts: &RoleParts,
+    token: ApiToken,
+) -> ApiResult<ApiTokenView> {
     let id = shown_id::format(token.id);
-    let limit = match as_configured(state, token.clone()).limit {
-        Some(limit) => Some(RoleView::new(&state.directory, &AdminRole::from(&limit)).await?),
+    let token = as_configured(state, token);
+    let role = token.restrict(state.authenticator.unattended_role(parts, token.provider.as_deref()));
+    let role = RoleView::new(&state.directory, &role).await?;
+    let has_role = role.server || !role.domains.is_empty();
+    let is_valid = has_role && account.enabled && token.is_valid(Timestamp::now());
+    let limit = match &token.limit {
+        Some(limit) => Some(RoleView::new(&state.directory, &AdminRole::from(limit)).await?),
         None => None,
     };
-    let ApiToken { name, created, expires, is_read_only: read_only, domains, lacks_mail_access, .. } = token;
+    let ApiToken { name, created, expires, is_read_only: read_only, domains, .. } = token;
     let domains = match domains {
         Some(domains) => Some(
             RoleView::new(&state.directory, &AdminRole { domains, ..AdminRole::default() }).await?.domains,
@@ -129,7 +141,9 @@ async fn view(state: &ApiState, token: ApiToken) -> ApiResult<ApiTokenView> {
         expires,
         read_only,
         domains,
-        mail_access: !lacks_mail_access,
+        mail_access: has_role && role.mail_access == Some(true),
         limit,
+        role: Some(role),
+        valid: Some(is_valid),
     })
 }

@@ -48,12 +48,12 @@ export function tokens(address, session) {
       element.reload();
     },
   });
-  const scope = (/** @type {Schema<'ApiTokenView'>} */ { limit, domains, read_only, mail_access }) => {
-    const names = limit && !limit.server ? limit.domains ?? [] : domains;
+  const scope = (/** @type {Schema<'ApiTokenView'>} */ { role, domains, read_only, mail_access }) => {
+    const names = role && !role.server ? role.domains ?? [] : domains;
     if (names?.length === 0) return badge(t('Has lost its rights'), 'bad');
     return [
       h('span', { class: 'break' }, names?.join(', ') ?? t('All domains of the role')), ' ',
-      read_only && badge(t('May only read')), (limit?.mail_access ?? mail_access) && badge(t('Access to mail'), 'warn'),
+      read_only && badge(t('May only read')), mail_access && badge(t('Access to mail'), 'warn'),
     ];
   };
   const element = list({
