@@ -32,7 +32,7 @@ pub(super) enum MailAccess {
     Except(&'static [&'static str]),
     /// If mail already goes to the `address` that the request creates, other than through the catch-all.
     IfInUse,
-    /// If the request deletes mail for good: by its method, or by the `action` in its path.
+    /// If the request deletes mail or another account's data for good: by its method, or by the `action` in its path.
     ToDelete,
 }
 
@@ -79,7 +79,7 @@ pub(super) async fn check(
     let is_strict = route.state.strict_mail_access;
     let need = match route.needs {
         MailAccess::Free => None,
-        MailAccess::ForOthers | MailAccess::Except(_) if is_own => None,
+        MailAccess::ForOthers | MailAccess::Except(_) | MailAccess::ToDelete if is_own => None,
         MailAccess::Always | MailAccess::ForOthers => Some(Need::Route),
         MailAccess::Except(free) => {
             let path = request.uri().path().to_owned();

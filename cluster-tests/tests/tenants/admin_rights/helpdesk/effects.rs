@@ -242,6 +242,22 @@ fn helpdesk_changes_and_learns_no_mail() {
 }
 
 #[test]
+fn helpdesk_erases_only_its_own_spam_training() {
+    let mut server = TestServer::start(&["ann", "boss"]);
+    let role = json!({ "domains": [DOMAIN], "mail_access": false });
+    ApiCaller::token(&server).ok("PUT", &format!("/accounts/{}/role", address("boss")), &role);
+    let erase = |server: &TestServer, caller: &str, owner: &str| {
+        let path = format!("/accounts/{}/spam", address(owner));
+        ApiCaller::log_in(server, &address(caller)).call("DELETE", &path, &Value::Null).0
+    };
+    assert_eq!(erase(&server, "boss", "ann"), 403);
+    assert_eq!(erase(&server, "boss", "boss"), 200);
+    assert_eq!(erase(&server, "ann", "ann"), 200);
+    server.restart_with("[http]\n", "[http]\nstrict_mail_access = false\n");
+    assert_eq!(erase(&server, "boss", "ann"), 200);
+}
+
+#[test]
 fn setting_restores_former_rights_of_helpdesks() {
     let names = NameServer::start();
     let mut server = checking_server(&names, &["ann", "boss"], "");

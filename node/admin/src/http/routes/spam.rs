@@ -3,7 +3,7 @@
 use super::route::{Section, delete, get, patch, post};
 use crate::http::access::Access::{Account, Domain, Own};
 use crate::http::api::spam;
-use crate::http::mail_access::MailAccess::{ForOthers, Free};
+use crate::http::mail_access::MailAccess::{ForOthers, Free, ToDelete};
 
 pub(super) fn spam_filter() -> Section {
     let routes = vec![
@@ -43,7 +43,7 @@ pub(super) fn spam_filter() -> Section {
         delete(
             "/accounts/{address}/spam",
             Account,
-            Free,
+            ToDelete,
             "Deletes what an account has learned",
             spam::forget_account,
         )

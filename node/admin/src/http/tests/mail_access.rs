@@ -31,7 +31,6 @@ const WITHOUT_RIGHT: &[&str] = &[
     "PATCH /groups/{address}",
     "DELETE /domains/{name}/spam",
     "POST /domains/{name}/spam/learn",
-    "DELETE /accounts/{address}/spam",
     "POST /accounts/{address}/spam/learn",
     "POST /queue/actions/{action}",
     "POST /queue/{id}/hold",

@@ -82,8 +82,9 @@ function explain(address) {
  * A card with the state of the account's spam filter.
  * @param {string} address
  * @param {boolean} mayExplain
+ * @param {boolean} mayForget
  */
-export async function spamFilter(address, mayExplain) {
+export async function spamFilter(address, mayExplain, mayForget) {
   const path = { address };
   const { classifying, good, junk, sent } = await call('GET /accounts/{address}/spam', { path });
   const learn = () => attempt(async () => {
@@ -104,5 +105,5 @@ export async function spamFilter(address, mayExplain) {
       [t('Examples'), t('{good} good, {junk} junk, {sent} sent', { good: number(good), junk: number(junk), sent: number(sent) })],
     ]),
     h('div', { class: 'row' }, button(t('Learn from the folders'), learn), mayExplain && button(t('Check a message'), () => explain(address)),
-      good + junk + sent > 0 && button(t('Forget'), forget, 'danger'))));
+      mayForget && good + junk + sent > 0 && button(t('Forget'), forget, 'danger'))));
 }

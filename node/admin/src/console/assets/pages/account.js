@@ -77,7 +77,8 @@ function sections(subject) {
   const { address, shared } = account;
   const mayOpenMail = isOwn || (mayChange && (shared || !account.enabled));
   const shares = mayOpenMail && { name: 'sharing', title: shared ? t('Members') : t('Sharing'), show: () => sharing(account, isOwn) };
-  const spam = async () => [mayChange && senders(address), await spamFilter(address, mayChange)];
+  const mayForget = isOwn || (subject.isCovered && Boolean(session.may_destroy_mail));
+  const spam = async () => [mayChange && senders(address), await spamFilter(address, mayChange, mayForget)];
   return tabs([
     shared && shares,
     { name: 'settings', title: t('Settings'), show: () => general(subject) },

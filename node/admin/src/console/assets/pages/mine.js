@@ -47,7 +47,7 @@ export async function show({ session }) {
       { name: 'absence', title: t('Absence note'), show: async () => absence(address, await filterOf(address)) },
       { name: 'rules', title: t('Rules'), show: rules },
       { name: 'forwarding', title: t('Forwarding'), show: async () => forwarding(account, await filterOf(address)) },
-      { name: 'senders', title: t('Senders'), show: async () => [senders(address), await spamFilter(address, true)] },
+      { name: 'senders', title: t('Senders'), show: async () => [senders(address), await spamFilter(address, true, true)] },
       { name: 'sharing', title: t('Sharing'), show: () => sharing(account, true) },
       { name: 'addresses', title: t('Addresses'), show: () => addresses(address, true) },
       { name: 'transfer', title: t('Import and export'), show: () => transfer(address, session) },
