@@ -153,6 +153,8 @@ async fn owner_sees_each_use_of_right() {
     server.ok(Method::POST, "/alias-domains", json!({ "name": "old.example", "target": "a.example" })).await;
     let admin = server.log_in("admin@a.example").await;
     let user = server.log_in("user@a.example").await;
+    let password = json!({ "password": PASSWORD });
+    assert_eq!(server.call_as(&admin, Method::POST, "/session/confirmation", password).await.0, 200);
     // The use of the right is recorded even if the request has a domain alias in its path, or a media type
     // other than `application/json`.
     let headers =
