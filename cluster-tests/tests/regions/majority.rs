@@ -206,10 +206,10 @@ fn message_of_50_mb_survives_accepting_node() {
 
 #[test]
 fn rolling_upgrade_holds_mail_and_copies_it() {
-    require!(needs::last_release());
+    require!(needs::earlier_release());
     let bodies = tempfile::tempdir().expect("a folder");
     let (mut primary, [mut one, mut two, three]) =
-        regions(&bodies, |_, options| options.binary = binary::last_release());
+        regions(&bodies, |_, options| options.binary = binary::earlier_release());
     let upgrade = |node: &mut TestServer| {
         node.stop();
         node.install(binary::sterna());
