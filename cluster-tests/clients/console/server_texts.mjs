@@ -35,7 +35,7 @@ function files(source) {
 }
 
 /** Loads a module of the console that imports nothing. Node.js would take a `.js` file for CommonJS. */
-const load = (name) => import(`data:text/javascript,${encodeURIComponent(read(`node/admin/src/console/assets/${name}`))}`);
+const load = (name) => import(`data:text/javascript,${encodeURIComponent(read(`node/console/src/assets/${name}`))}`);
 const { chineseTemplates } = await load('zh_server.js');
 const { chineseActions } = await load('zh_actions.js');
 

@@ -22,11 +22,9 @@ use sterna_gateway_net::{Connection, Drain};
 use sterna_node_imap::session::recent::RecentMarks;
 use sterna_node_imap::{self as imap, ImapConfig, ImapContext};
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-use sterna_storage_stores::directory::{Account, Directory, NewAccount, NewDomain};
-use sterna_storage_stores::mailstore::{
-    BodySource, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota,
-};
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
+use sterna_storage_mail::mailstore::{BodySource, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota};
 use sterna_storage_types::{Flags, Secret, SystemFlag, Timestamp};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};

@@ -19,7 +19,7 @@ use s3s::auth::SimpleAuth;
 use s3s::dto::StreamingBlob;
 use s3s::service::{S3Service, S3ServiceBuilder};
 use s3s::{Body, HttpResponse};
-use sterna_storage_stores::bodies::RequestKind;
+use sterna_storage_bodies::RequestKind;
 use tempfile::TempDir;
 use tokio::net::TcpStream;
 

@@ -12,7 +12,7 @@ use sterna_cluster_tests::programs::{python, run};
 use sterna_cluster_tests::s3::{ACCESS_KEY, Fault, S3Server, SECRET_KEY};
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::{needs, require};
-use sterna_storage_stores::bodies::RequestKind;
+use sterna_storage_bodies::RequestKind;
 
 use crate::support::mail as support;
 

@@ -13,7 +13,7 @@ use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::s3::{ACCESS_KEY, Fault, S3Server, SECRET_KEY};
 use sterna_cluster_tests::server::{Options, TestServer, address};
-use sterna_storage_stores::bodies::RequestKind;
+use sterna_storage_bodies::RequestKind;
 
 use crate::regions::backup_mx::found;
 use crate::support::incoming::json;

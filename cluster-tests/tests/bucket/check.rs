@@ -4,10 +4,8 @@
 use std::time::Duration;
 
 use sterna_cluster_tests::s3::{Fault, S3Server};
+use sterna_storage_bodies::{BodyStoreConfig, BucketConfig, ConditionalPut, Credentials, RequestKind};
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_stores::bodies::{
-    BodyStoreConfig, BucketConfig, ConditionalPut, Credentials, RequestKind,
-};
 use sterna_storage_types::Error;
 
 use super::support::{BUCKET, BucketFixture, DOMAIN, bucket_config, noise, open, owner, read, settings};

@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 use rand::{Rng as _, SeedableRng as _};
 use sterna_cluster_tests::s3::Fault;
 use sterna_cluster_tests::test_env::{print_uncaptured, setting};
-use sterna_storage_stores::bodies::{BodyStoreConfig, RequestKind};
+use sterna_storage_bodies::{BodyStoreConfig, RequestKind};
 use sterna_storage_types::Error;
 
 use super::support::{BucketFixture, DOMAIN, commit, noise, owner, read, settings};

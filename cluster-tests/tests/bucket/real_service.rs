@@ -7,8 +7,8 @@ use std::time::Duration;
 use sterna_cluster_tests::garage::{self, Garage};
 use sterna_cluster_tests::test_env::print_uncaptured;
 use sterna_cluster_tests::{needs, require};
+use sterna_storage_bodies::{BucketConfig, BucketKind, Credentials};
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_stores::bodies::{BucketConfig, BucketKind, Credentials};
 use sterna_storage_types::BodyId;
 
 use super::check::refusal;

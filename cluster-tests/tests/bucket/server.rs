@@ -9,7 +9,7 @@ use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::s3::{ACCESS_KEY, Fault, S3Server, SECRET_KEY};
 use sterna_cluster_tests::server::{Options, TestServer, address};
 use sterna_cluster_tests::test_env::print_uncaptured;
-use sterna_storage_stores::bodies::RequestKind;
+use sterna_storage_bodies::RequestKind;
 
 use super::support::{BUCKET, noise};
 use crate::support::mail;

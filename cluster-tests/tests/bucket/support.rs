@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use futures::TryStreamExt as _;
 use sterna_cluster_tests::s3::{ACCESS_KEY, S3Server, SECRET_KEY};
-use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_stores::bodies::{
+use sterna_storage_bodies::{
     BodyStore, BodyStoreConfig, Bucket, BucketConfig, BucketKind, Credentials, Owner, Problem, VerifyOptions,
 };
+use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_types::{AccountId, BodyId, DomainId, MailboxId, MailboxKey, Secret, Uid};
 
 pub(crate) const BUCKET: &str = "mail";
@@ -120,11 +120,7 @@ pub(crate) async fn open(database: &Database, config: &BucketConfig, settings: B
     BodyStore::open(database.clone(), bucket, Secret::new([42; 32]), settings).await.expect("opens")
 }
 
-pub(crate) async fn commit(
-    database: &Database,
-    staged: &sterna_storage_stores::bodies::StagedBody,
-    owner: Owner,
-) {
+pub(crate) async fn commit(database: &Database, staged: &sterna_storage_bodies::StagedBody, owner: Owner) {
     database.run(async |tx| staged.commit_into(tx, owner).await).await.expect("committed");
 }
 

@@ -3,7 +3,7 @@
 
 use std::time::{Duration, Instant};
 
-use sterna_storage_stores::bodies::{BodyStoreConfig, RequestKind};
+use sterna_storage_bodies::{BodyStoreConfig, RequestKind};
 use sterna_storage_types::Error;
 
 use super::support::{BucketFixture, commit, noise, owner, read, settings};

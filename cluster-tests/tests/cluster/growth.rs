@@ -8,7 +8,7 @@ use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::{Options, PASSWORD, TestServer, address};
 use sterna_cluster_tests::wide_cluster::{VOTERS, WideCluster};
-use sterna_storage_stores::bodies::RequestKind;
+use sterna_storage_bodies::RequestKind;
 
 use crate::support::mail;
 

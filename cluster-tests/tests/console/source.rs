@@ -11,7 +11,7 @@ use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{Service, TestServer};
 use sterna_cluster_tests::{needs, require};
 
-const ASSETS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../node/admin/src/console/assets");
+const ASSETS: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../node/console/src/assets");
 const UNCALLED_ROUTES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/console/uncalled_routes.txt");
 
 /// Returns the text of all modules in and below a folder, except translations and libraries.

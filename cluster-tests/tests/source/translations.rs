@@ -5,7 +5,7 @@ use std::fs;
 
 use super::source_rules::{root, sources};
 
-const TRANSLATIONS: &str = "node/admin/src/console/assets/zh_findings.js";
+const TRANSLATIONS: &str = "node/console/src/assets/zh_findings.js";
 
 fn value_names(text: &str) -> BTreeSet<&str> {
     text.split('{').skip(1).filter_map(|rest| rest.split('}').next()).collect()

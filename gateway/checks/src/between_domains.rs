@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use sterna_gateway_message::offload;
-use sterna_storage_stores::directory::{Directory, Domain, RuleAction};
+use sterna_storage_directory::{Directory, Domain, RuleAction};
 use sterna_storage_types::{Address, DomainName, Error, Result};
 
 use super::decision::{Judgement, Signal, Subject};

@@ -2,7 +2,7 @@
 
 use std::cmp::Reverse;
 
-use sterna_storage_stores::directory::RuleAction;
+use sterna_storage_directory::RuleAction;
 
 use super::dmarc::{DmarcResult, Policy};
 use super::domain_names::is_same_or_below;

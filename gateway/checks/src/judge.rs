@@ -9,9 +9,9 @@ use sterna_gateway_message::{header, offload};
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
+use sterna_storage_auxiliary::spam::SpamStore;
+use sterna_storage_directory::{Directory, Domain};
 use sterna_storage_kv::Database;
-use sterna_storage_stores::directory::{Directory, Domain};
-use sterna_storage_stores::spam::SpamStore;
 use sterna_storage_types::{AccountId, DomainId, DomainName};
 
 use super::blocklist::Blocklists;

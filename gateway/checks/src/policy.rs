@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 use sterna_gateway_net::ip_network::Network;
-pub use sterna_storage_stores::directory::{DomainPolicy, FailureAction, ListedAction};
+pub use sterna_storage_directory::{DomainPolicy, FailureAction, ListedAction};
 use sterna_storage_types::DomainName;
 
 use super::blocklist::BlocklistConfig;

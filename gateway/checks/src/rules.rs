@@ -10,7 +10,7 @@ use sterna_gateway_message::search::{folded, push_names};
 use sterna_gateway_message::{
     MIME_DEPTH, MIME_PARTS, Part, Structure, Summary, authors, encoded_word, header,
 };
-use sterna_storage_stores::directory::{MailRule, RuleAction, RuleTest, SenderPattern};
+use sterna_storage_directory::{MailRule, RuleAction, RuleTest, SenderPattern};
 use sterna_storage_types::Address;
 
 use super::domain_names::is_same_or_below;

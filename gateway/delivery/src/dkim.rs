@@ -12,7 +12,7 @@ use mail_auth::common::headers::HeaderWriter;
 use mail_auth::dkim::{DkimSigner, Done};
 use rustls_pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use sterna_gateway_message::header;
-use sterna_storage_stores::directory::{DkimAlgorithm, DkimKey, DkimOrigin, Domain};
+use sterna_storage_directory::{DkimAlgorithm, DkimKey, DkimOrigin, Domain};
 use sterna_storage_types::{DomainName, Secret, Timestamp};
 
 /// Maximum number of domains with a cached DKIM signer. Each signer takes a few kilobytes.

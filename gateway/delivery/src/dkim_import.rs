@@ -6,7 +6,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use rustls_pki_types::PrivateKeyDer;
 use rustls_pki_types::pem::PemObject as _;
-use sterna_storage_stores::directory::{DkimAlgorithm, DkimKey, DkimOrigin};
+use sterna_storage_directory::{DkimAlgorithm, DkimKey, DkimOrigin};
 use sterna_storage_types::{Secret, Timestamp};
 
 use crate::dkim::encode_rsa;

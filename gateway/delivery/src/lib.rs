@@ -10,7 +10,6 @@ pub mod bounces;
 pub mod deliver;
 pub mod dkim;
 pub mod dkim_import;
-pub mod guarded_http;
 pub mod inbound;
 pub mod mta_sts;
 pub mod outbound;

@@ -7,10 +7,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use sterna_gateway_smtp::codec::{MailDomain, SmtpAddress};
-use sterna_storage_stores::auxiliary::statistics::{
-    Measure, Observation, Resolution, StatisticsStore, Subject,
-};
-use sterna_storage_stores::directory::Directory;
+use sterna_storage_auxiliary::statistics::{Measure, Observation, Resolution, StatisticsStore, Subject};
+use sterna_storage_directory::Directory;
 use sterna_storage_types::{AccountId, DomainId, DomainName, OperationId, Result, Timestamp};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;

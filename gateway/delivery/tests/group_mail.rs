@@ -4,8 +4,8 @@ use std::collections::HashSet;
 use std::time::Duration;
 
 use sterna_gateway_delivery::deliver::Envelope;
+use sterna_storage_directory::{Alias, NewGroup};
 use sterna_storage_kv::record::Record;
-use sterna_storage_stores::directory::{Alias, NewGroup};
 use sterna_storage_types::Address;
 
 use crate::queue_run::{TestQueue, until};

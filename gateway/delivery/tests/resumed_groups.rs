@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use sterna_gateway_delivery::deliver::envelope::{DeliveryTarget, Recipient};
-use sterna_storage_stores::directory::NewGroup;
+use sterna_storage_directory::NewGroup;
 use sterna_storage_types::{Address, QueueId, Timestamp};
 
 use crate::queue_run::{TestQueue, until};

@@ -29,12 +29,12 @@ use sterna_gateway_net::{ConnectionLimits, Drain, Listener, ServerTls, TlsMode, 
 use sterna_gateway_smtp::FailedHandshakes;
 use sterna_gateway_smtp::driver::ServerContext;
 use sterna_gateway_smtp::session::{COMMAND_TIMEOUT, Config, Role};
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage_directory::{Account, Alias, Directory, DkimAlgorithm, NewAccount, NewDomain};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::local::{LocalConfig, LocalEngine};
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-use sterna_storage_stores::directory::{Account, Alias, Directory, DkimAlgorithm, NewAccount, NewDomain};
-use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
-use sterna_storage_stores::queue::{Queue, QueueConfig};
+use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
+use sterna_storage_mail::queue::{Queue, QueueConfig};
 use sterna_storage_types::{Address, Secret, Timestamp};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::TcpStream;

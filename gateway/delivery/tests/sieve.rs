@@ -4,9 +4,9 @@ use std::time::Duration;
 
 use sterna_gateway_delivery::deliver::Envelope;
 use sterna_gateway_delivery::deliver::envelope::DeliveryTarget;
+use sterna_storage_directory::{FilterScript, ScriptStage};
 use sterna_storage_kv::record::Record;
-use sterna_storage_stores::directory::{FilterScript, ScriptStage};
-use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_mail::mailstore::MailboxName;
 
 use crate::server::{Client, TestServer};
 

@@ -2,9 +2,9 @@
 
 use sterna_gateway_delivery::deliver::Envelope;
 use sterna_gateway_delivery::deliver::envelope::{DeliveryTarget, RecipientState};
+use sterna_storage_bodies::VerifyOptions;
+use sterna_storage_directory::Account;
 use sterna_storage_kv::record::Record;
-use sterna_storage_stores::bodies::VerifyOptions;
-use sterna_storage_stores::directory::Account;
 
 use crate::server::TestServer;
 

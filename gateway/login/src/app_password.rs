@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use sterna_storage_stores::directory::{Account, AppPassword, Directory, Restrictions, ScramKeys};
+use sterna_storage_directory::{Account, AppPassword, Directory, Restrictions, ScramKeys};
 use sterna_storage_types::{AccountId, Secret, Timestamp};
 
 use super::error::LoginError;

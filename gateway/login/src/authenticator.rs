@@ -18,7 +18,7 @@ use sterna_gateway_message::date;
 use sterna_gateway_net::TlsError;
 use sterna_gateway_net::budget::{self, Payer};
 use sterna_gateway_net::ip_network::{Network, source_key, source_networks};
-use sterna_storage_stores::directory::{Account, Directory};
+use sterna_storage_directory::{Account, Directory};
 use sterna_storage_types::{Credential, Secret, Timestamp};
 use tokio::time::timeout;
 
@@ -598,10 +598,8 @@ mod tests {
 
     use futures::StreamExt as _;
     use futures::stream::FuturesUnordered;
+    use sterna_storage_directory::{AppPassword, NewAccount, NewDomain, Restrictions, TemporaryPassword};
     use sterna_storage_kv::{Database, MemoryEngine};
-    use sterna_storage_stores::directory::{
-        AppPassword, NewAccount, NewDomain, Restrictions, TemporaryPassword,
-    };
 
     use super::*;
     use crate::password::PASSWORD_CHECKS_WAITING;

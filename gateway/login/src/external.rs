@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use moka::future::Cache;
 use sterna_gateway_net::TlsError;
-use sterna_storage_stores::directory::{Account, Directory};
+use sterna_storage_directory::{Account, Directory};
 use sterna_storage_types::{DomainName, Secret};
 
 use super::ldap::{Attempt, LdapAnswer, LdapConfig, LdapDirectory};

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use sterna_gateway_net::ip_network::Network;
-use sterna_storage_stores::directory::{Account, Domain};
+use sterna_storage_directory::{Account, Domain};
 use sterna_storage_types::{Error, Result};
 
 /// Maximum networks in the list of an account or a domain. Each login reads the whole list.

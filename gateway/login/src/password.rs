@@ -6,7 +6,7 @@ use std::sync::Arc;
 use argon2::password_hash::{Output, PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
 use argon2::{Algorithm, Argon2, Params, Version};
 use icu_normalizer::ComposingNormalizerBorrowed;
-use sterna_storage_stores::directory::ScramVerifier;
+use sterna_storage_directory::ScramVerifier;
 use sterna_storage_types::Secret;
 use tokio::sync::Semaphore;
 use zeroize::Zeroizing;

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use sterna_gateway_net::ip_network::source_key;
-use sterna_storage_stores::mailstore::{LoginHistory, MailStore, RECENT_LOGINS, RecentLogin};
+use sterna_storage_mail::mailstore::{LoginHistory, MailStore, RECENT_LOGINS, RecentLogin};
 use sterna_storage_types::{AccountId, Credential, Result, Timestamp};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -218,9 +218,9 @@ impl RecentLogins {
 mod tests {
     use std::net::Ipv4Addr;
 
+    use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
     use sterna_storage_kv::{Database, MemoryEngine};
-    use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-    use sterna_storage_stores::mailstore::MailStoreConfig;
+    use sterna_storage_mail::mailstore::MailStoreConfig;
     use sterna_storage_types::{DomainId, Secret};
 
     use super::*;

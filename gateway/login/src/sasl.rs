@@ -7,7 +7,7 @@ use std::sync::Arc;
 use base64::Engine as _;
 use base64::engine::GeneralPurpose;
 use base64::engine::general_purpose::{GeneralPurposeConfig, STANDARD};
-use sterna_storage_stores::directory::Account;
+use sterna_storage_directory::Account;
 use sterna_storage_types::{Credential, Secret};
 
 use super::scram::{self, ChannelBinding, ClientFirst};

@@ -9,7 +9,7 @@ use aws_lc_rs::{digest, hmac, pbkdf2};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use icu_normalizer::ComposingNormalizerBorrowed;
-use sterna_storage_stores::directory::{Account, ScramKeys, ScramVerifier};
+use sterna_storage_directory::{Account, ScramKeys, ScramVerifier};
 use sterna_storage_types::{Credential, Secret};
 
 /// Iterations of PBKDF2, which the client must compute for each login. More iterations would not protect the

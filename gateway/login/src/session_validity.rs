@@ -16,7 +16,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use sterna_storage_stores::directory::{Account, Directory, Domain, MaybeStale};
+use sterna_storage_directory::{Account, Directory, Domain, MaybeStale};
 use sterna_storage_types::{Credential, Login, Timestamp};
 
 use crate::login_networks;
@@ -141,9 +141,9 @@ mod tests {
     use std::sync::atomic::{AtomicBool, Ordering};
     use std::time::{Duration, Instant};
 
+    use sterna_storage_directory::{NewAccount, NewDomain, TemporaryPassword};
     use sterna_storage_kv::testing::intercepted::InterceptedEngine;
     use sterna_storage_kv::{Database, MemoryEngine};
-    use sterna_storage_stores::directory::{NewAccount, NewDomain, TemporaryPassword};
     use sterna_storage_types::{Error, Secret};
 
     use super::*;

@@ -14,7 +14,7 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use moka::future::Cache;
 use serde::Deserialize;
 use sterna_gateway_net::ip_network::Network;
-use sterna_storage_stores::directory::{Account, AdminRole};
+use sterna_storage_directory::{Account, AdminRole};
 use sterna_storage_types::{Secret, Timestamp};
 use url::Url;
 

@@ -3,7 +3,7 @@
 use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::hmac;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
-use sterna_storage_stores::directory::{CodeMatch, SecondFactor};
+use sterna_storage_directory::{CodeMatch, SecondFactor};
 use sterna_storage_types::{Secret, Timestamp};
 
 use super::app_password;

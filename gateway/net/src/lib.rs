@@ -20,6 +20,7 @@ mod connection_limits;
 mod deflate;
 mod drain;
 mod eviction;
+pub mod guarded_http;
 mod handshake_signature;
 pub mod http_client;
 pub mod ip_network;

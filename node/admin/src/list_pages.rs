@@ -8,7 +8,7 @@ use axum::http::header::{CACHE_CONTROL, CONTENT_SECURITY_POLICY, CONTENT_TYPE, R
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use sterna_node_config::Config;
-use sterna_storage_stores::directory::{AddressGroup, Directory, MemberToken};
+use sterna_storage_directory::{AddressGroup, Directory, MemberToken};
 use sterna_storage_types::{Address, Result};
 
 /// Path prefix of the pages. It is followed by the address of a list and the token of a member.
@@ -97,8 +97,8 @@ mod tests {
     use http_body_util::{BodyExt as _, Full};
     use hyper::service::Service as _;
     use hyper_util::service::TowerToHyperService;
+    use sterna_storage_directory::{NewDomain, NewGroup};
     use sterna_storage_kv::{Database, MemoryEngine};
-    use sterna_storage_stores::directory::{NewDomain, NewGroup};
 
     use super::*;
 

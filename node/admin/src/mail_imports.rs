@@ -6,13 +6,13 @@ use std::sync::atomic::AtomicUsize;
 
 use anyhow::Context as _;
 use parking_lot::Mutex;
-use sterna_gateway_delivery::guarded_http::GuardedResolver;
 use sterna_gateway_net::budget::Payer;
 use sterna_gateway_net::dns::Resolver;
+use sterna_gateway_net::guarded_http::GuardedResolver;
 use sterna_gateway_net::{Drain, client_tls};
 use sterna_node_config::{Config, ImportSection};
+use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_kv::Database;
-use sterna_storage_stores::auxiliary::counters::SharedCounters;
 use sterna_storage_types::DomainId;
 
 /// Imports that one caller may run on a node at once.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::directory::{Account, RestorableAccount};
+use sterna_storage_directory::{Account, RestorableAccount};
 use sterna_storage_types::{Address, DomainName, Timestamp};
 
 use super::account_filter::{AccountFilter, AccountSort};

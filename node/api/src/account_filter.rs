@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::account_index::{AccountOrder, AccountState};
+use sterna_storage_mail::account_index::{AccountOrder, AccountState};
 
 /// What accounts are sorted by. `fullness` is the used share of the quota. Accounts without a quota, or without any
 /// login, have the lowest value.

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::account_index::{AccountCounts, AccountState, IndexedAccount};
+use sterna_storage_mail::account_index::{AccountCounts, AccountState, IndexedAccount};
 use sterna_storage_types::Timestamp;
 
 use super::account::{AccountDetails, AccountView};

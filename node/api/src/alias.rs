@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::directory::{Alias, PersonalAlias};
+use sterna_storage_directory::{Alias, PersonalAlias};
 use sterna_storage_types::{Address, Timestamp};
 
 use super::text_schemas::AddressText;

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_gateway_login::Protocol;
-use sterna_storage_stores::directory::{AppPassword, Restrictions};
+use sterna_storage_directory::{AppPassword, Restrictions};
 use sterna_storage_types::Timestamp;
 
 use super::shown_id;

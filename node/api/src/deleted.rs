@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::mailstore::{DeletedMail, LegalHold, MailboxName};
+use sterna_storage_mail::mailstore::{DeletedMail, LegalHold, MailboxName};
 use sterna_storage_types::Timestamp;
 
 use super::text_schemas::MailboxText;

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::directory::InactiveState;
+use sterna_storage_directory::InactiveState;
 use sterna_storage_types::Timestamp;
 
 /// State of a DKIM key.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::directory::{
+use sterna_storage_directory::{
     AgeLimit, DEFAULT_QUARANTINE_DAYS, DkimAlgorithm, DkimKey, Domain, FailureAction, InactiveState,
     ListedAction, MailRule, StsMode,
 };

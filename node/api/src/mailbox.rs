@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::mailstore::{Mailbox, MailboxName};
+use sterna_storage_mail::mailstore::{Mailbox, MailboxName};
 
 use super::message::ImportIdView;
 use super::text_schemas::{ImportIdText, MailboxText};

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::directory::{Reference, ReferenceKind};
+use sterna_storage_directory::{Reference, ReferenceKind};
 
 /// Reply to the creation or deletion of an account.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]

@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::directory::DomainRelay;
+use sterna_storage_directory::DomainRelay;
 use sterna_storage_types::DomainName;
 
 use super::TypedAddress;

@@ -5,7 +5,6 @@ use std::net::IpAddr;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_gateway_delivery::reports::{DmarcSource, TlsResult};
 use sterna_storage_types::DomainName;
 
 use super::text_schemas::DomainText;
@@ -43,21 +42,6 @@ pub struct DmarcSourceView {
     pub reporters: BTreeSet<String>,
 }
 
-impl From<DmarcSource> for DmarcSourceView {
-    fn from(source: DmarcSource) -> Self {
-        Self {
-            source: source.source,
-            messages: source.messages,
-            passed: source.passed,
-            dkim_passed: source.dkim,
-            spf_passed: source.spf,
-            quarantined: source.quarantined,
-            rejected: source.rejected,
-            reporters: source.reporters,
-        }
-    }
-}
-
 /// TLS report totals for one mail host and one result.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct TlsResultView {
@@ -69,11 +53,4 @@ pub struct TlsResultView {
     pub sessions: u64,
     /// The organizations that reported them.
     pub reporters: BTreeSet<String>,
-}
-
-impl From<TlsResult> for TlsResultView {
-    fn from(result: TlsResult) -> Self {
-        let TlsResult { result, host, sessions, reporters } = result;
-        Self { result, host, sessions, reporters }
-    }
 }

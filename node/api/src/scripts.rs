@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::directory::FilterScriptEntry;
+use sterna_storage_directory::FilterScriptEntry;
 
 use super::nullable;
 

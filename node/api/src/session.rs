@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::directory::{AdminRole, Directory};
+use sterna_storage_directory::{AdminRole, Directory};
 use sterna_storage_types::{Address, DomainName, Result, Timestamp};
 
 use super::text_schemas::DomainText;

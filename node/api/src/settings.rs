@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::directory::Settings;
+use sterna_storage_directory::Settings;
 use sterna_storage_types::{Address, DomainName};
 
 use super::nullable;

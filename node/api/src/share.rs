@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::mailstore::{MailboxName, Rights};
+use sterna_storage_mail::mailstore::{MailboxName, Rights};
 
 use super::text_schemas::{MailboxText, RightsText};
 

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::spam::SenderLists;
+use sterna_storage_auxiliary::spam::SenderLists;
 
 /// What an account or a domain has learned.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]

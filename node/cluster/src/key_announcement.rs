@@ -6,9 +6,9 @@ use aws_lc_rs::agreement::{self, ECDH_P256, PrivateKey, UnparsedPublicKey};
 use aws_lc_rs::hkdf;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::Transaction;
+use sterna_storage_kv::key_arrival::config_announcement_key;
 use sterna_storage_kv::record::Record;
 use sterna_storage_raft::NodeId;
-use sterna_storage_stores::auxiliary::key_arrival::config_announcement_key;
 use sterna_storage_types::{ClusterKey, Error, Result, Secret, sealed};
 
 /// Associated data of all keys, encrypted with the newest one.

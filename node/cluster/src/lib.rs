@@ -28,66 +28,50 @@
 //! - [`ClusterNode`]: assembles these parts for one process; `workers` contains its background tasks.
 //!   [`OfflineGroups`] opens a node's groups while its server is stopped.
 
+pub mod copies;
 mod engines;
 pub mod files;
 pub mod formation;
-mod former_node;
-mod frontends;
-mod generation;
 pub mod groups;
 mod holding_calls;
 pub mod join;
 mod key_announcement;
-mod key_distribution;
-mod key_file;
-pub mod key_rotation;
-pub mod merge_changes;
-mod mirror;
-mod moving;
+pub mod keys;
+mod lifecycle;
+pub mod membership;
+pub mod merge;
 pub mod node;
-pub mod node_sync;
 pub mod node_table;
-mod offline;
-pub mod old_copies;
-pub mod own_past;
 pub mod pki;
 mod placement;
 pub mod propagation;
 pub mod recovery;
 mod region_files;
-mod region_peers;
 pub mod regions;
-pub mod rejoin;
-pub mod renewal;
 pub mod rpc;
 pub mod rpc_server;
-mod standby;
-mod startup;
 mod stated_data;
-mod stopped_groups;
 #[cfg(test)]
 mod tests;
 pub mod witness;
-mod workers;
 
 mod machine;
 pub mod mail_hosts;
 pub mod readiness;
-pub mod region_merge;
 pub mod stores;
 
+pub use copies::old_copies::GROUP_RETRY_INTERVAL;
+pub use copies::standby::Standby;
 pub use files::ClusterFolder;
-pub(crate) use former_node::FormerNode;
 pub use holding_calls::Answering;
 pub use join::admission::Registrar;
+pub use lifecycle::offline::OfflineGroups;
+pub(crate) use merge::former_node::FormerNode;
 pub use node::ClusterNode;
 pub use node_table::{NodeList, NodeTable};
-pub use offline::OfflineGroups;
-pub use old_copies::GROUP_RETRY_INTERVAL;
 pub use pki::certificate::Authority;
 pub use pki::credentials::{CurrentCertificate, NodeCertificate};
 pub use pki::identity::{Identity, Incarnation};
 pub use placement::Restart;
 pub use rpc::client::RpcClient;
 pub use rpc_server::{ExchangeParts, RpcServer};
-pub use standby::Standby;

@@ -21,22 +21,22 @@ use super::files::ClusterFolder;
 use super::formation::returning::returns_by_itself;
 use super::formation::secret::SecretFile;
 use super::formation::server::FormationServer;
-use super::generation::Generation;
 use super::groups::Groups;
 use super::holding_calls::HoldingCalls;
 use super::join::admission::Registrar;
-use super::node_sync::NodeSync;
 use super::node_table::NodeTable;
 use super::pki::credentials::CurrentCertificate;
 use super::pki::identity::{Identity, Incarnation};
 use super::placement::{Placement, Restart};
 use super::propagation::{AppliedVersion, OwnVersion, Propagation, RegionCalls, RpcHandler};
 use super::rpc::client::RpcClient;
-use super::standby::{Standby, copy_bucket_owner, has_unused_copy};
-use super::{mirror, old_copies};
-use crate::old_copies::GROUP_RETRY_INTERVAL;
+use crate::copies::generation::Generation;
+use crate::copies::old_copies::GROUP_RETRY_INTERVAL;
+use crate::copies::standby::{Standby, copy_bucket_owner, has_unused_copy};
+use crate::copies::{mirror, old_copies};
+use crate::membership::node_sync::NodeSync;
+use crate::membership::renewal::RENEWAL_CHECK_INTERVAL;
 use crate::readiness::{Readiness, STORES_CHECK_INTERVAL, is_available};
-use crate::renewal::RENEWAL_CHECK_INTERVAL;
 use crate::rpc_server::{ExchangeParts, LAST_CALLS_TIMEOUT, RpcServer};
 
 /// How long two processes with the same node identity must both keep connecting before they count as

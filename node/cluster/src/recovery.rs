@@ -17,7 +17,6 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use super::files::ClusterFolder;
-use super::generation;
 use super::groups::{CONFIG_GROUP, MAIL_GROUP, group_config};
 use super::pki::certificate::public_key_fingerprint;
 use super::pki::credentials::NodeCertificate;
@@ -25,7 +24,8 @@ use super::pki::identity::Identity;
 use super::pki::tls;
 use super::region_files::Stage;
 use super::rpc::reach::connect_any;
-use super::standby::open_records;
+use crate::copies::generation;
+use crate::copies::standby::open_records;
 use crate::rpc::reach::CONNECT_TIMEOUT;
 use crate::stores::open_database;
 
@@ -158,7 +158,7 @@ pub(crate) fn has_own_bodies(config: &Config) -> anyhow::Result<bool> {
         Some(regions) => {
             let is_begun = folder.promotion()?.is_some_and(|it| matches!(it.stage, Stage::Applied(_)));
             let is_primary = folder.members()?.primary_region == config.cluster.region;
-            is_begun || (is_primary && !crate::standby::has_unused_copy(config, &regions))
+            is_begun || (is_primary && !crate::copies::standby::has_unused_copy(config, &regions))
         }
     };
     Ok(config.standby.bodies.is_some() && !is_promoted)

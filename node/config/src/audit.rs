@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use serde::Deserialize;
-use sterna_storage_stores::auxiliary::trace::Retention;
+use sterna_storage_auxiliary::trace::Retention;
 
 /// `[audit]`
 #[derive(Debug, Clone, PartialEq, Deserialize)]

@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use serde::Deserialize;
-use sterna_storage_stores::bodies::{BucketConfig, BucketKind};
+use sterna_storage_bodies::{BucketConfig, BucketKind};
 use sterna_storage_transfer::backup::KeepRule;
 
 use super::bucket::section_with_bucket;

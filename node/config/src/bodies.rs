@@ -4,7 +4,7 @@ use std::path::{Component, Path, PathBuf};
 use std::time::Duration;
 
 use serde::Deserialize;
-use sterna_storage_stores::bodies::{BodyStoreConfig, BucketConfig, BucketKind, DiskCacheConfig};
+use sterna_storage_bodies::{BodyStoreConfig, BucketConfig, BucketKind, DiskCacheConfig};
 
 use super::bucket::{
     CONCURRENT_REQUESTS, CONNECT_TIMEOUT_SECONDS, REQUEST_TIMEOUT_SECONDS, section_with_bucket,

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use sterna_storage_stores::bodies::{BodyStore, Bucket};
+use sterna_storage_bodies::{BodyStore, Bucket};
 use sterna_storage_types::Result;
 
 use crate::{BodiesSection, Config};

@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use serde::Deserialize;
-use sterna_storage_stores::bodies::Credentials;
+use sterna_storage_bodies::Credentials;
 
 /// Default timeout for connecting to a bucket.
 pub(super) const CONNECT_TIMEOUT_SECONDS: u64 = 3;
@@ -107,12 +107,12 @@ macro_rules! section_with_bucket {
         impl $section {
             /// Returns the bucket's settings, with the default timeouts and number of requests. Returns
             /// `None` if `store` is not a bucket.
-            fn bucket_with_default_limits(&self) -> Option<sterna_storage_stores::bodies::BucketConfig> {
+            fn bucket_with_default_limits(&self) -> Option<sterna_storage_bodies::BucketConfig> {
                 use std::time::Duration;
 
                 use $crate::bucket::{CONCURRENT_REQUESTS, CONNECT_TIMEOUT_SECONDS, REQUEST_TIMEOUT_SECONDS};
 
-                Some(sterna_storage_stores::bodies::BucketConfig {
+                Some(sterna_storage_bodies::BucketConfig {
                     kind: self.store.bucket_kind()?,
                     bucket: self.bucket.clone().unwrap_or_default(),
                     prefix: self.prefix.clone(),

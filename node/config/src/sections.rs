@@ -12,8 +12,8 @@ use sterna_gateway_login::LoginConfig;
 use sterna_gateway_login::password::HashCost;
 use sterna_gateway_net::dns::DnsConfig;
 use sterna_gateway_net::ip_network::Network;
+use sterna_storage_directory::DirectoryConfig;
 use sterna_storage_raft::cluster::{NodeAddress, RegionName};
-use sterna_storage_stores::directory::DirectoryConfig;
 use sterna_storage_types::DomainName;
 
 use super::dkim::ZoneSection;

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use serde::Deserialize;
 use sterna_gateway_checks::PolicyConfig;
 use sterna_gateway_checks::filters::FiltersConfig;
-use sterna_storage_stores::bodies::BodyStoreConfig;
+use sterna_storage_bodies::BodyStoreConfig;
 use sterna_storage_types::DomainName;
 
 use super::acme::AcmeSection;

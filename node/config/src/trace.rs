@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::Deserialize;
 use sterna_gateway_delivery::trace::Trace;
-use sterna_storage_stores::auxiliary::trace::Retention;
+use sterna_storage_auxiliary::trace::Retention;
 
 /// `[trace]`
 #[derive(Debug, Clone, PartialEq, Deserialize)]

@@ -10,7 +10,7 @@ use sterna_gateway_login::session_validity::{self, SessionValidity};
 use sterna_gateway_login::{LoginError, Protocol};
 use sterna_gateway_net::Connection;
 use sterna_gateway_net::budget;
-use sterna_storage_stores::directory::Account;
+use sterna_storage_directory::Account;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 

@@ -5,7 +5,7 @@ use std::time::Duration;
 use sterna_gateway_login::Authenticator;
 use sterna_gateway_net::ip_network::Network;
 use sterna_gateway_net::{Drain, ServerTls};
-use sterna_storage_stores::directory::Directory;
+use sterna_storage_directory::Directory;
 
 /// Settings of the driver.
 #[derive(Debug, Clone)]

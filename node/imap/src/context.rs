@@ -8,9 +8,9 @@ use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::{Drain, ServerTls};
 use sterna_node_mailbox::columns::ColumnCache;
 use sterna_node_mailbox::context::MailboxContext;
-use sterna_storage_stores::bodies::BodyStore;
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::MailStore;
+use sterna_storage_bodies::BodyStore;
+use sterna_storage_directory::Directory;
+use sterna_storage_mail::mailstore::MailStore;
 
 use crate::config::ImapConfig;
 use crate::session::recent::RecentMarks;

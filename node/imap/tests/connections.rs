@@ -7,11 +7,11 @@ use std::time::{Duration, Instant};
 use parking_lot::Mutex;
 use sterna_node_imap::IMAP_APPEND_MESSAGES;
 use sterna_node_mailbox::message_loader::MESSAGES_READ_AHEAD_OCTETS;
+use sterna_storage_bodies::BODY_READ_AHEAD_OCTETS;
+use sterna_storage_directory::Account;
 use sterna_storage_kv::MemoryEngine;
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
-use sterna_storage_stores::bodies::BODY_READ_AHEAD_OCTETS;
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::METADATA_VALUE_OCTETS;
+use sterna_storage_mail::mailstore::METADATA_VALUE_OCTETS;
 use sterna_storage_types::{Error, Flags};
 use tokio::io::AsyncReadExt;
 

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sterna_storage_kv::testing::distant::DistantEngine;
-use sterna_storage_stores::mailstore::{Delivery, MailboxTarget, NewMessage, Quota};
+use sterna_storage_mail::mailstore::{Delivery, MailboxTarget, NewMessage, Quota};
 use sterna_storage_types::{Flags, OperationId, Timestamp};
 
 use crate::support::{Client, Node, Setting};

@@ -1,6 +1,6 @@
 //! Shared mailboxes, where a transcript is not enough: groups, aliases, and many messages.
 
-use sterna_storage_stores::directory::{Alias, NewGroup};
+use sterna_storage_directory::{Alias, NewGroup};
 use sterna_storage_types::{Address, Flags};
 
 use super::support::{Client, Node, Setting};

@@ -13,11 +13,11 @@ use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::{Connection, Drain, ServerTls, crypto_provider};
 use sterna_node_imap::session::recent::RecentMarks;
 use sterna_node_imap::{self as imap, ImapConfig, ImapContext};
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
 use sterna_storage_kv::local::{LocalConfig, LocalEngine};
 use sterna_storage_kv::{Database, Engine};
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-use sterna_storage_stores::directory::{Account, Directory, NewAccount, NewDomain};
-use sterna_storage_stores::mailstore::{
+use sterna_storage_mail::mailstore::{
     BodySource, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota,
 };
 use sterna_storage_types::{Flags, Secret, Timestamp};

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::Rights;
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::Rights;
 use sterna_storage_types::AccountId;
 
 use crate::context::JmapContext;

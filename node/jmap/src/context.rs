@@ -10,9 +10,9 @@ use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::ip_network::Network;
 use sterna_node_mailbox::columns::ColumnCache;
 use sterna_node_mailbox::context::MailboxContext;
-use sterna_storage_stores::bodies::BodyStore;
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::MailStore;
+use sterna_storage_bodies::BodyStore;
+use sterna_storage_directory::Directory;
+use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_types::AccountId;
 use tokio::sync::OwnedSemaphorePermit;
 

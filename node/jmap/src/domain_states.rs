@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 
 use parking_lot::Mutex;
-use sterna_storage_stores::directory::{Account, Directory};
+use sterna_storage_directory::{Account, Directory};
 use sterna_storage_types::{DomainId, Result, Timestamp};
 
 /// Maximum accounts, and maximum groups, that a query searches. Others are found by their whole address.

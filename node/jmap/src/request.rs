@@ -8,8 +8,8 @@ use std::sync::atomic::AtomicU64;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use sterna_gateway_smtp::Peer;
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::{MailStore, Quota};
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::{MailStore, Quota};
 use sterna_storage_types::{AccountId, Credential};
 
 use crate::context::JmapContext;

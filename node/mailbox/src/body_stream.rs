@@ -7,8 +7,8 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use sterna_gateway_net::budget::Budget;
-use sterna_storage_stores::bodies::{BODY_LOADED_OCTETS, BODY_READ_AHEAD_OCTETS};
-use sterna_storage_stores::mailstore::MessageReader;
+use sterna_storage_bodies::{BODY_LOADED_OCTETS, BODY_READ_AHEAD_OCTETS};
+use sterna_storage_mail::mailstore::MessageReader;
 use sterna_storage_types::Result;
 
 /// Starts a stream of the given range. A range that extends beyond the end of the message is shortened.

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use sterna_gateway_net::budget::Reservation;
-use sterna_storage_stores::mailstore::Snapshot;
+use sterna_storage_mail::mailstore::Snapshot;
 use sterna_storage_types::{MailboxKey, Uid, UidSet};
 
 use crate::columns::cache::COLUMN_OCTETS;

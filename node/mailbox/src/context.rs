@@ -1,7 +1,7 @@
 //! What the functions of this crate need from the node.
 
 use sterna_gateway_net::budget::Budget;
-use sterna_storage_stores::mailstore::MailStore;
+use sterna_storage_mail::mailstore::MailStore;
 
 use crate::columns::ColumnCache;
 

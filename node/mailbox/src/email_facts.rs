@@ -3,7 +3,7 @@
 
 use sterna_gateway_message::base_subject::BaseSubject;
 use sterna_gateway_message::{Summary, header, references};
-use sterna_storage_stores::mailstore::{EmailFacts, MessageMetadata};
+use sterna_storage_mail::mailstore::{EmailFacts, MessageMetadata};
 
 use crate::body_lists::has_attachment;
 use crate::columns::sent_date;
@@ -49,7 +49,7 @@ const REPLY_MARKS: [&str; 32] = [
     "답장",
 ];
 
-/// Describes a message; see [`sterna_storage_stores::mailstore::DescribeEmail`].
+/// Describes a message; see [`sterna_storage_mail::mailstore::DescribeEmail`].
 pub fn describe(
     message: &MessageMetadata,
     local_header: &[u8],

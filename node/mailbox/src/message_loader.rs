@@ -10,7 +10,7 @@ use futures::{Stream, StreamExt as _};
 use sterna_gateway_message::offload::OFFLOAD_FROM_OCTETS;
 use sterna_gateway_message::{Section, Summary, references};
 use sterna_gateway_net::budget::{Budget, Reservation};
-use sterna_storage_stores::mailstore::{MailStore, MessageMetadata, MessageReader, Snapshot};
+use sterna_storage_mail::mailstore::{MailStore, MessageMetadata, MessageReader, Snapshot};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Uid, UidSet};
 
 use crate::context::MailboxContext;

@@ -2,7 +2,7 @@
 
 use data_encoding::HEXLOWER;
 pub use sterna_gateway_message::mailbox_id as mailbox;
-use sterna_storage_stores::mailstore::MessageMetadata;
+use sterna_storage_mail::mailstore::MessageMetadata;
 
 /// Returns the EMAILID. A copy of a message has the same id as the original. Messages that differ in any
 /// immutable property have different ids. For example, when one mail is delivered to two recipients, the two

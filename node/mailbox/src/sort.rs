@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use sterna_gateway_net::budget::Reservation;
-use sterna_storage_stores::mailstore::Snapshot;
+use sterna_storage_mail::mailstore::Snapshot;
 use sterna_storage_types::{Uid, UidSet};
 
 use crate::column_loader::{ColumnLoader, Coverage, OFFLOAD_MESSAGES};

@@ -11,7 +11,7 @@ use sterna_node_mailbox::message_loader::MessageLoader;
 use sterna_node_mailbox::query::{CompiledQuery, Criterion, Expression, MailboxSearch};
 use sterna_node_mailbox::search::Indexer;
 use sterna_storage_kv::DataFormat;
-use sterna_storage_stores::mailstore::{CopyTarget, IndexPart, NewMessage, Quota};
+use sterna_storage_mail::mailstore::{CopyTarget, IndexPart, NewMessage, Quota};
 use sterna_storage_types::{AccountId, DomainId, FlagMask, Flags, MailboxKey, Timestamp, Uid, UidSet};
 
 use crate::{ACCOUNT, TestMailbox};

@@ -14,9 +14,9 @@ use rand::{Rng as _, SeedableRng as _};
 use sterna_gateway_message::Summary;
 use sterna_gateway_message::search::{TEXT_VERSION, TextMatch, TextNeedle};
 use sterna_node_mailbox::search::{Indexer, MessageText, TextSection, has_documents};
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-use sterna_storage_stores::mailstore::{
+use sterna_storage_mail::mailstore::{
     FlagChange, IndexPart, IndexReason, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota,
     SearchPattern, TextQuery,
 };

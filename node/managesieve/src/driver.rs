@@ -9,7 +9,7 @@ use sterna_gateway_login::sasl::{Accepted, Credentials};
 use sterna_gateway_login::session_validity::SessionValidity;
 use sterna_gateway_net::Connection;
 use sterna_node_driver::{CloseReason, Driver, DriverContext, Flow, Handler, run};
-use sterna_storage_stores::directory::Directory;
+use sterna_storage_directory::Directory;
 
 use super::codec::{Argument, CommandDecoder, DecodeError, bye};
 use super::requests;

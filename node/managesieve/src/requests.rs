@@ -2,7 +2,7 @@
 
 use sterna_gateway_delivery::scripts::parse_within_budget;
 use sterna_gateway_sieve::{Script, ScriptError};
-use sterna_storage_stores::directory::{ACCOUNT_SCRIPTS, Directory, FilterScript};
+use sterna_storage_directory::{ACCOUNT_SCRIPTS, Directory, FilterScript};
 use sterna_storage_types::{AccountId, Error, Result};
 
 use super::session::{ScriptRequest, ScriptResult};

@@ -7,7 +7,7 @@ use futures::StreamExt as _;
 use futures::stream::BoxStream;
 use sterna_gateway_net::budget::{Budget, Reservation};
 use sterna_node_mailbox::body_stream;
-use sterna_storage_stores::mailstore::{FlagChange, MailStore, MailboxName};
+use sterna_storage_mail::mailstore::{FlagChange, MailStore, MailboxName};
 use sterna_storage_types::{AccountId, Error, Flags, MailboxId, Result, SystemFlag, Uid, UidSet};
 
 use super::maildrop::Maildrop;

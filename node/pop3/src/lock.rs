@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use sterna_gateway_net::Drain;
-use sterna_storage_stores::mailstore::MailStore;
-use sterna_storage_stores::queue::Incarnation;
+use sterna_storage_mail::mailstore::MailStore;
+use sterna_storage_mail::queue::Incarnation;
 use sterna_storage_types::{AccountId, Error, Result};
 
 /// How long a closing POP3 session waits for the store to unlock the maildrop. This is also the interval

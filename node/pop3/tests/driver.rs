@@ -11,13 +11,13 @@ use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::{ConnectionLimits, Drain, Listener, TlsMode};
 use sterna_node_driver::{DriverConfig, DriverContext};
 use sterna_node_pop3::{self as pop3, POP3_RETRIEVAL_OCTETS, Pop3Context};
+use sterna_storage_bodies::{BODY_READ_AHEAD_OCTETS, BodyStore, BodyStoreConfig};
+use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_stores::bodies::{BODY_READ_AHEAD_OCTETS, BodyStore, BodyStoreConfig};
-use sterna_storage_stores::directory::{Account, Directory, NewAccount, NewDomain};
-use sterna_storage_stores::mailstore::{
+use sterna_storage_mail::mailstore::{
     BodySource, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota,
 };
-use sterna_storage_stores::queue::{Queue, QueueConfig};
+use sterna_storage_mail::queue::{Queue, QueueConfig};
 use sterna_storage_types::{Flags, Secret, Timestamp};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufStream};
 use tokio::net::TcpStream;

@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use serde_json::Value;
-use sterna_storage_stores::directory::{
+use sterna_storage_directory::{
     Holder, Link, LinkEdit, LinkKind, Linked, Occupant, check_display_name, interim_address,
 };
 use sterna_storage_types::{AccountId, Address, DomainId};

@@ -5,11 +5,11 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
-use sterna_storage_stores::directory::{
+use sterna_storage_directory::{
     AccountCreation, Directory, GROUP_MEMBERS_BATCH, LinkEdit, LinkKind, Linked, NewAccount, NewGroup,
     interim_address,
 };
-use sterna_storage_stores::mailstore::MailStore;
+use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result};
 
 use crate::changes::{Change, Fate, Member, Plan};

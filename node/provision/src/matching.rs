@@ -4,7 +4,7 @@
 
 use std::collections::{HashMap, HashSet};
 
-use sterna_storage_stores::directory::{Holder, LINK_ID_OCTETS, Link, LinkKind, Linked, Occupant};
+use sterna_storage_directory::{Holder, LINK_ID_OCTETS, Link, LinkKind, Linked, Occupant};
 use sterna_storage_types::Address;
 
 use crate::present::Present;

@@ -9,7 +9,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use sterna_gateway_login::login_networks;
 use sterna_node_api::byte_size::Octets;
 use sterna_node_api::{RelayTarget, RoleView, TypedAddress};
-use sterna_storage_stores::directory::{
+use sterna_storage_directory::{
     AgeLimit, DEFAULT_QUARANTINE_DAYS, FailureAction, GroupSenders, ListedAction, MailRule,
     NEW_DOMAIN_TRASH_DAYS, SendAs, StsMode,
 };

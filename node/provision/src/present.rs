@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
-use sterna_storage_stores::directory::{
-    DIRECTORY_PAGE_ITEMS, Directory, Holder, Link, LinkKind, Linked, Occupant,
-};
-use sterna_storage_stores::mailstore::MailStore;
+use sterna_storage_directory::{DIRECTORY_PAGE_ITEMS, Directory, Holder, Link, LinkKind, Linked, Occupant};
+use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_types::{Address, Result};
 
 use crate::reserved;

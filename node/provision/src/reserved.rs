@@ -1,7 +1,7 @@
 //! Addresses that a source gives to no entry. Users can choose their address in many sources, and these would give
 //! them the mail of the domain's operators, of a colleague, or of a group's owners.
 
-use sterna_storage_stores::directory::AddressGroup;
+use sterna_storage_directory::AddressGroup;
 use sterna_storage_types::Address;
 
 use crate::source::Source;

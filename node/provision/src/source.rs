@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use sterna_storage_stores::directory::LinkKind;
+use sterna_storage_directory::LinkKind;
 use sterna_storage_types::{Address, DomainName};
 
 use crate::problem::Problem;

@@ -6,9 +6,7 @@ use serde_json::Value;
 use sterna_node_api::{
     SyncPlanView, SyncProblemView, SyncRunView, SyncSourceView, SyncStepView, SyncTotalView,
 };
-use sterna_storage_stores::auxiliary::sync_status::{
-    SourceStatus, StoredProblem, StoredStep, SyncRun, WaitingPlan,
-};
+use sterna_storage_auxiliary::sync_status::{SourceStatus, StoredProblem, StoredStep, SyncRun, WaitingPlan};
 use sterna_storage_types::Timestamp;
 
 use crate::plan::{Action, Difference, Step};

@@ -1,7 +1,7 @@
 //! The suspensions of a plan that apply while the rest waits for approval. Anybody who can edit accounts can make a
 //! plan large, and must not be able to keep a leaver's access open that way.
 
-use sterna_storage_stores::directory::{Link, LinkEdit};
+use sterna_storage_directory::{Link, LinkEdit};
 
 use crate::changes::{Change, Plan};
 use crate::plan::{Action, Kind, Step};

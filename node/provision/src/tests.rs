@@ -3,12 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage_directory::{Directory, Holder, LinkKind, Linked, NewDomain, Occupant, interim_address};
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-use sterna_storage_stores::directory::{
-    Directory, Holder, LinkKind, Linked, NewDomain, Occupant, interim_address,
-};
-use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
+use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_types::{Address, Secret};
 use tempfile::TempDir;
 

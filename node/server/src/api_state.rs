@@ -5,20 +5,20 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use sterna_gateway_delivery::backup_mx::BackupMx;
-use sterna_node_admin::client_setup::ClientSetup;
-use sterna_node_admin::dkim::KeyManager;
-use sterna_node_admin::doctor::{CheckSettings, Doctor, run_daily};
-use sterna_node_admin::host_records::HostRecords;
-use sterna_node_admin::http::{ApiServices, ApiState, RegionState, auth};
+use sterna_node_admin::http::{ApiServices, ApiState, CheckedInstallation, RegionState, auth};
 use sterna_node_admin::mail_imports::MailImports;
-use sterna_node_cluster::key_rotation::KeyRotation;
-use sterna_node_cluster::region_merge::RegionMerge;
+use sterna_node_cluster::keys::key_rotation::KeyRotation;
+use sterna_node_cluster::merge::region_merge::RegionMerge;
 use sterna_node_config::Config;
 use sterna_node_jmap::JmapContext;
-use sterna_storage_stores::auxiliary::doctor::DoctorStore;
-use sterna_storage_stores::auxiliary::reports::ReportStore;
-use sterna_storage_stores::auxiliary::statistics::StatisticsStore;
-use sterna_storage_stores::auxiliary::trace::TraceStore;
+use sterna_node_operations::client_setup::ClientSetup;
+use sterna_node_operations::dkim::KeyManager;
+use sterna_node_operations::doctor::{CheckSettings, Doctor, run_daily};
+use sterna_node_operations::host_records::HostRecords;
+use sterna_storage_auxiliary::doctor::DoctorStore;
+use sterna_storage_auxiliary::reports::ReportStore;
+use sterna_storage_auxiliary::statistics::StatisticsStore;
+use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_types::Secret;
 
 use super::context::NodeContext;
@@ -107,7 +107,11 @@ pub(super) fn spawn_doctor(config: &Config, context: &NodeContext, state: &Arc<A
         return;
     }
     let hour = config.doctor.daily.then_some(config.doctor.hour);
-    context.drain.spawn_until_shutdown(Box::pin(run_daily(state.doctor.clone(), state.clone(), hour)));
+    context.drain.spawn_until_shutdown(Box::pin(run_daily(
+        state.doctor.clone(),
+        CheckedInstallation(state.clone()),
+        hour,
+    )));
 }
 
 /// Reads the admin token, or creates one.

@@ -11,13 +11,13 @@ use sterna_gateway_delivery::trace::Trace;
 use sterna_gateway_login::Authenticator;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::{Drain, ServerTls};
-use sterna_node_admin::acme::Acme;
-use sterna_node_admin::backups::BackupService;
-use sterna_node_admin::webhooks::Webhooks;
 use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_jmap::web_push::PushClient;
+use sterna_node_operations::acme::Acme;
+use sterna_node_operations::backups::BackupService;
+use sterna_node_operations::webhooks::Webhooks;
 use sterna_node_provision::SyncService;
 
 /// The resources that sessions need apart from the stores. They are available before the stores open.

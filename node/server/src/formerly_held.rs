@@ -4,9 +4,9 @@
 use std::time::Duration;
 
 use sterna_gateway_delivery::backup_mx::{BackupMx, HoldingStore, Primary};
-use sterna_node_cluster::region_merge::CLEANUP_BATCH;
+use sterna_node_cluster::merge::region_merge::CLEANUP_BATCH;
 use sterna_node_config::Config;
-use sterna_storage_stores::queue::Queue;
+use sterna_storage_mail::queue::Queue;
 use sterna_storage_types::{Error, Result};
 use tokio_util::task::TaskTracker;
 

@@ -10,7 +10,7 @@ use sterna_gateway_net::dns::Resolver;
 use sterna_node_admin::list_pages;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::Config;
-use sterna_storage_stores::auxiliary::policy_cache::PolicyCache;
+use sterna_storage_auxiliary::policy_cache::PolicyCache;
 
 use super::context::NodeContext;
 

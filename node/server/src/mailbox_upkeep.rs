@@ -8,10 +8,10 @@ use futures::{StreamExt, stream};
 use sterna_gateway_delivery::scripts::MailFilter;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::RetentionSection;
+use sterna_storage_directory::{Account, Domain, NEW_DOMAIN_TRASH_DAYS};
 use sterna_storage_kv::shards::{Duty, Shard, ShardSet, Shards};
 use sterna_storage_kv::{Database, idempotency, in_background};
-use sterna_storage_stores::directory::{Account, Domain, NEW_DOMAIN_TRASH_DAYS};
-use sterna_storage_stores::mailstore::SpecialUse;
+use sterna_storage_mail::mailstore::SpecialUse;
 use sterna_storage_types::{OperationId, Result, Timestamp};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -210,8 +210,8 @@ async fn warn_of_quota(stores: &Stores, account: &Arc<Account>, notices: Option<
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
-    use sterna_storage_stores::directory::{AdminRole, Alias, NewAccount, NewDomain};
-    use sterna_storage_stores::mailstore::{NewMessage, Quota};
+    use sterna_storage_directory::{AdminRole, Alias, NewAccount, NewDomain};
+    use sterna_storage_mail::mailstore::{NewMessage, Quota};
     use sterna_storage_types::{DomainName, Flags};
 
     use super::*;

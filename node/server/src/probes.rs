@@ -2,8 +2,8 @@
 //! leaves it alone.
 
 use sterna_node_config::{BackupLocation, Config, body_storage};
-use sterna_storage_stores::bodies::Bucket;
-use sterna_storage_stores::bodies::objects::{PROBE_INTERVAL, existing_folder};
+use sterna_storage_bodies::Bucket;
+use sterna_storage_bodies::objects::{PROBE_INTERVAL, existing_folder};
 use sterna_storage_types::Result;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;

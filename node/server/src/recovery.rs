@@ -5,12 +5,12 @@
 
 use anyhow::bail;
 use sterna_gateway_delivery::backup_mx::hold_overdue;
-use sterna_node_cluster::region_merge::CLEANUP_BATCH;
+use sterna_node_cluster::merge::region_merge::CLEANUP_BATCH;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, MetadataEngine};
+use sterna_storage_directory::Account;
 use sterna_storage_kv::record_data_loss;
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::AccountAfterLoss;
+use sterna_storage_mail::mailstore::AccountAfterLoss;
 use sterna_storage_types::{Error, Result};
 
 use crate::backup_region;
@@ -102,7 +102,7 @@ async fn mend_account(stores: &Stores, account: &Account) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use sterna_storage_stores::directory::{NewAccount, NewDomain};
+    use sterna_storage_directory::{NewAccount, NewDomain};
 
     use super::*;
 

@@ -7,9 +7,9 @@ use std::time::Duration;
 use sterna_gateway_delivery::deliver::{Envelope, parties};
 use sterna_gateway_delivery::tally::Party;
 use sterna_node_cluster::stores::Stores;
+use sterna_storage_auxiliary::statistics::{Resolution, StatisticsStore, Subject};
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_kv::shards::{Shard, ShardSet, Shards};
-use sterna_storage_stores::auxiliary::statistics::{Resolution, StatisticsStore, Subject};
 use sterna_storage_types::{QueueId, Result, Timestamp};
 
 /// Pause between two passes through the queue, and between two checks whether a sample of the storage is due.

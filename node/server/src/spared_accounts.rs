@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 
 use sterna_node_config::RetentionSection;
-use sterna_storage_stores::directory::{Account, Directory, Resolution};
+use sterna_storage_directory::{Account, Directory, Resolution};
 use sterna_storage_types::{AccountId, Address, DomainId, Result};
 
 /// Number of domains or members that are read at once.

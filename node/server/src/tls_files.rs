@@ -2,8 +2,8 @@
 
 use anyhow::{Context, bail};
 use sterna_gateway_net::{CertificateFiles, LoadedFiles, ServerTls};
-use sterna_node_admin::acme::CERTIFICATES_INTERVAL;
 use sterna_node_config::{Config, data_folder};
+use sterna_node_operations::acme::CERTIFICATES_INTERVAL;
 
 /// Loads the configured certificates. The default certificate is `tls.certificate`. If that is not set, a
 /// self-signed certificate is created at the first start and used instead. An invalid default certificate is

@@ -1,7 +1,7 @@
 //! Runs the subcommand that was typed.
 
 use sterna_node_api::client::requests;
-use sterna_node_cluster::rejoin::prepare_return;
+use sterna_node_cluster::regions::rejoin::prepare_return;
 use sterna_node_config::{Config, trial};
 use sterna_node_server::recovery::mark_restored;
 use sterna_storage_types::Timestamp;

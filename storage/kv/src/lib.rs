@@ -16,8 +16,11 @@
 //! 10. `replica_database` reads the local replica like a database. `replica_observer` reports its changes.
 //! 11. [`journal`] lists written keys, and [`moving`] changes the engine of a running node.
 
+pub mod cache_requests;
 pub mod clock_sync;
 pub mod key;
+pub mod key_arrival;
+pub mod merge;
 pub mod range;
 pub mod record;
 mod record_fields;

@@ -279,7 +279,7 @@ impl Transaction {
         }
     }
 
-    // The future is boxed, so that it does not enlarge that of each read.
+    // The future is so that it does not enlarge that of each read.
     fn read_with_announced(&mut self, read: Read) -> BoxFuture<'_, Result<Option<Answer>>> {
         Box::pin(async move {
             let at = self.known_version()?;

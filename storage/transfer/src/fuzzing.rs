@@ -1,11 +1,13 @@
 //! Exposes all decoders of stored data as checks for fuzz targets and tests. This module is built only for
 //! fuzzing and tests; the decoders stay private in their modules.
 
+use sterna_storage_auxiliary::{certificates, trace};
+use sterna_storage_bodies as bodies;
+use sterna_storage_directory as directory;
 use sterna_storage_kv as kv;
 use sterna_storage_kv::fuzzing::Check;
+use sterna_storage_mail::{mailstore, queue};
 use sterna_storage_raft::{self as raft, cluster};
-use sterna_storage_stores::auxiliary::{certificates, trace};
-use sterna_storage_stores::{bodies, directory, mailstore, queue};
 
 use crate::{backup, migrate};
 
@@ -28,24 +30,24 @@ pub fn all_checks() -> Vec<Check> {
         mailstore::fuzzing::HOLD_CHECKS,
         directory::fuzzing::TOKEN_CHECKS,
         mailstore::fuzzing::DEVICE_CHECKS,
-        sterna_storage_stores::auxiliary::doctor::CHECKS,
+        sterna_storage_auxiliary::doctor::CHECKS,
         directory::fuzzing::ALIAS_CHECKS,
         mailstore::fuzzing::RANGE_CHECKS,
         directory::fuzzing::ACCOUNT_CHECKS,
         mailstore::fuzzing::ORIGIN_CHECKS,
         mailstore::fuzzing::WITHHELD_CHECKS,
         mailstore::fuzzing::IDENTITY_CHECKS,
-        sterna_storage_stores::submissions::fuzzing::CHECKS,
+        sterna_storage_mail::submissions::fuzzing::CHECKS,
         mailstore::fuzzing::EMAIL_CHECKS,
-        sterna_storage_stores::spam::fuzzing::CHECKS,
+        sterna_storage_auxiliary::spam::fuzzing::CHECKS,
         mailstore::fuzzing::SHARE_CHECKS,
         directory::fuzzing::SCIM_CHECKS,
-        sterna_storage_stores::auxiliary::statistics::CHECKS,
+        sterna_storage_auxiliary::statistics::CHECKS,
         directory::fuzzing::DKIM_CHECKS,
-        sterna_storage_stores::auxiliary::webhooks::CHECKS,
+        sterna_storage_auxiliary::webhooks::CHECKS,
         directory::fuzzing::LINK_CHECKS,
-        sterna_storage_stores::auxiliary::sync_status::CHECKS,
-        sterna_storage_stores::account_index::fuzzing::CHECKS,
+        sterna_storage_auxiliary::sync_status::CHECKS,
+        sterna_storage_mail::account_index::fuzzing::CHECKS,
         directory::fuzzing::LAST_ACCESS_CHECKS,
     ]
     .concat()

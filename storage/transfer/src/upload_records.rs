@@ -2,8 +2,8 @@
 //! interrupted. Otherwise the storage service would keep their parts, and charge for them.
 
 use bytes::Bytes;
+use sterna_storage_bodies::ObjectName;
 use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
-use sterna_storage_stores::bodies::ObjectName;
 use sterna_storage_types::Result;
 
 /// The uploads to one target. Each is a key that ends with the object's name; its value is the upload's id.

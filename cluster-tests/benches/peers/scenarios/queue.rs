@@ -4,9 +4,9 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, bail};
 use bytes::Bytes;
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-use sterna_storage_stores::queue::{Entry, Queue, QueueConfig};
+use sterna_storage_mail::queue::{Entry, Queue, QueueConfig};
 use sterna_storage_types::{BodyId, QueueId, Secret, Timestamp};
 
 use super::BenchContext;

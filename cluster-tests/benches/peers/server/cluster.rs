@@ -8,7 +8,7 @@ use anyhow::Result;
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::s3::{ACCESS_KEY, S3Server, SECRET_KEY};
 use sterna_cluster_tests::server::{Options, TestServer};
-use sterna_storage_stores::bodies::RequestKind;
+use sterna_storage_bodies::RequestKind;
 
 use super::sterna::{DEFERRED_WORK, create_users, default_options, ports, restart, verify};
 use super::target::{Ports, Server};

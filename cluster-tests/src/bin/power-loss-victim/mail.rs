@@ -9,9 +9,9 @@ use anyhow::{Context, Result, ensure};
 use futures::TryStreamExt;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig, VerifyOptions};
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, VerifyOptions};
-use sterna_storage_stores::mailstore::{
+use sterna_storage_mail::mailstore::{
     Counters, Delivered, Delivery, MailStore, MailStoreConfig, MailboxTarget, NewMessage, Quota,
 };
 use sterna_storage_types::{

@@ -15,7 +15,7 @@ use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServe
 use super::steps::{QUICK_LOGINS, add_account, at, scim, scim_user, text, with_token};
 use crate::support::mail;
 
-const SOURCE: &str = include_str!("../../../../storage/stores/src/directory/tenure.rs");
+const SOURCE: &str = include_str!("../../../../storage/directory/src/accounts/tenure.rs");
 const EXTERNAL_ID: &str = "6f1c1f0e-0000-4000-8000-00000000000a";
 
 fn start(login: &str) -> (TestServer, ApiCaller) {

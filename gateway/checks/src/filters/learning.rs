@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_stores::mailstore::{MailStore, SpecialUse};
+use sterna_storage_mail::mailstore::{MailStore, SpecialUse};
 use sterna_storage_types::{AccountId, MailboxId, Result, Uid};
 use tokio::sync::mpsc;
 use tokio::time::timeout;

@@ -12,7 +12,7 @@ use sterna_gateway_message::{authors, encoded_word, header};
 use sterna_gateway_net::budget;
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_stores::directory::{Directory, Domain};
+use sterna_storage_directory::{Directory, Domain};
 use sterna_storage_types::DomainName;
 use tokio::time::Instant;
 

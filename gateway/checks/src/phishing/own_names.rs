@@ -7,8 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use sterna_storage_directory::{DIRECTORY_PAGE_ITEMS, Directory, Domain};
 use sterna_storage_kv::in_background;
-use sterna_storage_stores::directory::{DIRECTORY_PAGE_ITEMS, Directory, Domain};
 use sterna_storage_types::{DomainId, Result};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};

@@ -8,7 +8,7 @@ use futures::{StreamExt, stream};
 use sterna_gateway_classifier::{CLASSIFIED_OCTETS, Committee, Content, Features, Model, Opinion};
 use sterna_gateway_message::header;
 use sterna_gateway_net::budget;
-use sterna_storage_stores::spam::{Knowledge, Learner, Owner, SpamStore};
+use sterna_storage_auxiliary::spam::{Knowledge, Learner, Owner, SpamStore};
 use sterna_storage_types::{AccountId, DomainId, Error, Result};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout_at};
@@ -264,8 +264,8 @@ impl Consultation<'_> {
 
 #[cfg(test)]
 mod tests {
+    use sterna_storage_auxiliary::spam::Reputation;
     use sterna_storage_kv::{Database, MemoryEngine};
-    use sterna_storage_stores::spam::Reputation;
     use sterna_storage_types::ClusterKey;
 
     use super::*;

@@ -2,7 +2,7 @@
 
 use sterna_gateway_classifier::{CLASS_EXAMPLES, Content};
 use sterna_gateway_message::header;
-use sterna_storage_stores::spam::{ExampleClass, ExampleEntry, Mark, NewExample};
+use sterna_storage_auxiliary::spam::{ExampleClass, ExampleEntry, Mark, NewExample};
 use sterna_storage_types::Timestamp;
 
 use super::sender::{Sender, domain_mark};

@@ -8,11 +8,11 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use parking_lot::Mutex;
 use sterna_gateway_message::header;
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::{MailStore, SpecialUse};
-use sterna_storage_stores::spam::{
+use sterna_storage_auxiliary::spam::{
     ExampleClass, Learner, Mark, MovedMessage, NewExample, PENDING_MOVES, SpamStore,
 };
+use sterna_storage_directory::Directory;
+use sterna_storage_mail::mailstore::{MailStore, SpecialUse};
 use sterna_storage_types::{AccountId, Address, Error, MailboxId, Result, Timestamp, Uid};
 use tokio_util::sync::CancellationToken;
 

@@ -1,6 +1,6 @@
 //! A user's lists of allowed and blocked senders.
 
-use sterna_storage_stores::spam::SenderLists;
+use sterna_storage_auxiliary::spam::SenderLists;
 use sterna_storage_types::{Address, AddressError, DomainName};
 
 use super::sender::Sender;

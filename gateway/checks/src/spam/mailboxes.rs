@@ -8,9 +8,9 @@ use rand::seq::SliceRandom;
 use sterna_gateway_classifier::{CLASS_EXAMPLES, CLASSIFIED_OCTETS};
 use sterna_gateway_message::{ImapEnvelope, header};
 use sterna_gateway_net::budget::{self, Budget, Exhausted};
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::{MailStore, Mailbox, MailboxName, MessageMetadata, SpecialUse};
-use sterna_storage_stores::spam::{ExampleClass, Learner, Mark, NewExample, SpamStore};
+use sterna_storage_auxiliary::spam::{ExampleClass, Learner, Mark, NewExample, SpamStore};
+use sterna_storage_directory::Directory;
+use sterna_storage_mail::mailstore::{MailStore, Mailbox, MailboxName, MessageMetadata, SpecialUse};
 use sterna_storage_types::{AccountId, Error, MailboxKey, Result, SystemFlag, Uid};
 
 use super::example::{LIMITS, Label, example};

@@ -4,7 +4,7 @@
 use std::cmp::Reverse;
 use std::collections::HashMap;
 
-use sterna_storage_stores::spam::{ExampleClass, ExampleEntry, ExampleIndex, Mark, Reputation};
+use sterna_storage_auxiliary::spam::{ExampleClass, ExampleEntry, ExampleIndex, Mark, Reputation};
 
 /// Maximum senders in the reputation of an account or a domain. Those with the fewest examples are left out.
 const REPUTATION_SENDERS: usize = 8000;

@@ -4,7 +4,7 @@ use std::net::IpAddr;
 
 use sterna_gateway_message::address::HeaderAddress;
 use sterna_gateway_message::{authors, header, references};
-use sterna_storage_stores::spam::Mark;
+use sterna_storage_auxiliary::spam::Mark;
 use sterna_storage_types::{Address, QueueId};
 
 use crate::domain_names::is_same_or_below;

@@ -4,7 +4,9 @@ use std::collections::HashSet;
 
 use sterna_gateway_classifier::{Class, Counts, Example, Features, group_accounts, train};
 use sterna_gateway_net::budget;
-use sterna_storage_stores::spam::{Contributors, ExampleClass, ExampleEntry, ExampleIndex, Learner, Owner};
+use sterna_storage_auxiliary::spam::{
+    Contributors, ExampleClass, ExampleEntry, ExampleIndex, Learner, Owner,
+};
 use sterna_storage_types::{AccountId, DomainId, Error, Result};
 
 use super::example::LIMITS;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use sterna_gateway_net::budget::Payer;
+use sterna_storage_auxiliary::spam::{Learner, Owner, Task, TaskKind};
 use sterna_storage_kv::shards::{Duty, Shards};
-use sterna_storage_stores::spam::{Learner, Owner, Task, TaskKind};
 use sterna_storage_types::Result;
 use tokio::time::Instant;
 

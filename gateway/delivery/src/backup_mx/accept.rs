@@ -10,7 +10,7 @@ use futures::future::{self, BoxFuture};
 use parking_lot::Mutex;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::{Budget, Reservation};
-use sterna_storage_stores::queue::Entry;
+use sterna_storage_mail::queue::Entry;
 use sterna_storage_types::{Error, QueueId, Result, Timestamp};
 use tokio::sync::{Notify, oneshot};
 

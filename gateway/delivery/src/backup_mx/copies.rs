@@ -7,11 +7,11 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use sterna_storage_bodies::StagedBody;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, KeyWriter, RangeOptions, idempotency};
-use sterna_storage_stores::bodies::StagedBody;
-use sterna_storage_stores::queue::{Entry, Queue};
+use sterna_storage_mail::queue::{Entry, Queue};
 use sterna_storage_transfer::standby::Receipt;
 use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result};
 

@@ -2,9 +2,9 @@
 
 use std::collections::HashMap;
 
-use sterna_storage_stores::auxiliary::trace::TraceStore;
-use sterna_storage_stores::mailstore::OpenRecalls;
-use sterna_storage_stores::merge::Unmerged;
+use sterna_storage_auxiliary::trace::TraceStore;
+use sterna_storage_kv::merge::Unmerged;
+use sterna_storage_mail::mailstore::OpenRecalls;
 use sterna_storage_transfer::standby::{AccountMerge, FormerPrimary, MergedAccounts, MergedMailbox};
 use sterna_storage_types::{Address, Result};
 

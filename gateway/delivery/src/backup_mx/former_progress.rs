@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record as _;
-use sterna_storage_stores::queue::{FormerEntry, Queue, entry_ids};
+use sterna_storage_mail::queue::{FormerEntry, Queue, entry_ids};
 use sterna_storage_transfer::standby::FormerPrimary;
 use sterna_storage_types::{Error, QueueId, Result, Timestamp};
 

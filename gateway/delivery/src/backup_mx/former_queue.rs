@@ -3,12 +3,12 @@
 
 use std::collections::HashSet;
 
+use sterna_storage_bodies::Owner;
 use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::merge::Unmerged;
+use sterna_storage_kv::merge::former_pairs::next_missing;
 use sterna_storage_kv::{KeyRange, Transaction, idempotency};
-use sterna_storage_stores::bodies::Owner;
-use sterna_storage_stores::former_pairs::next_missing;
-use sterna_storage_stores::merge::Unmerged;
-use sterna_storage_stores::queue::{Entry, FormerEntry, entry_ids};
+use sterna_storage_mail::queue::{Entry, FormerEntry, entry_ids};
 use sterna_storage_transfer::standby::FormerPrimary;
 use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result, Timestamp};
 

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use sterna_gateway_net::Drain;
 use sterna_storage_kv::record::Record;
-use sterna_storage_stores::queue::Entry;
+use sterna_storage_mail::queue::Entry;
 use sterna_storage_transfer::standby::Receipt;
 use sterna_storage_types::{Error, Result};
 

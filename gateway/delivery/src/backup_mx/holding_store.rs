@@ -5,9 +5,9 @@ use std::ops::Range;
 use std::time::Duration;
 
 use bytes::Bytes;
+use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_kv::Database;
-use sterna_storage_stores::bodies::{BodyStore, Owner};
-use sterna_storage_stores::queue::{Entry, Queue};
+use sterna_storage_mail::queue::{Entry, Queue};
 use sterna_storage_types::{BodyId, DomainId, Error, OperationId, QueueId, Result};
 
 use crate::deliver::Envelope;

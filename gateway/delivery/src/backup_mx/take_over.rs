@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use parking_lot::Mutex;
 use sterna_storage_kv::record::Record as _;
-use sterna_storage_stores::queue::Entry;
+use sterna_storage_mail::queue::Entry;
 use sterna_storage_transfer::standby::{Protection, Receipt};
 use sterna_storage_types::{BodyId, Result};
 use tokio::time::Instant;

@@ -7,12 +7,12 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::Budget;
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage_directory::Directory;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, MemoryEngine, record_data_loss};
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
-use sterna_storage_stores::queue::{Queue, QueueConfig};
+use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
+use sterna_storage_mail::queue::{Queue, QueueConfig};
 use sterna_storage_transfer::standby::{self, Confirmer, Standbys};
 use sterna_storage_types::{AccountId, DomainId, OperationId, QueueId, Result, Secret, Timestamp};
 
@@ -273,7 +273,7 @@ async fn hand_over_of_earlier_release_is_not_repeated() {
     let here = Region::new().await;
     let primary = Region::new().await;
     let mx = keeping(&here, &primary, &[STANDBY]).await;
-    let as_earlier_release = async |held: &sterna_storage_stores::queue::Entry| {
+    let as_earlier_release = async |held: &sterna_storage_mail::queue::Entry| {
         let operation = OperationId::derived(&[b"hand over", &held.body.0]);
         primary.database.run_once(operation, async |_| Ok(())).await.expect("commits");
     };

@@ -10,13 +10,13 @@ use sterna_gateway_checks::DomainChecks;
 use sterna_gateway_message::rfc3339;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::{Budget, Payer, Reservation};
+use sterna_storage_auxiliary::trace::{Term, TracedSteps};
+use sterna_storage_bodies::{BodyStore, Owner};
+use sterna_storage_directory::Directory;
 use sterna_storage_kv::Database;
-use sterna_storage_stores::auxiliary::trace::{Term, TracedSteps};
-use sterna_storage_stores::bodies::{BodyStore, Owner};
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::MailStore;
-use sterna_storage_stores::queue::{Entry, Queue, SentRecipients};
-use sterna_storage_stores::submissions::NewSubmission;
+use sterna_storage_mail::mailstore::MailStore;
+use sterna_storage_mail::queue::{Entry, Queue, SentRecipients};
+use sterna_storage_mail::submissions::NewSubmission;
 use sterna_storage_types::{AccountId, Error, QueueId, Result, Timestamp};
 use tokio::sync::oneshot;
 
@@ -316,10 +316,10 @@ fn queued_step(id: QueueId, envelope: &Envelope) -> Option<TracedSteps> {
 #[cfg(test)]
 mod tests {
     use sterna_gateway_checks::{Action, Verdict, VirusScan};
+    use sterna_storage_bodies::BodyStoreConfig;
     use sterna_storage_kv::MemoryEngine;
-    use sterna_storage_stores::bodies::BodyStoreConfig;
-    use sterna_storage_stores::mailstore::{MailStoreConfig, MailboxName};
-    use sterna_storage_stores::queue::QueueConfig;
+    use sterna_storage_mail::mailstore::{MailStoreConfig, MailboxName};
+    use sterna_storage_mail::queue::QueueConfig;
     use sterna_storage_types::{DomainId, Secret};
 
     use super::*;

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use sterna_gateway_smtp::codec::parameter::Notify;
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
-use sterna_storage_stores::directory::{Directory, Resolution};
+use sterna_storage_directory::{Directory, Resolution};
 use sterna_storage_types::{DomainId, QueueId, Result, Timestamp};
 
 use super::accept::{Deliverer, PreparedMessage};

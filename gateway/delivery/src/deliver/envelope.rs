@@ -14,9 +14,9 @@ use sterna_gateway_checks::{AccountVerdict, Action, DomainVerdict, Verdict, spam
 use sterna_gateway_net::budget::Payer;
 use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, Notify, SenderTls};
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
+use sterna_storage_directory::Tenure;
 use sterna_storage_kv::record::Record;
-use sterna_storage_stores::directory::Tenure;
-use sterna_storage_stores::queue::QUEUE_PAYLOAD_OCTETS;
+use sterna_storage_mail::queue::QUEUE_PAYLOAD_OCTETS;
 use sterna_storage_types::{
     AccountId, Address, DomainId, Error, MailboxId, OperationId, QueueId, Result, Timestamp,
 };
@@ -196,7 +196,7 @@ pub struct Recipient {
     /// Number of delivery attempts so far.
     pub attempts: u32,
     /// Earliest time of the next attempt, by the queue's clock
-    /// ([`sterna_storage_stores::queue::Queue::now`]); ignored once `state` is final.
+    /// ([`sterna_storage_mail::queue::Queue::now`]); ignored once `state` is final.
     pub next_attempt: Timestamp,
     /// The last failed attempt, if any.
     pub last_failure: Option<LastFailure>,

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_gateway_smtp::codec::parameter::Notify;
-use sterna_storage_stores::directory::{Account, AddressGroup, ExternalForwards};
+use sterna_storage_directory::{Account, AddressGroup, ExternalForwards};
 use sterna_storage_types::{Address, DomainId, Timestamp};
 
 use super::envelope::{DeliveryTarget, Envelope, Forward, Recipient};
@@ -172,7 +172,7 @@ pub fn can_skip_queue(envelope: &Envelope) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use sterna_storage_stores::directory::MailGroup;
+    use sterna_storage_directory::MailGroup;
     use sterna_storage_types::AccountId;
 
     use super::*;

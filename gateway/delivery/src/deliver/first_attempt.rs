@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use sterna_gateway_net::budget::Reservation;
 use sterna_storage_kv::Database;
-use sterna_storage_stores::queue::{Claim, Queue};
+use sterna_storage_mail::queue::{Claim, Queue};
 use sterna_storage_types::Timestamp;
 
 use super::claim_end::EndBackoff;

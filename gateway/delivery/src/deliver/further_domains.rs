@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use sterna_gateway_checks::{Action, DomainChecks, DomainVerdict, PassedMessage, Verdict};
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_stores::directory::{Directory, Domain};
+use sterna_storage_directory::{Directory, Domain};
 use sterna_storage_types::{DomainId, Result};
 
 use super::envelope::{DeliveryTarget, Envelope};

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_stores::directory::MemberCursor;
+use sterna_storage_directory::MemberCursor;
 use sterna_storage_types::Address;
 
 /// Progress of a message through address groups.

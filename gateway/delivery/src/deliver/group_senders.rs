@@ -1,7 +1,7 @@
 //! Decides whether a restricted group accepts a message. SMTP sessions and scripts ask early, so that they
 //! can refuse or keep the message; the queue worker asks before it distributes any message.
 
-use sterna_storage_stores::directory::{Account, AddressGroup, Directory, GroupSenders};
+use sterna_storage_directory::{Account, AddressGroup, Directory, GroupSenders};
 use sterna_storage_types::{Address, Result};
 
 /// Who writes to a group.

@@ -3,7 +3,7 @@
 //! new entries are queued without a claim, and any node may take them.
 
 use parking_lot::Mutex;
-use sterna_storage_stores::queue::Claim;
+use sterna_storage_mail::queue::Claim;
 use tokio::sync::mpsc::{self, OwnedPermit, Receiver, Sender};
 
 /// Maximum number of new queue entries that this node has claimed but its worker has not yet started. Further

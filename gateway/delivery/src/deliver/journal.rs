@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_stores::directory::{Directory, Resolution};
-use sterna_storage_stores::queue::Entry;
+use sterna_storage_directory::{Directory, Resolution};
+use sterna_storage_mail::queue::Entry;
 use sterna_storage_types::{Address, DomainId, QueueId, Result, Timestamp};
 
 use super::envelope::{Envelope, Journal, Recipient};

@@ -1,6 +1,6 @@
 //! Counts bounces for the members of mailing lists.
 
-use sterna_storage_stores::directory::{AddressGroup, Directory, MemberToken};
+use sterna_storage_directory::{AddressGroup, Directory, MemberToken};
 use sterna_storage_types::Address;
 
 use super::envelope::{Envelope, RecipientState};

@@ -13,15 +13,15 @@ use sterna_gateway_checks::spam_fields;
 use sterna_gateway_message::offload;
 use sterna_gateway_net::budget::{Reservation, committing, copying};
 use sterna_gateway_sieve::{self as sieve, HeaderEdit};
+use sterna_storage_auxiliary::statistics::Measure;
+use sterna_storage_auxiliary::trace::{Term, TracedSteps};
+use sterna_storage_bodies::{BodyStore, StagedBody};
 use sterna_storage_kv::Database;
-use sterna_storage_stores::auxiliary::statistics::Measure;
-use sterna_storage_stores::auxiliary::trace::{Term, TracedSteps};
-use sterna_storage_stores::bodies::{BodyStore, StagedBody};
-use sterna_storage_stores::mailstore::{
+use sterna_storage_mail::mailstore::{
     Arrival, BodyRef, BodySource, Delivered, Delivery, KEYWORDS_PER_MESSAGE, MailStore, MailboxTarget,
     NewMessage, Quarantine, Quota, SpecialUse, arrives_late,
 };
-use sterna_storage_stores::queue::Entry;
+use sterna_storage_mail::queue::Entry;
 use sterna_storage_transfer::standby::{BodyText, record_derived};
 use sterna_storage_types::{
     AccountId, BodyId, DomainId, Error, Flags, Keyword, MailboxKey, OperationId, QueueId, Result,

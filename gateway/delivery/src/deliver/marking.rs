@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use sterna_storage_stores::directory::Directory;
+use sterna_storage_directory::Directory;
 use sterna_storage_types::{AccountId, DomainId, Result};
 
 use super::envelope::{DeliveryTarget, Envelope};

@@ -7,8 +7,8 @@ use serde::{Deserialize, Serialize};
 use sterna_gateway_checks::rules::QUARANTINE_SUFFIX;
 use sterna_gateway_checks::{Action, Verdict, spam_fields};
 use sterna_gateway_message::header;
-use sterna_storage_stores::directory::{Domain, RuleAction};
-use sterna_storage_stores::mailstore::Quarantine;
+use sterna_storage_directory::{Domain, RuleAction};
+use sterna_storage_mail::mailstore::Quarantine;
 use sterna_storage_types::DomainId;
 
 /// Name of the header field that marks mail from outside the recipient's domain.

@@ -10,7 +10,7 @@ use sterna_gateway_checks::{Action, Verdict, VirusScan};
 use sterna_gateway_message::header;
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, Notify, SenderTls};
-use sterna_storage_stores::mailstore::{Quarantine, QuarantinedCopy};
+use sterna_storage_mail::mailstore::{Quarantine, QuarantinedCopy};
 use sterna_storage_types::{AccountId, DomainId, Timestamp};
 
 use super::envelope::{DeliveryTarget, Envelope, Origin, Recipient};

@@ -5,7 +5,7 @@
 
 use sterna_storage_kv::database::OPERATION_RETENTION;
 use sterna_storage_kv::{Transaction, idempotency};
-use sterna_storage_stores::queue::Entry;
+use sterna_storage_mail::queue::Entry;
 use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result};
 
 /// Returns the id of the operation that queues a message under this queue id. The operation's stored result

@@ -7,12 +7,12 @@ use std::time::Duration;
 use futures::FutureExt as _;
 use futures::future::BoxFuture;
 use parking_lot::Mutex;
+use sterna_storage_auxiliary::trace::{Term, TracedSteps};
+use sterna_storage_directory::Directory;
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record as _;
-use sterna_storage_stores::auxiliary::trace::{Term, TracedSteps};
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::{QuarantinedCopy, Quota, Releaser};
-use sterna_storage_stores::queue::{Entry, Queue};
+use sterna_storage_mail::mailstore::{QuarantinedCopy, Quota, Releaser};
+use sterna_storage_mail::queue::{Entry, Queue};
 use sterna_storage_types::{AccountId, DomainId, MailboxKey, QueueId, Result, Timestamp, Uid};
 use tokio::time::Instant;
 

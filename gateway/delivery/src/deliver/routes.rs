@@ -6,8 +6,8 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use sterna_storage_stores::directory::AddressGroup;
-use sterna_storage_stores::queue::RecipientCounter;
+use sterna_storage_directory::AddressGroup;
+use sterna_storage_mail::queue::RecipientCounter;
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, QueueId};
 
 use super::paths::{Counted, DeliveryPath};

@@ -1,8 +1,8 @@
 //! The daily limits of recipients at other systems, for the mail of scripts and groups.
 
+use sterna_storage_directory::Directory;
 use sterna_storage_kv::Transaction;
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::queue::{DailyLimit, RecipientCounter};
+use sterna_storage_mail::queue::{DailyLimit, RecipientCounter};
 use sterna_storage_types::Result;
 
 use super::routes::Route;

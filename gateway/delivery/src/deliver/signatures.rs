@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use sterna_gateway_message::offload;
-use sterna_storage_stores::directory::{Directory, Domain};
+use sterna_storage_directory::{Directory, Domain};
 use sterna_storage_types::DomainName;
 
 use crate::dkim;

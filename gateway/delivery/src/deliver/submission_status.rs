@@ -4,10 +4,9 @@
 use std::collections::HashSet;
 
 use sterna_storage_kv::Transaction;
-use sterna_storage_stores::queue::{Queue, SentRecipients};
-use sterna_storage_stores::submissions::{
-    self, DeliveryOutcome, DeliveryStatus, NewSubmission, STATUS_TEXTS_OCTETS,
-};
+use sterna_storage_mail::queue::{Queue, SentRecipients};
+use sterna_storage_mail::submissions;
+use sterna_storage_mail::submissions::{DeliveryOutcome, DeliveryStatus, NewSubmission, STATUS_TEXTS_OCTETS};
 use sterna_storage_types::{QueueId, Result};
 
 use super::envelope::{Envelope, Recipient, RecipientState};

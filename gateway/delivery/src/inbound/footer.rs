@@ -5,7 +5,7 @@ use sterna_gateway_message::footer::{self, FOOTER_TEXT_OCTETS};
 use sterna_gateway_message::offload;
 use sterna_gateway_smtp::codec::Reply;
 use sterna_gateway_smtp::driver::MEMORY_TIMEOUT;
-use sterna_storage_stores::directory::Directory;
+use sterna_storage_directory::Directory;
 use sterna_storage_types::DomainName;
 
 use super::receive::PendingMessage;

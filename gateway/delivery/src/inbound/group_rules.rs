@@ -7,7 +7,7 @@ use sterna_gateway_message::{authors, header};
 use sterna_gateway_net::budget;
 use sterna_gateway_smtp::codec::{EnhancedCode as E, ForwardPath, Reply};
 use sterna_gateway_smtp::session::Transaction;
-use sterna_storage_stores::directory::{Account, AddressGroup, Directory, MemberToken, SendAs};
+use sterna_storage_directory::{Account, AddressGroup, Directory, MemberToken, SendAs};
 use sterna_storage_types::{Address, Result as StorageResult};
 
 use super::receive::PendingMessage;

@@ -6,9 +6,9 @@ use sterna_gateway_message::{authors, encoded_word, header};
 use sterna_gateway_smtp::Peer;
 use sterna_gateway_smtp::codec::{ForwardPath, Reply, ReversePath, SmtpAddress};
 use sterna_gateway_smtp::session::Transaction;
-use sterna_storage_stores::auxiliary::statistics::Measure;
-use sterna_storage_stores::auxiliary::trace::{Term, TracedSteps};
-use sterna_storage_stores::directory::Account;
+use sterna_storage_auxiliary::statistics::Measure;
+use sterna_storage_auxiliary::trace::{Term, TracedSteps};
+use sterna_storage_directory::Account;
 use sterna_storage_types::{QueueId, Timestamp};
 
 use super::receive::PendingMessage;

@@ -14,7 +14,7 @@ use sterna_gateway_smtp::codec::{EnhancedCode, ForwardPath, Reply};
 use sterna_gateway_smtp::driver::{self, ServerContext};
 use sterna_gateway_smtp::session::{RcptCommand, ReceivedMessage, RefusedMessage, Role, Transaction};
 use sterna_gateway_smtp::{Peer, Policy};
-use sterna_storage_stores::directory::is_role;
+use sterna_storage_directory::is_role;
 use sterna_storage_types::{AccountId, DomainId, QueueId};
 
 use super::acceptor::Acceptor;

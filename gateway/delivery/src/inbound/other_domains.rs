@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use sterna_gateway_checks::{Action, DomainChecks, Judged, PassedMessage, Verdict};
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply, SmtpAddress};
-use sterna_storage_stores::directory::{Directory, is_role};
+use sterna_storage_directory::{Directory, is_role};
 use sterna_storage_types::DomainName;
 
 use super::receive::PendingMessage;

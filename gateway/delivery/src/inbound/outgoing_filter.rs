@@ -7,10 +7,10 @@ use bytes::Bytes;
 use sterna_gateway_checks::filters::{Filters, FiltersConfig, ScanRequest, ScanResult};
 use sterna_gateway_smtp::Peer;
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply};
+use sterna_storage_auxiliary::counters::SharedCounters;
+use sterna_storage_directory::Account;
 use sterna_storage_kv::record::Record;
-use sterna_storage_stores::auxiliary::counters::SharedCounters;
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::queue::{Entry, Queue};
+use sterna_storage_mail::queue::{Entry, Queue};
 use sterna_storage_types::{AccountId, DomainName, OperationId};
 
 use super::acceptor::Acceptor;

@@ -5,7 +5,7 @@
 use std::net::IpAddr;
 
 use sterna_gateway_net::source_key;
-use sterna_storage_stores::auxiliary::counters::{COUNTER_LIFE, SharedCounters};
+use sterna_storage_auxiliary::counters::{COUNTER_LIFE, SharedCounters};
 use sterna_storage_types::OperationId;
 use tokio_util::sync::CancellationToken;
 

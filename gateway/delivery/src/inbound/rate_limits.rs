@@ -8,7 +8,7 @@ use sterna_gateway_checks::policy::MessagesPerHour;
 use sterna_gateway_message::date;
 use sterna_gateway_net::ip_network::{network_key, source_key};
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply, ReversePath};
-use sterna_storage_stores::auxiliary::counters::SharedCounters;
+use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_types::{OperationId, Timestamp};
 use tokio_util::sync::CancellationToken;
 
@@ -46,7 +46,7 @@ enum Scope {
 pub(super) struct Source<'a> {
     pub(super) client: IpAddr,
     pub(super) sender: &'a ReversePath,
-    /// Current time by the store clock ([`sterna_storage_stores::queue::Queue::now`]).
+    /// Current time by the store clock ([`sterna_storage_mail::queue::Queue::now`]).
     pub(super) now: Timestamp,
 }
 

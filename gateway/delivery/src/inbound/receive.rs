@@ -15,8 +15,8 @@ use sterna_gateway_smtp::Peer;
 use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, MailParameters, SenderTls};
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply, ReversePath, SmtpAddress};
 use sterna_gateway_smtp::session::{ReceivedMessage, Transaction};
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::queue::SentRecipients;
+use sterna_storage_directory::Account;
+use sterna_storage_mail::queue::SentRecipients;
 use sterna_storage_types::{AccountId, Address, DomainId, Error, QueueId, Timestamp, spans};
 
 use super::acceptor::Acceptor;

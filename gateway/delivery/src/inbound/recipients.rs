@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use sterna_gateway_smtp::codec::{EnhancedCode, ForwardPath, MailDomain, Reply, SmtpAddress};
 use sterna_gateway_smtp::session::{AcceptedRcpt, RcptCommand, Transaction};
-use sterna_storage_stores::directory::{Account, Directory, Resolution, is_role};
-use sterna_storage_stores::mailstore::{MailStore, Quota};
+use sterna_storage_directory::{Account, Directory, Resolution, is_role};
+use sterna_storage_mail::mailstore::{MailStore, Quota};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error};
 
 use super::acceptor::Acceptor;

@@ -6,7 +6,7 @@ use sterna_gateway_checks::signatures::Service;
 use sterna_gateway_smtp::codec::{EnhancedCode, ForwardPath, Reply};
 use sterna_gateway_smtp::driver::MEMORY_TIMEOUT;
 use sterna_gateway_smtp::session::{AcceptedRcpt, RcptCommand, Transaction};
-use sterna_storage_stores::directory::Directory;
+use sterna_storage_directory::Directory;
 use sterna_storage_types::QueueId;
 
 use super::acceptor::Acceptor;

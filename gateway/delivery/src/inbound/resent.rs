@@ -4,7 +4,7 @@
 use sterna_gateway_checks::{
     Action, DOMAIN_VERDICTS, DomainVerdict, FailureAction, Judged, PolicyConfig, Verdict, VirusScan,
 };
-use sterna_storage_stores::directory::Directory;
+use sterna_storage_directory::Directory;
 use sterna_storage_types::{DomainId, DomainName, Result};
 
 /// Returns whether `name` is, or is below, a domain of this system other than `own`.

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_stores::directory::{AddressGroup, Directory};
+use sterna_storage_directory::{AddressGroup, Directory};
 use sterna_storage_types::{Address, DomainId, Result};
 
 use crate::deliver::envelope::{DeliveryTarget, Envelope};

@@ -8,8 +8,8 @@ use std::sync::Arc;
 use sterna_gateway_message::address::HeaderAddress as Written;
 use sterna_gateway_message::{authors, header};
 use sterna_gateway_smtp::codec::{EnhancedCode as E, Reply, ReversePath};
-use sterna_storage_stores::directory::{Account, Directory, Resolution};
-use sterna_storage_stores::mailstore::{MailStore, MailboxName, Rights};
+use sterna_storage_directory::{Account, Directory, Resolution};
+use sterna_storage_mail::mailstore::{MailStore, MailboxName, Rights};
 use sterna_storage_types::{Address, DomainName, Error, Result as StorageResult};
 
 use super::{group_rules, resent};

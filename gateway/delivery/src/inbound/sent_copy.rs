@@ -3,8 +3,8 @@
 
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_gateway_smtp::codec::parameter::Notify;
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::{MailStore, SpecialUse};
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::{MailStore, SpecialUse};
 use sterna_storage_types::{Result, Timestamp};
 
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Recipient};

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use moka::sync::Cache;
-use sterna_storage_stores::auxiliary::counters::SharedCounters;
+use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_types::OperationId;
 use tokio_util::sync::CancellationToken;
 

@@ -21,8 +21,8 @@ use sterna_gateway_smtp::session::{
     AcceptedRcpt, Helo, RcptCommand, ReceivedMessage, RefusedMessage, Transaction, replies,
 };
 use sterna_gateway_smtp::{Peer, Policy};
-use sterna_storage_stores::directory::{Account, Tenure};
-use sterna_storage_stores::submissions::NewSubmission;
+use sterna_storage_directory::{Account, Tenure};
+use sterna_storage_mail::submissions::NewSubmission;
 use sterna_storage_types::{AccountId, DomainName, QueueId, Result as StorageResult};
 
 use super::acceptor::Acceptor;

@@ -5,8 +5,8 @@ use std::collections::HashMap;
 
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_gateway_smtp::codec::hold::Hold;
-use sterna_storage_stores::directory::Tenure;
-use sterna_storage_stores::submissions::{NewSubmission, UndoStatus};
+use sterna_storage_directory::Tenure;
+use sterna_storage_mail::submissions::{NewSubmission, UndoStatus};
 use sterna_storage_types::{AccountId, Address, Timestamp};
 
 use crate::deliver::PreparedMessage;

@@ -9,7 +9,7 @@ use moka::future::Cache as AsyncCache;
 use moka::sync::Cache;
 use sterna_gateway_net::VerifiedTls;
 use sterna_gateway_net::dns::Resolver;
-use sterna_storage_stores::auxiliary::policy_cache::PolicyCache;
+use sterna_storage_auxiliary::policy_cache::PolicyCache;
 use sterna_storage_types::DomainName;
 
 use super::fetch::fetch;

@@ -10,7 +10,7 @@ use futures::stream::{self, BoxStream};
 use sterna_gateway_message::{header, offload, seven_bit};
 use sterna_gateway_net::budget::{Budget, Reservation};
 use sterna_gateway_sieve::{HeaderEdit, apply_edits};
-use sterna_storage_stores::bodies::BodyReader;
+use sterna_storage_bodies::BodyReader;
 use sterna_storage_types::{Error, Result};
 use tokio::sync::OnceCell;
 

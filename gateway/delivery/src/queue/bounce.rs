@@ -8,11 +8,11 @@ use bytes::Bytes;
 use sterna_gateway_message::dsn::{self, Action, Composed, DSN_RETURN_OCTETS, Report, Returned};
 use sterna_gateway_message::header::HEADER_OCTETS;
 use sterna_gateway_smtp::codec::parameter::{BodyKind, DsnReturn, Notify};
+use sterna_storage_auxiliary::trace::Term;
+use sterna_storage_bodies::StagedBody;
+use sterna_storage_directory::Resolution;
 use sterna_storage_kv::record::Record;
-use sterna_storage_stores::auxiliary::trace::Term;
-use sterna_storage_stores::bodies::StagedBody;
-use sterna_storage_stores::directory::Resolution;
-use sterna_storage_stores::queue::Entry;
+use sterna_storage_mail::queue::Entry;
 use sterna_storage_types::{BodyId, DomainName, QueueId, Result, Timestamp};
 
 use super::schedule::RetrySchedule;

@@ -4,7 +4,7 @@
 use std::collections::HashSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-use sterna_storage_stores::queue::{Claim, DailyLimit};
+use sterna_storage_mail::queue::{Claim, DailyLimit};
 use sterna_storage_types::{Error, OperationId, Result};
 
 use super::mailbox_servers::MailboxServers;

@@ -1,7 +1,7 @@
 //! Applies the table of paths to a recipient that is a group: whether the group distributes the message, and
 //! which route the message then has to the members.
 
-use sterna_storage_stores::directory::AddressGroup;
+use sterna_storage_directory::AddressGroup;
 use sterna_storage_types::Result;
 
 use super::worker::Worker;

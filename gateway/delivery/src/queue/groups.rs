@@ -14,10 +14,10 @@ use sterna_gateway_message::offload::OFFLOAD_FROM_OCTETS;
 use sterna_gateway_net::budget::{self, Payer, Reservation};
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_gateway_smtp::codec::parameter::Notify;
-use sterna_storage_stores::auxiliary::trace::Term;
-use sterna_storage_stores::bodies::{Owner, StagedBody};
-use sterna_storage_stores::directory::{AddressGroup, Directory, MemberToken};
-use sterna_storage_stores::queue::{Claim, Entry, QUEUE_PAYLOAD_OCTETS};
+use sterna_storage_auxiliary::trace::Term;
+use sterna_storage_bodies::{Owner, StagedBody};
+use sterna_storage_directory::{AddressGroup, Directory, MemberToken};
+use sterna_storage_mail::queue::{Claim, Entry, QUEUE_PAYLOAD_OCTETS};
 use sterna_storage_transfer::standby::{BodyText, record_derived};
 use sterna_storage_types::{Address, Error, OperationId, QueueId, Result, Secret, Timestamp};
 

@@ -4,7 +4,7 @@
 
 use std::collections::HashSet;
 
-use sterna_storage_stores::queue::Claim;
+use sterna_storage_mail::queue::Claim;
 use sterna_storage_types::{Error, Result};
 
 use super::worker::Worker;

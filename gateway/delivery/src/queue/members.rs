@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_stores::directory::{AddressGroup, ExternalForwards, MemberCursor, Resolution};
+use sterna_storage_directory::{AddressGroup, ExternalForwards, MemberCursor, Resolution};
 use sterna_storage_types::{Address, QueueId, Result};
 
 use super::served::{self, ServedKey};

@@ -1,5 +1,5 @@
 //! Processes the queue: delivers due entries, retries failures with backoff, and sends DSNs.
-//! `sterna_storage_stores::queue` stores the entries; [`crate::outbound`] and [`crate::deliver`] do the
+//! `sterna_storage_mail::queue` stores the entries; [`crate::outbound`] and [`crate::deliver`] do the
 //! deliveries.
 //!
 //! Reading order: [`schedule`] (retry times, pure), `slots` (how many entries run at once), `attempt` (one

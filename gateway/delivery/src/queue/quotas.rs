@@ -3,8 +3,8 @@
 
 use std::collections::HashMap;
 
-use sterna_storage_stores::directory::is_role;
-use sterna_storage_stores::mailstore::Quota;
+use sterna_storage_directory::is_role;
+use sterna_storage_mail::mailstore::Quota;
 use sterna_storage_types::{AccountId, Result};
 
 use super::worker::Worker;

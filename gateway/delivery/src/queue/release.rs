@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use sterna_storage_stores::directory::{MaybeStale, Standing, Tenure};
-use sterna_storage_stores::queue::{Claim, Entry};
-use sterna_storage_stores::submissions::UndoStatus;
+use sterna_storage_directory::{MaybeStale, Standing, Tenure};
+use sterna_storage_mail::queue::{Claim, Entry};
+use sterna_storage_mail::submissions::UndoStatus;
 use sterna_storage_types::{Address, Error, OperationId, Result, Timestamp};
 
 use super::worker::Worker;

@@ -1,6 +1,6 @@
 //! Resolves remote recipients of queued mail again, in case their domain has become local.
 
-use sterna_storage_stores::directory::Resolution;
+use sterna_storage_directory::Resolution;
 use sterna_storage_types::QueueId;
 
 use super::mailbox_servers::MailboxServers;

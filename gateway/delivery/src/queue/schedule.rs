@@ -1,5 +1,5 @@
 //! Decides when to retry, when to report a delay and when to give up. These are pure functions of times and
-//! counts. All times are from the queue's clock (`sterna_storage_stores::queue::Queue::now`).
+//! counts. All times are from the queue's clock (`sterna_storage_mail::queue::Queue::now`).
 
 use std::time::Duration;
 

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
+use sterna_storage_directory::AddressGroup;
 use sterna_storage_kv::{Transaction, idempotency};
-use sterna_storage_stores::directory::AddressGroup;
 use sterna_storage_types::{OperationId, QueueId, Result};
 
 use crate::deliver::envelope::{DeliveryTarget, Recipient};

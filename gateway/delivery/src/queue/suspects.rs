@@ -20,7 +20,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use sterna_gateway_net::Drain;
-use sterna_storage_stores::queue::Claim;
+use sterna_storage_mail::queue::Claim;
 use sterna_storage_types::{Error, Result};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;

@@ -7,10 +7,10 @@ use std::time::Duration;
 
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::Budget;
+use sterna_storage_bodies::BodyStore;
+use sterna_storage_directory::Directory;
 use sterna_storage_kv::Database;
-use sterna_storage_stores::bodies::BodyStore;
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::queue::{Claim, Queue};
+use sterna_storage_mail::queue::{Claim, Queue};
 use sterna_storage_types::Timestamp;
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Mutex, Semaphore};

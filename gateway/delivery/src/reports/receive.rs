@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use sterna_gateway_net::budget;
+use sterna_storage_auxiliary::counters::SharedCounters;
+use sterna_storage_auxiliary::reports::{ReportKind, ReportStore};
+use sterna_storage_directory::Directory;
 use sterna_storage_kv::Database;
-use sterna_storage_stores::auxiliary::counters::SharedCounters;
-use sterna_storage_stores::auxiliary::reports::{ReportKind, ReportStore};
-use sterna_storage_stores::directory::Directory;
 use sterna_storage_types::{DomainId, OperationId};
 
 use super::parse::parse;

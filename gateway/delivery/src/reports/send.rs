@@ -10,10 +10,10 @@ use sterna_gateway_checks::dmarc::report_addresses::{mail_addresses, report_targ
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::dns::{LookupError, Resolver};
 use sterna_gateway_smtp::codec::SmtpAddress;
+use sterna_storage_auxiliary::observations::{DueReport, ObservationStore, Observed};
+use sterna_storage_directory::{Directory, Domain};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::record::Record;
-use sterna_storage_stores::auxiliary::observations::{DueReport, ObservationStore, Observed};
-use sterna_storage_stores::directory::{Directory, Domain};
 use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::address::{ADDRESS, is_report_address};
@@ -247,11 +247,11 @@ impl ReportSender {
 mod tests {
     use sterna_gateway_checks::Disposition;
     use sterna_gateway_net::dns::test_names::TestNames;
+    use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
+    use sterna_storage_directory::{DkimAlgorithm, NewDomain};
     use sterna_storage_kv::MemoryEngine;
-    use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-    use sterna_storage_stores::directory::{DkimAlgorithm, NewDomain};
-    use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
-    use sterna_storage_stores::queue::{Queue, QueueConfig};
+    use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
+    use sterna_storage_mail::queue::{Queue, QueueConfig};
     use sterna_storage_types::Secret;
 
     use super::*;

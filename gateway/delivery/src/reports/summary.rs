@@ -6,8 +6,8 @@ use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
 
 use sterna_gateway_checks::Disposition;
+use sterna_storage_auxiliary::reports::{ReportKind, ReportStore};
 use sterna_storage_kv::record::Record;
-use sterna_storage_stores::auxiliary::reports::{ReportKind, ReportStore};
 use sterna_storage_types::{DomainId, Result};
 
 use super::records::{DmarcReport, TlsReport};

@@ -9,9 +9,9 @@ use sterna_gateway_sieve::{
     PendingQuestion, Question, SIEVE_LIST_VALUES, SIEVE_MEMORY_OCTETS, SIEVE_WORK_OCTETS, Script,
     ScriptError, ScriptResult,
 };
+use sterna_storage_directory::{Account, Directory, DomainScripts, FilterScript};
 use sterna_storage_kv::{Database, idempotency};
-use sterna_storage_stores::directory::{Account, Directory, DomainScripts, FilterScript};
-use sterna_storage_stores::mailstore::{MailStore, Mailbox};
+use sterna_storage_mail::mailstore::{MailStore, Mailbox};
 use sterna_storage_types::{AccountId, DomainId, Error, OperationId, Result};
 
 use super::compiling::{Compiled, ScriptCache, reserve};

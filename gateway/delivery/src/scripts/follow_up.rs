@@ -6,7 +6,7 @@ use std::sync::Arc;
 use sterna_gateway_message::header;
 use sterna_gateway_sieve::{Action, DuplicateKey, Notification, Outcome, Reply, ScriptError, apply_edits};
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
-use sterna_storage_stores::directory::{Account, FilterScript};
+use sterna_storage_directory::{Account, FilterScript};
 use sterna_storage_types::{AccountId, Timestamp};
 
 use super::personal::Original;

@@ -7,9 +7,9 @@ use sterna_gateway_checks::VirusScan;
 
 use sterna_gateway_sieve::{Action, Facts, Outcome, ScriptError, ScriptResult, summary};
 use sterna_gateway_smtp::codec::{MailDomain, Reply, SmtpAddress};
+use sterna_storage_directory::{Account, Directory};
 use sterna_storage_kv::idempotency;
-use sterna_storage_stores::directory::{Account, Directory};
-use sterna_storage_stores::mailstore::{MailStore, SpecialUse};
+use sterna_storage_mail::mailstore::{MailStore, SpecialUse};
 use sterna_storage_types::{DomainId, DomainName, Error, QueueId, Result, Timestamp};
 
 use super::chain::{ActiveScript, ActiveScripts, Lookups, ScriptChain};

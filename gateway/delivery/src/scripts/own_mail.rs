@@ -6,8 +6,8 @@ use sterna_gateway_message::{address, encoded_word, header};
 use sterna_gateway_net::budget::{self, Payer};
 use sterna_gateway_sieve::{Notification, Reply};
 use sterna_gateway_smtp::codec::SmtpAddress;
+use sterna_storage_auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_kv::idempotency;
-use sterna_storage_stores::auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_types::{Address, OperationId, QueueId, Result, Timestamp};
 
 use super::chain::duplicate;

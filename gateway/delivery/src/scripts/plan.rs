@@ -8,8 +8,8 @@ use sterna_gateway_message::{header, received};
 use sterna_gateway_net::budget::{Payer, compute, copying, on_behalf_of};
 use sterna_gateway_sieve::{Action, Destination, HeaderEdit, Outcome, SIEVE_HEADER_EDITS, apply_edits};
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_stores::directory::{Account, AddressGroup, Directory, Resolution};
-use sterna_storage_stores::mailstore::{MailStore, Mailbox, MailboxName, Quota, SpecialUse};
+use sterna_storage_directory::{Account, AddressGroup, Directory, Resolution};
+use sterna_storage_mail::mailstore::{MailStore, Mailbox, MailboxName, Quota, SpecialUse};
 use sterna_storage_types::{Address, DomainId, Error, MailboxId, Result};
 
 use super::edited_header;

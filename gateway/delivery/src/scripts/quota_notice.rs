@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_stores::directory::Account;
+use sterna_storage_directory::Account;
 use sterna_storage_types::{OperationId, Result, Timestamp};
 
 use super::compose::AutomaticMessage;

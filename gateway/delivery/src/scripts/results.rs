@@ -1,7 +1,7 @@
 //! Writes what scripts have decided into the envelope, and keeps track of the space that this takes. A queue
 //! entry has a limited size, so the scripts of a message with many recipients run in several rounds.
 
-use sterna_storage_stores::queue::QUEUE_PAYLOAD_OCTETS;
+use sterna_storage_mail::queue::QUEUE_PAYLOAD_OCTETS;
 
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient};
 use crate::deliver::filing::{Filing, RedirectEdits};

@@ -13,8 +13,8 @@
 use std::time::Duration;
 
 use sterna_gateway_smtp::codec::{MailDomain, SmtpAddress};
+use sterna_storage_directory::Directory;
 use sterna_storage_kv::{Database, idempotency};
-use sterna_storage_stores::directory::Directory;
 use sterna_storage_types::{DomainName, OperationId, Result, Secret, Timestamp};
 
 use crate::deliver::envelope::Envelope;

@@ -2,7 +2,7 @@
 //! by the time of its arrival.
 
 use sterna_gateway_message::Summary;
-use sterna_storage_stores::auxiliary::trace::Term;
+use sterna_storage_auxiliary::trace::Term;
 use sterna_storage_types::DomainId;
 
 /// Maximum authors of a message that become terms.

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 use sterna_gateway_net::log_rate_limit::LogRateLimit;
-use sterna_storage_stores::auxiliary::trace::{TraceStore, TracedSteps};
+use sterna_storage_auxiliary::trace::{TraceStore, TracedSteps};
 use tokio::sync::Notify;
 
 use super::refusal_limit::RefusalLimit;

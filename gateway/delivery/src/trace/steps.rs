@@ -2,7 +2,7 @@
 //! named values, called details. `docs/admin/trace.md` describes the steps.
 
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_stores::auxiliary::trace::{Step, Term, TracedSteps};
+use sterna_storage_auxiliary::trace::{Step, Term, TracedSteps};
 use sterna_storage_types::{MailboxKey, QueueId, Timestamp};
 
 /// Maximum length of the detail text of one step in the message trace, in octets: enough for a long reply of

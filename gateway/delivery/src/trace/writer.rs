@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use sterna_storage_stores::auxiliary::trace::{TraceStore, TracedSteps};
+use sterna_storage_auxiliary::trace::{TraceStore, TracedSteps};
 use sterna_storage_types::Backoff;
 use tokio_util::sync::CancellationToken;
 
@@ -86,9 +86,9 @@ async fn store_batch(store: &TraceStore, batch: &[TracedSteps], stop: &Cancellat
 mod tests {
     use std::sync::Arc;
 
+    use sterna_storage_auxiliary::trace::TracedSteps;
     use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
     use sterna_storage_kv::{Database, MemoryEngine};
-    use sterna_storage_stores::auxiliary::trace::TracedSteps;
     use sterna_storage_types::{Error, QueueId, Timestamp};
     use tokio::sync::Semaphore;
 

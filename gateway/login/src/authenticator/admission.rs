@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use sterna_storage_stores::directory::{Account, AppPassword};
+use sterna_storage_directory::{Account, AppPassword};
 use sterna_storage_types::{Credential, Login, Timestamp};
 
 use super::{Authenticator, LoginError, unavailable};

@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 
 use sterna_gateway_net::ip_network::source_networks;
-use sterna_storage_stores::directory::{AdminRole, RoleParts};
+use sterna_storage_directory::{AdminRole, RoleParts};
 use sterna_storage_types::Timestamp;
 
 use super::{Authenticator, LoginError};

@@ -1,7 +1,7 @@
 //! Keeps a newcomer out of a leaver's account. An account that is not yet bound to a user of an identity provider opens
 //! for whoever has its address there. If a source manages the account, that source must not tell of another person.
 
-use sterna_storage_stores::directory::Account;
+use sterna_storage_directory::Account;
 
 use super::{Authenticator, LoginError, unavailable};
 

@@ -3,7 +3,7 @@
 
 use std::time::Instant;
 
-use sterna_storage_stores::mailstore::LoginHistory;
+use sterna_storage_mail::mailstore::LoginHistory;
 
 use super::{LoginAttempt, Shared};
 use crate::password::CheckPriority;
@@ -51,10 +51,10 @@ impl Shared {
 mod tests {
     use std::net::{IpAddr, Ipv4Addr};
 
+    use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
+    use sterna_storage_directory::{Directory, NewAccount, NewDomain};
     use sterna_storage_kv::{Database, MemoryEngine};
-    use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-    use sterna_storage_stores::directory::{Directory, NewAccount, NewDomain};
-    use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
+    use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
     use sterna_storage_types::Secret;
     use tokio_util::sync::CancellationToken;
 

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sterna_gateway_net::Drain;
-use sterna_storage_stores::directory::{Account, ScramKeys};
+use sterna_storage_directory::{Account, ScramKeys};
 use sterna_storage_types::{AccountId, Address, Credential, Secret};
 use tokio::time::timeout;
 

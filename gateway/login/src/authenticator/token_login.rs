@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use sterna_storage_stores::directory::{Account, ExternalIdentity};
+use sterna_storage_directory::{Account, ExternalIdentity};
 use sterna_storage_types::Secret;
 use tokio::time::timeout;
 

@@ -6,7 +6,7 @@ use axum::extract::{RawPathParams, Request, State};
 use axum::http::Method;
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use sterna_storage_stores::directory::Account;
+use sterna_storage_directory::Account;
 use sterna_storage_types::{Address, DomainName};
 
 use super::caller::{Caller, Proof};

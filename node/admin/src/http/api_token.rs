@@ -3,7 +3,7 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sterna_gateway_login::LoginError;
-use sterna_storage_stores::directory::ApiToken;
+use sterna_storage_directory::ApiToken;
 use sterna_storage_types::{AccountId, Timestamp};
 
 use super::caller::{Proof, SignedIn};

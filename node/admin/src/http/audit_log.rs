@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
-use sterna_storage_stores::auxiliary::trace::{Step, Term, TraceStore, TracedSteps};
+use sterna_storage_auxiliary::trace::{Step, Term, TraceStore, TracedSteps};
 
 /// Longest value in the audit log, in octets. Longer values are shortened.
 const AUDIT_VALUE_OCTETS: usize = 1_000;

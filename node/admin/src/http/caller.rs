@@ -7,7 +7,7 @@ use std::sync::Arc;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use sterna_gateway_net::budget::Payer;
-use sterna_storage_stores::directory::{Account, AdminRole, WebSession};
+use sterna_storage_directory::{Account, AdminRole, WebSession};
 use sterna_storage_types::{Address, DomainId, DomainName, Timestamp};
 
 use super::error::{ApiError, ApiResult};

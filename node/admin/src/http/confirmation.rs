@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use axum::http::StatusCode;
 use sterna_gateway_login::LoginError;
-use sterna_storage_stores::directory::{Account, CodeResult};
+use sterna_storage_directory::{Account, CodeResult};
 use sterna_storage_types::{Credential, Secret};
 
 use super::caller::Caller;

@@ -6,7 +6,7 @@ use axum::extract::FromRequestParts;
 use axum::http::header;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
-use sterna_storage_stores::directory::{Precondition, Revised};
+use sterna_storage_directory::{Precondition, Revised};
 
 /// A response with the `ETag` of the object that it shows.
 pub(super) struct Tagged<T> {

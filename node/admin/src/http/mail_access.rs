@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize as _;
 use serde_json::{Map, Value};
 use sterna_node_api::TypedAddress;
-use sterna_storage_stores::directory::{MailRule, RuleAction, RuleTest};
+use sterna_storage_directory::{MailRule, RuleAction, RuleTest};
 
 use super::access::OwnObject;
 use super::caller::Caller;

@@ -51,7 +51,8 @@ mod tests;
 mod views;
 mod write_timeout;
 
-pub use api::webhook_events::WebhookEvents;
+pub use api::flow::webhook_events::WebhookEvents;
+pub use api::installation::checks::CheckedInstallation;
 pub use dkim_tasks::run_dkim_tasks;
 pub use metering::ADMIN_REQUEST_OCTETS;
 pub use provisioning::provisioner;

@@ -11,11 +11,12 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use serde::Deserialize;
 use sterna_gateway_net::http_client::Client;
-use sterna_storage_stores::directory::Account;
+use sterna_storage_directory::Account;
 use sterna_storage_types::Secret;
 
-use super::api::session::check_encryption;
-use super::api::{account, password_link};
+use super::api::access::password_link;
+use super::api::access::session::check_encryption;
+use super::api::account;
 use super::audit::client_name;
 use super::audit_log::{self, RecordedChange};
 use super::error::{ApiError, ApiResult};

@@ -7,9 +7,9 @@ use futures::future::join_all;
 use serde_json::Value;
 use sterna_node_provision::plan::{Action, Step};
 use sterna_node_provision::{AuditLog, Provisioner};
-use sterna_storage_stores::auxiliary::trace::TraceStore;
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::MailStore;
+use sterna_storage_auxiliary::trace::TraceStore;
+use sterna_storage_directory::Directory;
+use sterna_storage_mail::mailstore::MailStore;
 
 use super::audit_log::{RecordedChange, store};
 use super::state::ApiState;

@@ -22,7 +22,6 @@ use super::recorded_changes::{self, RecordedRoute};
 use super::state::{AdminToken, ApiState, Entrance, RegionState};
 use super::views::ObjectView;
 use super::{access, auth, cost, health, metrics, openapi, password_page, problem, routes, scim};
-use crate::console;
 use crate::metrics::MetricsExporter;
 
 /// Time limit for an admin request, from reading its body to the start of the response.
@@ -34,7 +33,7 @@ const ADMIN_UPLOAD_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 pub(super) fn router(state: Arc<ApiState>) -> Router {
     Router::new()
         .merge(api(&state, Entrance::Private))
-        .merge(console::routes())
+        .merge(sterna_node_console::routes())
         .merge(password_page::routes(&state, Entrance::Private))
         .merge(health::routes(state.readiness.clone()))
         .fallback(async || ApiError::not_found("this path"))
@@ -48,7 +47,7 @@ pub(super) fn router(state: Arc<ApiState>) -> Router {
 /// not the admin token.
 pub fn public_routes(state: &Arc<ApiState>) -> Router {
     api(state, Entrance::Public)
-        .merge(console::routes())
+        .merge(sterna_node_console::routes())
         .layer(middleware::from_fn(request_timeout))
         .layer(middleware::from_fn(problem::negotiate))
         .merge(jmap(state, Entrance::Public))

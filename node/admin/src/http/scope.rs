@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use sterna_storage_stores::directory::{Account, Directory};
+use sterna_storage_directory::{Account, Directory};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Result, Timestamp};
 
 use super::caller::Caller;

@@ -1,7 +1,7 @@
 //! Checks second-factor codes, which are required for logins and for some changes.
 
 use sterna_gateway_login::totp;
-use sterna_storage_stores::directory::{Account, CodeResult};
+use sterna_storage_directory::{Account, CodeResult};
 use sterna_storage_types::Timestamp;
 
 use super::error::ApiResult;

@@ -9,7 +9,7 @@ use axum::http::{HeaderMap, HeaderValue, Method, header};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sterna_gateway_login::session_validity::SessionKind;
-use sterna_storage_stores::directory::{Account, AdminRole, Domain, SingleSignOn, WebSession};
+use sterna_storage_directory::{Account, AdminRole, Domain, SingleSignOn, WebSession};
 use sterna_storage_types::{AccountId, Credential, Login, Timestamp};
 
 use super::caller::{Proof, SignedIn};

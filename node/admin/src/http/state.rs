@@ -12,29 +12,28 @@ use sterna_gateway_login::Authenticator;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::ip_network::Network;
 use sterna_node_cluster::ClusterNode;
-use sterna_node_cluster::key_rotation::KeyRotation;
+use sterna_node_cluster::keys::key_rotation::KeyRotation;
 use sterna_node_cluster::mail_hosts::{MailHostSource, MailHosts};
+use sterna_node_cluster::merge::region_merge::RegionMerge;
 use sterna_node_cluster::readiness::Readiness;
-use sterna_node_cluster::region_merge::RegionMerge;
 use sterna_node_config::ScimSection;
 use sterna_node_jmap::JmapContext;
+use sterna_node_operations::backups::BackupService;
+use sterna_node_operations::client_setup::ClientSetup;
+use sterna_node_operations::dkim::KeyManager;
+use sterna_node_operations::doctor::Doctor;
+use sterna_node_operations::host_records::HostRecords;
 use sterna_node_provision::SyncService;
-use sterna_storage_stores::auxiliary::reports::ReportStore;
-use sterna_storage_stores::auxiliary::statistics::StatisticsStore;
-use sterna_storage_stores::auxiliary::trace::TraceStore;
-use sterna_storage_stores::bodies::BodyStore;
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::MailStore;
-use sterna_storage_stores::queue::Queue;
-use sterna_storage_stores::spam::SpamStore;
+use sterna_storage_auxiliary::reports::ReportStore;
+use sterna_storage_auxiliary::spam::SpamStore;
+use sterna_storage_auxiliary::statistics::StatisticsStore;
+use sterna_storage_auxiliary::trace::TraceStore;
+use sterna_storage_bodies::BodyStore;
+use sterna_storage_directory::Directory;
+use sterna_storage_mail::mailstore::MailStore;
+use sterna_storage_mail::queue::Queue;
 use sterna_storage_transfer::migrate::online::OnlineMove;
 use sterna_storage_types::{DomainName, Result, Secret};
-
-use crate::backups::BackupService;
-use crate::client_setup::ClientSetup;
-use crate::dkim::KeyManager;
-use crate::doctor::Doctor;
-use crate::host_records::HostRecords;
 
 /// State shared by all handlers. Dereferences to [`ApiServices`].
 // The trait object shortens the build. Without it, the compiler would prove `Send` and `Sync` for every type
@@ -128,7 +127,7 @@ pub struct ApiServices {
     /// The imports of mail that this node runs.
     pub imports: crate::mail_imports::MailImports,
     /// Webhooks.
-    pub webhooks: crate::webhooks::Webhooks,
+    pub webhooks: sterna_node_operations::webhooks::Webhooks,
     /// The admin token. It grants access to everything.
     pub token: Secret<String>,
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 use metrics::{describe_gauge, gauge};
 use sterna_gateway_delivery::backup_mx::BackupMx;
 use sterna_node_cluster::ClusterNode;
-use sterna_storage_stores::directory::Directory;
+use sterna_storage_directory::Directory;
 use tokio::time::Instant;
 
 /// Age of held mail at which a backup region logs a warning. This is longer than a restart of the primary

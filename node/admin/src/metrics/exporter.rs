@@ -7,10 +7,10 @@ use anyhow::Context;
 use metrics::{describe_gauge, gauge};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use sterna_node_cluster::readiness::Readiness;
+use sterna_node_operations::{backups, doctor};
 
 use super::stores::{self, MeasuredNode};
 use super::{backup, cluster, process, queue};
-use crate::{backups, doctor};
 
 /// Interval at which recorded durations are added to their histograms.
 const METRICS_UPKEEP_INTERVAL: Duration = Duration::from_secs(5);
@@ -66,7 +66,7 @@ impl MetricsExporter {
 /// page shows them as zero.
 /// `docs/reference/metrics.md` is generated from these descriptions.
 pub fn describe() {
-    sterna_storage_stores::metrics::describe();
+    sterna_storage_mail::metrics::describe();
     sterna_storage_kv::metrics::describe();
     sterna_storage_kv::shards::describe_metrics();
     sterna_gateway_net::metrics::describe();
@@ -85,5 +85,5 @@ pub fn describe() {
     backups::describe_metrics();
     sterna_node_provision::describe_metrics();
     doctor::describe_metrics();
-    crate::webhooks::describe_metrics();
+    sterna_node_operations::webhooks::describe_metrics();
 }

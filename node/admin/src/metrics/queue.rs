@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use metrics::{describe_gauge, gauge};
-use sterna_storage_stores::queue::Queue;
+use sterna_storage_mail::queue::Queue;
 use tokio::time::Instant;
 
 /// Interval at which the queue is counted for the metrics.

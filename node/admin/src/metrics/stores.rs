@@ -9,11 +9,11 @@ use metrics::{counter, describe_counter, describe_gauge, gauge};
 use rustls_pki_types::CertificateDer;
 use sterna_gateway_net::{ConnectionLimits, ServerTls};
 use sterna_node_cluster::ClusterNode;
-use sterna_storage_stores::bodies::{BodyStore, RequestKind};
+use sterna_node_operations::acme::Acme;
+use sterna_storage_bodies::{BodyStore, RequestKind};
 use x509_parser::prelude::{FromDer, X509Certificate};
 
 use super::cluster;
-use crate::acme::Acme;
 
 /// The parts of a node that are read on each scrape.
 pub struct MeasuredNode {

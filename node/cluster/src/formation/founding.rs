@@ -6,8 +6,8 @@
 use std::path::Path;
 
 use anyhow::Context;
+use sterna_storage_bodies::Bucket;
 use sterna_storage_raft::cluster::{ClusterId, NodeAddress};
-use sterna_storage_stores::bodies::Bucket;
 use sterna_storage_types::Timestamp;
 
 use crate::files::ClusterFolder;

@@ -10,8 +10,8 @@ use sterna_storage_raft::cluster::NodeAddress;
 use super::client;
 use super::removed_state::leave_behind_with;
 use super::secret::ClusterSecret;
+use crate::copies::standby;
 use crate::files::ClusterFolder;
-use crate::standby;
 
 /// What the former peers of a removed node say.
 pub(super) enum Succeeded {

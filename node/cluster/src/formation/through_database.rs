@@ -3,9 +3,9 @@
 
 use anyhow::Context;
 use sterna_node_config::{Config, cluster_key};
+use sterna_storage_bodies::BodyStore;
 use sterna_storage_kv::{DataFormat, Database};
 use sterna_storage_raft::cluster::{ClusterId, ClusterIdentity, Roster};
-use sterna_storage_stores::bodies::BodyStore;
 use sterna_storage_transfer::migrate::{MigrationState, identity, standing};
 use sterna_storage_types::{ClusterKey, Error, Result, Timestamp};
 

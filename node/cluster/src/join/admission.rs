@@ -8,9 +8,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::DataFormat;
+use sterna_storage_kv::key_arrival::wait_for_rotation;
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{Fingerprint, JoinSecret, NewNode, NodeAddress, Roster, TrustedNode};
-use sterna_storage_stores::auxiliary::key_arrival::wait_for_rotation;
 use sterna_storage_types::{ClusterKey, Error, Timestamp};
 use zeroize::Zeroize;
 

@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use sterna_node_config::body_storage;
-use sterna_storage_stores::bodies::Bucket;
-use sterna_storage_stores::bodies::objects::ExpectedOwner;
+use sterna_storage_bodies::Bucket;
+use sterna_storage_bodies::objects::ExpectedOwner;
 use sterna_storage_transfer::standby;
 use sterna_storage_types::Result;
 
+use crate::copies::standby::own_bucket_owner;
 use crate::node::ClusterNode;
-use crate::standby::own_bucket_owner;
 
 /// Timeout for reading a bucket's marker.
 const MARKER_TIMEOUT: Duration = Duration::from_secs(3);

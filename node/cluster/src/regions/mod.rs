@@ -12,6 +12,8 @@ mod named_standbys;
 mod observe;
 mod offline_steps;
 mod promotion;
+pub(crate) mod region_peers;
+pub mod rejoin;
 mod status;
 mod switch;
 mod takeover;

@@ -9,11 +9,11 @@ use sterna_storage_raft::cluster::{Abilities, Regions, Topology};
 use sterna_storage_types::{Error, Result, Timestamp};
 use tokio::time::{sleep, timeout};
 
+use crate::copies::standby::delete_records;
 use crate::node::ClusterNode;
 use crate::node_table::NodeList;
 use crate::placement::Observation;
 use crate::region_files::PausedCopies;
-use crate::standby::delete_records;
 
 /// Interval at which a node reads the topology.
 pub(super) const OBSERVE_INTERVAL: Duration = Duration::from_secs(1);

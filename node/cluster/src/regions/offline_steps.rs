@@ -6,12 +6,12 @@ use sterna_storage_raft::ReplicaFolder;
 use sterna_storage_raft::cluster::{NodeAddress, RegionName, Succession};
 use sterna_storage_raft::membership::promotion::log_end;
 
+use crate::copies::standby::{copy_bucket_owner, has_unused_copy};
 use crate::files::ClusterFolder;
 use crate::groups::{CONFIG_GROUP, MAIL_GROUP, group_config};
 use crate::placement::Restart;
 use crate::recovery::{folder_of_node, has_own_bodies, keep_only};
 use crate::region_files::{Plan, Promotion, Stage};
-use crate::standby::{copy_bucket_owner, has_unused_copy};
 
 /// Takes the next step of a promotion, if one is under way. Must be called before the cluster node starts. Fails
 /// with [`Restart`] if the configuration must be read again.

@@ -14,12 +14,13 @@ use tokio::time::{sleep, timeout};
 
 use super::calls::{Call, Report};
 use super::switch::future_voters;
+use crate::copies::generation;
+use crate::copies::standby::copy_bucket_owner;
 use crate::node::ClusterNode;
 use crate::pki::identity::Identity;
+use crate::recovery;
 use crate::region_files::{Plan, Promotion, Stage};
-use crate::standby::copy_bucket_owner;
 use crate::witness::protocol::{LEASE_WAIT, Wish};
-use crate::{generation, recovery};
 
 /// Interval at which the nodes of a promotion ask each other.
 const PROMOTION_INTERVAL: Duration = Duration::from_millis(500);

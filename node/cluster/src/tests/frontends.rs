@@ -3,7 +3,7 @@
 use sterna_storage_raft::cluster::{Fingerprint, TrustedNode};
 
 use super::*;
-use crate::frontends::{FRONTEND_SILENCE, SilentFrontends};
+use crate::membership::frontends::{FRONTEND_SILENCE, SilentFrontends};
 
 #[tokio::test(start_paused = true)]
 async fn only_silent_frontend_is_removed() {

@@ -10,10 +10,10 @@ use super::*;
 use crate::join::bootstrap;
 use crate::join::client::{self, JoinOptions};
 use crate::join::server::JOIN_REQUEST_OCTETS;
-use crate::node_sync::NodeSync;
+use crate::membership::node_sync::NodeSync;
+use crate::membership::renewal::Renewal;
 use crate::pki::certificate::{self, CERTIFICATE_LIFETIME};
 use crate::pki::tls;
-use crate::renewal::Renewal;
 use crate::rpc::connect;
 
 fn address(text: &str) -> NodeAddress {

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use sterna_node_mailbox::mailbox_name;
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::{MailboxName, Quota, Rights, UserView};
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::{MailboxName, Quota, Rights, UserView};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result};
 
 use super::context::CommandContext;

@@ -4,7 +4,7 @@
 
 use std::fmt;
 
-use sterna_storage_stores::mailstore::{AclChange, AclEntry, Grantee, Rights, RightsChange};
+use sterna_storage_mail::mailstore::{AclChange, AclEntry, Grantee, Rights, RightsChange};
 use sterna_storage_types::{AccountId, Address, DomainId};
 
 use super::access::{FoundMailbox, Permitted};

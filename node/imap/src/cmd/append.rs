@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use sterna_gateway_message::offload::{self, OFFLOAD_FROM_OCTETS};
 use sterna_node_mailbox::pacer::long_work_if;
-use sterna_storage_stores::mailstore::{BodySource, NewMessage, Replacement, Rights, SpecialUse};
+use sterna_storage_mail::mailstore::{BodySource, NewMessage, Replacement, Rights, SpecialUse};
 use sterna_storage_types::{FlagMask, MailboxKey, Timestamp, Uid};
 
 use super::access::try_create;

@@ -12,7 +12,7 @@ use sterna_gateway_message::{Part, Structure};
 use sterna_gateway_net::budget::Budget;
 use sterna_node_mailbox::pacer::Pacer;
 use sterna_node_mailbox::{body_stream, memory};
-use sterna_storage_stores::mailstore::MessageReader;
+use sterna_storage_mail::mailstore::MessageReader;
 use sterna_storage_types::Result;
 
 use super::context::CommandContext;

@@ -6,7 +6,7 @@ use futures::TryStreamExt as _;
 use sterna_gateway_net::budget::Budget;
 use sterna_node_mailbox::message_loader::{MessageLoader, MessageRecords};
 use sterna_node_mailbox::{body_stream, mailbox_name};
-use sterna_storage_stores::mailstore::{MessageMetadata, MessageReader};
+use sterna_storage_mail::mailstore::{MessageMetadata, MessageReader};
 use sterna_storage_types::{Error, MailboxKey, Uid};
 
 use super::context::CommandContext;

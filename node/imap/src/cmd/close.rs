@@ -1,6 +1,6 @@
 //! CLOSE and UNSELECT (RFC 9051 §6.4.1 and §6.4.2).
 
-use sterna_storage_stores::mailstore::Rights;
+use sterna_storage_mail::mailstore::Rights;
 use sterna_storage_types::Error;
 
 use super::context::CommandContext;

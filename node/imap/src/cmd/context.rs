@@ -6,7 +6,7 @@ use std::sync::Arc;
 use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::memory;
 use sterna_node_mailbox::message_loader::MessageLoader;
-use sterna_storage_stores::mailstore::{MessageEntry, Snapshot, UserView};
+use sterna_storage_mail::mailstore::{MessageEntry, Snapshot, UserView};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Uid, UidSet};
 
 use crate::codec::writer;

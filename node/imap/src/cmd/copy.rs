@@ -4,7 +4,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use sterna_gateway_checks::filters::learning::Moved;
-use sterna_storage_stores::mailstore::{CopyTarget, Quota, SpecialUse};
+use sterna_storage_mail::mailstore::{CopyTarget, Quota, SpecialUse};
 use sterna_storage_types::{MailboxKey, SystemFlag, Uid};
 
 use super::access::{FoundMailbox, Permitted, try_create};

@@ -1,7 +1,7 @@
 //! CREATE (RFC 9051 §6.3.4), optionally with a special-use attribute (RFC 6154 §3).
 
 use sterna_node_mailbox::object_id;
-use sterna_storage_stores::mailstore::SpecialUse;
+use sterna_storage_mail::mailstore::SpecialUse;
 
 use super::access::Permitted;
 use super::context::CommandContext;

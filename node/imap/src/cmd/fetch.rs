@@ -11,7 +11,7 @@ use sterna_node_mailbox::message_loader::{
 };
 use sterna_node_mailbox::object_id;
 use sterna_node_mailbox::pacer::Pacer;
-use sterna_storage_stores::mailstore::{
+use sterna_storage_mail::mailstore::{
     FlagChange, MessageEntry, MessageMetadata, MessageReader, Rights, Snapshot, StoreFlags,
 };
 use sterna_storage_types::{Flags, ModSeq, SystemFlag, Uid, UidSet};

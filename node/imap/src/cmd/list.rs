@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use sterna_node_mailbox::mailbox_name::{self, NameEncoding};
 use sterna_node_mailbox::pacer::Pacer;
-use sterna_storage_stores::mailstore::{MailboxName, Rights};
+use sterna_storage_mail::mailstore::{MailboxName, Rights};
 use sterna_storage_types::MailboxKey;
 
 use super::context::CommandContext;

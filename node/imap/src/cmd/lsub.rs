@@ -1,7 +1,7 @@
 //! LSUB (RFC 3501 §6.3.9), for clients without LIST (SUBSCRIBED).
 
 use sterna_node_mailbox::pacer::Pacer;
-use sterna_storage_stores::mailstore::Rights;
+use sterna_storage_mail::mailstore::Rights;
 
 use super::context::CommandContext;
 use super::list::patterns;

@@ -6,8 +6,8 @@ use std::collections::{BTreeMap, HashSet};
 use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::memory::{self, UNRESERVED_OCTETS};
 use sterna_node_mailbox::pacer::{Pacer, long_work_if};
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::{Mailbox, MailboxName, Rights, SharedMailbox, SpecialUse};
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::{Mailbox, MailboxName, Rights, SharedMailbox, SpecialUse};
 use sterna_storage_types::{AccountId, MailboxKey};
 
 use super::context::CommandContext;

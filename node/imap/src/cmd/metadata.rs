@@ -5,7 +5,7 @@
 use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::memory;
 use sterna_node_mailbox::pacer::Pacer;
-use sterna_storage_stores::mailstore::{
+use sterna_storage_mail::mailstore::{
     METADATA_OCTETS, METADATA_VALUE_OCTETS, MetadataChange, MetadataEntry, SpecialUse,
 };
 use sterna_storage_types::{Error, MailboxKey};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::mailbox_name;
 use sterna_node_mailbox::pacer::Pacer;
-use sterna_storage_stores::mailstore::{Mailbox, MailboxName, Rights};
+use sterna_storage_mail::mailstore::{Mailbox, MailboxName, Rights};
 use sterna_storage_types::{AccountId, Error, UidSet};
 use tokio::sync::watch;
 

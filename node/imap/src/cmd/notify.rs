@@ -9,7 +9,7 @@ use std::ops::Range;
 use sterna_gateway_net::budget::Reservation;
 use sterna_node_mailbox::pacer::Pacer;
 use sterna_node_mailbox::{mailbox_name, memory};
-use sterna_storage_stores::mailstore::{Counters, MailboxName, MetadataEntry, Rights};
+use sterna_storage_mail::mailstore::{Counters, MailboxName, MetadataEntry, Rights};
 use sterna_storage_types::{Error, MailboxKey, Result, UidSet};
 
 use super::context::CommandContext;

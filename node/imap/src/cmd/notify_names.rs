@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, HashMap, HashSet};
 
 use sterna_node_mailbox::mailbox_name::NameEncoding;
-use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::MailboxKey;
 
 use crate::codec::notify::Events;

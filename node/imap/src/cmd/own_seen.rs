@@ -1,6 +1,6 @@
 //! Sets `\Seen` on messages that a user adds to a mailbox in which that flag is stored per user.
 
-use sterna_storage_stores::mailstore::{FlagChange, NewMessage, Rights, StoreFlags};
+use sterna_storage_mail::mailstore::{FlagChange, NewMessage, Rights, StoreFlags};
 use sterna_storage_types::{FlagMask, Flags, MailboxKey, SystemFlag, SystemFlags, UidSet};
 
 use super::access::FoundMailbox;

@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use sterna_node_mailbox::mailbox_name;
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::Rights;
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::Rights;
 
 use super::access::Permitted;
 use super::context::CommandContext;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use sterna_storage_stores::mailstore::Snapshot;
+use sterna_storage_mail::mailstore::Snapshot;
 use sterna_storage_types::{ModSeq, Uid, UidSet};
 
 use super::context::CommandContext;

@@ -7,7 +7,7 @@ use sterna_node_mailbox::message_loader::BATCH_MESSAGES;
 use sterna_node_mailbox::pacer::long_work_if;
 use sterna_node_mailbox::progress::Progress;
 use sterna_node_mailbox::query::{CompiledQuery, MailboxSearch};
-use sterna_storage_stores::mailstore::Snapshot;
+use sterna_storage_mail::mailstore::Snapshot;
 use sterna_storage_types::{ModSeq, Uid, UidSet};
 
 use super::context::CommandContext;
@@ -251,9 +251,9 @@ impl SearchResponse<'_> {
 #[cfg(test)]
 mod tests {
     use bytes::Bytes;
+    use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
     use sterna_storage_kv::{Database, MemoryEngine};
-    use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-    use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig, MailboxName, NewMessage, Quota};
+    use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig, MailboxName, NewMessage, Quota};
     use sterna_storage_types::{AccountId, DomainId, Flags, Secret, SystemFlag, Timestamp};
 
     use super::*;

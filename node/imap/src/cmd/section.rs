@@ -10,7 +10,7 @@ use sterna_gateway_message::{Section as Place, Structure, header};
 use sterna_gateway_net::budget::{Budget, Reservation};
 use sterna_node_mailbox::message_loader::READ_HEADER_OCTETS;
 use sterna_node_mailbox::{body_stream, memory};
-use sterna_storage_stores::mailstore::MessageReader;
+use sterna_storage_mail::mailstore::MessageReader;
 use sterna_storage_types::{Error, Result};
 
 use super::context::CommandContext;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sterna_gateway_net::budget::Payer;
 use sterna_node_mailbox::object_id;
-use sterna_storage_stores::mailstore::Rights;
+use sterna_storage_mail::mailstore::Rights;
 use sterna_storage_types::{ModSeq, UidSet};
 
 use super::access::Permitted;

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use sterna_gateway_message::Summary;
 use sterna_node_mailbox::message_loader::{MessageLoader, RequiredData, UidBatch};
-use sterna_storage_stores::mailstore::AppendUid;
+use sterna_storage_mail::mailstore::AppendUid;
 use sterna_storage_types::MailboxKey;
 
 use super::context::CommandContext;

@@ -1,7 +1,7 @@
 //! Writes the responses that list messages in sorted order (RFC 5256 §4, RFC 5267 §3).
 
 use sterna_node_mailbox::message_loader::BATCH_MESSAGES;
-use sterna_storage_stores::mailstore::Snapshot;
+use sterna_storage_mail::mailstore::Snapshot;
 use sterna_storage_types::Uid;
 
 use super::context::CommandContext;

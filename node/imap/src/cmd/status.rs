@@ -1,7 +1,7 @@
 //! STATUS (RFC 9051 §6.3.11, RFC 8438, RFC 7889 §4, RFC 7162 §3.1.7).
 
 use sterna_node_mailbox::object_id;
-use sterna_storage_stores::mailstore::{Counters, Rights};
+use sterna_storage_mail::mailstore::{Counters, Rights};
 use sterna_storage_types::{MailboxKey, Result};
 
 use super::access::Permitted;

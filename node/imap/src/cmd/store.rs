@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sterna_storage_stores::mailstore::{FlagChange, MessageEntry, Snapshot, StoreFlags};
+use sterna_storage_mail::mailstore::{FlagChange, MessageEntry, Snapshot, StoreFlags};
 use sterna_storage_types::{FlagMask, Flags, UidSet};
 
 use super::context::CommandContext;

@@ -8,7 +8,7 @@ use sterna_gateway_net::budget::{self, Reservation};
 use sterna_node_mailbox::message_loader::{BATCH_MESSAGES, MessageLoader};
 use sterna_node_mailbox::pacer::Pacer;
 use sterna_node_mailbox::{memory, object_id};
-use sterna_storage_stores::mailstore::{EmailIndex, EmailView};
+use sterna_storage_mail::mailstore::{EmailIndex, EmailView};
 use sterna_storage_types::{Result, Uid, UidSet};
 
 use super::context::CommandContext;

@@ -12,7 +12,7 @@ use sterna_gateway_net::metrics;
 use sterna_node_mailbox::line_ends::{bare_line_feeds, needs_repair, repaired};
 use sterna_node_mailbox::memory::MAILBOX_MEMORY_TIMEOUT;
 use sterna_node_mailbox::pacer::compute_if;
-use sterna_storage_stores::mailstore::NewMessage;
+use sterna_storage_mail::mailstore::NewMessage;
 use sterna_storage_types::spans::span;
 use tokio::time::Instant;
 use tracing::Instrument;

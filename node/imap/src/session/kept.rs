@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use sterna_gateway_net::budget::{Budget, KeepsTooMuch, Kept, KeptPart, Payer};
-use sterna_storage_stores::mailstore::{Snapshot, UserView};
+use sterna_storage_mail::mailstore::{Snapshot, UserView};
 use sterna_storage_types::AccountId;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;

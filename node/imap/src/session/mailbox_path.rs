@@ -4,8 +4,8 @@
 
 use std::fmt;
 
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::{AccountId, Address};
 
 /// Root of the names of other users' mailboxes.

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, HashSet};
 
 use sterna_gateway_net::budget::Reservation;
-use sterna_storage_stores::mailstore::{Counters, MailboxName, Rights, SpecialUse};
+use sterna_storage_mail::mailstore::{Counters, MailboxName, Rights, SpecialUse};
 use sterna_storage_types::{AccountId, MailboxKey, UidSet};
 
 use super::mailbox_path::{OTHER_USERS, SHARED};

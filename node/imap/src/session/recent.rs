@@ -4,7 +4,7 @@
 use std::collections::HashMap;
 
 use parking_lot::Mutex;
-use sterna_storage_stores::mailstore::MailStore;
+use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_types::{MailboxKey, Result};
 
 /// Maximum number of mailboxes for which the `\Recent` state is cached. Each entry takes about 30 octets.

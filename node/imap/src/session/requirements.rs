@@ -2,7 +2,7 @@
 //! each mailbox that the command uses (RFC 4314 §4). `cmd::access` enforces it, and a command gets no mailbox
 //! that its row does not state.
 
-use sterna_storage_stores::mailstore::Rights;
+use sterna_storage_mail::mailstore::Rights;
 
 use crate::codec::command::{AppendArguments, Command, SearchSource};
 

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use sterna_storage_stores::mailstore::{MessageEntry, Rights, Snapshot, UserView};
+use sterna_storage_mail::mailstore::{MessageEntry, Rights, Snapshot, UserView};
 use sterna_storage_types::{FlagMask, Flags, MailboxId, MailboxKey, ModSeq, SystemFlag, Uid, UidSet};
 use tokio::sync::watch;
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sterna_storage_stores::directory::Account;
+use sterna_storage_directory::Account;
 use sterna_storage_types::{MailboxKey, Uid};
 
 use super::Selected;

@@ -2,7 +2,7 @@
 //! drafts, goes to the mailbox with the same special use, whatever the folder's name.
 
 use sterna_node_api::MailboxView;
-use sterna_storage_stores::mailstore::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS, MailboxName};
+use sterna_storage_mail::mailstore::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS, MailboxName};
 
 use crate::source::SourceFolder;
 

@@ -5,7 +5,7 @@
 
 use anyhow::bail;
 use sterna_node_api::MailboxView;
-use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::ImportId;
 
 use super::folder_names;

@@ -1,6 +1,6 @@
 //! What an import reports while it runs.
 
-use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_mail::mailstore::MailboxName;
 
 use crate::source::Unreadable;
 

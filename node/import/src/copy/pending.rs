@@ -11,7 +11,7 @@
 
 use std::collections::HashMap;
 
-use sterna_storage_stores::mailstore::{IMPORT_LOOKUPS, MailboxName};
+use sterna_storage_mail::mailstore::{IMPORT_LOOKUPS, MailboxName};
 use sterna_storage_types::ImportId;
 
 use super::target::Target;

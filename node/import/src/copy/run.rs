@@ -6,7 +6,7 @@ use sterna_node_api::byte_size::Octets;
 use sterna_node_api::{
     ImportFolderView, ImportIdView, ImportOutcomeView, ImportedMessageView, NewMailboxView, parse_flags,
 };
-use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_mail::mailstore::MailboxName;
 
 use super::covered::{Covered, Mark};
 use super::folders::{self, Choice, Folder};

@@ -1,7 +1,7 @@
 //! The contents of a backup of hMailServer. Names and addresses are not validated.
 
 use sterna_node_mailbox::mailbox_name::{NameEncoding, decode};
-use sterna_storage_stores::mailstore::Rights;
+use sterna_storage_mail::mailstore::Rights;
 use sterna_storage_types::Secret;
 
 use super::rule::Rule;

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sterna_storage_stores::mailstore::{ACL_ENTRIES, Rights};
+use sterna_storage_mail::mailstore::{ACL_ENTRIES, Rights};
 
 use super::backup::{Folder, Group, Holder};
 

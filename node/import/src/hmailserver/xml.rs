@@ -6,7 +6,7 @@ use std::io::BufRead;
 use anyhow::{Context as _, bail};
 use quick_xml::Reader;
 use quick_xml::events::{BytesStart, Event};
-use sterna_storage_stores::mailstore::Rights;
+use sterna_storage_mail::mailstore::Rights;
 use sterna_storage_types::Secret;
 
 use super::attributes::Attributes;

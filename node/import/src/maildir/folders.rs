@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
 use sterna_node_mailbox::mailbox_name::{NameEncoding, decode, encode};
-use sterna_storage_stores::mailstore::MAILBOX_NAME_LEVELS;
+use sterna_storage_mail::mailstore::MAILBOX_NAME_LEVELS;
 
 use crate::signature::{self, Signature};
 

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail};
 use bytes::Bytes;
-use sterna_storage_stores::mailstore::MAILBOX_NAME_LEVELS;
+use sterna_storage_mail::mailstore::MAILBOX_NAME_LEVELS;
 use sterna_storage_types::Timestamp;
 
 use super::content::{self, Content};

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_gateway_smtp::Peer;
-use sterna_storage_stores::directory::Account;
+use sterna_storage_directory::Account;
 use sterna_storage_types::Credential;
 
 use super::capabilities::{self, JMAP_CALLS};

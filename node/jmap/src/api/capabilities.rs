@@ -3,7 +3,7 @@
 
 use serde_json::{Value, json};
 use sterna_gateway_smtp::codec::hold::{self, FUTURE_RELEASE_MAX};
-use sterna_storage_stores::mailstore::MAILBOX_NAME_LEVELS;
+use sterna_storage_mail::mailstore::MAILBOX_NAME_LEVELS;
 use sterna_storage_types::Timestamp;
 use sterna_storage_types::calendar::Day;
 

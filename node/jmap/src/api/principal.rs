@@ -7,8 +7,8 @@ use std::collections::HashSet;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_gateway_message::collation::unicode_casemap;
-use sterna_storage_stores::directory::{Account, AddressGroup};
-use sterna_storage_stores::mailstore::Grantee;
+use sterna_storage_directory::{Account, AddressGroup};
+use sterna_storage_mail::mailstore::Grantee;
 use sterna_storage_types::{AccountId, Address};
 
 use super::session;

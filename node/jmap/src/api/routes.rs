@@ -28,7 +28,7 @@ use sterna_gateway_net::budget::{self, Payer};
 use sterna_gateway_net::http_client::Client;
 use sterna_gateway_net::http_upgrade::Upgrade;
 use sterna_gateway_smtp::Peer;
-use sterna_storage_stores::directory::Account;
+use sterna_storage_directory::Account;
 use sterna_storage_types::{Credential, Error, Secret};
 
 use super::calls::{self, Caller, Failure, RequestError, RequestErrorType, RequestObject};

@@ -1,8 +1,8 @@
 //! The session object (RFC 8620 §2).
 
 use serde_json::{Value, json};
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::Rights;
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::Rights;
 use sterna_storage_types::AccountId;
 
 use super::capabilities::{self, BLOB, CORE, MAIL, PRINCIPALS};

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 use sterna_gateway_login::session_validity::{self, SessionValidity};
 use sterna_gateway_net::budget::Payer;
 use sterna_gateway_smtp::Peer;
-use sterna_storage_stores::directory::Account;
+use sterna_storage_directory::Account;
 use sterna_storage_types::Credential;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::time::{Instant, MissedTickBehavior, interval_at, timeout};

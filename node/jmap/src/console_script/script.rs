@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 use sterna_gateway_sieve::SIEVE_SCRIPT_OCTETS;
 use sterna_gateway_sieve::string_literal::quote;
-use sterna_storage_stores::directory::{ScriptSet, StoredScript};
+use sterna_storage_directory::{ScriptSet, StoredScript};
 
 use super::edits::{Edits, Search};
 use super::escaping::{DEFINITION, escaped, is_escaped};

@@ -5,7 +5,7 @@ use std::hash::Hash;
 use std::ops::Range;
 
 use serde_json::{Value, json};
-use sterna_storage_stores::mailstore::{EmailChange, EmailIndex, EmailView};
+use sterna_storage_mail::mailstore::{EmailChange, EmailIndex, EmailView};
 use sterna_storage_types::{Error, MailboxId};
 
 use crate::objects::ChangesArguments;

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::{MessageMetadata, NewMessage};
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::{MessageMetadata, NewMessage};
 use sterna_storage_types::Flags;
 
 use super::new_email;

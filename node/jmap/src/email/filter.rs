@@ -6,7 +6,7 @@ use std::ops::Range;
 
 use serde_json::{Map, Value};
 use sterna_node_mailbox::query::{CompiledQuery, Criterion, Expression, Query};
-use sterna_storage_stores::mailstore::EmailKey;
+use sterna_storage_mail::mailstore::EmailKey;
 use sterna_storage_types::{MailboxId, Timestamp};
 
 use crate::objects::FILTER_TEXT_OCTETS;

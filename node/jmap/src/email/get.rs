@@ -6,7 +6,7 @@ use futures::future::try_join_all;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use sterna_node_mailbox::message_loader::{LoadedSummary, MessageLoader, MessageRecords};
-use sterna_storage_stores::mailstore::MessageReader;
+use sterna_storage_mail::mailstore::MessageReader;
 
 use super::properties::{EmailProperties, MessageView, PropertyArguments};
 use super::results::{all_emails, ids_of};

@@ -3,7 +3,7 @@
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_gateway_message::{date, header};
-use sterna_storage_stores::mailstore::{BodyRef, MessageMetadata};
+use sterna_storage_mail::mailstore::{BodyRef, MessageMetadata};
 use sterna_storage_types::{Flags, Timestamp};
 
 use super::new_email::{NewEmail, mailboxes, store};

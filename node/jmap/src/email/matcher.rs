@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use sterna_node_mailbox::message_loader::MessageLoader;
 use sterna_node_mailbox::progress::Progress;
 use sterna_node_mailbox::query::MailboxSearch;
-use sterna_storage_stores::mailstore::{EmailIndex, EmailKey, IndexedEmail};
+use sterna_storage_mail::mailstore::{EmailIndex, EmailKey, IndexedEmail};
 use sterna_storage_types::{Error, MailboxId, Uid, UidSet};
 
 use super::filter::{Condition, Filter, Quantity};

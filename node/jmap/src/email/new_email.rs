@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use serde_json::{Map, Value, json};
 use sterna_gateway_message::Summary;
-use sterna_storage_stores::mailstore::{
+use sterna_storage_mail::mailstore::{
     BodyRef, BodySource, Editor, EmailView, NewCopy, NewMessage, Rights, SUMMARY_OCTETS,
 };
 use sterna_storage_types::{Error, Flags, MailboxId, MailboxKey, SystemFlag, SystemFlags, Timestamp, Uid};

@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 use serde_json::Value;
-use sterna_storage_stores::mailstore::{EmailIndex, EmailKey};
+use sterna_storage_mail::mailstore::{EmailIndex, EmailKey};
 
 use super::filter::Filter;
 use super::matcher::Matcher;

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sterna_storage_stores::mailstore::{EmailChange, EmailKey, ListedEmail};
+use sterna_storage_mail::mailstore::{EmailChange, EmailKey, ListedEmail};
 use sterna_storage_types::MailboxId;
 
 use super::changes::{JMAP_LOGGED_CHANGES, read_log};

@@ -6,7 +6,7 @@
 use std::collections::{HashSet, VecDeque};
 use std::ops::Range;
 
-use sterna_storage_stores::mailstore::{EmailIndex, EmailKey, EmailList, ListedEmail};
+use sterna_storage_mail::mailstore::{EmailIndex, EmailKey, EmailList, ListedEmail};
 use sterna_storage_types::{Flags, SystemFlag};
 
 use super::filter::{Condition, Filter};

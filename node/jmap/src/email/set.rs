@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet, HashSet};
 
 use serde_json::{Map, Value, json};
 use sterna_gateway_checks::filters::learning::Moved;
-use sterna_storage_stores::mailstore::MessageEdit;
+use sterna_storage_mail::mailstore::MessageEdit;
 use sterna_storage_types::{Error, MailboxId, Timestamp, Uid};
 
 use super::builder::EmailBuilder;

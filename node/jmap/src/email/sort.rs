@@ -7,7 +7,7 @@ use serde::Deserialize;
 use sterna_gateway_message::Summary;
 use sterna_gateway_message::address::HeaderAddress;
 use sterna_gateway_message::base_subject::BaseSubject;
-use sterna_storage_stores::mailstore::{IndexedEmail, ListedEmail};
+use sterna_storage_mail::mailstore::{IndexedEmail, ListedEmail};
 use sterna_storage_types::MailboxKey;
 
 use super::filter::Quantity;

@@ -4,7 +4,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::{Value, json};
-use sterna_storage_stores::mailstore::{CopyEdit, KEYWORDS_PER_MESSAGE, MessageEdit, NewCopy, Rights};
+use sterna_storage_mail::mailstore::{CopyEdit, KEYWORDS_PER_MESSAGE, MessageEdit, NewCopy, Rights};
 use sterna_storage_types::{Flags, MailboxId, SystemFlag, SystemFlags};
 
 use super::new_email::{MAILBOXES_PER_EMAIL, forbidden, invalid_keywords, mailbox_ids, too_many_mailboxes};

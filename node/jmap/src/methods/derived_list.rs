@@ -4,7 +4,7 @@
 use data_encoding::HEXLOWER;
 use serde::Serialize;
 use serde_json::Value;
-use sterna_storage_stores::mailstore::{ListState, ObjectList};
+use sterna_storage_mail::mailstore::{ListState, ObjectList};
 
 use super::list_query::ChangedIds;
 use crate::objects::ChangesArguments;

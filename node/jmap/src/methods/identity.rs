@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_gateway_delivery::inbound::sender_check::{SendingAddress, may_send_as, sending_addresses};
-use sterna_storage_stores::directory::{Account, Directory};
-use sterna_storage_stores::mailstore::{
+use sterna_storage_directory::{Account, Directory};
+use sterna_storage_mail::mailstore::{
     IDENTITY_OCTETS, IdentityId, ListState, MailStore, NamedAddress, ObjectList, STORED_IDENTITIES,
     StoredIdentity,
 };

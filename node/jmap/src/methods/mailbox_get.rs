@@ -6,7 +6,7 @@ use std::collections::{HashMap, HashSet};
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_gateway_message::collation::unicode_casemap;
-use sterna_storage_stores::mailstore::{EmailCounts, Rights};
+use sterna_storage_mail::mailstore::{EmailCounts, Rights};
 
 use super::share_with::{MAIL_SHARE, my_rights, share_with, share_with_all};
 use crate::objects::{ChangesArguments, Comparator, FILTER_TEXT_OCTETS, GetArguments, Window};

@@ -2,7 +2,7 @@
 //! the user's rights (RFC 8621 §2).
 
 use serde_json::{Map, Value};
-use sterna_storage_stores::mailstore::{MailboxChange, MailboxName, Rights};
+use sterna_storage_mail::mailstore::{MailboxChange, MailboxName, Rights};
 use sterna_storage_types::MailboxId;
 
 use super::share_with;

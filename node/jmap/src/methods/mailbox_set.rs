@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sterna_storage_stores::mailstore::{MAILBOX_NAME_LEVELS, Rights};
+use sterna_storage_mail::mailstore::{MAILBOX_NAME_LEVELS, Rights};
 
 use super::mailbox_get::{self, COUNTS};
 use super::mailbox_patch::{Plan, SETTABLE};

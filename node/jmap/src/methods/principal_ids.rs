@@ -4,8 +4,8 @@
 //! The numbers are easy to guess. If users may not list their domain, the id of another account or of a group
 //! therefore ends with a keyed hash, which a user gets only by a share or by the whole address.
 
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::Grantee;
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::Grantee;
 use sterna_storage_types::{AccountId, Result};
 
 use crate::context::JmapContext;

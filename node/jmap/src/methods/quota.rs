@@ -2,8 +2,8 @@
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::MailStore;
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::MailStore;
 
 use crate::objects::{ChangesArguments, Comparator, GetArguments, Window};
 use crate::protocol::error::{MethodError, MethodResult};

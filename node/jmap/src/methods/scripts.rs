@@ -4,7 +4,7 @@
 //! console's script, which has the note, includes the user's filter. JMAP shows that filter as the active script.
 
 use sterna_gateway_sieve::SIEVE_SCRIPT_OCTETS;
-use sterna_storage_stores::directory::{ACCOUNT_SCRIPTS, Directory, ScriptId, ScriptSet, StoredScript};
+use sterna_storage_directory::{ACCOUNT_SCRIPTS, Directory, ScriptId, ScriptSet, StoredScript};
 use sterna_storage_types::{AccountId, Error};
 
 use crate::console_script::{CONSOLE_SCRIPT, ConsoleScript};

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use sterna_storage_stores::mailstore::{MailStore, Rights, ShareNotification};
+use sterna_storage_mail::mailstore::{MailStore, Rights, ShareNotification};
 use sterna_storage_types::{AccountId, Timestamp};
 
 use super::principal_ids::PrincipalIds;

@@ -5,8 +5,8 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use serde_json::{Map, Value};
-use sterna_storage_stores::directory::{Account, Directory};
-use sterna_storage_stores::mailstore::{
+use sterna_storage_directory::{Account, Directory};
+use sterna_storage_mail::mailstore::{
     ACL_ENTRIES, Acl, AclChange, Grantee, MailboxName, Rights, RightsChange,
 };
 use sterna_storage_types::{AccountId, Result};

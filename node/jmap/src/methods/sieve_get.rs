@@ -5,8 +5,8 @@ use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_gateway_message::collation::unicode_casemap;
 use sterna_gateway_sieve::{SIEVE_REDIRECTS, SIEVE_SCRIPT_OCTETS, Script};
-use sterna_storage_stores::directory::{ACCOUNT_SCRIPTS, SCRIPT_NAME_CHARACTERS};
-use sterna_storage_stores::mailstore::{ListState, ObjectList};
+use sterna_storage_directory::{ACCOUNT_SCRIPTS, SCRIPT_NAME_CHARACTERS};
+use sterna_storage_mail::mailstore::{ListState, ObjectList};
 
 use super::derived_list::{self, DerivedList};
 use super::list_query::{self, Queried, QueryChangesArguments};

@@ -7,7 +7,7 @@ use serde_json::{Map, Value, json};
 use sterna_gateway_delivery::scripts::parse_within_budget;
 use sterna_gateway_login::Protocol;
 use sterna_gateway_sieve::{SIEVE_SCRIPT_OCTETS, Script};
-use sterna_storage_stores::directory::{ACCOUNT_SCRIPTS, ScriptId, check_script_name};
+use sterna_storage_directory::{ACCOUNT_SCRIPTS, ScriptId, check_script_name};
 use sterna_storage_types::Credential;
 
 use super::scripts::{Scripts, ShownScript};

@@ -10,7 +10,7 @@ use sterna_gateway_delivery::inbound::submission::{OutgoingMessage, SendError};
 use sterna_gateway_message::{ImapEnvelope, header};
 use sterna_gateway_smtp::codec::Reply;
 use sterna_node_mailbox::line_ends;
-use sterna_storage_stores::submissions::{NewSubmission, UndoStatus};
+use sterna_storage_mail::submissions::{NewSubmission, UndoStatus};
 use sterna_storage_types::{QueueId, SystemFlag, Timestamp};
 
 use super::identity;

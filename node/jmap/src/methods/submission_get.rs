@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, HashSet};
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use sterna_storage_stores::mailstore::MailStore;
-use sterna_storage_stores::submissions::{
+use sterna_storage_mail::mailstore::MailStore;
+use sterna_storage_mail::submissions::{
     ChangeKind, DeliveryOutcome, DeliveryStatus, LogPosition, SubmissionChange, SubmissionDetails,
     SubmissionRecord, UndoStatus,
 };

@@ -4,7 +4,7 @@
 use serde_json::{Map, Value};
 use sterna_gateway_delivery::scripts::parse_within_budget;
 use sterna_gateway_sieve::{SIEVE_SCRIPT_OCTETS, Script};
-use sterna_storage_stores::directory::ACCOUNT_SCRIPTS;
+use sterna_storage_directory::ACCOUNT_SCRIPTS;
 
 use super::scripts::Scripts;
 use crate::console_script::Note;

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use sterna_gateway_message::transfer_encoding::{Decoder, decode_part};
 use sterna_gateway_message::{Encoding, Part, Structure};
 use sterna_node_mailbox::message_loader::READ_HEADER_OCTETS;
-use sterna_storage_stores::mailstore::MessageReader;
+use sterna_storage_mail::mailstore::MessageReader;
 use sterna_storage_types::Result;
 
 use crate::protocol::error::MethodResult;

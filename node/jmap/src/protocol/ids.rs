@@ -14,7 +14,7 @@ use std::str::FromStr;
 
 use data_encoding::HEXLOWER;
 use sterna_node_mailbox::object_id;
-use sterna_storage_stores::mailstore::MessageMetadata;
+use sterna_storage_mail::mailstore::MessageMetadata;
 use sterna_storage_types::AccountId;
 
 /// Returns the identifier of an account.

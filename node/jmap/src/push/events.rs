@@ -6,7 +6,7 @@ use std::time::Duration;
 use futures::stream::{self, Stream, StreamExt as _};
 use serde_json::Value;
 use sterna_gateway_login::session_validity::{self, SessionValidity};
-use sterna_storage_stores::directory::Account;
+use sterna_storage_directory::Account;
 use sterna_storage_types::{Error, Result};
 use tokio::time::Instant;
 

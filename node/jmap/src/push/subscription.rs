@@ -9,8 +9,8 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::{Map, Value, json};
 use sterna_gateway_net::budget::Payer;
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::{PushSubscription, PushSubscriptions};
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::{PushSubscription, PushSubscriptions};
 use sterna_storage_types::{Credential, Timestamp};
 
 use super::feed::{Feed, WatchLimit};

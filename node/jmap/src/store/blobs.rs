@@ -27,9 +27,9 @@ use sterna_gateway_sieve::SIEVE_SCRIPT_OCTETS;
 use sterna_node_mailbox::body_stream;
 use sterna_node_mailbox::context::MailboxContext;
 use sterna_node_mailbox::message_loader::{MessageLoader, MessageRecords};
-use sterna_storage_stores::bodies::BodyWriter;
-use sterna_storage_stores::directory::{ACCOUNT_SCRIPTS, Directory, ScriptId};
-use sterna_storage_stores::mailstore::{MailStore, MailboxName, MessageMetadata, MessageReader, NewMessage};
+use sterna_storage_bodies::BodyWriter;
+use sterna_storage_directory::{ACCOUNT_SCRIPTS, Directory, ScriptId};
+use sterna_storage_mail::mailstore::{MailStore, MailboxName, MessageMetadata, MessageReader, NewMessage};
 use sterna_storage_types::{AccountId, Error, Flags, MailboxId, ModSeq, Result, Timestamp, Uid};
 
 use super::emails::EmailFinder;

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 
-use sterna_storage_stores::mailstore::{EmailCounts, EmailKey, MailStore};
+use sterna_storage_mail::mailstore::{EmailCounts, EmailKey, MailStore};
 use sterna_storage_types::{Error, MailboxId, MailboxKey, SystemFlag, Uid};
 
 use super::emails::{INDEX_READS, Mail, read_indexed};

@@ -1,7 +1,7 @@
 //! State strings of Emails and Threads (RFC 8620 §1.6.2). A state is a position in the account's log of
 //! changes, so it is valid on every node.
 
-use sterna_storage_stores::mailstore::{EmailIndex, EmailView, SharedView};
+use sterna_storage_mail::mailstore::{EmailIndex, EmailView, SharedView};
 use sterna_storage_types::MailboxId;
 
 use super::state::{EMAIL, FORMER_EMAIL, Reader, Writer, decode_text};

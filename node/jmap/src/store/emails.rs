@@ -6,8 +6,8 @@
 
 use std::collections::BTreeMap;
 
-pub(crate) use sterna_storage_stores::mailstore::MessageCopy;
-use sterna_storage_stores::mailstore::{
+pub(crate) use sterna_storage_mail::mailstore::MessageCopy;
+use sterna_storage_mail::mailstore::{
     EmailIndex, EmailKey, EmailView, IndexedEmail, MailStore, MessageMetadata, SharedView,
 };
 use sterna_storage_types::{Flags, MailboxId, MailboxKey, Result};

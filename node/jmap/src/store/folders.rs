@@ -4,8 +4,8 @@ use std::collections::HashMap;
 
 use futures::future::try_join;
 use sterna_gateway_message::mailbox_id;
-use sterna_storage_stores::directory::Account;
-use sterna_storage_stores::mailstore::{MailStore, Mailbox, MailboxName, Rights, SpecialUse};
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::{MailStore, Mailbox, MailboxName, Rights, SpecialUse};
 use sterna_storage_types::{AccountId, MailboxId, Result};
 
 /// A user, and the account whose mail it works on.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use reqwest::StatusCode;
 use reqwest::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
-use sterna_gateway_delivery::guarded_http::{GuardedClient, PostError};
+use sterna_gateway_net::guarded_http::{GuardedClient, PostError};
 use tokio::sync::Semaphore;
 
 use super::encryption::{Keys, encrypt};

@@ -8,7 +8,7 @@ use sterna_gateway_message::base_subject::BaseSubject;
 use sterna_gateway_message::collation::unicode_casemap;
 use sterna_gateway_message::search::{RawCharset, push_address};
 use sterna_gateway_message::{Summary, date, encoded_word, references};
-use sterna_storage_stores::mailstore::MessageMetadata;
+use sterna_storage_mail::mailstore::MessageMetadata;
 use sterna_storage_types::{Timestamp, Uid};
 
 /// A value by which messages are sorted (RFC 5256 §3, RFC 5957).

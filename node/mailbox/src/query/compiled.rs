@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use sterna_gateway_message::search::{Needle, Simplifier, TextMatch, TextNeedle, push_part_names};
 use sterna_gateway_message::{Structure, Summary, date};
-use sterna_storage_stores::mailstore::{MessageEntry, MessageMetadata};
+use sterna_storage_mail::mailstore::{MessageEntry, MessageMetadata};
 use sterna_storage_types::calendar::Day;
 use sterna_storage_types::{Keyword, ModSeq, SystemFlag, Timestamp, Uid, UidSet};
 

@@ -2,8 +2,8 @@
 
 use sterna_gateway_message::search::TEXT_VERSION;
 use sterna_gateway_net::budget::Reservation;
-use sterna_storage_stores::bodies::BODY_READ_AHEAD_OCTETS;
-use sterna_storage_stores::mailstore::{
+use sterna_storage_bodies::BODY_READ_AHEAD_OCTETS;
+use sterna_storage_mail::mailstore::{
     INDEX_READS_CONCURRENCY, IndexAnswer, MessageMetadata, SearchPattern, Snapshot, TextQuery,
 };
 use sterna_storage_types::{MailboxKey, Uid, UidSet};

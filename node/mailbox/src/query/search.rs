@@ -4,8 +4,8 @@
 use futures::StreamExt as _;
 use sterna_gateway_message::search::{RawCharset, RegionKind, SEARCHED_FILE_OCTETS, TextMatch, regions};
 use sterna_gateway_message::{Section, Summary};
-use sterna_storage_stores::bodies::BODY_READ_AHEAD_OCTETS;
-use sterna_storage_stores::mailstore::{MessageEntry, MessageMetadata, MessageReader, Snapshot};
+use sterna_storage_bodies::BODY_READ_AHEAD_OCTETS;
+use sterna_storage_mail::mailstore::{MessageEntry, MessageMetadata, MessageReader, Snapshot};
 use sterna_storage_types::UidSet;
 
 use super::compiled::{CompiledQuery, KnownData, is_in_envelope};

@@ -8,9 +8,9 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use sterna_gateway_message::Summary;
 use sterna_gateway_message::documents::{DocumentConverter, INDEXED_TEXT_OCTETS};
 use sterna_gateway_message::search::{TEXT_VERSION, UNSIMPLIFIED_TEXT_VERSION, documents};
+use sterna_storage_bodies::BODY_LOADED_OCTETS;
 use sterna_storage_kv::shards::Duty;
-use sterna_storage_stores::bodies::BODY_LOADED_OCTETS;
-use sterna_storage_stores::mailstore::{
+use sterna_storage_mail::mailstore::{
     DueMailbox, INDEX_DUE_MESSAGES, INDEX_PART_MESSAGES, IndexPart, IndexPartWriter, IndexReason, MailStore,
     MessageMetadata, MessageReader,
 };

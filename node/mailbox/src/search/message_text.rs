@@ -11,7 +11,7 @@ use sterna_gateway_message::search::{
 };
 use sterna_gateway_message::{Part, Section, Summary};
 use sterna_gateway_net::budget;
-use sterna_storage_stores::mailstore::MessageReader;
+use sterna_storage_mail::mailstore::MessageReader;
 use sterna_storage_types::Result;
 
 /// Octets of a message that a search decodes before it yields to other tasks.

@@ -13,7 +13,7 @@ use parking_lot::Mutex;
 use sterna_gateway_net::budget::{Budget, Payer};
 use sterna_storage_kv::in_background;
 use sterna_storage_kv::shards::{Shard, Shards};
-use sterna_storage_stores::mailstore::DueMailbox;
+use sterna_storage_mail::mailstore::DueMailbox;
 use sterna_storage_types::{AccountId, Backoff, Result};
 use tokio::time::{Instant, timeout};
 use tokio_util::sync::CancellationToken;

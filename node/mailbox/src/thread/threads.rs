@@ -2,7 +2,7 @@
 //! numbers: message identifiers and subjects are stored as hashes.
 
 use sterna_gateway_net::budget::Reservation;
-use sterna_storage_stores::mailstore::Snapshot;
+use sterna_storage_mail::mailstore::Snapshot;
 use sterna_storage_types::{Uid, UidSet};
 
 use super::tree::{ThreadAlgorithm, ThreadStep, ThreadTree, ThreadWalk};

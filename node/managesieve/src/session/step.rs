@@ -1,7 +1,7 @@
 //! Steps that a session asks its driver to perform, and their possible results.
 
 use sterna_gateway_login::sasl::Credentials;
-use sterna_storage_stores::directory::FilterScriptEntry;
+use sterna_storage_directory::FilterScriptEntry;
 
 /// What the driver does next. Replies are already in the output buffer.
 #[derive(Debug)]

@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sterna_storage_stores::directory::{ACCOUNT_RETENTION, Account, NewAccount, NewDomain};
-use sterna_storage_stores::mailstore::{Delivery, MailboxTarget, NewMessage, Quota, SpecialUse};
+use sterna_storage_directory::{ACCOUNT_RETENTION, Account, NewAccount, NewDomain};
+use sterna_storage_mail::mailstore::{Delivery, MailboxTarget, NewMessage, Quota, SpecialUse};
 use sterna_storage_types::{Flags, OperationId};
 
 use super::*;

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::bail;
 use sterna_node_config::{Config, MetadataEngine};
-use sterna_storage_stores::bodies::{BodyStore, Bucket, BucketConfig};
+use sterna_storage_bodies::{BodyStore, Bucket, BucketConfig};
 
 /// Where message bodies are stored.
 pub(super) enum BodyStorage {

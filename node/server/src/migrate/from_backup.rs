@@ -5,11 +5,11 @@ use std::path::Path;
 use std::{fs, io};
 
 use anyhow::{Context, bail};
-use sterna_node_admin::backups::open_target;
 use sterna_node_config::{Config, MetadataEngine, body_storage, cluster_key, trial};
+use sterna_node_operations::backups::open_target;
+use sterna_storage_bodies::Bucket;
+use sterna_storage_bodies::objects::{BucketOwnerId, set_owner};
 use sterna_storage_kv::record_data_loss;
-use sterna_storage_stores::bodies::Bucket;
-use sterna_storage_stores::bodies::objects::{BucketOwnerId, set_owner};
 use sterna_storage_transfer::backup::{BackupContents, BackupSummary, BackupTarget};
 use sterna_storage_transfer::migrate::{InstallationDatabases, MetadataMigration, ResumePoint};
 use sterna_storage_transfer::standby::copy_owner;

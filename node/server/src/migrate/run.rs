@@ -9,10 +9,8 @@ use anyhow::{Context, bail};
 use bytes::Bytes;
 use sterna_node_cluster::ClusterFolder;
 use sterna_node_config::{Config, MetadataEngine, cluster_key};
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, Problem, VerifyOptions, VerifyReport};
 use sterna_storage_kv::Database;
-use sterna_storage_stores::bodies::{
-    BodyStore, BodyStoreConfig, Bucket, Problem, VerifyOptions, VerifyReport,
-};
 use sterna_storage_transfer::migrate::{
     InstallationDatabases, MetadataMigration, ObjectMigration, ObjectProgress, ObjectTotals, PassProgress,
     PassResult, ResumePoint, Side, SubspaceChecksum, identity, reactivate_source,

@@ -5,10 +5,11 @@ use std::time::Duration;
 
 use sterna_gateway_net::{Connection, Drain, Eviction, TlsMode};
 use sterna_node_admin::http::{ApiState, EarlyApi, RegionState};
-use sterna_node_admin::tls_policy::PolicySource;
-use sterna_node_admin::{acme, client_setup, http, list_pages, tls_policy};
+use sterna_node_admin::{http, list_pages};
 use sterna_node_cluster::mail_hosts::MailHostSource;
 use sterna_node_config::Config;
+use sterna_node_operations::tls_policy::PolicySource;
+use sterna_node_operations::{acme, client_setup, tls_policy};
 
 use crate::api_state::admin_token;
 use crate::client_admission::ClientAdmission;

@@ -18,7 +18,7 @@ use sterna_gateway_smtp::driver::ServerContext;
 use sterna_gateway_smtp::session::{COMMAND_TIMEOUT, Role};
 use sterna_gateway_smtp::{FailedHandshakes, session};
 use sterna_node_config::Config;
-use sterna_storage_stores::directory::Directory;
+use sterna_storage_directory::Directory;
 
 use crate::client_admission::ClientAdmission;
 use crate::context::{NodeContext, SessionResources};

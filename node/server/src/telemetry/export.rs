@@ -13,7 +13,7 @@ use opentelemetry_otlp::{SpanExporter, WithExportConfig, WithHttpConfig};
 use opentelemetry_sdk::Resource;
 use opentelemetry_sdk::trace::{Sampler, SdkTracerProvider};
 use sterna_node_config::OpenTelemetrySection;
-use sterna_storage_types::spans;
+use sterna_storage_types::{boxed, spans};
 use tokio::runtime::Handle;
 use tracing::Subscriber;
 use tracing_subscriber::Layer;

@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use sterna_gateway_login::Protocol;
 use sterna_node_api::TypedAddress;
-use sterna_storage_stores::mailstore::{MailboxName, Rights};
+use sterna_storage_mail::mailstore::{MailboxName, Rights};
 use sterna_storage_types::{Address, DomainName};
 
 use super::account_list::AccountListArgs;

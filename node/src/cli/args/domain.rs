@@ -6,7 +6,7 @@ use std::str::FromStr;
 
 use clap::{Args, Subcommand, ValueEnum};
 use sterna_node_api::{AlgorithmView, RelayTarget, TypedAddress};
-use sterna_storage_stores::directory::{AgeLimit, FailureAction, ListedAction, MailRule, StsMode};
+use sterna_storage_directory::{AgeLimit, FailureAction, ListedAction, MailRule, StsMode};
 use sterna_storage_types::DomainName;
 
 use sterna_node_api::byte_size::Quota;

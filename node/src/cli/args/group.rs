@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use clap::{Args, Subcommand, ValueEnum};
 use sterna_node_api::TypedAddress;
-use sterna_storage_stores::directory::{GroupSenders, SendAs};
+use sterna_storage_directory::{GroupSenders, SendAs};
 use sterna_storage_types::{Address, DomainName};
 
 /// `sterna group`

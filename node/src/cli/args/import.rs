@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::{Args, Subcommand};
 use sterna_node_import::imap::Security;
 use sterna_node_import::mbox::Quoting;
-use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::{Address, DomainName};
 
 /// `sterna import`

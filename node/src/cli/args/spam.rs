@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::{Args, Subcommand};
-use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::{Address, AddressError, DomainName};
 
 /// `sterna spam`

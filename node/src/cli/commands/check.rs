@@ -3,8 +3,8 @@
 use std::net::SocketAddr;
 use std::os::unix::fs::MetadataExt as _;
 
-use sterna_node_admin::folder_access::SystemUser;
 use sterna_node_config::{BackupLocation, Config, StoreKind};
+use sterna_node_operations::folder_access::SystemUser;
 use sterna_storage_types::Timestamp;
 
 use crate::cli::args::{CheckArgs, GlobalOptions};

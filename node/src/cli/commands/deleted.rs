@@ -4,7 +4,7 @@ use anyhow::bail;
 use serde_json::json;
 use sterna_node_api::client::requests;
 use sterna_node_api::{DeletedMailView, DeletedMessageView, NewHoldView, UndeleteRequest};
-use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::Address;
 
 use crate::cli::api_commands::ApiCommands;

@@ -6,11 +6,11 @@ use std::io::{self, IsTerminal as _, Read as _};
 use anyhow::{Context as _, bail};
 use serde_json::json;
 use sterna_gateway_net::dns::{DnsUpdater, TsigKey, ZoneEditor};
-use sterna_node_admin::zone::{Diff, Zones};
 use sterna_node_api::client::requests;
 use sterna_node_api::{RecordAction, RecordChangeView};
 use sterna_node_config::Config;
 use sterna_node_import::directory_files::utf8::read_text;
+use sterna_node_operations::zone::{Diff, Zones};
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::PublishArgs;

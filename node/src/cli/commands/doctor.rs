@@ -6,12 +6,12 @@ use anyhow::Context as _;
 use futures::stream::{self, StreamExt as _};
 use serde::Deserialize as _;
 use serde_json::json;
-use sterna_node_admin::doctor::{
-    CheckSettings, Checker, DOCTOR_PARALLEL, Finding, SERVER, State, mail_hosts, shows_pending_key,
-};
 use sterna_node_api::client::{Refusal, Reply, requests};
 use sterna_node_api::{AcceptanceView, StoredFindingView, Text, field};
 use sterna_node_config::Config;
+use sterna_node_operations::doctor::{
+    CheckSettings, Checker, DOCTOR_PARALLEL, Finding, SERVER, State, mail_hosts, shows_pending_key,
+};
 use sterna_storage_types::{DomainName, Timestamp};
 
 use crate::cli::api_commands::ApiCommands;

@@ -8,7 +8,7 @@ use sterna_node_api::client::requests;
 use sterna_node_api::{
     AddressGroupView, GroupChange, GroupMemberView, MembersChange, NewGroupView, TypedAddress, field,
 };
-use sterna_storage_stores::directory::GROUP_MEMBERS_BATCH;
+use sterna_storage_directory::GROUP_MEMBERS_BATCH;
 use sterna_storage_types::Address;
 
 use super::import::open;

@@ -15,7 +15,7 @@ use sterna_node_import::directory_files::account_line::{AccountLine, FileAccount
 use sterna_node_import::directory_files::accounts::{self, AccountFile};
 use sterna_node_import::directory_files::limits::Limits;
 use sterna_node_import::directory_files::remarks::Remarks;
-use sterna_storage_stores::directory::ACCOUNTS_BATCH;
+use sterna_storage_directory::ACCOUNTS_BATCH;
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::AccountImportArgs;

@@ -8,7 +8,7 @@ use sterna_node_api::{NewMailboxView, ShareChange, field};
 use sterna_node_import::copy::mailbox_names;
 use sterna_node_import::hmailserver::backup::Backup;
 use sterna_node_import::hmailserver::{Entries, public_rights, source_folders};
-use sterna_storage_stores::mailstore::{MailboxName, Rights};
+use sterna_storage_mail::mailstore::{MailboxName, Rights};
 use sterna_storage_types::{Address, DomainName};
 
 use crate::cli::api_commands::ApiCommands;

@@ -6,10 +6,10 @@ use std::time::Duration;
 use serde_json::json;
 use sterna_gateway_delivery::outbound::StrictSender;
 use sterna_gateway_net::dns::Resolver;
-use sterna_node_admin::doctor::{Finding, State, check_tls};
 use sterna_node_api::client::requests;
 use sterna_node_api::{DrillView, Text};
 use sterna_node_config::Config;
+use sterna_node_operations::doctor::{Finding, State, check_tls};
 
 use crate::cli::api_commands::ApiCommands;
 

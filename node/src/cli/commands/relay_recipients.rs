@@ -7,7 +7,7 @@ use serde_json::json;
 use sterna_node_api::client::{Reply, requests};
 use sterna_node_api::{TypedAddress, field};
 use sterna_node_import::directory_files::recipients::{self, RecipientFile};
-use sterna_storage_stores::directory::RELAY_RECIPIENTS_BATCH;
+use sterna_storage_directory::RELAY_RECIPIENTS_BATCH;
 use sterna_storage_types::DomainName;
 
 use super::import::open;

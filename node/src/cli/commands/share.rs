@@ -2,7 +2,7 @@
 
 use sterna_node_api::client::requests;
 use sterna_node_api::{ShareChange, ShareView, field};
-use sterna_storage_stores::mailstore::Rights;
+use sterna_storage_mail::mailstore::Rights;
 use sterna_storage_types::Address;
 
 use crate::cli::api_commands::ApiCommands;

@@ -11,7 +11,7 @@ use sterna_node_import::directory_files::utf8::read_text;
 use sterna_node_mailbox::printable;
 use sterna_node_provision::model::{AccountState, DirectoryState, DomainState, GroupState};
 use sterna_node_provision::plan::fields;
-use sterna_storage_stores::directory::GroupSenders;
+use sterna_storage_directory::GroupSenders;
 
 use crate::cli::commands::import::open;
 

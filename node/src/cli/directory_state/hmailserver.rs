@@ -11,7 +11,7 @@ use sterna_node_api::TypedAddress;
 use sterna_node_import::hmailserver::backup::{Account, Backup, Domain, List, ListSenders, Password};
 use sterna_node_provision::model::{DirectoryState, GroupState, Quota};
 use sterna_node_provision::plan::{Removal, plan};
-use sterna_storage_stores::directory::GroupSenders;
+use sterna_storage_directory::GroupSenders;
 use sterna_storage_types::{DomainName, Secret};
 
 use super::current::current;

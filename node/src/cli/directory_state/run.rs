@@ -11,7 +11,7 @@ use sterna_node_api::client::Request;
 use sterna_node_import::directory_files::quota::SMALLEST_QUOTA_OCTETS;
 use sterna_node_provision::model::DirectoryState;
 use sterna_node_provision::plan::{Action, Difference, Kind, Removal, Step, domains, plan};
-use sterna_storage_stores::directory::{GROUP_MEMBERS_BATCH, RELAY_RECIPIENTS_BATCH};
+use sterna_storage_directory::{GROUP_MEMBERS_BATCH, RELAY_RECIPIENTS_BATCH};
 
 use super::current::current;
 use super::file;

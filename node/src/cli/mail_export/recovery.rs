@@ -13,7 +13,7 @@ use serde_json::{Value, json};
 use sterna_gateway_message::{address, header};
 use sterna_node_config::{Config, cluster_key};
 use sterna_node_server::migrate;
-use sterna_storage_stores::bodies::{BucketRecovery, Owner, RecoverableBody};
+use sterna_storage_bodies::{BucketRecovery, Owner, RecoverableBody};
 use sterna_storage_types::AccountId;
 
 use super::maildir_folder::NewFile;

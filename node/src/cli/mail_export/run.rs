@@ -8,7 +8,7 @@ use anyhow::bail;
 use serde_json::{Value, json};
 use sterna_node_api::MailboxView;
 use sterna_node_api::client::{Client, MessageStream, Request, requests};
-use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::Address;
 
 use super::folder_name;

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use sterna_node_api::client::Client;
 use sterna_node_import::copy::{Import, Observer, Progress};
 use sterna_node_import::source::{MailSource, Unreadable};
-use sterna_storage_stores::mailstore::MailboxName;
+use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::Address;
 
 use super::target::ApiTarget;

@@ -1,9 +1,9 @@
 //! Opens a backup so that the stores can read it as they read a running installation.
 
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage_directory::Directory;
 use sterna_storage_kv::{DataFormat, Database};
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig};
+use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::engine::BackupEngine;

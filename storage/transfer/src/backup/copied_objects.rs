@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::objects::ObjectClient;
 use sterna_storage_kv::Database;
-use sterna_storage_stores::bodies::ObjectName;
-use sterna_storage_stores::bodies::objects::ObjectClient;
 use sterna_storage_types::{Error, Result};
 
 use super::foreign_message::is_damage;

@@ -3,7 +3,7 @@
 use std::collections::HashSet;
 
 use futures::{StreamExt, TryStreamExt, stream};
-use sterna_storage_stores::bodies::ObjectName;
+use sterna_storage_bodies::ObjectName;
 use sterna_storage_types::Result;
 
 use super::keep_rule::KeepRule;

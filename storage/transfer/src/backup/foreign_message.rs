@@ -1,8 +1,8 @@
 //! Copies messages into the installation from the stores of a backup or of a former primary region.
 
 use futures::TryStreamExt;
-use sterna_storage_stores::bodies::BodyStore;
-use sterna_storage_stores::mailstore::{
+use sterna_storage_bodies::BodyStore;
+use sterna_storage_mail::mailstore::{
     BodyRef, MailStore, MailboxName, MessageMetadata, NewMessage, SpecialUse,
 };
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result, Uid};

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::object_named_by;
+use sterna_storage_directory as directory;
 use sterna_storage_kv::key::subspace;
-use sterna_storage_stores::bodies::ObjectName;
-use sterna_storage_stores::bodies::object_named_by;
-use sterna_storage_stores::directory;
 
 use super::table::Pair;
 

@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
+use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::objects::{CopySide, ObjectClient, ObjectCopier, TransferRate};
 use sterna_storage_kv::Database;
-use sterna_storage_stores::bodies::ObjectName;
-use sterna_storage_stores::bodies::objects::{CopySide, ObjectClient, ObjectCopier, TransferRate};
 use sterna_storage_types::{Error, Result};
 
 use super::records::CopiedObject;

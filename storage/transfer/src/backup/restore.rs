@@ -5,11 +5,9 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use futures::TryStreamExt;
-use sterna_storage_stores::bodies::BodyStore;
-use sterna_storage_stores::directory::{
-    Account, Alias, DIRECTORY_PAGE_ITEMS, Directory, FilterScript, LastAccess,
-};
-use sterna_storage_stores::mailstore::{
+use sterna_storage_bodies::BodyStore;
+use sterna_storage_directory::{Account, Alias, DIRECTORY_PAGE_ITEMS, Directory, FilterScript, LastAccess};
+use sterna_storage_mail::mailstore::{
     BodyRef, CopyFilter, DeliveredBody, MailStore, Mailbox, MailboxName, MessageMetadata, NewMessage, Quota,
     SpecialUse,
 };

@@ -3,9 +3,9 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use futures::{TryStreamExt, stream};
-use sterna_storage_stores::bodies::Bucket;
-use sterna_storage_stores::bodies::ObjectName;
-use sterna_storage_stores::bodies::objects::{
+use sterna_storage_bodies::Bucket;
+use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::objects::{
     BucketOwnerId, CopySide, ExpectedOwner, ObjectClient, ObjectCopier, TransferRate,
 };
 use sterna_storage_types::{Error, Result};

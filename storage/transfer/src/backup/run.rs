@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
 
 use serde::{Deserialize, Serialize};
+use sterna_storage_bodies::Bucket;
+use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::objects::{ObjectClient, TransferRate};
 use sterna_storage_kv::DataFormat;
-use sterna_storage_stores::bodies::Bucket;
-use sterna_storage_stores::bodies::ObjectName;
-use sterna_storage_stores::bodies::objects::{ObjectClient, TransferRate};
 use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::copied_objects::CopiedObjects;

@@ -10,10 +10,10 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use sterna_storage_bodies::ObjectName;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, Transaction};
-use sterna_storage_stores::bodies::ObjectName;
 use sterna_storage_types::{Result, Timestamp};
 
 use super::records::BackupSummary;

@@ -17,14 +17,14 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use object_store::path::Path;
 use parking_lot::Mutex;
+use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::objects::BucketOwnerId;
+use sterna_storage_bodies::objects::{ObjectClient, TransferRate, existing_folder, local_folder};
+use sterna_storage_bodies::{Bucket, BucketConfig};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::write_tracker::WriteTracker;
-use sterna_storage_stores::bodies::ObjectName;
-use sterna_storage_stores::bodies::objects::BucketOwnerId;
-use sterna_storage_stores::bodies::objects::{ObjectClient, TransferRate, existing_folder, local_folder};
-use sterna_storage_stores::bodies::{Bucket, BucketConfig};
 use sterna_storage_types::{BodyId, ClusterKey, Error, Result, Timestamp};
 
 use super::inventory::Inventory;

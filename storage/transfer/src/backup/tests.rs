@@ -7,12 +7,12 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use rand::{Rng, SeedableRng};
-use sterna_storage_kv::{Database, KeyRange, LocalConfig, LocalEngine};
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, Bucket};
-use sterna_storage_stores::directory::{
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket};
+use sterna_storage_directory::{
     Alias, Directory, Domain, FilterScript, NewAccount, NewDomain, PersonalAlias,
 };
-use sterna_storage_stores::mailstore::{
+use sterna_storage_kv::{Database, KeyRange, LocalConfig, LocalEngine};
+use sterna_storage_mail::mailstore::{
     FlagChange, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota, StoredIdentity,
 };
 use sterna_storage_types::{
@@ -344,7 +344,7 @@ async fn deleted_account_returns_with_its_second_factor() {
 async fn disabled_account_is_never_enabled_during_restore() {
     let home = Installation::new().await;
     let (ann, _) = home.account("ann@a.example").await;
-    let restrict = |account: &mut sterna_storage_stores::directory::Account| {
+    let restrict = |account: &mut sterna_storage_directory::Account| {
         (account.enabled, account.keep_copy, account.recipients_per_day) = (false, false, Some(3));
         Ok(())
     };
@@ -617,7 +617,7 @@ async fn purged_account_regains_no_second_factor_code() {
     let (bob, _) = home.account("bob@a.example").await;
     enroll(ann).await;
     let backup = home.back_up().await;
-    let used = sterna_storage_stores::directory::CodeMatch::Recovery([2; 16]);
+    let used = sterna_storage_directory::CodeMatch::Recovery([2; 16]);
     directory.use_second_factor(ann, move |_| Some(used)).await.expect("used");
     enroll(bob).await;
     for account in [ann, bob] {
@@ -634,7 +634,7 @@ async fn purged_account_regains_no_second_factor_code() {
 
 #[tokio::test]
 async fn recall_outlasts_its_listing() {
-    use sterna_storage_stores::mailstore::{CopyFilter, DeliveredBody};
+    use sterna_storage_mail::mailstore::{CopyFilter, DeliveredBody};
 
     let home = Installation::new().await;
     let (ann, domain) = home.account("ann@a.example").await;

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, HashSet};
 
 use futures::{StreamExt, stream};
-use sterna_storage_stores::bodies::ObjectName;
-use sterna_storage_stores::bodies::objects::{CopySide, ObjectCopier, TransferRate};
+use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::objects::{CopySide, ObjectCopier, TransferRate};
 use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::recorded_copier::BACKUP_WHOLE_OCTETS;

@@ -1,8 +1,8 @@
 //! Fuzz checks of everything that a migration decodes.
 
 use bytes::Bytes;
+use sterna_storage_bodies::ObjectName;
 use sterna_storage_kv::fuzzing::{Check, assert_round_trip, record};
-use sterna_storage_stores::bodies::ObjectName;
 use sterna_storage_types::Result;
 
 use super::markers::{SourceMarker, TargetMarker, copied_object, upload_prefix};

@@ -2,10 +2,11 @@
 //! specific to the old engine or its processes are skipped, so new kinds of keys are copied by default.
 
 use bytes::Bytes;
+use sterna_storage_bodies as bodies;
+use sterna_storage_directory as directory;
 use sterna_storage_kv::KeyRange;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::moving::DatabaseRole;
-use sterna_storage_stores::{bodies, directory};
 
 /// Returns the ranges that are not copied.
 fn skipped_ranges() -> Vec<KeyRange> {

@@ -6,11 +6,11 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt};
+use sterna_storage_bodies::testing::Fixture;
+use sterna_storage_bodies::testing::faults::{Faulty, Switch};
+use sterna_storage_bodies::{BodyStore, Bucket};
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_stores::bodies::testing::Fixture;
-use sterna_storage_stores::bodies::testing::faults::{Faulty, Switch};
-use sterna_storage_stores::bodies::{BodyStore, Bucket};
 use sterna_storage_types::Error;
 
 use crate::migrate::{ObjectMigration, ObjectProgress, ObjectTotals, Side, identity};

@@ -7,13 +7,13 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use futures::TryStreamExt;
-use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
-use sterna_storage_stores::bodies::MIGRATION_PART_OCTETS;
-use sterna_storage_stores::bodies::ObjectName;
-use sterna_storage_stores::bodies::objects::{
+use sterna_storage_bodies::MIGRATION_PART_OCTETS;
+use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::objects::{
     Bucket, CopySide, ExpectedOwner, ObjectClient, ObjectCopier, TransferRate,
 };
-use sterna_storage_stores::bodies::records::keys;
+use sterna_storage_bodies::records::keys;
+use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{Error, Result};
 
 use super::page::MIGRATION_PAGE_PAIRS;

@@ -8,13 +8,13 @@ use std::time::Duration;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
-use sterna_storage_kv::{Database, KeyRange, RangeOptions, read_replica};
-use sterna_storage_raft::Group;
-use sterna_storage_stores::bodies::ObjectName;
-use sterna_storage_stores::bodies::objects::{BucketOwnerId, ExpectedOwner, ObjectClient, TransferRate};
-use sterna_storage_stores::bodies::{
+use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::objects::{BucketOwnerId, ExpectedOwner, ObjectClient, TransferRate};
+use sterna_storage_bodies::{
     BODIES_BATCH, Bucket, announce_standby, confirm_copy, is_known, naming_ranges, object_named_by,
 };
+use sterna_storage_kv::{Database, KeyRange, RangeOptions, read_replica};
+use sterna_storage_raft::Group;
 use sterna_storage_types::{Error, Result};
 use tokio::time::Instant;
 

@@ -6,10 +6,10 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use parking_lot::Mutex;
+use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::{object_dropped_with, object_named_by, uploading_segment};
 use sterna_storage_kv::lsm::write_batch::{WriteBatch, WriteOp};
 use sterna_storage_kv::replica_observer::ReplicaObserver;
-use sterna_storage_stores::bodies::ObjectName;
-use sterna_storage_stores::bodies::{object_dropped_with, object_named_by, uploading_segment};
 use sterna_storage_types::Backoff;
 use tokio::sync::Notify;
 use tokio::time::Instant;

@@ -5,10 +5,10 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use futures::TryStreamExt as _;
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, StagedBody};
+use sterna_storage_directory::Directory;
 use sterna_storage_kv::{Database, data_loss, idempotency};
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, Bucket, StagedBody};
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig, Separation, WithheldMessage};
+use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig, Separation, WithheldMessage};
 use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, OperationId, QueueId, Result, Timestamp};
 
 use crate::migrate::InstallationDatabases;

@@ -8,9 +8,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+use sterna_storage_bodies::{body_after, has_body, is_queued, withdraw_standby};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction, data_loss};
-use sterna_storage_stores::bodies::{body_after, has_body, is_queued, withdraw_standby};
 use sterna_storage_types::{BodyId, Error, Result};
 
 use super::body_copy::{is_copied, next_page};

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
+use sterna_storage_bodies::{naming_key, object_dropped_with};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::journal::JournalPosition;
 use sterna_storage_kv::replica_observer::ReplicaObserver;
-use sterna_storage_stores::bodies::{naming_key, object_dropped_with};
 use sterna_storage_types::{Error, Result};
 
 use super::copy_queue::CopyQueue;

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, HashMap};
 
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
+use sterna_storage_bodies::BodyStore;
 use sterna_storage_kv::Database;
-use sterna_storage_stores::bodies::BodyStore;
-use sterna_storage_stores::mailstore::{
+use sterna_storage_mail::mailstore::{
     BodyRef, BodySource, CopyOrigin, ImportOutcome, MailStore, MailboxName, MergedCopy, MessageMetadata,
     NewMessage, Quota, RetainedCopy, RetainedMailbox, WithheldMessage,
 };
@@ -346,10 +346,10 @@ mod tests {
     use std::path::Path;
     use std::time::Duration;
 
+    use sterna_storage_bodies::BodyStoreConfig;
+    use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
     use sterna_storage_kv::{KeyRange, MemoryEngine, RangeOptions, Transaction, record_data_loss};
-    use sterna_storage_stores::bodies::BodyStoreConfig;
-    use sterna_storage_stores::directory::{Account, Directory, NewAccount, NewDomain};
-    use sterna_storage_stores::mailstore::{FlagChange, MailStoreConfig};
+    use sterna_storage_mail::mailstore::{FlagChange, MailStoreConfig};
     use sterna_storage_types::{Flags, Secret, SystemFlag, Timestamp, UidSet};
 
     use super::*;

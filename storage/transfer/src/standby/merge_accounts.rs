@@ -3,8 +3,8 @@
 
 use std::collections::HashMap;
 
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::merge::Unmerged;
+use sterna_storage_directory::Directory;
+use sterna_storage_kv::merge::Unmerged;
 use sterna_storage_types::{AccountId, Address, DomainId, Result};
 
 use super::merge::{AccountMerge, MergedMailbox};

@@ -1,9 +1,9 @@
 //! Finds the messages whose bodies exist only in the primary region's bucket.
 
+use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::{Owner, bodies_in, naming_ranges, object_named_by, owners_of};
 use sterna_storage_kv::{Database, RangeOptions, Transaction};
-use sterna_storage_stores::bodies::ObjectName;
-use sterna_storage_stores::bodies::{Owner, bodies_in, naming_ranges, object_named_by, owners_of};
-use sterna_storage_stores::mailstore::internal_date;
+use sterna_storage_mail::mailstore::internal_date;
 use sterna_storage_types::{Result, Timestamp};
 
 use super::body_copy::is_copied;

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use sterna_storage_bodies::objects::{ExpectedOwner, ObjectClient, ObjectCopier, TransferRate};
+use sterna_storage_bodies::{BodyStore, ObjectName, is_known, naming_ranges, object_named_by};
 use sterna_storage_kv::Database;
-use sterna_storage_stores::bodies::objects::{ExpectedOwner, ObjectClient, ObjectCopier, TransferRate};
-use sterna_storage_stores::bodies::{BodyStore, ObjectName, is_known, naming_ranges, object_named_by};
 use sterna_storage_types::{Error, Result};
 
 use super::body_copy::next_page;

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use futures::TryStreamExt;
+use sterna_storage_bodies::ObjectName;
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, body_after, last_body};
 use sterna_storage_kv::{Database, LocalReplica, Transaction, read_replica};
-use sterna_storage_stores::bodies::ObjectName;
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, Bucket, body_after, last_body};
 use sterna_storage_types::{BodyId, ClusterKey, Error, Result};
 
 use super::body_copy::is_copied;

@@ -1,9 +1,9 @@
 //! Switches the body store to the standby's copy, after the standby's region has become the primary region.
 
 use bytes::Bytes;
+use sterna_storage_bodies as bodies;
+use sterna_storage_bodies::objects::{BucketOwnerId, ExpectedOwner};
 use sterna_storage_kv::Database;
-use sterna_storage_stores::bodies;
-use sterna_storage_stores::bodies::objects::{BucketOwnerId, ExpectedOwner};
 use sterna_storage_types::Result;
 
 use crate::backup::state;

@@ -8,13 +8,13 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::TryStreamExt;
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, announce_standby};
 use sterna_storage_kv::{Database, Engine, MemoryEngine, read_replica};
+use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig, NewMessage, Quota};
 use sterna_storage_raft::membership::survivor_data::SurvivorData;
 use sterna_storage_raft::{
     CallError, CallTimeouts, Channel, ElectionTiming, Group, GroupConfig, NodeId, Transport,
 };
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig, Bucket, announce_standby};
-use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig, NewMessage, Quota};
 use sterna_storage_types::{AccountId, DomainId, Flags, MailboxId, Secret, Timestamp, Uid};
 use tempfile::TempDir;
 use tokio::time::Instant;

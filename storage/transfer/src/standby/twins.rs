@@ -5,7 +5,7 @@
 use std::collections::HashMap;
 
 use futures::{StreamExt as _, TryStreamExt as _};
-use sterna_storage_stores::mailstore::{MailStore, MessageMetadata};
+use sterna_storage_mail::mailstore::{MailStore, MessageMetadata};
 use sterna_storage_types::{AccountId, MailboxId, Result, Timestamp, Uid};
 
 use super::former::FormerPrimary;

@@ -7,7 +7,7 @@ use anyhow::{Context as _, Result, ensure};
 use sterna_cluster_tests::process::raise_descriptors;
 use sterna_cluster_tests::server::{Service, TestServer};
 use sterna_cluster_tests::wide_cluster::{VOTERS, WideCluster};
-use sterna_storage_stores::bodies::RequestKind;
+use sterna_storage_bodies::RequestKind;
 
 use super::load::{imap, record, smtp};
 use crate::client::imap::Imap;

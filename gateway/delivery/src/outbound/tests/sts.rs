@@ -7,8 +7,8 @@ use hickory_resolver::proto::rr::{RData, Record, RecordType};
 use rustls::RootCertStore;
 use sterna_gateway_net::VerifiedTls;
 use sterna_gateway_smtp::codec::parameter::SenderTls;
+use sterna_storage_auxiliary::policy_cache::PolicyCache;
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_stores::auxiliary::policy_cache::PolicyCache;
 use tokio::io::AsyncReadExt;
 
 use super::*;

@@ -4,8 +4,8 @@ use std::net::Ipv4Addr;
 use std::num::NonZeroU32;
 
 use aws_lc_rs::{digest, hmac, pbkdf2};
+use sterna_storage_directory::{AppPassword, Directory, NewAccount, NewDomain, Restrictions};
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_stores::directory::{AppPassword, Directory, NewAccount, NewDomain, Restrictions};
 use sterna_storage_types::Timestamp;
 
 use super::*;

@@ -11,10 +11,10 @@ use sterna_node_api::{
     AccountChange, AccountDetails, AccountRename, AccountView, Empty, NewAccountView, Page, PageQuery,
     WithPropagation, WithReferences, into_addresses,
 };
-use sterna_storage_stores::directory::{
+use sterna_storage_directory::{
     Account, Linked, NewAccount, ScramKeys, TemporaryPassword, check_display_name, check_targets, held_error,
 };
-use sterna_storage_stores::mailstore::Usage;
+use sterna_storage_mail::mailstore::Usage;
 use sterna_storage_types::{AccountId, Address, DomainName, Error, Result, Secret, Timestamp};
 
 use super::references;

@@ -8,7 +8,8 @@ use serde::Deserialize;
 use sterna_node_api::{
     DeletedView, DomainChange, DomainView, NewDomainView, Page, SearchQuery, TypedAddress, WithPropagation,
 };
-use sterna_storage_stores::directory::{
+use sterna_node_operations::dkim::generate;
+use sterna_storage_directory::{
     AdminRole, Directory, DkimAlgorithm, Domain, NewDomain, check_footer, check_personal_aliases,
     check_quarantine_days, check_trash_days,
 };
@@ -17,7 +18,6 @@ use sterna_storage_types::{Address, DomainName, Error, Result};
 use super::account::{ADMIN_PAGE_ITEMS, check_not_held};
 use super::list_search::{SearchText, select};
 use super::relay;
-use crate::dkim::generate;
 use crate::http::audit::changed_fields;
 use crate::http::caller::Caller;
 use crate::http::entity_tag::{IfMatch, Tagged};

@@ -2,7 +2,7 @@
 //! limited number of records.
 
 use sterna_node_api::unicode_name;
-use sterna_storage_stores::directory::{DIRECTORY_PAGE_ITEMS, Page};
+use sterna_storage_directory::{DIRECTORY_PAGE_ITEMS, Page};
 use sterna_storage_types::Result;
 
 use super::account::ADMIN_PAGE_ITEMS;

@@ -4,7 +4,7 @@
 use std::vec;
 
 use sterna_node_api::Page;
-use sterna_storage_stores::auxiliary::trace::{Scope, ScopedSearch, Search, Step, TraceStore};
+use sterna_storage_auxiliary::trace::{Scope, ScopedSearch, Search, Step, TraceStore};
 use sterna_storage_types::{Error, QueueId, Result};
 
 use super::account::ADMIN_PAGE_ITEMS;

@@ -1,7 +1,7 @@
 //! Validates changes of the networks from which an account or a domain may log in.
 
 use sterna_gateway_login::login_networks::{lists_allow, normalize};
-use sterna_storage_stores::directory::{Account, AdminRole, DIRECTORY_PAGE_ITEMS, Domain};
+use sterna_storage_directory::{Account, AdminRole, DIRECTORY_PAGE_ITEMS, Domain};
 
 use crate::http::caller::{Caller, SignedIn};
 use crate::http::error::{ApiError, ApiResult, InField as _};

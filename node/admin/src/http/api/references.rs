@@ -1,7 +1,7 @@
 //! Adds what refers to an address to the reply about its account.
 
 use sterna_node_api::WithReferences;
-use sterna_storage_stores::directory::Reference;
+use sterna_storage_directory::Reference;
 use sterna_storage_types::Result;
 
 use crate::http::caller::Caller;

@@ -3,7 +3,7 @@
 use std::net::{IpAddr, UdpSocket};
 
 use sterna_node_api::RelayTarget;
-use sterna_storage_stores::directory::DomainRelay;
+use sterna_storage_directory::DomainRelay;
 
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::state::ApiState;

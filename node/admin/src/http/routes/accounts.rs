@@ -2,9 +2,11 @@
 
 use super::route::{Section, delete, get, patch, post, put};
 use crate::http::access::Access::{Account, Address, Admins, Domain, Own, Server, Unattended};
-use crate::http::api::{
-    account, account_list, deleted_account, file_import, import, lookup, password, password_link, role, share,
-};
+use crate::http::api::access::{password, password_link, role};
+use crate::http::api::installation::lookup;
+use crate::http::api::mail::import;
+use crate::http::api::people::{account_list, deleted_account, share};
+use crate::http::api::{account, file_import};
 use crate::http::mail_access::MailAccess::{Always, Except, ForOthers, Free, IfInUse};
 
 pub(super) fn accounts() -> Section {

@@ -2,7 +2,7 @@
 
 use super::route::{Section, delete, get, patch, post, put};
 use crate::http::access::Access::{Account, Address, Admins, Domain, Group};
-use crate::http::api::{alias, group, personal_alias};
+use crate::http::api::people::{alias, group, personal_alias};
 use crate::http::mail_access::MailAccess::{Always, Except, ForOthers, Free};
 
 pub(super) fn aliases() -> Section {

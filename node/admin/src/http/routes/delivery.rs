@@ -2,7 +2,9 @@
 
 use super::route::{Section, delete, get, post};
 use crate::http::access::Access::{Admins, Everyone, Server};
-use crate::http::api::{queue, queue_filter, report, statistics, trace};
+use crate::http::api::domains::report;
+use crate::http::api::flow::{queue, queue_filter, trace};
+use crate::http::api::installation::statistics;
 use crate::http::mail_access::MailAccess::{Always, Free, ToDelete};
 
 pub(super) fn queue() -> Section {

@@ -2,9 +2,11 @@
 
 use super::route::{Route, Section, delete, get, patch, post};
 use crate::http::access::Access::{Admins, Domain, Server};
-use crate::http::api::{
-    checks, dkim, dns_publish, dns_records, domain, domain_alias, domain_summary, relay_recipients,
+use crate::http::api::domain;
+use crate::http::api::domains::{
+    dkim, dns_publish, dns_records, domain_alias, domain_summary, relay_recipients,
 };
+use crate::http::api::installation::checks;
 use crate::http::mail_access::MailAccess::{Always, Except, Free};
 
 /// Fields of a domain that neither reveal, change nor destroy its mail. Some `rules` do: see `mail_access`.

@@ -2,7 +2,7 @@
 
 use super::route::{Section, delete, get, post, put};
 use crate::http::access::Access::{Account, Address, Everyone, Own};
-use crate::http::api::{
+use crate::http::api::access::{
     app_password, client_setup, credentials, devices, login_link, second_factor, session, tokens,
 };
 use crate::http::mail_access::MailAccess::{ForOthers, Free};

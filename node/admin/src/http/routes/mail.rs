@@ -2,9 +2,11 @@
 
 use super::route::{Route, Section, delete, get, patch, post, put};
 use crate::http::access::Access::{Account, Address, Domain, Own, Server, Unattended};
-use crate::http::api::{
-    deleted, filter, hold, mail_archive, mail_copy, mail_export, mail_import, mailbox, scripts, search,
+use crate::http::api::domains::scripts;
+use crate::http::api::mail::{
+    deleted, hold, mail_archive, mail_copy, mail_export, mail_import, mailbox, search,
 };
+use crate::http::api::people::filter;
 use crate::http::mail_access::MailAccess::{Always, ForOthers, Free};
 
 pub(super) fn scripts() -> Section {

@@ -4,7 +4,7 @@ use axum::extract::FromRef;
 
 use super::route::{Route, Section, delete, get, post};
 use crate::http::access::Access::Server;
-use crate::http::api::{cluster, cluster_key, moving, region, region_merge};
+use crate::http::api::installation::{cluster, cluster_key, moving, region, region_merge};
 use crate::http::mail_access::MailAccess::{Always, Free, ToDelete};
 use crate::http::state::RegionState;
 

@@ -2,7 +2,9 @@
 
 use super::route::{Section, delete, get, patch, post};
 use crate::http::access::Access::{Everyone, Server};
-use crate::http::api::{audit, backups, bodies, check_results, checks, settings};
+use crate::http::api::domains::settings;
+use crate::http::api::flow::audit;
+use crate::http::api::installation::{backups, bodies, check_results, checks};
 use crate::http::mail_access::MailAccess::{Always, Free};
 
 pub(super) fn settings() -> Section {

@@ -2,7 +2,7 @@
 
 use super::route::{Section, delete, get, post};
 use crate::http::access::Access::Server;
-use crate::http::api::sync;
+use crate::http::api::people::sync;
 use crate::http::mail_access::MailAccess::{Always, Free};
 
 pub(super) fn directory_sync() -> Section {

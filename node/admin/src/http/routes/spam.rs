@@ -2,7 +2,7 @@
 
 use super::route::{Section, delete, get, patch, post};
 use crate::http::access::Access::{Account, Domain, Own};
-use crate::http::api::spam;
+use crate::http::api::mail::spam;
 use crate::http::mail_access::MailAccess::{ForOthers, Free, ToDelete};
 
 pub(super) fn spam_filter() -> Section {

@@ -3,7 +3,7 @@
 use super::route::{Route, Section, get, post};
 use super::{accounts, addresses, delivery, domains, logins, mail, nodes, server, spam, withheld};
 use crate::http::access::Access::Anyone;
-use crate::http::api::{login_link, session, single_sign_on};
+use crate::http::api::access::{login_link, session, single_sign_on};
 use crate::http::auth;
 use crate::http::mail_access::MailAccess::Free;
 use crate::http::state::Entrance;

@@ -2,7 +2,7 @@
 
 use super::route::{Section, delete, get, patch, post};
 use crate::http::access::Access::Admins;
-use crate::http::api::webhook;
+use crate::http::api::flow::webhook;
 use crate::http::mail_access::MailAccess::Free;
 
 pub(super) fn webhooks() -> Section {

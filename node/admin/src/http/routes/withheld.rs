@@ -2,7 +2,7 @@
 
 use super::route::{Section, delete, get, post};
 use crate::http::access::Access::{Admins, Domain};
-use crate::http::api::{quarantine, recall};
+use crate::http::api::flow::{quarantine, recall};
 use crate::http::mail_access::MailAccess::{Always, Free, ToDelete};
 
 const PAGES: &str = "The newest message comes first. A page has at most 100, and may be short or empty.";

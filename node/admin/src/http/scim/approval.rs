@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde_json::json;
 use sterna_node_api::SyncApproval;
 use sterna_node_provision::{Entry, Wanted};
-use sterna_storage_stores::directory::{Departure, Linked, ScimId, ScimKind, Suspension};
+use sterna_storage_directory::{Departure, Linked, ScimId, ScimKind, Suspension};
 use sterna_storage_types::{DomainName, Error};
 
 use super::change::Change;

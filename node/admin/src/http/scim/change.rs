@@ -5,7 +5,7 @@ use sterna_node_scim::document::Document;
 use sterna_node_scim::error::ScimError;
 use sterna_node_scim::members::MemberChanges;
 use sterna_node_scim::patch;
-use sterna_storage_stores::directory::{ScimId, ScimKind, ScimResource};
+use sterna_storage_directory::{ScimId, ScimKind, ScimResource};
 
 use super::endpoint::{Endpoint, document, resource_type};
 use super::failure::{Failure, Outcome};

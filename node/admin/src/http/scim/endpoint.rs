@@ -6,7 +6,7 @@ use sterna_node_api::TypedAddress;
 use sterna_node_provision::Source;
 use sterna_node_scim::document::Document;
 use sterna_node_scim::schema::{GROUP, ResourceType, USER};
-use sterna_storage_stores::directory::{
+use sterna_storage_directory::{
     Domain, Holder, Link, LinkKind, Occupant, ScimId, ScimKind, ScimResource, ScimStore,
 };
 use sterna_storage_types::{Address, DomainName};

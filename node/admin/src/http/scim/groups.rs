@@ -9,7 +9,7 @@ use sterna_node_scim::document::Document;
 use sterna_node_scim::error::ScimError;
 use sterna_node_scim::members::MemberChanges;
 use sterna_node_scim::schema::GROUP_EXTENSION;
-use sterna_storage_stores::directory::{
+use sterna_storage_directory::{
     GROUP_MEMBERS_BATCH, Holder, LinkKind, Linked, ScimId, ScimKind, ScimResource,
 };
 use sterna_storage_types::{AccountId, Address};

@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use sterna_node_provision::plan::{Action, Kind, Step};
 use sterna_node_provision::{AuditLog, Plan, Problem, ProblemKind, Provisioner, Source, Wanted};
 use sterna_node_scim::error::ScimError;
-use sterna_storage_stores::directory::{Holder, Occupant};
+use sterna_storage_directory::{Holder, Occupant};
 use sterna_storage_types::{Address, DomainName};
 
 use super::endpoint::Endpoint;

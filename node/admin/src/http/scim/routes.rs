@@ -17,7 +17,7 @@ use sterna_node_api::ErrorView;
 use sterna_node_scim::error::ScimError;
 use sterna_node_scim::query::Query;
 use sterna_node_scim::{discovery, response};
-use sterna_storage_stores::directory::{ScimKind, ScimResource};
+use sterna_storage_directory::{ScimKind, ScimResource};
 use sterna_storage_types::DomainName;
 
 use super::change::Change;

@@ -8,7 +8,7 @@ use sterna_node_scim::error::ScimError;
 use sterna_node_scim::filter::Lookup;
 use sterna_node_scim::query::Query;
 use sterna_node_scim::response::{self, Meta};
-use sterna_storage_stores::directory::{ScimId, ScimKind, ScimResource};
+use sterna_storage_directory::{ScimId, ScimKind, ScimResource};
 
 use super::endpoint::{Endpoint, document, resource_type};
 use super::failure::Outcome;

@@ -3,8 +3,8 @@
 
 use sterna_node_provision::plan::{Action, Kind, Step};
 use sterna_node_provision::{Guard, Problem, ProblemKind, finished_run, waiting_plan};
-use sterna_storage_stores::auxiliary::sync_status::StoredProblem;
-use sterna_storage_stores::directory::{Departure, LinkKind, Linked, Suspension};
+use sterna_storage_auxiliary::sync_status::StoredProblem;
+use sterna_storage_directory::{Departure, LinkKind, Linked, Suspension};
 use sterna_storage_types::{AccountId, DomainName, Result};
 
 use super::endpoint::{Endpoint, source_name};

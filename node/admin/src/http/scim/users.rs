@@ -4,9 +4,7 @@ use sterna_node_provision::plan::Action;
 use sterna_node_provision::{Entry, Wanted};
 use sterna_node_scim::document::Document;
 use sterna_node_scim::error::ScimError;
-use sterna_storage_stores::directory::{
-    Departure, Holder, Link, LinkKind, Linked, ScimId, ScimKind, ScimResource,
-};
+use sterna_storage_directory::{Departure, Holder, Link, LinkKind, Linked, ScimId, ScimKind, ScimResource};
 use sterna_storage_types::Address;
 
 use super::endpoint::{Endpoint, document};

@@ -1,7 +1,7 @@
 //! The stored result of the checks, and accepted findings.
 
 use super::*;
-use crate::http::api::check_results::DOCTOR_TEXT_OCTETS;
+use crate::http::api::installation::check_results::DOCTOR_TEXT_OCTETS;
 
 #[tokio::test]
 async fn checks_are_stored_accepted_and_deleted_with_domain() {

@@ -6,7 +6,7 @@ use sterna_storage_raft::NodeId;
 use sterna_storage_types::Timestamp;
 
 use super::*;
-use crate::http::api::cluster::{TOKEN_LIFETIME, TOKEN_USES};
+use crate::http::api::installation::cluster::{TOKEN_LIFETIME, TOKEN_USES};
 
 /// Creates a cluster and starts its only node.
 async fn bootstrap_cluster(folder: &std::path::Path) -> Arc<ClusterNode> {

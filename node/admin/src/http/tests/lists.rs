@@ -1,7 +1,7 @@
 //! Searches in lists, and personal aliases.
 
 use super::*;
-use crate::http::api::personal_alias::PERSONAL_ALIAS_NAME_OCTETS;
+use crate::http::api::people::personal_alias::PERSONAL_ALIAS_NAME_OCTETS;
 
 /// Returns a field of each item.
 fn column(page: &Value, field: &str) -> Value {

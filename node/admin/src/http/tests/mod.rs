@@ -16,7 +16,6 @@ mod problems;
 mod recall;
 mod roles;
 
-use super::metering::ADMIN_REQUEST_OCTETS;
 use std::net::{TcpListener, UdpSocket};
 use std::sync::Arc;
 
@@ -32,22 +31,23 @@ use sterna_gateway_login::{Authenticator, LoginConfig, Protocol};
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::dns::DnsConfig;
 use sterna_gateway_net::{ConnectionLimits, Drain, Listener, TlsMode};
-use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_stores::auxiliary::doctor::DoctorStore;
-use sterna_storage_stores::auxiliary::trace::TraceStore;
-use sterna_storage_stores::bodies::{BodyStore, BodyStoreConfig};
-use sterna_storage_stores::directory::Directory;
-use sterna_storage_stores::mailstore::{MailStore, MailStoreConfig, MailboxName, NewMessage};
-use sterna_storage_stores::queue::{Queue, QueueConfig};
-use sterna_storage_stores::spam::SpamStore;
-use sterna_storage_types::{AccountId, ClusterKey, Flags, Secret, Timestamp};
-
-use super::{ApiServices, ApiState, RegionState, handler};
-use crate::client_setup::ClientSetup;
-use crate::doctor::{CheckSettings, Doctor};
 use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_config::{Config, ScimSection};
+use sterna_node_operations::client_setup::ClientSetup;
+use sterna_node_operations::doctor::{CheckSettings, Doctor};
+use sterna_storage_auxiliary::doctor::DoctorStore;
+use sterna_storage_auxiliary::spam::SpamStore;
+use sterna_storage_auxiliary::trace::TraceStore;
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
+use sterna_storage_directory::Directory;
+use sterna_storage_kv::{Database, MemoryEngine};
+use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig, MailboxName, NewMessage};
+use sterna_storage_mail::queue::{Queue, QueueConfig};
+use sterna_storage_types::{AccountId, ClusterKey, Flags, Secret, Timestamp};
+
+use super::metering::ADMIN_REQUEST_OCTETS;
+use super::{ApiServices, ApiState, RegionState, handler};
 
 const TOKEN: &str = "a-token-of-some-length";
 
@@ -80,10 +80,13 @@ fn doctor(database: &Database, (port, _): &(TcpListener, UdpSocket)) -> Arc<Doct
 }
 
 /// Returns a `KeyManager` that uses `port` as its only name server.
-fn key_manager(directory: &Directory, (port, _): &(TcpListener, UdpSocket)) -> crate::dkim::KeyManager {
+fn key_manager(
+    directory: &Directory,
+    (port, _): &(TcpListener, UdpSocket),
+) -> sterna_node_operations::dkim::KeyManager {
     let mut config = Config::default();
     config.dns.servers = vec![port.local_addr().expect("bound")];
-    let mut manager = crate::dkim::KeyManager::new(&config, directory.clone());
+    let mut manager = sterna_node_operations::dkim::KeyManager::new(&config, directory.clone());
     manager.dns = DnsConfig { timeout_ms: 50, retries: 0, ..manager.dns };
     manager
 }
@@ -108,15 +111,15 @@ impl Server {
         let name_server = own_ports();
         let region = RegionState { cluster: cluster.clone(), backup: None, directory: directory.clone() };
         let provisioner = crate::http::provisioner(directory.clone(), mail.clone(), None);
-        let status = sterna_storage_stores::auxiliary::sync_status::SyncStore::new(database.clone());
+        let status = sterna_storage_auxiliary::sync_status::SyncStore::new(database.clone());
         let state = ApiState::new(ApiServices {
             sync: sterna_node_provision::SyncService::new(provisioner, status, Vec::new()),
             authenticator: Authenticator::new(directory.clone(), &config).expect("valid costs"),
             jmap: None,
             mail,
             trace: TraceStore::new(database.clone()),
-            statistics: sterna_storage_stores::auxiliary::statistics::StatisticsStore::new(database.clone()),
-            reports: sterna_storage_stores::auxiliary::reports::ReportStore::new(database.clone()),
+            statistics: sterna_storage_auxiliary::statistics::StatisticsStore::new(database.clone()),
+            reports: sterna_storage_auxiliary::reports::ReportStore::new(database.clone()),
             audit: Some(TraceStore::audit(database.clone())),
             doctor: doctor(&database, &name_server),
             dkim: key_manager(&directory, &name_server),
@@ -127,11 +130,11 @@ impl Server {
                     .expect("valid")
             },
             webhooks: {
-                use sterna_storage_stores::auxiliary::webhooks::WebhookStore;
+                use sterna_storage_auxiliary::webhooks::WebhookStore;
                 let mut config = Config::default();
                 config.dns.servers = vec![name_server.0.local_addr().expect("bound")];
                 let store = WebhookStore::new(database.clone(), ClusterKey::random());
-                crate::webhooks::Webhooks::new(&config, store).expect("valid settings")
+                sterna_node_operations::webhooks::Webhooks::new(&config, store).expect("valid settings")
             },
             recorder: Trace::default(),
             spam: SpamStore::new(database.clone(), database.clone(), ClusterKey::random()),
@@ -446,7 +449,7 @@ async fn account_view_shows_used_storage() {
     let inbox = mail.mailbox(account.id, &MailboxName::inbox()).await.expect("exists").id;
     let size = 31 + 14;
     let messages = vec![message; 3];
-    let limits = sterna_storage_stores::mailstore::Quota::default();
+    let limits = sterna_storage_mail::mailstore::Quota::default();
     mail.append(account.id, inbox, messages, limits).await.expect("files");
     assert_eq!(held().await, (Some(3 * size), Some(3)));
 }

@@ -1,7 +1,7 @@
 //! A recall by sender does not depend on the mail of other customers.
 
-use sterna_storage_stores::auxiliary::trace::{Term, TracedSteps};
-use sterna_storage_stores::mailstore::{Arrival, BodySource, Delivery, MailboxTarget, Quota};
+use sterna_storage_auxiliary::trace::{Term, TracedSteps};
+use sterna_storage_mail::mailstore::{Arrival, BodySource, Delivery, MailboxTarget, Quota};
 use sterna_storage_types::{Flags, OperationId, QueueId};
 
 use super::*;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use hyper::header::{COOKIE, SET_COOKIE};
 use sterna_gateway_login::LOGIN_FAILURES;
-use sterna_storage_stores::auxiliary::trace::{Step, Term, TracedSteps};
+use sterna_storage_auxiliary::trace::{Step, Term, TracedSteps};
 use sterna_storage_types::QueueId;
 
 use super::*;
@@ -412,7 +412,7 @@ async fn expired_token_is_refused() {
     let now = sterna_storage_types::Timestamp::now();
     for (expires, expected) in [(now, 401), (now.plus(std::time::Duration::from_secs(3600)), 200)] {
         let (text, id) = crate::http::api_token::generate(root.id);
-        let token = sterna_storage_stores::directory::ApiToken {
+        let token = sterna_storage_directory::ApiToken {
             id,
             name: "one".into(),
             created: now,

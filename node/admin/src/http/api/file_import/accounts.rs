@@ -5,7 +5,7 @@ use std::collections::HashSet;
 use sterna_node_api::{AliasView, ImportEntryView, ImportedAccountView, TypedAddress, into_addresses};
 use sterna_node_import::directory_files::account_line::{AccountLine, FileAccount};
 use sterna_node_import::directory_files::remarks::Remarks;
-use sterna_storage_stores::directory::{AccountCreation, NewAccount, check_display_name};
+use sterna_storage_directory::{AccountCreation, NewAccount, check_display_name};
 
 use super::aliases::add_further_address;
 use super::job::{Job, shown};

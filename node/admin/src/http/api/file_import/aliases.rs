@@ -7,7 +7,7 @@ use serde_json::json;
 use sterna_node_api::{AccountView, AliasView, ImportEntryView};
 use sterna_node_import::directory_files::aliases::AliasLine;
 use sterna_node_import::directory_files::forwarding;
-use sterna_storage_stores::directory::{Account, Alias};
+use sterna_storage_directory::{Account, Alias};
 
 use super::job::{Job, shown};
 use crate::http::audit_log::RecordedChange;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sterna_node_api::{FileImportView, ImportEntryView, RefusedLineView, TypedAddress};
-use sterna_storage_stores::directory::check_targets;
+use sterna_storage_directory::check_targets;
 use sterna_storage_types::Address;
 
 use crate::http::audit_log::RecordedChange;

@@ -1,0 +1,79 @@
+//! Decides where requests may go. Users choose the URLs, so a URL must not be allowed to reach the
+//! server's own networks (RFC 8620 §8.6).
+
+use std::net::IpAddr;
+
+use url::{Host, Url};
+
+use crate::ip_network::Network;
+use crate::public_addresses::PublicAddresses;
+
+/// Longest URL of a push subscription or a webhook.
+const GUARDED_URL_OCTETS: usize = 2048;
+
+/// The addresses that requests may go to.
+#[derive(Debug, Clone)]
+pub(super) struct Destinations(PublicAddresses);
+
+impl Destinations {
+    /// Allows public addresses, and the addresses in the networks `allowed`.
+    pub(super) fn new(allowed: Vec<Network>) -> Self {
+        Self(PublicAddresses::new(allowed))
+    }
+
+    pub(super) fn allows(&self, address: IpAddr) -> bool {
+        self.0.allows(address)
+    }
+
+    /// Parses a URL. The error says what is wrong with it. If the URL has a host name, its addresses must
+    /// still be checked each time the name is resolved.
+    pub(super) fn parse(&self, text: &str) -> Result<Url, &'static str> {
+        if text.len() > GUARDED_URL_OCTETS {
+            return Err("the URL is too long");
+        }
+        let url = Url::parse(text).ok().filter(|_| text.starts_with("https://"));
+        let url = url.ok_or("the URL must be valid and begin with https://")?;
+        if !url.username().is_empty() || url.password().is_some() {
+            return Err("the URL must not contain a user name or password");
+        }
+        let is_allowed = match url.host() {
+            Some(Host::Domain(_)) => true,
+            Some(Host::Ipv4(address)) => self.allows(address.into()),
+            Some(Host::Ipv6(address)) => self.allows(address.into()),
+            None => false,
+        };
+        if is_allowed { Ok(url) } else { Err(NO_ADDRESS) }
+    }
+}
+
+/// Unknown names and private addresses share this error text, so that users learn nothing about internal
+/// names.
+pub(super) const NO_ADDRESS: &str = "the host of the URL has no public address";
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn urls_need_https_and_public_hosts() {
+        let destinations = Destinations::new(Vec::new());
+        assert!(destinations.parse("https://push.example:8443/a?b=c").is_ok());
+        for host in [
+            "127.0.0.1",
+            "127.1",
+            "2130706433",
+            "0x7f.0.0.1",
+            "0177.0.0.1",
+            "127.0.0.1.",
+            "[::1]",
+            "[::ffff:7f00:1]",
+        ] {
+            assert_eq!(destinations.parse(&format!("https://{host}/")), Err(NO_ADDRESS), "{host}");
+        }
+        let long = format!("https://push.example/{}", "a".repeat(GUARDED_URL_OCTETS));
+        for text in ["", "http://push.example/", "file:///a", "https://", "https://a:b@push.example/", &long]
+        {
+            assert!(destinations.parse(text).is_err(), "{text}");
+        }
+    }
+}

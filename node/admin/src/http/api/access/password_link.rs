@@ -1,0 +1,46 @@
+//! Handler that creates a link with which a user sets a password, and the text form of such links.
+
+use std::time::Duration;
+
+use axum::Json;
+use base64::Engine as _;
+use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use sterna_node_api::PasswordLinkView;
+use sterna_storage_types::{AccountId, Address, Timestamp};
+
+use crate::http::api::account::load_or_404;
+use crate::http::caller::Caller;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::ApiPath;
+use crate::http::reply::Created;
+use crate::http::state::Context;
+
+/// Path prefix of the links. It is followed by `<account id>.<secret>`.
+pub(in crate::http) const PATH: &str = "/password";
+/// How long a link is valid: it can be sent in the week before an employee's first day.
+const LINK_LIFETIME: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+/// Creates a link. Its holder can set the password, so the caller needs the same rights as for that.
+pub(in crate::http) async fn create(
+    state: Context,
+    caller: Caller,
+    address: ApiPath<Address>,
+) -> ApiResult<Created<PasswordLinkView>> {
+    let account = load_or_404(&state, &address.0).await?;
+    caller.check_password_reset(&state, &account).await?;
+    if state.authenticator.has_external_password(&account) {
+        return Err(ApiError::invalid("LDAP or SQL checks the password of this account: set it there"));
+    }
+    let secret = state.directory.create_password_link(&account, LINK_LIFETIME).await?;
+    tracing::info!(account = %account.address, "password link created");
+    let path = format!("{PATH}/{}.{}", account.id.0, URL_SAFE_NO_PAD.encode(secret.expose()));
+    let host = &state.client_setup.servers.host_name;
+    let url = state.has_client_setup.then(|| format!("https://{host}{path}"));
+    Ok(Created(Json(PasswordLinkView { url, path, expires: Timestamp::now().plus(LINK_LIFETIME) })))
+}
+
+/// Returns the account and the secret in the last segment of a link.
+pub(in crate::http) fn parse(token: &str) -> Option<(AccountId, [u8; 32])> {
+    let (account, secret) = token.split_once('.')?;
+    Some((AccountId(account.parse().ok()?), URL_SAFE_NO_PAD.decode(secret).ok()?.try_into().ok()?))
+}

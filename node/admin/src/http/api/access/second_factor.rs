@@ -1,0 +1,106 @@
+//! Handlers for the second factor of an account.
+
+use axum::Json;
+use axum::extract::Extension;
+use sterna_gateway_login::totp;
+use sterna_gateway_net::http_client::Client;
+use sterna_node_api::{
+    CodeQuery, CodeView, Empty, NewSecondFactorReply, NewSecondFactorView, RecoveryCodesReply,
+    SecondFactorView, WithPropagation,
+};
+use sterna_storage_directory::{CodeMatch, CodeResult};
+use sterna_storage_types::{Address, Error, Timestamp};
+
+use crate::http::api::account::load_or_404;
+use crate::http::caller::Caller;
+use crate::http::confirmation::Confirmation;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiJson, ApiPath, ApiQuery, OptionalJson};
+use crate::http::reply::Created;
+use crate::http::state::Context;
+use crate::http::{qr_code, second_factor};
+
+pub(in crate::http) async fn show(
+    state: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<SecondFactorView>> {
+    let account = load_or_404(&state, &address.0).await?;
+    let factor = state.directory.second_factor(account.id).await?.filter(|factor| factor.is_confirmed);
+    let domain = state.directory.domain_by_id(account.domain).await?;
+    Ok(Json(SecondFactorView {
+        active: factor.is_some(),
+        required: domain.is_some_and(|domain| domain.needs_second_factor),
+        created: factor.as_ref().map(|factor| factor.created),
+        recovery_codes: factor.map_or(0, |factor| factor.recovery_codes.len()),
+    }))
+}
+
+/// Creates a secret for an authenticator app. The secret has no effect until the user confirms it with a
+/// code.
+pub(in crate::http) async fn create(
+    state: Context,
+    caller: Caller,
+    Extension(client): Extension<Client>,
+    address: ApiPath<Address>,
+    given: OptionalJson<NewSecondFactorView>,
+) -> ApiResult<Created<NewSecondFactorReply>> {
+    let account = load_or_404(&state, &address.0).await?;
+    // An account with a second factor gets no new secret, so there is nothing to confirm.
+    if account.second_factor {
+        return Err(Error::Exists("a second factor of this account".into()).into());
+    }
+    let confirmation =
+        Confirmation { password: given.0.password, code: None, source: client.peer.ip(), is_setup: true };
+    confirmation.check(&state, &caller, &account).await?;
+    let secret = totp::new_secret();
+    state.directory.start_second_factor(account.id, &secret).await?;
+    let uri = totp::uri(&secret, &account.address.to_string());
+    let image = qr_code::image(&uri).ok_or_else(|| ApiError::internal("address too long for a QR code"))?;
+    Ok(Created(Json(NewSecondFactorReply { secret: totp::secret_text(&secret), uri, image })))
+}
+
+/// Turns the second factor on, if the request contains a correct code from the app. Ends all other sessions.
+pub(in crate::http) async fn confirm(
+    state: Context,
+    caller: Caller,
+    address: ApiPath<Address>,
+    given: ApiJson<CodeView>,
+) -> ApiResult<Json<RecoveryCodesReply>> {
+    let account = load_or_404(&state, &address.0).await?;
+    let factor = state.directory.second_factor(account.id).await?.filter(|factor| !factor.is_confirmed);
+    let factor = factor.ok_or_else(|| ApiError::not_found("unconfirmed second factor"))?;
+    let Some(CodeMatch::Step(step)) = totp::find(&factor, &given.0.code, Timestamp::now()) else {
+        return Err(ApiError::invalid("the code is wrong: check the phone's clock").in_field("code"));
+    };
+    let (recovery_codes, hashes) = totp::recovery_codes();
+    state
+        .directory
+        .confirm_second_factor(account.id, step, &hashes, caller.session().map(|session| session.id))
+        .await?;
+    tracing::info!(account = %account.address, "second factor turned on");
+    Ok(Json(RecoveryCodesReply { recovery_codes }))
+}
+
+/// Removes the second factor. Users must give a code to remove their own factor, so that another person
+/// cannot remove it at an unattended browser. An administrator needs no code for another account, and can
+/// therefore help a user with a lost phone.
+pub(in crate::http) async fn remove(
+    state: Context,
+    caller: Caller,
+    address: ApiPath<Address>,
+    query: ApiQuery<CodeQuery>,
+) -> ApiResult<Json<WithPropagation<Empty>>> {
+    let account = load_or_404(&state, &address.0).await?;
+    caller.check_login_change(&state, &account).await?;
+    if account.second_factor && !caller.is_account(&account) {
+        caller.check_confirmed(&state)?;
+    } else if account.second_factor {
+        let code = query.0.code.unwrap_or_default();
+        if second_factor::check(&state, &account, &code).await? != CodeResult::Accepted {
+            return Err(ApiError::forbidden("the code is wrong, or was used before").in_field("code"));
+        }
+    }
+    state.directory.remove_second_factor(account.id, caller.session().map(|session| session.id)).await?;
+    tracing::info!(account = %account.address, "second factor removed");
+    Ok(state.changed(Empty {}).await)
+}

@@ -1,0 +1,215 @@
+//! Handlers for logins of accounts.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use axum::Json;
+use axum::extract::Extension;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use sterna_gateway_login::sasl::{Accepted, logged_login};
+use sterna_gateway_login::{LoginError, metrics};
+use sterna_gateway_net::http_client::Client;
+use sterna_node_api::{ConfirmationView, Empty, LoginView, RoleView, SessionView};
+use sterna_storage_directory::{Account, CodeResult};
+use sterna_storage_types::Secret;
+
+use crate::http::audit::client_name;
+use crate::http::audit_log::{RecordedChange, store};
+use crate::http::caller::{Caller, Proof, SignedIn};
+use crate::http::confirmation::Confirmation;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::ApiJson;
+use crate::http::reply::Created;
+use crate::http::second_factor;
+use crate::http::session::{self, Entry, removed_cookie};
+use crate::http::state::{ApiState, Context, Entrance};
+
+/// A new session, with the header that sets its cookie.
+pub(in crate::http) type Opened = ([(HeaderName, HeaderValue); 1], Created<SessionView>);
+
+/// The request with which a browser logs in.
+pub(in crate::http::api) struct Browser<'r> {
+    pub(in crate::http::api) entrance: Entrance,
+    pub(in crate::http::api) peer: IpAddr,
+    pub(in crate::http::api) headers: &'r HeaderMap,
+}
+
+impl Browser<'_> {
+    /// Opens a session, and records the login. `change` has the action, the summary and the values.
+    pub(in crate::http::api) async fn open_session(
+        &self,
+        state: &ApiState,
+        account: Arc<Account>,
+        entry: Entry,
+        change: RecordedChange,
+    ) -> ApiResult<Opened> {
+        let Self { entrance, peer, headers } = *self;
+        if matches!(entry, Entry::SingleSignOn(_)) {
+            session::end_replaced(state, headers).await?;
+        }
+        let (secret, signed_in) = session::start(state, account, entry, peer, client_name(headers)).await?;
+        tracing::info!(%peer, account = %signed_in.account.address, "http login");
+        if let Some(audit) = &state.audit {
+            let actor = signed_in.account.address.to_string();
+            let client = (peer.to_canonical().to_string(), client_name(headers));
+            store(audit, RecordedChange { objects: vec![actor.clone()], actor, client, ..change }).await;
+        }
+        let cookie = secret.cookie(is_secure(entrance, headers));
+        Ok(([(header::SET_COOKIE, cookie)], Created(Json(view(state, &signed_in).await?))))
+    }
+}
+
+/// Checks the password, and sets the session cookie. Failed logins are throttled as in all other protocols.
+pub(in crate::http) async fn login(
+    state: Context,
+    Extension(entrance): Extension<Entrance>,
+    Extension(client): Extension<Client>,
+    headers: HeaderMap,
+    given: ApiJson<LoginView>,
+) -> ApiResult<Opened> {
+    let LoginView { login, password, code } = given.0;
+    let peer = client.peer.ip();
+    if !state.console_passwords {
+        return Err(ApiError::forbidden(
+            "logins by password are turned off: log in at the identity provider",
+        ));
+    }
+    check_encryption(&state, entrance, peer, &headers)?;
+    let verified = state.authenticator.verify_own_password(&login, &Secret::new(password), peer).await;
+    metrics::login_ended(
+        "http",
+        &verified.clone().map(|(account, credential)| Accepted::Account(account, credential)),
+    );
+    let (account, credential) = verified.map_err(|error| {
+        tracing::info!(%peer, login = logged_login(&login), %error, "http login refused");
+        refusal(error)
+    })?;
+    if account.second_factor {
+        check_code(&state, &account, code).await.inspect_err(|_| {
+            tracing::info!(%peer, account = %account.address, "http login refused, no valid code");
+        })?;
+    }
+    let change = RecordedChange {
+        action: "POST /session".into(),
+        summary: "Logs in".into(),
+        ..RecordedChange::default()
+    };
+    let browser = Browser { entrance, peer, headers: &headers };
+    browser.open_session(&state, account, Entry::Password(credential), change).await
+}
+
+/// Checks the second factor, after the password.
+async fn check_code(state: &ApiState, account: &Account, code: Option<String>) -> ApiResult<()> {
+    let refused = |text: &str| ApiError::new(StatusCode::UNAUTHORIZED, "code_needed", text);
+    let code = code.filter(|code| !code.trim().is_empty());
+    let code = code.ok_or_else(|| refused("enter the code of your authenticator app"))?;
+    match second_factor::check(state, account, &code).await? {
+        CodeResult::Accepted => Ok(()),
+        CodeResult::Wrong => Err(refused("the code is wrong, or was used before")),
+        CodeResult::Locked => Err(ApiError::locked("too many wrong codes: try again in 15 minutes")),
+    }
+}
+
+fn refusal(error: LoginError) -> ApiError {
+    match error {
+        LoginError::Invalid => ApiError::new(StatusCode::UNAUTHORIZED, "unauthorized", error.to_string()),
+        LoginError::Disabled | LoginError::AppPasswordNeeded => ApiError::forbidden(error.to_string()),
+        LoginError::Locked { retry_after } => {
+            let text = format!("{error}: try again in {} seconds", retry_after.as_secs().max(1));
+            ApiError::locked(text)
+        }
+        LoginError::Unavailable => ApiError::unavailable(error.to_string()),
+    }
+}
+
+/// Fails unless the client may send a password on this connection.
+pub(in crate::http) fn check_encryption(
+    state: &ApiState,
+    entrance: Entrance,
+    peer: IpAddr,
+    headers: &HeaderMap,
+) -> ApiResult<()> {
+    match is_secure(entrance, headers) || may_log_in_without_tls(state, peer) {
+        true => Ok(()),
+        false => Err(ApiError::forbidden("the password would travel without encryption: use HTTPS")),
+    }
+}
+
+/// Returns whether the client is on this machine or in a trusted network, so that it may send a password
+/// without TLS.
+fn may_log_in_without_tls(state: &ApiState, peer: IpAddr) -> bool {
+    let mut trusted = state.trusted_networks.iter();
+    peer.to_canonical().is_loopback() || trusted.any(|network| network.contains(peer))
+}
+
+/// Returns whether the browser has used HTTPS. If so, the cookie is marked `Secure`.
+pub(in crate::http::api) fn is_secure(entrance: Entrance, headers: &HeaderMap) -> bool {
+    let protocol = headers.get("x-forwarded-proto").and_then(|value| value.to_str().ok());
+    entrance == Entrance::Public || protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("https"))
+}
+
+/// Returns the account that is logged in.
+pub(in crate::http) async fn show(state: Context, caller: Caller) -> ApiResult<Json<SessionView>> {
+    let signed_in = caller.signed_in().ok_or_else(|| ApiError::invalid("the admin token has no session"))?;
+    Ok(Json(view(&state, signed_in).await?))
+}
+
+async fn view(state: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> {
+    let (expires, csrf_token) = match &signed_in.proof {
+        Proof::Password { session, csrf_token } => (session.expires, csrf_token.clone()),
+        Proof::Token { expires, .. } => (*expires, String::new()),
+    };
+    let session = match &signed_in.proof {
+        Proof::Password { session, .. } => Some(&**session),
+        _ => None,
+    };
+    let single_sign_on = session.and_then(|session| session.single_sign_on.as_ref());
+    Ok(SessionView {
+        address: signed_in.account.address.clone(),
+        name: signed_in.account.name.clone(),
+        role: RoleView::new(&state.directory, &signed_in.role).await?,
+        expires,
+        csrf_token,
+        second_factor_needed: signed_in.needs_second_factor,
+        provider: single_sign_on.and_then(|login| login.provider.clone()),
+        confirmed_until: session.and_then(session::confirmed_until),
+        may_destroy_mail: signed_in.role.is_any()
+            && (signed_in.role.mail_access || !state.strict_mail_access),
+        groups_missing: single_sign_on.is_some_and(|login| login.lacks_groups),
+    })
+}
+
+/// Checks the password and the code again, and notes that in the session.
+pub(in crate::http) async fn confirm(
+    state: Context,
+    caller: Caller,
+    Extension(client): Extension<Client>,
+    given: ApiJson<ConfirmationView>,
+) -> ApiResult<Json<Empty>> {
+    let (Some(signed_in), Some(session)) = (caller.signed_in(), caller.session()) else {
+        return Err(ApiError::invalid("a token has no session to confirm"));
+    };
+    let ConfirmationView { password, code } = given.0;
+    let confirmation =
+        Confirmation { password: Some(password), code, source: client.peer.ip(), is_setup: false };
+    confirmation.verify(&state, &caller, &signed_in.account).await?;
+    session::confirm(&state, &signed_in.account, session).await?;
+    Ok(Json(Empty {}))
+}
+
+/// Ends the session.
+pub(in crate::http) async fn logout(
+    state: Context,
+    Extension(entrance): Extension<Entrance>,
+    headers: HeaderMap,
+    caller: Caller,
+) -> ApiResult<([(HeaderName, HeaderValue); 1], Json<Empty>)> {
+    let (Some(signed_in), Some(session)) = (caller.signed_in(), caller.session()) else {
+        return Err(ApiError::invalid(
+            "a token has no session, and stays valid: DELETE /accounts/{address}/tokens/{id} revokes an account's token",
+        ));
+    };
+    state.directory.delete_web_session(signed_in.account.id, session.id).await?;
+    let cookie = removed_cookie(is_secure(entrance, &headers));
+    Ok(([(header::SET_COOKIE, cookie)], Json(Empty {})))
+}

@@ -1,0 +1,157 @@
+//! Handlers for logins at an identity provider. The provider sends the browser back to the console, which
+//! passes the response on. So the server never redirects, and all cookies stay `SameSite=Strict`.
+
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+
+use axum::Json;
+use axum::extract::Extension;
+use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use sterna_gateway_login::metrics;
+use sterna_gateway_login::single_sign_on::{AuthorizationResponse, SignOnError, SignOnFlow, SignedOn};
+use sterna_gateway_net::http_client::Client;
+use sterna_node_api::{
+    LoginOptionsView, LoginProviderView, RoleView, SignOnResponse, SignOnStart, SignOnStarted,
+};
+use sterna_storage_directory::{Account, AdminRole, SingleSignOn};
+
+use super::session::{Browser, Opened, check_encryption, is_secure};
+use crate::http::audit_log::RecordedChange;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::ApiJson;
+use crate::http::session::{Entry, cookie, read_cookie};
+use crate::http::state::{ApiState, Context, Entrance};
+
+/// How long a user may take at the provider, in seconds.
+const SIGN_ON_SECONDS: u64 = 15 * 60;
+
+/// Returns the name of the cookie with a login in progress. The prefix keeps other hosts of the same domain
+/// from setting it, and needs HTTPS.
+fn cookie_name(is_secure: bool) -> &'static str {
+    if is_secure { "__Host-sterna_login" } else { "sterna_login" }
+}
+
+pub(in crate::http) async fn options(state: Context) -> ApiResult<Json<LoginOptionsView>> {
+    let providers = state.authenticator.console_providers().iter().map(|provider| LoginProviderView {
+        id: provider.id().to_owned(),
+        name: provider.config().name.clone(),
+        console_url: provider.config().url.clone(),
+    });
+    Ok(Json(LoginOptionsView { passwords: state.console_passwords, providers: providers.collect() }))
+}
+
+pub(in crate::http) async fn start(
+    state: Context,
+    Extension(entrance): Extension<Entrance>,
+    Extension(client): Extension<Client>,
+    headers: HeaderMap,
+    given: ApiJson<SignOnStart>,
+) -> ApiResult<([(HeaderName, HeaderValue); 1], Json<SignOnStarted>)> {
+    let peer = client.peer.ip();
+    check_encryption(&state, entrance, peer, &headers)?;
+    let provider = state.authenticator.console_provider(&given.0.provider);
+    let provider = provider.ok_or_else(|| ApiError::not_found("identity provider").in_field("provider"))?;
+    let (flow, url) = provider.begin(given.0.again).await.map_err(|error| refusal(peer, &error))?;
+    let is_secure = is_secure(entrance, &headers);
+    let cookie = cookie(cookie_name(is_secure), &flow.to_text(), SIGN_ON_SECONDS, is_secure);
+    Ok(([(header::SET_COOKIE, cookie)], Json(SignOnStarted { url })))
+}
+
+pub(in crate::http) async fn finish(
+    state: Context,
+    Extension(entrance): Extension<Entrance>,
+    Extension(client): Extension<Client>,
+    headers: HeaderMap,
+    given: ApiJson<SignOnResponse>,
+) -> ApiResult<Opened> {
+    let peer = client.peer.ip();
+    check_encryption(&state, entrance, peer, &headers)?;
+    let flow =
+        read_cookie(&headers, cookie_name(is_secure(entrance, &headers))).and_then(SignOnFlow::from_text);
+    let flow = flow.ok_or_else(|| {
+        let text = "this browser has not begun the login, or the login took too long: log in again";
+        refusal(peer, &SignOnError::Refused(text.into()))
+    })?;
+    let SignOnResponse { state: echoed, code, iss, error } = given.0;
+    let response = AuthorizationResponse { state: echoed, code, iss, error };
+    let signed_on = Box::pin(state.authenticator.finish_sign_on(&flow, &response, peer)).await;
+    let SignedOn { account, role, authenticated } = signed_on.map_err(|error| refusal(peer, &error))?;
+    metrics::count_login("http", "ok");
+    let mut change = RecordedChange {
+        action: "POST /login/finish".into(),
+        summary: "Logs in at an identity provider".into(),
+        ..RecordedChange::default()
+    };
+    let stored = Box::pin(stored_role(&state, &account, flow.provider())).await?;
+    let lacks_groups = role.is_err() && stored.is_any();
+    match role {
+        Ok(role) if role == stored => {
+            // Tokens and webhooks have the role only for a while after the provider has last named it.
+            if role.is_any() {
+                Box::pin(state.directory.set_provider_role(account.id, flow.provider(), &role)).await?;
+            }
+        }
+        Ok(role) => {
+            change.values = Box::pin(change_role(&state, &account, flow.provider(), &stored, &role)).await?
+        }
+        Err(reason) => {
+            tracing::warn!(account = %account.address, reason, "groups unknown, session has no role from them");
+            change.values.insert("groups".into(), (None, Some(reason)));
+        }
+    }
+    let login = SingleSignOn { provider: Some(flow.provider().to_owned()), authenticated, lacks_groups };
+    let browser = Browser { entrance, peer, headers: &headers };
+    browser.open_session(&state, account, Entry::SingleSignOn(login), change).await
+}
+
+/// Returns the account's role from `provider`. Removes its roles from providers that are no longer configured,
+/// because no login would ever reduce them.
+async fn stored_role(state: &ApiState, account: &Account, provider: &str) -> ApiResult<AdminRole> {
+    let mut stored = AdminRole::default();
+    for (id, role) in state.directory.admin_role_parts(account.id).await?.providers {
+        if id == provider {
+            stored = role;
+        } else if state.authenticator.console_provider(&id).is_none() {
+            change_role(state, account, &id, &role, &AdminRole::default()).await?;
+        }
+    }
+    Ok(stored)
+}
+
+/// Stores the role of the account's groups at `provider`, and returns the values for the audit log.
+async fn change_role(
+    state: &ApiState,
+    account: &Account,
+    provider: &str,
+    old: &AdminRole,
+    new: &AdminRole,
+) -> ApiResult<BTreeMap<String, (Option<String>, Option<String>)>> {
+    if !state.directory.set_provider_role(account.id, provider, new).await? {
+        tracing::warn!(account = %account.address, "role from groups needs all nodes to run this release");
+        return Ok(BTreeMap::new());
+    }
+    let text = |view: Option<RoleView>| view.map(|view| serde_json::json!(view).to_string());
+    let old = text(RoleView::unless_empty(&state.directory, old).await?);
+    let new = text(RoleView::unless_empty(&state.directory, new).await?);
+    tracing::info!(account = %account.address, old, new, "role from groups changed");
+    Ok(BTreeMap::from([("provider_role".to_owned(), (old, new))]))
+}
+
+fn refusal(peer: IpAddr, error: &SignOnError) -> ApiError {
+    let reason = error.to_string();
+    tracing::info!(%peer, reason, "single sign-on refused");
+    match error {
+        SignOnError::Refused(_) => {
+            metrics::count_login("http", "refused");
+            ApiError::new(StatusCode::UNAUTHORIZED, "unauthorized", reason)
+        }
+        SignOnError::Locked => {
+            metrics::count_login("http", "locked");
+            ApiError::locked(reason)
+        }
+        SignOnError::Unavailable(_) => {
+            metrics::count_login("http", "unavailable");
+            ApiError::unavailable(reason)
+        }
+    }
+}

@@ -1,0 +1,213 @@
+//! Handler for the DNS records that a domain's zone needs.
+
+use axum::Json;
+use sterna_gateway_delivery::{dkim, reports};
+use sterna_gateway_net::ServerTls;
+use sterna_gateway_net::ip_network::Network;
+use sterna_node_api::{DkimState, DnsQuery, DnsRecord};
+use sterna_node_cluster::mail_hosts::MailHosts;
+use sterna_node_operations::tls_policy;
+use sterna_storage_directory::Domain;
+use sterna_storage_types::DomainName;
+
+use crate::http::api::domain::load_or_404;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiPath, ApiQuery};
+use crate::http::state::Context;
+
+/// Returns the DNS records that the zone of a domain or domain alias needs.
+pub(in crate::http) async fn list(
+    state: Context,
+    name: ApiPath<DomainName>,
+    query: ApiQuery<DnsQuery>,
+) -> ApiResult<Json<Vec<DnsRecord>>> {
+    let has_subdomains = load_or_404(&state, &name.0).await?.subdomains;
+    let Json(mut records) = needed(state.clone(), name).await?;
+    if query.0.all == Some(true) {
+        let exchanges = records.iter().filter(|one| has_subdomains && one.kind == "MX");
+        let wildcards: Vec<_> =
+            exchanges.map(|one| record(format!("*.{}", one.name), "MX", one.value.clone())).collect();
+        records.extend(wildcards);
+        let certificates = state.client_setup.tls.as_ref().map(ServerTls::loaded).unwrap_or_default();
+        records.extend(state.host_records.with_certificates(&certificates).into_iter().map(|one| {
+            let required = !["CAA", "TLSA"].contains(&one.kind);
+            DnsRecord {
+                note: Some(one.note.to_owned()),
+                ..DnsRecord::new(one.name, one.kind, one.value, required)
+            }
+        }));
+    }
+    Ok(Json(records))
+}
+
+/// Returns the records for a domain or domain alias, without the extra host records that [`list`] adds on
+/// request. Each returned record can be published as it is.
+pub(in crate::http::api) async fn needed(
+    state: Context,
+    name: ApiPath<DomainName>,
+) -> ApiResult<Json<Vec<DnsRecord>>> {
+    let domain = load_or_404(&state, &name.0).await?;
+    if !state.host_name.as_str().contains('.') {
+        let text = format!(
+            "{} cannot be used in an MX record: set server.host_name to the fully qualified name",
+            state.host_name
+        );
+        return Err(ApiError::invalid(text));
+    }
+    let hosts = state.mail_hosts().await?;
+    if domain.relay.is_some() {
+        return Ok(Json(relay_records(&name.0, &hosts)));
+    }
+    let mut records = records(&domain, &name.0, &hosts, &state.public_addresses);
+    records.extend(services(&name.0, &hosts.primary[0], &state.mail_services));
+    if state.has_client_setup {
+        records.extend(client_setup(&name.0, &hosts.primary[0]));
+    }
+    if let Some(host) = &state.calendar_host {
+        records.extend(services(&name.0, host, &[("caldavs", 443), ("carddavs", 443)]));
+    }
+    if let Some(mode) = domain.mta_sts {
+        let text = tls_policy::announcement(&tls_policy::text(mode, &hosts));
+        records.push(record(format!("_mta-sts.{}", name.0), "TXT", text));
+        records.push(record(format!("mta-sts.{}", name.0), "CNAME", format!("{}.", hosts.primary[0])));
+    }
+    // Delivery reports have no envelope sender, so the receiver checks SPF for this server's host name
+    // (RFC 7208 §2.4). The host name therefore needs an SPF record. If the host name is itself a domain of
+    // this installation, that domain's records already include SPF.
+    if state.directory.domain(&state.host_name).await?.is_none() {
+        records.push(record(state.host_name.to_string(), "TXT", spf("a", &state.public_addresses)));
+    }
+    Ok(Json(records))
+}
+
+/// Returns the records for `name`, which is either the domain's own name or one of the domain's aliases.
+fn records(domain: &Domain, name: &DomainName, hosts: &MailHosts, addresses: &[Network]) -> Vec<DnsRecord> {
+    let mx = |preference, host| record(name.to_string(), "MX", format!("{preference} {host}."));
+    let mut records: Vec<DnsRecord> = hosts.primary.iter().map(|host| mx(10, host)).collect();
+    records.extend(hosts.backup.iter().map(|host| mx(20, host)));
+    records.push(record(name.to_string(), "TXT", spf("mx", addresses)));
+    let reports = format!("rua=mailto:{}@{name}", reports::ADDRESS);
+    records.push(record(format!("_dmarc.{name}"), "TXT", format!("v=DMARC1; p=quarantine; {reports}")));
+    records.push(record(format!("_smtp._tls.{name}"), "TXT", format!("v=TLSRPTv1; {reports}")));
+    records.extend(domain.dkim_keys().map(|(key, stored)| {
+        let (name, text) = dkim::dns_record(name, key);
+        let state = DkimState::of(stored);
+        DnsRecord { key_state: Some(state), ..DnsRecord::new(name, "TXT", text, state != DkimState::Retired) }
+    }));
+    records
+}
+
+/// Returns the records by which mail programs find the enabled services.
+fn services(name: &DomainName, host: &DomainName, open: &[(&str, u16)]) -> impl Iterator<Item = DnsRecord> {
+    let srv = move |(service, port): &(&str, u16)| {
+        record(format!("_{service}._tcp.{name}"), "SRV", format!("0 1 {port} {host}."))
+    };
+    open.iter().map(srv)
+}
+
+/// Returns the records of a domain that has its mailboxes on another server. MX preference 10 is left unused,
+/// so that the operator can give it to that server. There is no SPF record, because only the operator of that
+/// server knows which servers send the domain's mail.
+fn relay_records(name: &DomainName, hosts: &MailHosts) -> Vec<DnsRecord> {
+    let mx = |preference, host| record(name.to_string(), "MX", format!("{preference} {host}."));
+    let primary = hosts.primary.iter().map(|host| mx(20, host));
+    primary.chain(hosts.backup.iter().map(|host| mx(30, host))).collect()
+}
+
+/// Returns an SPF record that allows `mechanism` and `addresses` (RFC 7208 §5.6).
+fn spf(mechanism: &str, addresses: &[Network]) -> String {
+    let addresses = addresses.iter().map(|network| {
+        let text = network.to_string();
+        match text.contains(':') {
+            true => format!("ip6:{} ", text.trim_end_matches("/128")),
+            false => format!("ip4:{} ", text.trim_end_matches("/32")),
+        }
+    });
+    format!("v=spf1 {mechanism} {}-all", addresses.collect::<String>())
+}
+
+/// Returns the records by which mail programs find their settings: one CNAME for Thunderbird, one CNAME for
+/// Outlook, and an SRV record. Outlook uses the SRV record if this server's certificate is not valid for the
+/// names of the CNAME records.
+fn client_setup(name: &DomainName, host: &DomainName) -> [DnsRecord; 3] {
+    [
+        record(format!("autoconfig.{name}"), "CNAME", format!("{host}.")),
+        record(format!("autodiscover.{name}"), "CNAME", format!("{host}.")),
+        record(format!("_autodiscover._tcp.{name}"), "SRV", format!("0 1 443 {host}.")),
+    ]
+}
+
+fn record(name: String, kind: &str, value: String) -> DnsRecord {
+    let required = match kind {
+        "SRV" => false,
+        "CNAME" => name.starts_with("mta-sts."),
+        _ => !name.starts_with("_smtp._tls."),
+    };
+    DnsRecord::new(name, kind, value, required)
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_directory::DomainPolicy;
+    use sterna_storage_types::{DomainId, Timestamp};
+
+    use super::*;
+
+    #[test]
+    fn public_names_and_addresses_appear_in_records() {
+        let name: DomainName = "example.org".parse().expect("a name");
+        let domain = Domain {
+            id: DomainId(1),
+            name: name.clone(),
+            enabled: true,
+            catch_all: None,
+            contact: None,
+            quota_octets: None,
+            dkim: Vec::new(),
+            inactive_dkim: Vec::new(),
+            created: Timestamp::from_millis(0),
+            policy: DomainPolicy::default(),
+            mta_sts: None,
+            relay: None,
+            needs_second_factor: false,
+            trash_days: None,
+            journal: None,
+            rules: Vec::new(),
+            personal_aliases: 0,
+            session_epoch: 0,
+            subdomains: false,
+            age_limits: Vec::new(),
+            quarantine_score_tenths: None,
+            quarantine_days: 1,
+            phishing_checks: false,
+            mark_external: false,
+            login_networks: Vec::new(),
+            external_forwarding: true,
+            footer: None,
+        };
+        let names = |hosts: &[&str]| hosts.iter().map(|host| host.parse().expect("a name")).collect();
+        let hosts = MailHosts {
+            primary: names(&["mx1.example.org", "mx2.example.org"]),
+            backup: names(&["mx.example.net"]),
+        };
+        let addresses = ["192.0.2.7", "2001:db8::/64"].map(|network| network.parse().expect("a network"));
+        let found = records(&domain, &name, &hosts, &addresses);
+        let values =
+            |kind| found.iter().filter(move |record| record.kind == kind).map(|record| &*record.value);
+        assert!(values("MX").eq(["10 mx1.example.org.", "10 mx2.example.org.", "20 mx.example.net."]));
+        let found = services(&name, &hosts.primary[0], &[("imaps", 1993)]).collect::<Vec<_>>();
+        assert_eq!(found.len(), 1);
+        assert_eq!(
+            (&*found[0].name, &*found[0].value),
+            ("_imaps._tcp.example.org", "0 1 1993 mx1.example.org.")
+        );
+        let relayed = relay_records(&name, &hosts);
+        let fields = |one: &DnsRecord| (one.priority, one.weight, one.port, one.target.clone());
+        assert_eq!(fields(&found[0]), (Some(0), Some(1), Some(1993), Some("mx1.example.org".into())));
+        assert_eq!(fields(&relayed[2]), (Some(30), None, None, Some("mx.example.net".into())));
+        assert_eq!(fields(&record("a".into(), "TXT", "1 2 3 a.".into())), (None, None, None, None));
+        let values_relayed = relayed.iter().map(|record| &*record.value);
+        assert!(values_relayed.eq(["20 mx1.example.org.", "20 mx2.example.org.", "30 mx.example.net."]));
+        assert_eq!(values("TXT").next(), Some("v=spf1 mx ip4:192.0.2.7 ip6:2001:db8::/64 -all"));
+    }
+}

@@ -1,0 +1,63 @@
+//! Handler for the list of domains with their figures.
+
+use axum::Json;
+use futures::future::try_join_all;
+use sterna_node_api::{DkimState, DomainSummaryView, Page, SearchQuery};
+use sterna_node_operations::doctor::State;
+use sterna_storage_auxiliary::doctor::StoredFinding;
+use sterna_storage_directory::Domain;
+use sterna_storage_types::Result;
+
+use crate::http::api::domain;
+use crate::http::caller::Caller;
+use crate::http::error::ApiResult;
+use crate::http::extract::ApiQuery;
+use crate::http::state::{ApiState, Context};
+
+/// Maximum number of domains on a page of summaries. Each takes three reads.
+const SUMMARY_PAGE_DOMAINS: usize = 200;
+/// Number of domains whose figures are read at the same time.
+const PARALLEL_DOMAINS: usize = 25;
+
+pub(in crate::http) async fn list(
+    state: Context,
+    caller: Caller,
+    query: ApiQuery<SearchQuery>,
+) -> ApiResult<Json<Page<DomainSummaryView>>> {
+    let limit = query.0.limit.unwrap_or(SUMMARY_PAGE_DOMAINS).min(SUMMARY_PAGE_DOMAINS);
+    let page = domain::page(&state, &caller, SearchQuery { limit: Some(limit), ..query.0 }).await?;
+    let accepted = state.doctor.accepted_ids().await?;
+    let is_open =
+        |one: &StoredFinding| State::named(&one.state) == State::Problem && !accepted.contains(&one.id);
+    let mut items = Vec::new();
+    for batch in page.items.chunks(PARALLEL_DOMAINS) {
+        let reads: Vec<_> = batch.iter().map(|domain| summary(&state, domain, &is_open)).collect();
+        items.extend(try_join_all(reads).await?);
+    }
+    Ok(Json(Page { items, next: page.next }))
+}
+
+async fn summary(
+    state: &ApiState,
+    domain: &Domain,
+    is_open: &(dyn Fn(&StoredFinding) -> bool + Sync),
+) -> Result<DomainSummaryView> {
+    let index = state.mail.account_index();
+    let ids = [domain.id];
+    let (counts, used_octets, findings) = tokio::try_join!(
+        Box::pin(index.counts(Some(&ids[..]))),
+        state.mail.domain_usage(domain.id),
+        state.doctor.store().findings(domain.name.as_str()),
+    )?;
+    let states = domain.dkim_keys().map(|(_, stored)| DkimState::of(stored));
+    Ok(DomainSummaryView {
+        name: domain.name.clone(),
+        enabled: domain.enabled,
+        relays: domain.relay.is_some(),
+        accounts: counts.map(|counts| counts.all),
+        used_octets,
+        quota_octets: domain.quota_octets,
+        dns_problems: (!findings.is_empty()).then(|| findings.iter().filter(|one| is_open(one)).count()),
+        pending_keys: states.filter(|state| *state == DkimState::Pending).count(),
+    })
+}

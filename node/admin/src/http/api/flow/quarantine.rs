@@ -1,0 +1,140 @@
+//! Handlers for the quarantine.
+
+use axum::Json;
+use futures::FutureExt as _;
+use sterna_node_api::{Empty, Page, PageQuery, QuarantinedView, RecallView, ReleaseRequest, WithheldView};
+use sterna_storage_mail::mailstore::WithheldKind::{Quarantined, Recalled};
+use sterna_storage_types::{AccountId, DomainName, QueueId};
+
+use super::mail_owners::MailOwners;
+use super::trace_content::{HIDDEN, is_plain};
+use super::withheld::{self, Reach, Selected};
+use crate::http::api::domain::load_or_404;
+use crate::http::caller::Caller;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
+use crate::http::progress::progress_response;
+use crate::http::reply::{AuditObjects, Lines, Naming};
+use crate::http::state::{ApiState, Context};
+
+/// Maximum accounts that a request names to release their copies.
+const RELEASED_RECIPIENTS: usize = 100;
+
+pub(in crate::http) async fn list(
+    state: Context,
+    caller: Caller,
+    name: ApiPath<DomainName>,
+    query: ApiQuery<PageQuery>,
+) -> ApiResult<Json<Page<WithheldView>>> {
+    let mut page = withheld::page(&state, &name.0, Quarantined, query.0).await?;
+    if state.strict_mail_access && !caller.has_mail_access() {
+        for message in page.items.iter_mut().filter(|message| !is_plain(&message.reason)) {
+            HIDDEN.clone_into(&mut message.reason);
+        }
+    }
+    Ok(Json(page))
+}
+
+pub(in crate::http) async fn show(
+    state: Context,
+    caller: Caller,
+    id: ApiPath<String>,
+) -> ApiResult<Naming<Json<QuarantinedView>>> {
+    let reach = Reach::of(&state, caller.clone(), None).await?;
+    let message = select(&state, &reach, &id.0).await?;
+    for domain in message.domains() {
+        let record = state.mail.withheld_message(domain, Quarantined, message.id).await?;
+        if let (Some(domain), Some(record)) = (state.directory.domain_by_id(domain).await?, record) {
+            let view = withheld::view(&state, &domain, Quarantined, message.id, record).await?;
+            return Ok(Naming(audit_objects(&state, &caller, &message, &[]).await?, Json(view)));
+        }
+    }
+    Err(missing(message.id))
+}
+
+pub(in crate::http) async fn release(
+    state: Context,
+    caller: Caller,
+    id: ApiPath<String>,
+    given: ApiJson<ReleaseRequest>,
+) -> ApiResult<Naming<Lines<RecallView>>> {
+    let state = state.0;
+    let ReleaseRequest { domain, recipients } = given.0;
+    if recipients.len() > RELEASED_RECIPIENTS {
+        return Err(
+            ApiError::invalid(format!("more than {RELEASED_RECIPIENTS} recipients")).in_field("recipients")
+        );
+    }
+    let reach = Reach::of(&state, caller.clone(), domain.as_ref()).await?;
+    let message = select(&state, &reach, &id.0).await?;
+    for domain in message.domains() {
+        if state.mail.withheld_message(domain, Recalled, message.id).await?.is_some() {
+            return Err(ApiError::invalid(format!("message {} is recalled: restore it first", message.id)));
+        }
+    }
+    let mut accounts = Vec::with_capacity(recipients.len());
+    for address in recipients {
+        let address = address.into_inner();
+        let account = state.directory.account_by_address(&address).await?;
+        let account = account.filter(|account| reach.includes(account.domain));
+        accounts.push(
+            account
+                .ok_or_else(|| ApiError::not_found(format!("account {address}")).in_field("recipients"))?
+                .id,
+        );
+    }
+    let objects = audit_objects(&state, &caller, &message, &accounts).await?;
+    let lines = progress_response(move |progress| async move {
+        let work = withheld::release(&state, &reach, &message, Quarantined, &accounts).boxed();
+        withheld::follow(vec![work], progress).await
+    });
+    Ok(Naming(objects, lines))
+}
+
+pub(in crate::http) async fn delete(
+    state: Context,
+    caller: Caller,
+    path: ApiPath<(DomainName, String)>,
+) -> ApiResult<Naming<Json<Empty>>> {
+    let (name, id) = path.0;
+    let id: QueueId = id.parse()?;
+    let domain = load_or_404(&state, &name).await?;
+    state.mail.withheld_message(domain.id, Quarantined, id).await?.ok_or_else(|| missing(id))?;
+    let reach = Reach::of(&state, caller.clone(), Some(&name)).await?;
+    let objects = audit_objects(&state, &caller, &Selected::read(&state, &reach, id).await?, &[]).await?;
+    state.mail.unlist_withheld(domain.id, Quarantined, id).await?;
+    tracing::info!(%id, domain = %domain.name, "message deleted from quarantine");
+    Ok(Naming(objects, Json(Empty {})))
+}
+
+/// Returns the message's domains, and the accounts whose copies are in quarantine: all, or those among `only` if it has
+/// any. Each of them then finds the request in its audit log.
+async fn audit_objects(
+    state: &ApiState,
+    caller: &Caller,
+    message: &Selected,
+    only: &[AccountId],
+) -> ApiResult<AuditObjects> {
+    let mut objects = withheld::audit_objects(state, std::slice::from_ref(message)).await?;
+    let mut owners = MailOwners::default();
+    for body in &message.bodies {
+        for account in state.mail.withheld_accounts(*body, Quarantined).await? {
+            if only.is_empty() || only.contains(&account) {
+                owners.add_account(account);
+            }
+        }
+    }
+    objects.0.extend(owners.resolve(state, caller).await?);
+    Ok(objects)
+}
+
+/// Returns a message that is in quarantine within reach. A hidden message gives the same error as a missing one.
+async fn select(state: &ApiState, reach: &Reach, id: &str) -> ApiResult<Selected> {
+    let id: QueueId = id.parse()?;
+    let message = Selected::read(state, reach, id).await?.where_withheld(state, Quarantined).await?;
+    if message.bodies.is_empty() { Err(missing(id)) } else { Ok(message) }
+}
+
+fn missing(id: QueueId) -> ApiError {
+    ApiError::not_found(format!("message {id} in quarantine"))
+}

@@ -1,0 +1,155 @@
+//! Handlers that recall messages from all mailboxes, and restore them.
+
+use std::sync::Arc;
+
+use axum::Json;
+use futures::FutureExt as _;
+use sterna_gateway_delivery::deliver::journal::is_archive_copy;
+use sterna_node_api::{Page, PageQuery, RecallRequest, RecallView, WithheldView};
+use sterna_storage_mail::mailstore::{CopyCounts, CopyFilter, RECALL_WINDOW, WithheldKind};
+use sterna_storage_types::{DomainName, QueueId, Result, Timestamp};
+
+use super::recall_search::{Selection, Wanted, select};
+use super::withheld::{self, Reach, Selected};
+use crate::http::caller::Caller;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
+use crate::http::progress::{Progress, progress_response};
+use crate::http::reply::{Lines, Naming};
+use crate::http::state::{ApiState, Context};
+
+/// Maximum length of the note of a recall, in octets.
+const RECALL_REASON_OCTETS: usize = 500;
+/// Number of messages whose work is in memory at once.
+const CHANGED_PAGE_MESSAGES: usize = 100;
+
+/// What happens to each selected message.
+enum Change {
+    Count,
+    /// A recall with this reason.
+    Recall(String),
+    Restore,
+}
+
+/// The work of one request.
+struct Job {
+    state: Arc<ApiState>,
+    reach: Reach,
+    wanted: Wanted,
+    change: Change,
+}
+
+pub(in crate::http) async fn list(
+    state: Context,
+    name: ApiPath<DomainName>,
+    query: ApiQuery<PageQuery>,
+) -> ApiResult<Json<Page<WithheldView>>> {
+    Ok(Json(withheld::page(&state, &name.0, WithheldKind::Recalled, query.0).await?))
+}
+
+pub(in crate::http) async fn recall(
+    state: Context,
+    caller: Caller,
+    given: ApiJson<RecallRequest>,
+) -> ApiResult<Naming<Lines<RecallView>>> {
+    let state = state.0;
+    let request = given.0;
+    let reason = request.reason.clone().unwrap_or_default();
+    if reason.len() > RECALL_REASON_OCTETS || reason.contains(char::is_control) {
+        let text = format!("the reason exceeds {RECALL_REASON_OCTETS} octets or has control characters");
+        return Err(ApiError::invalid(text).in_field("reason"));
+    }
+    if !state.mail.can_withhold() {
+        return Err(ApiError::invalid("a recall needs all nodes to run this release"));
+    }
+    let reach = Reach::of(&state, caller, request.domain.as_ref()).await?;
+    let wanted = Wanted::ArrivedSince(Timestamp::now().minus(RECALL_WINDOW));
+    let selection = select(&state, &reach, &request, wanted).await?;
+    if selection.ids.is_empty() {
+        return Err(ApiError::not_found("a message of the last 30 days with copies in your domains"));
+    }
+    let change = if request.dry_run { Change::Count } else { Change::Recall(reason) };
+    Job { state, reach, wanted, change }.start(selection).await
+}
+
+pub(in crate::http) async fn restore(
+    state: Context,
+    caller: Caller,
+    given: ApiJson<RecallRequest>,
+) -> ApiResult<Naming<Lines<RecallView>>> {
+    let state = state.0;
+    let request = given.0;
+    if request.dry_run {
+        return Err(ApiError::invalid("dry_run is for a recall").in_field("dry_run"));
+    }
+    let reach = Reach::of(&state, caller, request.domain.as_ref()).await?;
+    let wanted = Wanted::Recalled;
+    let selection = select(&state, &reach, &request, wanted).await?;
+    if selection.ids.is_empty() {
+        return Err(ApiError::not_found("a recalled message in your domains"));
+    }
+    Job { state, reach, wanted, change: Change::Restore }.start(selection).await
+}
+
+impl Job {
+    async fn start(self, selection: Selection) -> ApiResult<Naming<Lines<RecallView>>> {
+        let objects = withheld::domain_objects(&self.state, selection.domains).await?;
+        let ids = Vec::from_iter(selection.ids);
+        Ok(Naming(objects, progress_response(move |progress| self.run(ids, progress))))
+    }
+
+    async fn run(self, ids: Vec<QueueId>, progress: Arc<Progress>) -> ApiResult<RecallView> {
+        let mut done = RecallView::default();
+        for page in ids.chunks(CHANGED_PAGE_MESSAGES) {
+            let works: Vec<_> = page.iter().map(|id| self.change_one(*id).boxed()).collect();
+            withheld::follow_page(works, &progress, &mut done).await?;
+        }
+        Ok(done)
+    }
+
+    async fn change_one(&self, id: QueueId) -> Result<CopyCounts> {
+        let Self { state, reach, wanted, change } = self;
+        let message = wanted.read(state, reach, id).await?;
+        let has_account = |_, domain| reach.includes(domain);
+        let filter = CopyFilter { has_account: &has_account, is_archived: is_archive_copy };
+        match change {
+            Change::Count => {
+                let mut total = CopyCounts::default();
+                for body in &message.bodies {
+                    total += state.mail.count_recallable(*body, filter).await?;
+                }
+                Ok(total)
+            }
+            Change::Recall(reason) => self.recall_one(&message, reason, filter).await,
+            Change::Restore => withheld::release(state, reach, &message, WithheldKind::Recalled, &[]).await,
+        }
+    }
+
+    async fn recall_one(
+        &self,
+        message: &Selected,
+        reason: &str,
+        filter: CopyFilter<'_>,
+    ) -> Result<CopyCounts> {
+        let Self { state, reach, wanted, .. } = self;
+        let domains = message.domains();
+        for domain in &domains {
+            state.mail.begin_recall(*domain, message.id, reason).await?;
+        }
+        // The queue may have stored further bodies until now.
+        let bodies = wanted.read(state, reach, message.id).await?.bodies;
+        let mut total = CopyCounts::default();
+        for domain in domains {
+            let mut counts = CopyCounts::default();
+            for body in &bodies {
+                if body.domain == domain {
+                    counts += state.mail.recall(*body, filter).await?;
+                }
+            }
+            message.record(state, "recalled", domain, counts.copies).await?;
+            total += counts;
+        }
+        tracing::info!(id = %message.id, copies = total.copies, failed = total.failed, "message recalled");
+        Ok(total)
+    }
+}

@@ -1,0 +1,198 @@
+//! Finds the messages of a recall. It works in pages and keeps only their ids, and mail to other domains
+//! counts towards no limit.
+
+use std::collections::BTreeSet;
+
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use sterna_node_api::RecallRequest;
+use sterna_storage_auxiliary::trace::{Scope, Search, Term};
+use sterna_storage_mail::mailstore::WithheldKind;
+use sterna_storage_types::{DomainId, Error, QueueId, Result, Timestamp};
+
+use super::withheld::{MESSAGES_CONCURRENCY, Reach, Selected};
+use crate::http::error::{ApiError, ApiResult, InField as _};
+use crate::http::scope::CallerScope;
+use crate::http::state::ApiState;
+
+/// Maximum messages that one request recalls or restores.
+const RECALLED_MESSAGES: usize = 10_000;
+/// Matches in all domains after which a search reads only the mail of the caller's domains. The trace does not
+/// list there what a user has copied from another domain.
+const UNSCOPED_MATCHES: usize = 10_000;
+/// Number of messages that are read from the trace at once.
+const RECALL_PAGE_MESSAGES: usize = 500;
+/// Maximum groups in groups through which the id of a member's copy is followed to the original message.
+const SENT_ON_STEPS: usize = 10;
+
+/// The copies that a request is about.
+#[derive(Clone, Copy)]
+pub(in crate::http::api) enum Wanted {
+    /// Those that have arrived at this time or later.
+    ArrivedSince(Timestamp),
+    /// Those that are recalled.
+    Recalled,
+}
+
+impl Wanted {
+    /// Reads the part of a message that is wanted and within reach. It may have no bodies.
+    pub(in crate::http::api) async fn read(
+        self,
+        state: &ApiState,
+        reach: &Reach,
+        id: QueueId,
+    ) -> Result<Selected> {
+        match self {
+            Self::ArrivedSince(oldest) => {
+                let arrivals = state.mail.arrivals(id).await?.into_iter();
+                let mut bodies: Vec<_> =
+                    arrivals.filter(|(_, at)| *at >= oldest).map(|(body, _)| body).collect();
+                state.mail.add_copied_bodies(&mut bodies).await?;
+                bodies.retain(|body| reach.includes(body.domain));
+                Ok(Selected { id, bodies })
+            }
+            Self::Recalled => {
+                Selected::read(state, reach, id).await?.where_withheld(state, WithheldKind::Recalled).await
+            }
+        }
+    }
+}
+
+/// The messages that have wanted copies within reach.
+#[derive(Default)]
+pub(in crate::http::api) struct Selection {
+    pub(in crate::http::api) ids: BTreeSet<QueueId>,
+    /// The domains of these copies.
+    pub(in crate::http::api) domains: BTreeSet<DomainId>,
+}
+
+/// Returns the messages that a request selects.
+pub(in crate::http::api) async fn select(
+    state: &ApiState,
+    reach: &Reach,
+    request: &RecallRequest,
+    wanted: Wanted,
+) -> ApiResult<Selection> {
+    let RecallRequest { ids, message_id, sender, since, until, .. } = request;
+    let message_id = message_id.as_deref().map(|id| id.trim().trim_matches(['<', '>']).to_owned());
+    let sender = sender.as_deref().map(|sender| sender.trim().trim_start_matches('@').to_owned());
+    if message_id.iter().chain(&sender).any(String::is_empty) {
+        return Err(ApiError::invalid("message_id and sender must not be empty"));
+    }
+    let terms: Vec<Term> =
+        message_id.map(Term::MessageId).into_iter().chain(sender.map(Term::Sender)).collect();
+    let has_times = since.is_some() || until.is_some();
+    let mut finder = Finder { state, reach, wanted, selection: Selection::default() };
+    match (ids.is_empty(), terms.is_empty()) {
+        (true, false) => {
+            let search = Search { terms, since: *since, until: *until, before: None };
+            Box::pin(finder.search(search.clone())).await?;
+            Box::pin(finder.search_late_arrivals(search)).await?;
+        }
+        (false, true) if ids.len() > RECALLED_MESSAGES => return Err(too_many()),
+        (false, true) if !has_times => {
+            let ids =
+                ids.iter().map(|text| text.parse()).collect::<Result<Vec<QueueId>>>().in_field("ids")?;
+            for page in ids.chunks(RECALL_PAGE_MESSAGES) {
+                let reads: Vec<_> = page.iter().map(|id| original(state, *id)).collect();
+                let originals: Vec<QueueId> =
+                    stream::iter(reads).buffered(MESSAGES_CONCURRENCY).try_collect().await?;
+                finder.add(originals).await?;
+            }
+        }
+        _ => return Err(ApiError::invalid("select messages either by ids, or by message_id or sender")),
+    }
+    Ok(finder.selection)
+}
+
+struct Finder<'a> {
+    state: &'a ApiState,
+    reach: &'a Reach,
+    wanted: Wanted,
+    selection: Selection,
+}
+
+impl Finder<'_> {
+    /// Adds the messages that were accepted at the times of the search.
+    async fn search(&mut self, mut search: Search) -> ApiResult<()> {
+        let domains = self.reach.domains();
+        let mut matches = 0;
+        while domains.is_none() || matches < UNSCOPED_MATCHES {
+            let found = self.state.trace.search(&search, RECALL_PAGE_MESSAGES).await?;
+            // A page that ends early has read as many keys as it may.
+            matches += RECALL_PAGE_MESSAGES;
+            self.add(found.messages).await?;
+            search.before = found.next;
+            if search.before.is_none() {
+                return Ok(());
+            }
+        }
+        let domains = domains.unwrap_or_default();
+        let names = CallerScope::of_domains(&self.state.directory, &domains).names().await?;
+        let terms = names.into_iter().flat_map(|name| [Term::Recipient(name.clone()), Term::Party(name)]);
+        let scope = Scope { terms: terms.collect(), earlier_terms: search.terms.clone() };
+        let mut entries = self.state.trace.search_within(scope, search).await?;
+        while let Some(ids) = entries.next_matches(RECALL_PAGE_MESSAGES).await? {
+            self.add(ids).await?;
+        }
+        Ok(())
+    }
+
+    /// Adds the messages that were accepted before the times of the search, but have arrived at these times.
+    async fn search_late_arrivals(&mut self, search: Search) -> ApiResult<()> {
+        let Search { terms, since: Some(since), until, .. } = search else { return Ok(()) };
+        let late: Vec<Term> = match self.reach.domains() {
+            Some(domains) => domains.into_iter().map(|domain| Term::late_in(Some(domain))).collect(),
+            None => vec![Term::late_in(None)],
+        };
+        let scope = Scope { terms: late.clone(), earlier_terms: late };
+        let search = Search { terms, since: None, until: Some(since), before: None };
+        let is_meant = |at: Timestamp| at >= since && until.is_none_or(|until| at <= until);
+        let mut entries = self.state.trace.search_within(scope, search).await?;
+        while let Some(ids) = entries.next_matches(RECALL_PAGE_MESSAGES).await? {
+            let mut arrived = Vec::new();
+            for id in ids {
+                let arrivals = self.state.mail.arrivals(id).await?;
+                if arrivals.iter().any(|(body, at)| self.reach.includes(body.domain) && is_meant(*at)) {
+                    arrived.push(id);
+                }
+            }
+            self.add(arrived).await?;
+        }
+        Ok(())
+    }
+
+    /// Adds those of a page of messages that have wanted copies within reach.
+    async fn add(&mut self, ids: Vec<QueueId>) -> ApiResult<()> {
+        let Self { state, reach, wanted, .. } = *self;
+        let reads: Vec<_> = ids.into_iter().map(|id| wanted.read(state, reach, id)).collect();
+        let mut messages = stream::iter(reads).buffered(MESSAGES_CONCURRENCY);
+        while let Some(message) = messages.try_next().await? {
+            if !message.bodies.is_empty() {
+                self.selection.ids.insert(message.id);
+                self.selection.domains.extend(message.domains());
+            }
+        }
+        if self.selection.ids.len() > RECALLED_MESSAGES { Err(too_many()) } else { Ok(()) }
+    }
+}
+
+/// Replaces an id that a group has given to a member's copy by the id of the original message.
+async fn original(state: &ApiState, mut id: QueueId) -> Result<QueueId> {
+    for _ in 0..SENT_ON_STEPS {
+        if !state.mail.delivered_bodies(id).await?.is_empty() {
+            break;
+        }
+        let steps = match state.trace.steps(id).await {
+            Err(Error::NotFound(_)) => break,
+            steps => steps?,
+        };
+        let mut details = steps.iter().flat_map(|step| &step.details);
+        let Some((_, earlier)) = details.find(|(name, _)| name == "sent_on_from") else { break };
+        id = earlier.parse()?;
+    }
+    Ok(id)
+}
+
+fn too_many() -> ApiError {
+    Error::TooLarge(format!("more than {RECALLED_MESSAGES} messages: select a shorter time").into()).into()
+}

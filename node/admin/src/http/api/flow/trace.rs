@@ -1,0 +1,212 @@
+//! Handlers for the message trace.
+
+use std::collections::HashMap;
+
+use axum::Json;
+use sterna_gateway_delivery::trace::steps::{ACCOUNT_ID, MAILBOX_ID, SUBJECT};
+use sterna_node_api::{Page, TraceQuery, TraceStepView, TraceView};
+use sterna_storage_auxiliary::trace::{Scope, Search, Step, Term};
+use sterna_storage_mail::mailstore::MailStore;
+use sterna_storage_types::{AccountId, Error, MailboxId, QueueId};
+
+use super::mail_owners::MailOwners;
+use super::{trace_content, trace_outcome, trace_scope, trace_subject};
+use crate::http::api::log_page::LogPage;
+use crate::http::author::Author;
+use crate::http::caller::Caller;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiPath, ApiQuery};
+use crate::http::scope::CallerScope;
+use crate::http::state::{ApiState, Context};
+
+pub(in crate::http) async fn search(
+    state: Context,
+    author: Author,
+    query: ApiQuery<TraceQuery>,
+) -> ApiResult<Json<Page<TraceView>>> {
+    let mut owners = MailOwners::default();
+    let page = find(&state, &author.caller, query.0, &mut owners).await?;
+    Box::pin(owners.record_subjects(&state, &author)).await?;
+    Ok(Json(page))
+}
+
+/// Searches the trace. Adds to `owners` the accounts of whose mail an administrator gets a subject.
+pub(in crate::http::api) async fn find(
+    state: &ApiState,
+    caller: &Caller,
+    query: TraceQuery,
+    owners: &mut MailOwners,
+) -> ApiResult<Page<TraceView>> {
+    let TraceQuery { sender, recipient, message_id, search, outcome, since, until, after, limit } = query;
+    let bare = |id: String| id.trim().trim_start_matches('<').trim_end_matches('>').to_owned();
+    let address = |text: String| text.trim().trim_start_matches('@').to_owned();
+    let text = search.map(|text| address(bare(text))).filter(|text| !text.is_empty());
+    // An account without a role sees only its own mail. If it searches without any term, the search returns
+    // the mail that the account has received.
+    let has_term = sender.is_some() || recipient.is_some() || message_id.is_some() || text.is_some();
+    let own = caller.signed_in().filter(|_| !caller.is_admin() && !has_term);
+    let recipient =
+        recipient.or_else(|| own.map(|signed_in| signed_in.account.address.to_string())).map(address);
+    // The rarest term comes first.
+    let terms = [
+        message_id.map(|id| Term::MessageId(bare(id))),
+        recipient.clone().map(Term::Recipient),
+        sender.map(|text| Term::Sender(address(text))),
+    ];
+    let terms: Vec<Term> = terms.into_iter().flatten().collect();
+    let mut scope = CallerScope::of(&state.directory, caller);
+    let mut start = None;
+    let mut to_show = None;
+    if let Some(scope) = &mut scope {
+        start = Some(trace_scope::start(scope, &terms).await?);
+        if let Some(recipient) = recipient
+            && !scope.includes(&recipient).await?
+        {
+            to_show = Some(recipient);
+        }
+    }
+    let mut text_to_show = None;
+    if let Some(text) = text {
+        let is_in_scope = match &mut scope {
+            Some(scope) => scope.includes(&text).await?,
+            None => true,
+        };
+        if is_in_scope {
+            let any = [Term::Sender, Term::Recipient, Term::MessageId].map(|term| term(text.clone()));
+            start = Some(Scope { terms: any.to_vec(), earlier_terms: any.to_vec() });
+        } else {
+            text_to_show = Some(text);
+        }
+    }
+    let before = after.as_deref().map(str::parse::<QueueId>).transpose()?;
+    let search = Search { terms, since, until, before };
+    let mut page = LogPage::start(&state.trace, start, search, limit, outcome.is_some()).await?;
+    let mut names = FolderNames::new(&state.mail);
+    while let Some((id, steps)) = page.next_entry().await? {
+        let Some(steps) = visible(state, caller, &mut scope, id, steps).await? else { continue };
+        if outcome.is_some_and(|wanted| trace_outcome::of(&steps).0 != wanted) {
+            page.skip(id);
+            continue;
+        }
+        let is_shown = to_show.as_ref().is_none_or(|wanted| trace_scope::shows_recipient(&steps, wanted))
+            && text_to_show.as_ref().is_none_or(|wanted| trace_scope::shows_text(&steps, wanted));
+        if page.select(id, &steps, is_shown).await? {
+            note_subject(caller, &steps, owners);
+            page.push(view(id, steps, &mut names).await?);
+        }
+    }
+    Ok(page.finish())
+}
+
+pub(in crate::http) async fn show(
+    state: Context,
+    author: Author,
+    id: ApiPath<String>,
+) -> ApiResult<Json<TraceView>> {
+    let mut owners = MailOwners::default();
+    let view = read(&state, &author.caller, id.0.parse()?, &mut owners).await?;
+    Box::pin(owners.record_subjects(&state, &author)).await?;
+    Ok(Json(view))
+}
+
+/// Like [`find`], for one message.
+pub(in crate::http::api) async fn read(
+    state: &ApiState,
+    caller: &Caller,
+    id: QueueId,
+    owners: &mut MailOwners,
+) -> ApiResult<TraceView> {
+    let steps = match state.trace.steps(id).await {
+        Err(Error::NotFound(_)) => None,
+        steps => visible(state, caller, &mut CallerScope::of(&state.directory, caller), id, steps?).await?,
+    };
+    let steps = steps.ok_or_else(|| ApiError::not_found(format!("trace of message {id}")))?;
+    note_subject(caller, &steps, owners);
+    view(id, steps, &mut FolderNames::new(&state.mail)).await
+}
+
+fn note_subject(caller: &Caller, steps: &[Step], owners: &mut MailOwners) {
+    if caller.is_admin() && steps.iter().any(|step| trace_scope::detail(step, SUBJECT).is_some()) {
+        owners.add_trace(steps);
+    }
+}
+
+/// Returns what the caller may see of the steps. Administrators need `mail_access` for the subject, and
+/// for what derives from the content.
+async fn visible(
+    state: &ApiState,
+    caller: &Caller,
+    scope: &mut Option<CallerScope<'_>>,
+    id: QueueId,
+    mut steps: Vec<Step>,
+) -> ApiResult<Option<Vec<Step>>> {
+    // An API token has no personal rights, also if its account has lost its role.
+    let is_user = !caller.is_admin() && caller.session().is_some();
+    let mut may_see_subject = is_user || caller.has_mail_access();
+    let mut may_see_content = may_see_subject;
+    if let Some(scope) = scope {
+        let hidden = trace_subject::Hidden::of(caller, &steps);
+        let Some(shown) = trace_scope::visible(scope, id, steps).await? else { return Ok(None) };
+        may_see_subject = may_see_subject && trace_subject::has_reached(scope, &shown, &hidden).await?;
+        if !caller.is_admin() && !may_see_subject {
+            may_see_content = is_user && trace_subject::has_own_script_run(&shown, &hidden);
+        }
+        steps = shown;
+    }
+    if !may_see_content && state.strict_mail_access {
+        steps = steps.iter().map(trace_content::without_content).collect();
+    }
+    if !may_see_subject {
+        for step in &mut steps {
+            step.details.retain(|(name, _)| name != SUBJECT);
+        }
+    }
+    Ok(Some(steps))
+}
+
+pub(in crate::http::api) async fn view(
+    id: QueueId,
+    steps: Vec<Step>,
+    names: &mut FolderNames<'_>,
+) -> Result<TraceView, ApiError> {
+    let (outcome, deciding_step) = trace_outcome::of(&steps);
+    let mut shown = Vec::with_capacity(steps.len());
+    for Step { at, name, details } in steps {
+        let mut details: std::collections::BTreeMap<_, _> = details.into_iter().collect();
+        let number = |text: Option<String>| text.and_then(|text| text.parse::<u64>().ok());
+        let account = number(details.remove(ACCOUNT_ID)).map(AccountId);
+        let mailbox = number(details.remove(MAILBOX_ID)).map(MailboxId);
+        if let (Some(account), Some(mailbox)) = (account, mailbox) {
+            details.insert("folder".into(), names.name(account, mailbox).await?);
+        }
+        shown.push(TraceStepView { at, step: name, details });
+    }
+    Ok(TraceView { id: id.to_string(), created: id.time(), steps: shown, outcome, deciding_step })
+}
+
+/// Names of mailboxes, read once for each account.
+pub(in crate::http::api) struct FolderNames<'m> {
+    mail: &'m MailStore,
+    known: HashMap<AccountId, HashMap<MailboxId, String>>,
+}
+
+impl<'m> FolderNames<'m> {
+    pub(in crate::http::api) fn new(mail: &'m MailStore) -> Self {
+        Self { mail, known: HashMap::new() }
+    }
+
+    /// Returns the current name of a mailbox.
+    async fn name(&mut self, account: AccountId, mailbox: MailboxId) -> Result<String, Error> {
+        if !self.known.contains_key(&account) {
+            let mailboxes = match self.mail.mailboxes(account).await {
+                Ok(mailboxes) => mailboxes,
+                Err(Error::NotFound(_)) => Vec::new(),
+                Err(error) => return Err(error),
+            };
+            let names = mailboxes.into_iter().map(|one| (one.id, one.name.as_str().to_owned())).collect();
+            self.known.insert(account, names);
+        }
+        let name = self.known.get(&account).and_then(|names| names.get(&mailbox));
+        Ok(name.cloned().unwrap_or_else(|| "(deleted)".to_owned()))
+    }
+}

@@ -1,0 +1,184 @@
+//! Hides the parts of a message's trace that the caller may not see. A step that names an address is visible
+//! if that address is in the caller's scope. A sender also sees the delivery to the other servers that it has
+//! addressed. What another account or domain of this server does with the message stays hidden.
+
+use sterna_gateway_delivery::trace::steps::{ACCOUNT_ID, JUDGED, JUDGED_SEPARATELY, VERDICT_DETAILS};
+use sterna_storage_auxiliary::trace::{Scope, Step, Term};
+use sterna_storage_types::{AccountId, QueueId, Result, Timestamp};
+
+use crate::http::scope::CallerScope;
+
+/// Returns the index entries with which a search for `terms` begins.
+pub(in crate::http::api) async fn start(scope: &mut CallerScope<'_>, terms: &[Term]) -> Result<Scope> {
+    for term in terms {
+        // Such a term selects a part of the scope, or one message that the caller knows of.
+        let is_narrower = match term {
+            Term::Recipient(name) | Term::Sender(name) => scope.includes(name).await?,
+            _ => true,
+        };
+        if is_narrower {
+            return Ok(Scope { terms: vec![term.clone()], earlier_terms: vec![term.clone()] });
+        }
+    }
+    let names = scope.names().await?;
+    let with_recipient = |term: fn(String) -> Term| -> Vec<Term> {
+        names.iter().flat_map(|name| [Term::Recipient(name.clone()), term(name.clone())]).collect()
+    };
+    // Earlier releases did not index mail by the account that sent or received it, which may have used any
+    // alias.
+    let earlier_terms = terms.first().map_or_else(|| with_recipient(Term::Sender), |term| vec![term.clone()]);
+    Ok(Scope { terms: with_recipient(Term::Party), earlier_terms })
+}
+
+/// Returns whether the steps name a recipient with this address or domain. A search must not confirm a
+/// recipient that the caller cannot see.
+pub(in crate::http::api) fn shows_recipient(steps: &[Step], wanted: &str) -> bool {
+    shows(steps, &["recipient", "recipients"], wanted)
+}
+
+/// Returns whether the steps name a sender, a recipient or the Message-ID that a search for `wanted` finds.
+pub(in crate::http::api) fn shows_text(steps: &[Step], wanted: &str) -> bool {
+    let has_id = |step: &Step| detail(step, "message_id").is_some_and(|id| id.eq_ignore_ascii_case(wanted));
+    steps.iter().any(has_id) || shows(steps, &["sender", "author", "recipient", "recipients"], wanted)
+}
+
+/// Returns whether one of these details has this address, or an address in this domain.
+fn shows(steps: &[Step], details: &[&str], wanted: &str) -> bool {
+    let wanted = wanted.to_lowercase();
+    let lists = steps.iter().flat_map(|step| details.iter().filter_map(|name| detail(step, name)));
+    lists.flat_map(addresses).map(str::to_lowercase).any(|address| {
+        address == wanted || address.rsplit_once('@').is_some_and(|(_, domain)| domain == wanted)
+    })
+}
+
+/// Returns the steps that the caller may see, or `None` if the message does not concern the caller.
+pub(in crate::http::api) async fn visible(
+    scope: &mut CallerScope<'_>,
+    id: QueueId,
+    steps: Vec<Step>,
+) -> Result<Option<Vec<Step>>> {
+    let mut viewer = Viewer { scope, at: id.time(), addressed: Vec::new(), is_concerned: false };
+    let mut shown = Vec::new();
+    // The sender is identified by the login, because the sender address may be forged.
+    let mut others = Vec::new();
+    for step in steps {
+        match detail(&step, "login") {
+            Some(login) if viewer.scope.included(login, viewer.at).await? => {
+                viewer.add_submission(&step).await?;
+                shown.push(step);
+            }
+            _ => others.push(step),
+        }
+    }
+    let is_sender = !shown.is_empty();
+    for mut step in others {
+        if viewer.restrict(&mut step).await? {
+            shown.push(step);
+        }
+    }
+    show_own_verdict(&mut shown);
+    shown.sort_by_key(|step| step.at);
+    if !is_sender {
+        hide_queue_of_others(&mut shown);
+    }
+    Ok(viewer.is_concerned.then_some(shown))
+}
+
+/// Removes the actions on a queue entry in which only the recipients of others were left.
+fn hide_queue_of_others(shown: &mut Vec<Step>) {
+    let is = |step: &Step, names: &[&str]| names.contains(&step.name.as_str());
+    if shown.iter().any(|step| is(step, &["queued", "deferred"])) {
+        return;
+    }
+    let Some(last) = shown.iter().rposition(|step| is(step, &["filed", "quarantined", "discarded"])) else {
+        return;
+    };
+    let is_on_entry = |step: &Step| {
+        is(step, &["held", "released", "retried", "cancelled"]) && detail(step, "recipient").is_none()
+    };
+    let later = shown.split_off(last + 1);
+    shown.extend(later.into_iter().filter(|step| !is_on_entry(step)));
+}
+
+/// Replaces an overall verdict that may be another recipient's by the first one that the caller may see.
+fn show_own_verdict(shown: &mut [Step]) {
+    let is_of_verdict = |name: &str| VERDICT_DETAILS.contains(&name);
+    let own = shown.iter().find(|step| step.name == JUDGED);
+    let mut own = own.map(|step| step.details.clone()).unwrap_or_default();
+    own.retain(|(name, _)| is_of_verdict(name));
+    for step in shown.iter_mut().filter(|step| detail(step, JUDGED_SEPARATELY).is_some()) {
+        step.details.retain(|(name, _)| name != JUDGED_SEPARATELY && !is_of_verdict(name));
+        step.details.extend(own.iter().cloned());
+    }
+}
+
+/// The caller's view of one message.
+struct Viewer<'v, 'a> {
+    scope: &'v mut CallerScope<'a>,
+    /// When the message arrived.
+    at: Timestamp,
+    /// The recipients at other servers that the caller has addressed.
+    addressed: Vec<String>,
+    is_concerned: bool,
+}
+
+impl Viewer<'_, '_> {
+    async fn add_submission(&mut self, step: &Step) -> Result<()> {
+        self.is_concerned = true;
+        for address in detail(step, "recipients").into_iter().flat_map(addresses) {
+            if self.scope.is_remote(address).await? {
+                self.addressed.push(address.to_owned());
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the details that the caller may not see. Returns whether the step is visible.
+    async fn restrict(&mut self, step: &mut Step) -> Result<bool> {
+        if let Some(id) = detail(step, ACCOUNT_ID).and_then(|id| id.parse().ok())
+            && !self.scope.includes_account(AccountId(id)).await?
+        {
+            return Ok(false);
+        }
+        // The sender must not learn that an address of its own choice is an archive.
+        let is_archive = step.name == "journaled";
+        let mut kept = Vec::new();
+        for (name, value) in std::mem::take(&mut step.details) {
+            let is_subject = matches!(name.as_str(), "recipient" | "recipients" | "account" | "group");
+            if !is_subject && !matches!(name.as_str(), "to" | "login") {
+                kept.push((name, value));
+                continue;
+            }
+            let mut left = Vec::new();
+            for address in addresses(&value) {
+                let is_own = self.scope.included(address, self.at).await?;
+                self.is_concerned |= is_own && is_subject;
+                if is_own || (!is_archive && self.addressed.iter().any(|known| known == address)) {
+                    left.push(address);
+                }
+            }
+            if !left.is_empty() {
+                kept.push((name, left.join(", ")));
+            } else if is_subject && !(name == "recipients" && step.name == "accepted") {
+                // A recipient that was reached through an alias still sees how the message arrived.
+                return Ok(false);
+            }
+        }
+        step.details = kept;
+        Ok(true)
+    }
+}
+
+/// Returns a detail of a step.
+pub(in crate::http::api) fn detail<'s>(step: &'s Step, name: &str) -> Option<&'s str> {
+    step.details.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
+}
+
+/// Splits a list of addresses, which may end with `and 3 others`.
+pub(in crate::http::api) fn addresses(list: &str) -> impl Iterator<Item = &str> {
+    let list = list
+        .strip_suffix(" others")
+        .and_then(|rest| rest.rsplit_once(" and "))
+        .map_or(list, |(list, _)| list);
+    list.split(',').map(str::trim)
+}

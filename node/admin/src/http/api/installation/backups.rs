@@ -1,0 +1,181 @@
+//! Handlers for backups.
+
+use std::sync::Arc;
+
+use axum::Json;
+use schemars::JsonSchema;
+use serde::Deserialize;
+use sterna_gateway_message::header;
+use sterna_node_api::{
+    BackupProblemView, BackupVerificationView, BackupsView, FailedBackupView, RestoreQuery,
+    RestoredMailboxView, RestoredView, StoredBackupView,
+};
+use sterna_node_operations::backups::BackupService;
+use sterna_storage_mail::mailstore::MailboxName;
+use sterna_storage_transfer::backup::{
+    BackupProgress, BackupSummary, BackupVerification, HeaderFilter, RestoreSelection, RestoreTotals,
+};
+use sterna_storage_types::Timestamp;
+use tokio::sync::watch;
+
+use super::statistics::last_backup;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::ApiQuery;
+use crate::http::progress::progress_response;
+use crate::http::reply::{Lines, Naming};
+use crate::http::state::{ApiState, Context};
+
+/// Options of a backup.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(in crate::http) struct RunQuery {
+    /// Accept an empty folder or bucket, even though it held backups before.
+    new_target: bool,
+}
+
+/// Options of a verification.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(in crate::http) struct VerifyQuery {
+    /// Check only the existence and length of message bodies.
+    quick: bool,
+}
+
+fn service(state: &ApiState) -> ApiResult<BackupService> {
+    let configured = state.backups.clone().filter(BackupService::is_configured);
+    configured.ok_or_else(|| ApiError::invalid("no place for backups is configured: set backup.store"))
+}
+
+/// Lists all backups.
+pub(in crate::http) async fn list(state: Context) -> ApiResult<Json<BackupsView>> {
+    let backups = service(&state)?;
+    let failure = backups.state().await?.failure;
+    let failure =
+        failure.map(|failure| FailedBackupView { at: failure.at.as_millis(), reason: failure.reason });
+    let (store, items) = backups.list().await?;
+    let items = items.into_iter().map(|(at, summary)| match summary {
+        Ok(summary) => view(&summary),
+        Err(_) => damaged(at),
+    });
+    let last = Some(last_backup(&backups).await?);
+    Ok(Json(BackupsView { store, failure, last, items: items.collect() }))
+}
+
+/// Makes a backup.
+pub(in crate::http) async fn run(
+    state: Context,
+    query: ApiQuery<RunQuery>,
+) -> ApiResult<Lines<StoredBackupView>> {
+    let backups = service(&state)?;
+    let is_new_target = query.0.new_target;
+    Ok(progress_response(async move |progress| {
+        let (reached, seen) = watch::channel(0);
+        let on_progress = move |on_progress| {
+            let (BackupProgress::Keys(done) | BackupProgress::Objects(done)) = on_progress;
+            reached.send_replace(done);
+        };
+        let work = async move { backups.run(is_new_target, None, &on_progress).await };
+        let summary = progress.follow(seen, Box::pin(work)).await?;
+        summary.map(|summary| view(&summary)).ok_or_else(|| ApiError::internal("no backup was made"))
+    }))
+}
+
+/// Verifies all backups.
+pub(in crate::http) async fn verify(
+    state: Context,
+    query: ApiQuery<VerifyQuery>,
+) -> ApiResult<Lines<BackupVerificationView>> {
+    let backups = service(&state)?;
+    let is_quick = query.0.quick;
+    Ok(progress_response(async move |progress| {
+        let (reached, seen) = watch::channel(0);
+        let on_progress = move |done| {
+            reached.send_replace(done);
+        };
+        let work = async move { backups.verify(is_quick, &on_progress).await };
+        Ok(verification(progress.follow(seen, Box::pin(work)).await?))
+    }))
+}
+
+/// Restores an account, a mailbox or a message.
+pub(in crate::http) async fn restore(
+    state: Context,
+    query: ApiQuery<RestoreQuery>,
+) -> ApiResult<Naming<Lines<RestoredView>>> {
+    let backups = service(&state)?;
+    let RestoreQuery { account, folder, message_id, at, into } = query.0;
+    let name = |text: Option<String>| text.map(|text| text.parse::<MailboxName>()).transpose();
+    let filter = message_id.map(|wanted| -> HeaderFilter { Arc::new(move |text| has_id(text, &wanted)) });
+    let wish =
+        RestoreSelection { address: account.clone(), folder: name(folder)?, filter, into: name(into)? };
+    let at = at.map(Timestamp::from_millis);
+    let response = progress_response(async move |progress| {
+        let (reached, seen) = watch::channel(0);
+        let on_progress = move |more| reached.send_modify(|done| *done += more);
+        let work = async move { backups.restore(at, wish, &on_progress).await };
+        let (at, totals) = progress.follow(seen, Box::pin(work)).await?;
+        Ok(restored(at, totals))
+    });
+    Ok(Naming::one(&account, response))
+}
+
+/// Returns whether a message has this Message-ID, with or without its brackets.
+fn has_id(text: &[u8], wanted: &str) -> bool {
+    let bare = |id: &str| id.trim().trim_start_matches('<').trim_end_matches('>').to_owned();
+    let mut fields = header::fields(&text[..header::length(text)]);
+    fields
+        .any(|field| field.is("Message-ID") && bare(&String::from_utf8_lossy(&field.text())) == bare(wanted))
+}
+
+fn view(summary: &BackupSummary) -> StoredBackupView {
+    StoredBackupView {
+        at: summary.at.as_millis(),
+        state: if summary.missing_objects == 0 { "good" } else { "incomplete" }.to_owned(),
+        accounts: summary.accounts,
+        messages: summary.messages,
+        octets: summary.metadata_octets + summary.object_octets,
+        written_octets: summary.written_octets,
+        seconds: summary.finished.since(summary.at).as_secs(),
+        exact: summary.is_exact,
+        missing_objects: summary.missing_objects,
+    }
+}
+
+fn damaged(at: Timestamp) -> StoredBackupView {
+    StoredBackupView { at: at.as_millis(), state: "damaged".to_owned(), ..StoredBackupView::default() }
+}
+
+fn verification(report: BackupVerification) -> BackupVerificationView {
+    let problems = report.problems.into_iter();
+    BackupVerificationView {
+        backups: report.backups,
+        pieces: report.pieces,
+        objects: report.objects,
+        octets: report.octets,
+        problem_count: report.problem_count,
+        problems: problems
+            .map(|one| BackupProblemView { at: one.backup.as_millis(), problem: one.what })
+            .collect(),
+    }
+}
+
+fn restored(at: Timestamp, totals: RestoreTotals) -> RestoredView {
+    let mailboxes = totals.folders.into_iter().map(|folder| RestoredMailboxView {
+        name: folder.name.to_string(),
+        restored: folder.restored,
+        present: folder.present,
+        unreadable: folder.unreadable,
+        recalled: folder.recalled,
+    });
+    let mailboxes: Vec<_> = mailboxes.collect();
+    RestoredView {
+        at: at.as_millis(),
+        account_created: totals.is_account_new,
+        account_suspended: totals.is_suspended,
+        password_removed: totals.is_password_removed,
+        script_inactive: totals.is_script_inactive,
+        recalled: mailboxes.iter().map(|mailbox| mailbox.recalled).sum(),
+        restored: mailboxes.iter().map(|mailbox| mailbox.restored).sum(),
+        mailboxes,
+    }
+}

@@ -1,0 +1,142 @@
+//! Handlers that run the checks of `sterna doctor`. The daily run uses the same checks.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use axum::Json;
+use axum::extract::State as Shared;
+use sterna_node_api::{ChecksQuery, RelayTarget, Text, text};
+use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
+use sterna_node_operations::doctor::{
+    Checker, Finding, Installation, State, check_backups, check_bodies, check_key_task, check_server,
+    check_sync, check_versions, shows_pending_key,
+};
+use sterna_storage_types::{DomainName, Error};
+
+use super::cluster;
+use crate::http::api::account::ADMIN_PAGE_ITEMS;
+use crate::http::api::domain::load_or_404;
+use crate::http::api::domains::dns_records;
+use crate::http::api::flow::queue;
+use crate::http::error::ApiResult;
+use crate::http::extract::{ApiPath, ApiQuery};
+use crate::http::state::{ApiState, Context};
+
+/// Checks the state of the server, and checks its mail hosts from the point of view of other mail servers.
+pub(in crate::http) async fn server(
+    state: Context,
+    query: ApiQuery<ChecksQuery>,
+) -> ApiResult<Json<Vec<Finding>>> {
+    let checker = state.doctor.checker()?;
+    let findings = server_findings(&state, &checker, query.0.hosts.unwrap_or(true)).await?;
+    marked(&state, findings).await
+}
+
+/// Compares the DNS records of a domain with the required records. If the domain relays its mail, also checks
+/// the target server.
+pub(in crate::http) async fn domain(
+    state: Context,
+    name: ApiPath<DomainName>,
+) -> ApiResult<Json<Vec<Finding>>> {
+    let checker = state.doctor.checker()?;
+    let findings = domain_findings(&state, &checker, &name.0).await?;
+    marked(&state, findings).await
+}
+
+async fn marked(state: &ApiState, mut findings: Vec<Finding>) -> ApiResult<Json<Vec<Finding>>> {
+    let accepted = state.doctor.accepted_ids().await?;
+    findings.iter_mut().for_each(|finding| finding.accepted = accepted.contains(&finding.id));
+    Ok(Json(findings))
+}
+
+async fn server_findings(
+    state: &Arc<ApiState>,
+    checker: &Checker,
+    with_hosts: bool,
+) -> ApiResult<Vec<Finding>> {
+    let counts = queue::counts_of(&state.queue).await?;
+    let cluster = match state.cluster {
+        Some(_) => Some(cluster::status(Shared(state.clone())).await?.0),
+        None => None,
+    };
+    let mut findings = check_server(&counts, cluster.as_ref());
+    findings.insert(1, Box::pin(check_bodies(&state.bodies)).await);
+    if let Some(cluster) = &state.cluster
+        && let Ok(Ok(nodes)) =
+            tokio::time::timeout(STORES_ANSWER_TIMEOUT, cluster.registrar().roster().nodes()).await
+    {
+        findings.push(check_versions(&nodes));
+    }
+    if let Some(backups) = &state.backups {
+        findings.push(check_backups(backups).await);
+    }
+    findings.extend(Box::pin(check_sync(&state.sync)).await);
+    let mut hosts = Vec::new();
+    if with_hosts {
+        let all = state.mail_hosts().await?;
+        hosts.extend(all.primary.iter().chain(&all.backup).map(ToString::to_string));
+    }
+    let (machine, hosts) = tokio::join!(Box::pin(checker.machine()), checker.hosts(&hosts));
+    Ok([findings, machine, hosts].concat())
+}
+
+async fn domain_findings(
+    state: &Arc<ApiState>,
+    checker: &Checker,
+    name: &DomainName,
+) -> ApiResult<Vec<Finding>> {
+    let domain = load_or_404(state, name).await?;
+    let relay_to = domain.relay.as_ref().map(RelayTarget::from);
+    let Json(records) = dns_records::needed(Shared(state.clone()), ApiPath(name.clone())).await?;
+    let mut findings = checker.domain(name.as_str(), &records, relay_to.as_ref()).await;
+    if findings.iter().any(shows_pending_key) {
+        state.directory.wake_dkim_tasks(&[domain.id]).await?;
+    }
+    if domain.name == *name && domain.relay.is_none() {
+        let task = state.directory.dkim_work(domain.id).await?.and_then(|work| work.task);
+        findings.extend(task.and_then(|task| check_key_task(&domain, task)));
+    }
+    Ok(findings)
+}
+
+/// The installation of this server, as the scheduled checks see it.
+pub struct CheckedInstallation(pub Arc<ApiState>);
+
+#[async_trait]
+impl Installation for CheckedInstallation {
+    async fn check_server(&self, checker: &Checker) -> Result<Vec<Finding>, Error> {
+        let findings = server_findings(&self.0, checker, true).await;
+        findings.map_err(|error| Error::Unavailable(error.into_view().message.into()))
+    }
+
+    async fn domain_names(&self) -> Result<Vec<DomainName>, Error> {
+        let mut names: Vec<DomainName> = Vec::new();
+        loop {
+            let page = self.0.directory.domains(names.last(), ADMIN_PAGE_ITEMS).await?;
+            names.extend(page.items.iter().map(|domain| domain.name.clone()));
+            if page.next.is_none() {
+                break;
+            }
+        }
+        let domains = names.len();
+        loop {
+            let page = self.0.directory.alias_domains(names[domains..].last(), ADMIN_PAGE_ITEMS).await?;
+            names.extend(page.items.into_iter().map(|alias| alias.name));
+            if page.next.is_none() {
+                return Ok(names);
+            }
+        }
+    }
+
+    async fn check_domain(&self, checker: &Checker, name: DomainName) -> Vec<Finding> {
+        domain_findings(&self.0, checker, &name).await.unwrap_or_else(|error| {
+            let error = error.into_view();
+            let state = match error.kind.as_str() {
+                "not_found" => return Vec::new(),
+                "invalid" => State::Problem,
+                _ => State::Unknown,
+            };
+            vec![Finding::new(name.as_str(), &text!("records"), state, Text::verbatim(error.message))]
+        })
+    }
+}

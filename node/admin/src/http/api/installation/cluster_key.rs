@@ -1,0 +1,21 @@
+//! Handler that rotates the cluster key.
+
+use sterna_node_api::KeyRotationView;
+use sterna_node_cluster::keys::key_rotation::RotationReport;
+
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::progress::progress_response;
+use crate::http::reply::Lines;
+use crate::http::state::Context;
+
+/// Replaces the cluster key. The response does not contain the key.
+pub(in crate::http) async fn rotate(state: Context) -> ApiResult<Lines<KeyRotationView>> {
+    let rotation = state.key_rotation.clone();
+    let rotation =
+        rotation.ok_or_else(|| ApiError::invalid("rotate the key on a node of the primary region"))?;
+    Ok(progress_response(async move |_| {
+        let RotationReport { rotations, domains, secrets, pending_nodes } = Box::pin(rotation.run()).await?;
+        let pending_nodes = pending_nodes.into_iter().map(|node| node.0).collect();
+        Ok(KeyRotationView { rotations, domains, secrets, pending_nodes })
+    }))
+}

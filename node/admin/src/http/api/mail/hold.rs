@@ -1,0 +1,37 @@
+//! Handlers for the legal hold of an account.
+
+use axum::Json;
+use sterna_node_api::{HoldView, NewHoldView};
+use sterna_storage_types::Address;
+
+use crate::http::api::account::load_or_404;
+use crate::http::error::ApiResult;
+use crate::http::extract::{ApiJson, ApiPath};
+use crate::http::state::Context;
+
+pub(in crate::http) async fn show(state: Context, address: ApiPath<Address>) -> ApiResult<Json<HoldView>> {
+    let account = load_or_404(&state, &address.0).await?;
+    Ok(Json(state.mail.hold(account.id).await?.into()))
+}
+
+pub(in crate::http) async fn begin(
+    state: Context,
+    address: ApiPath<Address>,
+    given: ApiJson<NewHoldView>,
+) -> ApiResult<Json<HoldView>> {
+    let account = load_or_404(&state, &address.0).await?;
+    let hold = state.mail.begin_hold(account.id, &given.0.reason).await?;
+    // Marks the account as held in the directory. This conflicts with a concurrent deletion of the account:
+    // if the deletion commits first, this call fails; otherwise the deletion fails.
+    state.directory.mark_held(account.id, true).await?;
+    tracing::info!(account = %account.address, "legal hold set");
+    Ok(Json(Some(hold).into()))
+}
+
+pub(in crate::http) async fn end(state: Context, address: ApiPath<Address>) -> ApiResult<Json<HoldView>> {
+    let account = load_or_404(&state, &address.0).await?;
+    state.directory.mark_held(account.id, false).await?;
+    state.mail.end_hold(account.id).await?;
+    tracing::info!(account = %account.address, "legal hold released");
+    Ok(Json(HoldView::default()))
+}

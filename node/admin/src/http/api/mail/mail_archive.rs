@@ -1,0 +1,193 @@
+//! Handler that exports the mail of an account as a ZIP archive of mbox files, for a browser to download.
+
+use std::collections::VecDeque;
+use std::io;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use axum::body::Body;
+use axum::http::{HeaderMap, Method, header};
+use axum::response::IntoResponse as _;
+use futures::stream::BoxStream;
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use sterna_gateway_net::budget::{self, Reservation};
+use sterna_node_api::{MailboxView, flag_names};
+use sterna_node_import::mbox::ExportArchive;
+use sterna_storage_mail::mailstore::MessageMetadata;
+use sterna_storage_types::{AccountId, Address, MailboxId, Timestamp, Uid};
+
+use super::mail_import::IMPORT_MEMORY_TIMEOUT;
+use crate::http::api::account::load_or_404;
+use crate::http::audit_log::RecordedChange;
+use crate::http::author::Author;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiPath, ApiQuery};
+use crate::http::reply::Messages;
+use crate::http::session;
+use crate::http::state::{ApiState, Context};
+
+/// Memory of an export for the compressor, a page of records, and the list of unreadable messages.
+const EXPORT_OCTETS: usize = 1 << 20;
+/// Longest list of unreadable messages, in octets. An export with more of them fails.
+const EXPORT_NOTE_OCTETS: usize = 100_000;
+
+/// How often an export checks that its session has not ended. It also checks before each mailbox.
+const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Query of an archive.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(in crate::http) struct ArchiveQuery {
+    /// Export only the mailbox with this name, and those below it.
+    folder: Option<String>,
+}
+
+/// An export that is being sent.
+struct Export {
+    state: Arc<ApiState>,
+    account: AccountId,
+    /// The header of the request, with its cookie; `None` for the admin token.
+    session: Option<HeaderMap>,
+    checked: Instant,
+    archive: ExportArchive,
+    /// The mailboxes that are not begun yet.
+    mailboxes: VecDeque<MailboxView>,
+    /// The name of the present mailbox, and its further messages.
+    name: String,
+    records: BoxStream<'static, sterna_storage_types::Result<(Uid, MessageMetadata)>>,
+    /// A line for each message that cannot be read.
+    unreadable: String,
+    held: Reservation,
+    /// The part of `held` that does not depend on the present message.
+    base_octets: usize,
+}
+
+/// Streams the archive. After an error the response is cut off, before the archive's directory.
+pub(in crate::http) async fn export(
+    state: Context,
+    author: Author,
+    address: ApiPath<Address>,
+    query: ApiQuery<ArchiveQuery>,
+    headers: HeaderMap,
+) -> ApiResult<Messages> {
+    let account = load_or_404(&state, &address.0).await?;
+    let mut mailboxes: VecDeque<_> =
+        state.mail.mailboxes(account.id).await?.into_iter().map(MailboxView::from).collect();
+    if let Some(folder) = &query.0.folder {
+        mailboxes.retain(|mailbox| {
+            let rest = mailbox.name.as_str().strip_prefix(folder.as_str());
+            rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
+        });
+        if mailboxes.is_empty() {
+            return Err(ApiError::not_found("the mailbox").in_field("folder"));
+        }
+    }
+    let names = mailboxes.iter().map(|mailbox| 1024 + 6 * mailbox.name.as_str().len());
+    let base_octets = EXPORT_OCTETS + names.sum::<usize>();
+    // The audit log has an entry for the admin token anyway, because that uses the right `mail_access`.
+    if author.caller.signed_in().is_some() {
+        let change = RecordedChange {
+            action: "GET /accounts/{address}/export".to_owned(),
+            summary: "Exports mail as an archive".to_owned(),
+            objects: vec![account.address.to_string()],
+            ..RecordedChange::default()
+        };
+        author.record(&state, change).await;
+    }
+    let export = Export {
+        account: account.id,
+        session: author.caller.signed_in().is_some().then_some(headers),
+        checked: Instant::now(),
+        archive: ExportArchive::new(Timestamp::now()),
+        mailboxes,
+        name: String::new(),
+        records: stream::empty().boxed(),
+        unreadable: String::new(),
+        held: state.budget.empty_reservation(),
+        base_octets,
+        state: state.0,
+    };
+    let pieces = stream::try_unfold(Some(export), |export| budget::long_work(next_piece(export)));
+    let pieces = pieces.inspect_err(|error| tracing::warn!(%error, "export of mail failed"));
+    let is_plain = |one: char| one.is_ascii_alphanumeric() || "@.-".contains(one);
+    let name = account.address.to_string().replace(|one: char| !is_plain(one), "_");
+    let headers = [
+        (header::CONTENT_TYPE, "application/octet-stream".to_owned()),
+        (header::CONTENT_DISPOSITION, format!("attachment; filename=\"{name}.zip\"")),
+        (header::CACHE_CONTROL, "no-store".to_owned()),
+    ];
+    Ok(Messages((headers, Body::from_stream(pieces)).into_response()))
+}
+
+/// Returns the next octets of the archive, and what is left to do.
+async fn next_piece(export: Option<Export>) -> io::Result<Option<(Vec<u8>, Option<Export>)>> {
+    let Some(mut export) = export else { return Ok(None) };
+    while export.advance().await? {
+        let piece = export.archive.take();
+        export.held.shrink_to(export.base_octets + piece.len());
+        if !piece.is_empty() {
+            return Ok(Some((piece, Some(export))));
+        }
+        // Ends the poll after some messages, so that the payer's other work gets a turn.
+        tokio::task::consume_budget().await;
+    }
+    if !export.unreadable.is_empty() {
+        export.archive.add_note("NOT EXPORTED.txt", &export.unreadable)?;
+    }
+    Ok(Some((export.archive.finish()?, None)))
+}
+
+impl Export {
+    /// Writes a message, or begins a mailbox. Returns `false` if nothing is left.
+    async fn advance(&mut self) -> io::Result<bool> {
+        if self.checked.elapsed() > SESSION_CHECK_INTERVAL {
+            self.check_session().await?;
+        }
+        if let Some((_, record)) = self.records.try_next().await.map_err(io::Error::other)? {
+            return self.add(record).await.map(|()| true);
+        }
+        let Some(mailbox) = self.mailboxes.pop_front() else { return Ok(false) };
+        self.check_session().await?;
+        self.held.grow_to(self.base_octets, IMPORT_MEMORY_TIMEOUT).await.map_err(io::Error::other)?;
+        self.archive.begin_folder(mailbox.name.levels())?;
+        self.name = mailbox.name.to_string();
+        let uids = Uid::MIN..=Uid::MAX;
+        self.records = self.state.mail.records(self.account, MailboxId(mailbox.id), uids).boxed();
+        Ok(true)
+    }
+
+    async fn check_session(&mut self) -> io::Result<()> {
+        self.checked = Instant::now();
+        let Some(headers) = &self.session else { return Ok(()) };
+        let method = Method::GET;
+        match session::find(&self.state, &method, headers).await {
+            Ok(Some(_)) => Ok(()),
+            Ok(None) => Err(io::ErrorKind::PermissionDenied.into()),
+            Err(error) => Err(io::Error::other(error.into_view().message)),
+        }
+    }
+
+    async fn add(&mut self, record: MessageMetadata) -> io::Result<()> {
+        let needed = self.base_octets + 3 * record.size_octets as usize;
+        let needed = needed.min(self.state.budget.max_reservation_octets());
+        self.held.grow_to(needed, IMPORT_MEMORY_TIMEOUT).await.map_err(io::Error::other)?;
+        let text = match self.state.mail.read(&record).await {
+            Ok(reader) => reader.read_all(0..reader.len()).await,
+            Err(error) => Err(error),
+        };
+        match text {
+            Ok(text) => self.archive.add(text.into(), &flag_names(&record.flags), record.internal_date),
+            Err(error) if error.is_temporary() || self.unreadable.len() > EXPORT_NOTE_OCTETS => {
+                Err(io::Error::other(error))
+            }
+            Err(error) => {
+                tracing::warn!(account = %record.account, uid = %record.uid, %error, "cannot read a message to export");
+                self.unreadable +=
+                    &format!("{}, UID {}: the message cannot be read\r\n", self.name, record.uid);
+                Ok(())
+            }
+        }
+    }
+}

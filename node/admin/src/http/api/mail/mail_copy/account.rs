@@ -1,0 +1,65 @@
+//! An account of this server as the target of an import. It is found by its id, because its address may
+//! change during the import.
+
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use sterna_node_api::{ImportOutcomeView, MailboxView, NewMailboxView};
+use sterna_node_import::copy::{Target, Upload};
+use sterna_storage_directory::Account;
+use sterna_storage_types::ImportId;
+
+use super::memory::Memory;
+use crate::http::api::mail::mail_import;
+use crate::http::api::mail::mail_import::ReceivedMessage;
+use crate::http::api::mail::mailbox;
+use crate::http::error::ApiError;
+use crate::http::state::ApiState;
+
+/// A failure on this server's side. All other errors of an import are those of its source.
+#[derive(Debug, thiserror::Error)]
+#[error("{0:?}")]
+pub(super) struct OwnFailure(pub(super) ApiError);
+
+pub(super) struct OwnAccount {
+    pub(super) state: Arc<ApiState>,
+    pub(super) account: Arc<Account>,
+    pub(super) memory: Memory,
+}
+
+impl OwnAccount {
+    /// Returns the space that is left within the quotas.
+    pub(super) async fn free_octets(&self) -> Result<Option<u64>, OwnFailure> {
+        mail_import::free_octets(&self.state, &self.account).await.map_err(OwnFailure)
+    }
+}
+
+#[async_trait(?Send)]
+impl Target for OwnAccount {
+    fn message_octets(&self) -> u64 {
+        self.state.message_octets
+    }
+
+    async fn mailboxes(&self) -> anyhow::Result<Vec<MailboxView>> {
+        let mailboxes = self.state.mail.mailboxes(self.account.id).await;
+        Ok(mailboxes.map_err(|error| OwnFailure(error.into()))?.into_iter().map(MailboxView::from).collect())
+    }
+
+    async fn create(&self, new: NewMailboxView) -> anyhow::Result<()> {
+        Ok(mailbox::create_in(&self.state, &self.account, new).await.map_err(OwnFailure)?)
+    }
+
+    async fn look_up(&self, ids: &[ImportId]) -> anyhow::Result<Vec<Option<ImportId>>> {
+        Ok(self.state.mail.imported(self.account.id, ids).await.map_err(|error| OwnFailure(error.into()))?)
+    }
+
+    async fn store(&self, mailbox: u64, messages: Vec<Upload>) -> anyhow::Result<Vec<ImportOutcomeView>> {
+        let received = |upload: Upload| ReceivedMessage { head: upload.head, text: upload.text.into() };
+        let messages = messages.into_iter().map(received).collect();
+        Ok(mail_import::store(&self.state, &self.account, mailbox, messages).await.map_err(OwnFailure)?)
+    }
+
+    async fn reserve_lists(&self, octets: usize) -> anyhow::Result<()> {
+        Ok(self.memory.set_lists(octets).await.map_err(OwnFailure)?)
+    }
+}

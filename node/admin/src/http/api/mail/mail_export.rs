@@ -1,0 +1,103 @@
+//! Handler that exports the messages of a mailbox, including their full text.
+
+use std::sync::Arc;
+
+use axum::body::Body;
+use axum::http::header;
+use axum::response::IntoResponse as _;
+use bytes::Bytes;
+use futures::stream::BoxStream;
+use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use schemars::JsonSchema;
+use serde::Deserialize;
+use sterna_node_api::{ExportedMessageView, flag_names};
+use sterna_node_mailbox::body_stream;
+use sterna_storage_bodies::BODY_LOADED_OCTETS;
+use sterna_storage_mail::mailstore::MessageMetadata;
+use sterna_storage_types::{Address, Error, MailboxId, Result, Uid};
+
+use super::mail_import::IMPORT_MEMORY_TIMEOUT;
+use crate::http::api::account::load_or_404;
+use crate::http::error::ApiResult;
+use crate::http::extract::{ApiPath, ApiQuery};
+use crate::http::reply::Messages;
+use crate::http::state::{ApiState, Context};
+
+/// Query of an export.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(in crate::http) struct ExportQuery {
+    /// Return only messages with a greater UID.
+    after: u32,
+}
+
+/// Streams the messages, lowest UID first. Each message is a line of JSON, followed by the message's text.
+pub(in crate::http) async fn messages(
+    state: Context,
+    path: ApiPath<(Address, u64)>,
+    query: ApiQuery<ExportQuery>,
+) -> ApiResult<Messages> {
+    let (address, mailbox) = path.0;
+    let after = query.0.after;
+    let account = load_or_404(&state, &address).await?;
+    let mailbox = MailboxId(mailbox);
+    state.mail.status(account.id, mailbox).await?;
+    tracing::info!(account = %account.address, %mailbox, after, "messages exported");
+    let first = Uid::new(after.saturating_add(1)).unwrap_or(Uid::MAX);
+    let records = state.mail.records(account.id, mailbox, first..=Uid::MAX);
+    Ok(response(state.0, records.map_ok(|(_, record)| record)))
+}
+
+/// Returns the response with these messages.
+pub(in crate::http::api) fn response(
+    state: Arc<ApiState>,
+    records: impl Stream<Item = Result<MessageMetadata>> + Send + 'static,
+) -> Messages {
+    let messages = records.and_then(move |record| {
+        let state = state.clone();
+        async move { Ok(message(&state, &record).await) }
+    });
+    // If an error occurs while streaming, the response is cut off, and the client notices that.
+    let octets = messages.try_flatten();
+    let headers = [(header::CONTENT_TYPE, "application/octet-stream")];
+    Messages((headers, Body::from_stream(octets)).into_response())
+}
+
+/// Starts to read a message's text. The part that is loaded at once is reserved until the stream is dropped.
+async fn open(
+    state: &ApiState,
+    record: &MessageMetadata,
+) -> std::result::Result<BoxStream<'static, Result<Bytes>>, String> {
+    let loaded = record.size_octets.min(BODY_LOADED_OCTETS) as usize;
+    let held = state.budget.reserve(loaded, IMPORT_MEMORY_TIMEOUT).await;
+    let held = held.map_err(|error| error.to_string())?;
+    let reader = state.mail.read(record).await.map_err(|error| error.to_string())?;
+    let text = body_stream::begin(&reader, 0..reader.len(), &state.budget).await;
+    let hold = move |_: &Result<Bytes>| {
+        let _until_the_end = &held;
+    };
+    Ok(text.map_err(|error| error.to_string())?.inspect(hold).boxed())
+}
+
+/// Returns one message. If it cannot be read, its line of JSON gives the reason.
+async fn message(state: &ApiState, record: &MessageMetadata) -> impl Stream<Item = Result<Bytes>> + use<> {
+    let opened = open(state, record).await;
+    let mut head = ExportedMessageView {
+        uid: record.uid.get(),
+        flags: flag_names(&record.flags),
+        internal_date: record.internal_date,
+        octets: record.size_octets,
+        error: None,
+    };
+    let text = opened.unwrap_or_else(|error| {
+        tracing::warn!(account = %record.account, uid = %record.uid, %error, "cannot read a message to export");
+        (head.octets, head.error) = (0, Some(error));
+        stream::empty().boxed()
+    });
+    let line = serde_json::to_vec(&head).map(|mut line| {
+        line.push(b'\n');
+        Bytes::from(line)
+    });
+    let line = line.map_err(|error| Error::Corrupt(error.to_string().into()));
+    stream::iter([line]).chain(text)
+}

@@ -1,0 +1,250 @@
+//! Handlers that import messages from other mail servers into an account. All of these requests can safely be
+//! repeated.
+
+use std::time::Duration;
+
+use axum::Json;
+use axum::body::{Body, HttpBody as _};
+use axum::http::StatusCode;
+use bytes::{Buf as _, Bytes};
+use futures::{StreamExt as _, TryStreamExt as _, stream};
+use sterna_gateway_message::offload;
+use sterna_gateway_net::budget::{self, Exhausted, Reservation};
+use sterna_node_api::{
+    Empty, ImportIdView, ImportLookup, ImportOutcomeView, ImportOutcomesView, ImportTargetView,
+    ImportedMessageView, ImportedView, parse_flags,
+};
+use sterna_node_import::copy::{IMPORT_REQUEST_MESSAGES, IMPORT_REQUEST_OCTETS};
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::{ImportOutcome, ImportedMessage, NewMessage, Quota};
+use sterna_storage_types::{Address, DomainId, MailboxId};
+
+use crate::http::api::account::load_or_404;
+use crate::http::documented_json::DocumentedJson;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiJson, ApiPath};
+use crate::http::state::{ApiState, Context};
+
+/// How long a request of an import waits for memory from the node's budget.
+pub(in crate::http::api) const IMPORT_MEMORY_TIMEOUT: Duration = Duration::from_secs(20);
+/// Number of bodies that one import request writes at the same time. They are written concurrently because
+/// each upload to a bucket takes about 50 ms.
+const IMPORT_CONCURRENT_BODIES: usize = 8;
+
+/// Maximum length of the line of JSON before a message, in octets: more than all keywords of a mailbox need.
+const IMPORT_HEAD_OCTETS: usize = 128 * 1024;
+
+/// Memory for a parsed line of JSON, as a multiple of its length. A flag of one letter takes the most.
+const IMPORT_HEAD_EXPANSION: usize = 24;
+
+/// A message that was received in an import request.
+pub(in crate::http::api) struct ReceivedMessage {
+    pub(in crate::http::api) head: ImportedMessageView,
+    pub(in crate::http::api) text: Bytes,
+}
+
+/// Returns the limits on what can be imported into the account.
+pub(in crate::http) async fn target(
+    state: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<ImportTargetView>> {
+    let account = load_or_404(&state, &address.0).await?;
+    let free_octets = free_octets(&state, &account).await?;
+    Ok(Json(ImportTargetView { message_octets: state.message_octets, free_octets }))
+}
+
+/// Returns the space that is left within the quotas of the account and its domain.
+pub(in crate::http::api) async fn free_octets(state: &ApiState, account: &Account) -> ApiResult<Option<u64>> {
+    let quota = quota(state, account).await?;
+    let mut free = Vec::new();
+    if let Some(octets) = quota.account_octets {
+        free.push(octets.saturating_sub(state.mail.usage(account.id).await?.octets));
+    }
+    if let Some(octets) = quota.domain_octets {
+        free.push(octets.saturating_sub(state.mail.domain_usage(account.domain).await?));
+    }
+    Ok(free.into_iter().min())
+}
+
+async fn quota(state: &ApiState, account: &Account) -> ApiResult<Quota> {
+    let domain = state.directory.domain(account.address.domain()).await?;
+    let domain_octets = domain.and_then(|domain| domain.quota_octets);
+    Ok(Quota { account_octets: account.quota_octets, domain_octets })
+}
+
+/// Returns which of the given messages have already been imported into the account.
+pub(in crate::http) async fn lookup(
+    state: Context,
+    address: ApiPath<Address>,
+    given: ApiJson<ImportLookup>,
+) -> ApiResult<Json<ImportedView>> {
+    let account = load_or_404(&state, &address.0).await?;
+    let ids: Vec<_> = given.0.ids.into_iter().map(|id| id.0).collect();
+    let contents = state.mail.imported(account.id, &ids).await?;
+    Ok(Json(ImportedView {
+        contents: contents.into_iter().map(|content| content.map(ImportIdView)).collect(),
+    }))
+}
+
+/// Deletes the record of which messages have been imported into the account.
+pub(in crate::http) async fn forget(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
+    let account = load_or_404(&state, &address.0).await?;
+    state.mail.forget_imports(account.id).await?;
+    tracing::info!(account = %account.address, "import records deleted");
+    Ok(Json(Empty {}))
+}
+
+/// Stores the messages of the request. Skips messages that were imported into the account before.
+pub(in crate::http) async fn messages(
+    state: Context,
+    path: ApiPath<(Address, u64)>,
+    body: Body,
+) -> ApiResult<Json<ImportOutcomesView>> {
+    let (address, mailbox) = path.0;
+    let account = load_or_404(&state, &address).await?;
+    let length = content_length(&body, state.message_octets)?;
+    let mut held = state.budget.empty_reservation();
+    let octets = receive(body, length, &mut held).await?;
+    let received = budget::compute(|| split(octets, &mut held)).await?;
+    Ok(Json(ImportOutcomesView { outcomes: store(&state, &account, mailbox, received).await? }))
+}
+
+/// Stores messages in a mailbox, and returns the outcome of each.
+pub(in crate::http::api) async fn store(
+    state: &ApiState,
+    account: &Account,
+    mailbox: u64,
+    received: Vec<ReceivedMessage>,
+) -> ApiResult<Vec<ImportOutcomeView>> {
+    let quota = quota(state, account).await?;
+    let prepared = received.into_iter().map(|message| prepare(state, account.domain, message));
+    let prepared = stream::iter(prepared).buffered(IMPORT_CONCURRENT_BODIES).try_collect();
+    let prepared: Vec<_> = budget::long_work(prepared).await?;
+    let (messages, refused): (Vec<_>, Vec<_>) = prepared.into_iter().unzip();
+    let messages: Vec<_> = messages.into_iter().flatten().collect();
+    // From here on the server is responsible for the messages that it reports as stored.
+    let outcomes = state.mail.import(account.id, MailboxId(mailbox), &messages, quota).await?;
+    let stored = outcomes.iter().filter(|one| matches!(one, Ok(ImportOutcome::Stored))).count();
+    tracing::info!(account = %account.address, mailbox, stored, "messages imported");
+    let mut outcomes = outcomes.into_iter().map(|outcome| match outcome {
+        Ok(ImportOutcome::Stored) => ImportOutcomeView::Stored,
+        Ok(ImportOutcome::Existed) => ImportOutcomeView::Existed,
+        Ok(ImportOutcome::TextNeeded) => ImportOutcomeView::TextNeeded,
+        Err(error) => ImportOutcomeView::Refused(ApiError::from(error).into_view()),
+    });
+    let in_order = refused.into_iter().filter_map(|refused| match refused {
+        Some(error) => Some(ImportOutcomeView::Refused(error.into_view())),
+        None => outcomes.next(),
+    });
+    Ok(in_order.collect())
+}
+
+/// Returns the length of the request, so that one that is too large is refused before it is read.
+pub(in crate::http::api) fn content_length(body: &Body, message_octets: u64) -> ApiResult<usize> {
+    let length = body.size_hint().exact().and_then(|length| usize::try_from(length).ok());
+    let length: usize = length.ok_or_else(|| {
+        ApiError::new(StatusCode::LENGTH_REQUIRED, "invalid", "the request needs a Content-Length")
+    })?;
+    let most = IMPORT_REQUEST_OCTETS + usize::try_from(message_octets).unwrap_or(usize::MAX / 2);
+    if length > most {
+        let message = format!("an import request may have at most {most} octets");
+        return Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", message));
+    }
+    Ok(length)
+}
+
+/// Reads the body. Memory is reserved as the data arrives, never for more than twice of what has arrived.
+pub(in crate::http::api) async fn receive(
+    body: Body,
+    length: usize,
+    held: &mut Reservation,
+) -> ApiResult<Bytes> {
+    let mut octets = Vec::new();
+    let mut stream = body.into_data_stream();
+    while let Some(part) = stream.next().await {
+        let part = part.map_err(|error| ApiError::invalid(format!("the request ended early: {error}")))?;
+        let needed = octets.len() + part.len();
+        if needed > length {
+            return Err(ApiError::invalid("the request is longer than its Content-Length"));
+        }
+        if needed > octets.capacity() {
+            let capacity = (2 * needed).min(length);
+            held.grow_to(capacity, IMPORT_MEMORY_TIMEOUT).await.map_err(exhausted)?;
+            octets.reserve_exact(capacity - octets.len());
+        }
+        octets.extend_from_slice(&part);
+    }
+    Ok(octets.into())
+}
+
+pub(in crate::http::api) fn exhausted(error: Exhausted) -> ApiError {
+    ApiError::unavailable(error.to_string())
+}
+
+/// Splits a request into its messages. Adds the memory for their lines of JSON to `held`.
+fn split(mut octets: Bytes, held: &mut Reservation) -> ApiResult<Vec<ReceivedMessage>> {
+    let mut needed = octets.len();
+    let mut messages = Vec::new();
+    while !octets.is_empty() {
+        let number = messages.len() + 1;
+        let invalid = |what: &str| ApiError::invalid(format!("message {number}: {what}"));
+        let line =
+            memchr::memchr(b'\n', &octets).ok_or_else(|| invalid("no line of JSON before its text"))?;
+        if line > IMPORT_HEAD_OCTETS {
+            return Err(invalid(&format!("its line of JSON has more than {IMPORT_HEAD_OCTETS} octets")));
+        }
+        needed += line * IMPORT_HEAD_EXPANSION;
+        held.try_grow_to(needed).map_err(exhausted)?;
+        let DocumentedJson(head): DocumentedJson<ImportedMessageView> =
+            serde_json::from_slice(&octets[..line]).map_err(|error| invalid(&error.to_string()))?;
+        octets.advance(line + 1);
+        let length = usize::try_from(head.octets).ok().filter(|length| *length <= octets.len());
+        let length = length.ok_or_else(|| invalid("its text is shorter than announced"))?;
+        messages.push(ReceivedMessage { head, text: octets.split_to(length) });
+        if messages.len() > IMPORT_REQUEST_MESSAGES {
+            let most = IMPORT_REQUEST_MESSAGES;
+            return Err(ApiError::invalid(format!("a request may have at most {most} messages")));
+        }
+    }
+    Ok(messages)
+}
+
+/// Writes a message's text to the body store. Returns the message, or why it cannot be stored.
+async fn prepare(
+    state: &ApiState,
+    domain: DomainId,
+    received: ReceivedMessage,
+) -> ApiResult<(Option<ImportedMessage>, Option<ApiError>)> {
+    // Ends the poll after some messages, so that the payer's other work gets a turn.
+    tokio::task::consume_budget().await;
+    let ReceivedMessage { head, text } = received;
+    if let Err(error) = check_text(&text, state.message_octets) {
+        return Ok((None, Some(error)));
+    }
+    let mut imported =
+        ImportedMessage { copy: head.copy.0, source: head.source.0, content: head.content.0, message: None };
+    if !text.is_empty() {
+        let summary = offload::summarize(text.clone()).await.map_err(ApiError::internal)?;
+        let body = state.bodies.write(domain, &text).await?.into();
+        let (flags, _) = parse_flags(head.flags.iter().map(String::as_str));
+        let internal_date = head.internal_date;
+        imported.message =
+            Some(NewMessage { body, local_header: Bytes::new(), summary, flags, internal_date });
+    }
+    Ok((Some(imported), None))
+}
+
+/// Checks that IMAP can return the message text unchanged.
+fn check_text(text: &[u8], message_octets: u64) -> ApiResult<()> {
+    if text.len() as u64 > message_octets {
+        let message = format!("{} octets, more than smtp.message_octets = {message_octets}", text.len());
+        return Err(ApiError::new(StatusCode::PAYLOAD_TOO_LARGE, "too_large", message));
+    }
+    if memchr::memchr(0, text).is_some() {
+        return Err(ApiError::invalid("a message cannot contain NUL"));
+    }
+    if memchr::memchr_iter(b'\n', text).any(|at| at == 0 || text[at - 1] != b'\r') {
+        return Err(ApiError::invalid("lines must end in CR LF"));
+    }
+    Ok(())
+}

@@ -1,0 +1,55 @@
+//! Handlers for the full-text search index.
+
+use axum::Json;
+use sterna_node_api::{Empty, IndexingView, MailboxIndexView, Page};
+use sterna_storage_mail::mailstore::IndexPart;
+use sterna_storage_types::{Address, MailboxKey};
+
+use crate::http::api::account::load_or_404;
+use crate::http::error::ApiResult;
+use crate::http::extract::ApiPath;
+use crate::http::state::Context;
+
+/// Limit at which `status` stops counting the mailboxes that wait to be indexed.
+const COUNTED: usize = 10_000;
+
+/// Returns how many mailboxes are waiting to be indexed.
+pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<IndexingView>> {
+    let due = state.mail.due_for_indexing(COUNTED, false).await?;
+    Ok(Json(IndexingView { due_mailboxes: due.len() as u64 }))
+}
+
+/// Returns the state of the index of each mailbox of an account.
+pub(in crate::http) async fn list(
+    state: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<Page<MailboxIndexView>>> {
+    let account = load_or_404(&state, &address.0).await?.id;
+    let mut items = Vec::new();
+    for mailbox in state.mail.mailboxes(account).await? {
+        let mut parts = state.mail.index_parts(MailboxKey { account, mailbox: mailbox.id }).await?;
+        parts.retain(|part| !part.is_stale());
+        items.push(MailboxIndexView {
+            mailbox: mailbox.name,
+            messages: state.mail.status(account, mailbox.id).await?.messages,
+            indexed: parts.iter().map(|part| u64::from(part.messages())).sum(),
+            indexed_uid: parts.last().map_or(0, |part| part.last().get()),
+            parts: parts.len() as u64,
+            octets: parts.iter().map(IndexPart::octets).sum(),
+        });
+    }
+    Ok(Json(Page { items, next: None }))
+}
+
+/// Starts a rebuild of the index of an account.
+pub(in crate::http) async fn rebuild(state: Context, address: ApiPath<Address>) -> ApiResult<Json<Empty>> {
+    let account = load_or_404(&state, &address.0).await?;
+    state.mail.rebuild_index(Some(account.id)).await?;
+    Ok(Json(Empty {}))
+}
+
+/// Starts a rebuild of the indexes of all accounts.
+pub(in crate::http) async fn rebuild_all(state: Context) -> ApiResult<Json<Empty>> {
+    state.mail.rebuild_index(None).await?;
+    Ok(Json(Empty {}))
+}

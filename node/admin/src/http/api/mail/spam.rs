@@ -1,0 +1,247 @@
+//! Handlers for the built-in spam filter.
+
+use axum::Json;
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
+use bytes::Bytes;
+use sterna_gateway_checks::spam::{Advisor, Explanation, Sources, Teacher, list_entry, sample_size};
+use sterna_gateway_checks::spam_fields;
+use sterna_gateway_classifier::CLASSIFIED_OCTETS;
+use sterna_gateway_message::header;
+use sterna_node_api::{
+    Empty, ExplainRequest, SenderListsChange, SenderListsView, SpamExplanationView, SpamStatusView,
+    WeightView,
+};
+use sterna_storage_auxiliary::spam::{ExampleClass, Learner, Owner};
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, MailboxId, Uid};
+
+use super::mail_import::IMPORT_MEMORY_TIMEOUT;
+use crate::http::api::{account, domain};
+use crate::http::caller::Caller;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiJson, ApiPath};
+use crate::http::progress::progress_response;
+use crate::http::reply::Lines;
+use crate::http::state::{ApiState, Context};
+
+/// Number of a domain's accounts that are listed at once. Larger domains all have the smallest sample.
+const ACCOUNTS_PAGE: usize = 500;
+/// Memory for an explanation: the start of the message, its text, and the models, in octets.
+const EXPLANATION_OCTETS: usize = 2 << 20;
+
+async fn learner(state: &ApiState, address: &Address) -> ApiResult<Learner> {
+    let account = account::load_or_404(state, address).await?;
+    Ok(Learner { account: account.id, domain: account.domain })
+}
+
+fn teacher(state: &ApiState) -> ApiResult<Teacher> {
+    if !state.policy.learns() {
+        return Err(ApiError::invalid("the spam filter is off: see policy.enabled and policy.learning"));
+    }
+    let store = state.spam.clone();
+    Ok(Teacher {
+        store,
+        mail: state.mail.clone(),
+        directory: state.directory.clone(),
+        budget: state.budget.clone(),
+    })
+}
+
+async fn account_status(state: &ApiState, account: AccountId) -> ApiResult<SpamStatusView> {
+    let index = state.spam.index(account).await?;
+    let [good, junk, sent] = ExampleClass::ALL.map(|class| index.of(class).len() as u32);
+    let models = state.spam.current_knowledge(Owner::Account(account)).await?.models.len();
+    Ok(SpamStatusView { classifying: state.policy.learns() && models > 0, good, junk, sent, accounts: 1 })
+}
+
+async fn domain_status(state: &ApiState, domain: DomainId) -> ApiResult<SpamStatusView> {
+    let contributors = state.spam.contributors(domain).await?;
+    let [good, junk, sent] = contributors.examples;
+    let models = state.spam.current_knowledge(Owner::Domain(domain)).await?.models.len();
+    let accounts = contributors.accounts.len() as u32;
+    Ok(SpamStatusView { classifying: state.policy.learns() && models > 1, good, junk, sent, accounts })
+}
+
+pub(in crate::http) async fn show_account(
+    state: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<SpamStatusView>> {
+    let account = learner(&state, &address.0).await?.account;
+    account_status(&state, account).await.map(Json)
+}
+
+pub(in crate::http) async fn show_domain(
+    state: Context,
+    name: ApiPath<DomainName>,
+) -> ApiResult<Json<SpamStatusView>> {
+    let domain = domain::load_or_404(&state, &name.0).await?.id;
+    domain_status(&state, domain).await.map(Json)
+}
+
+pub(in crate::http) async fn learn_account(
+    state: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Lines<SpamStatusView>> {
+    let learner = learner(&state, &address.0).await?;
+    let teacher = teacher(&state)?;
+    Ok(progress_response(async move |progress| {
+        let messages = Box::pin(teacher.learn_mailboxes(learner, sample_size(1))).await?;
+        progress.done(messages as u64).await;
+        Box::pin(teacher.train_account(learner)).await?;
+        account_status(&state, learner.account).await
+    }))
+}
+
+/// Learns from all accounts of a domain. Their own models follow in the background.
+pub(in crate::http) async fn learn_domain(
+    state: Context,
+    name: ApiPath<DomainName>,
+) -> ApiResult<Lines<SpamStatusView>> {
+    let domain = domain::load_or_404(&state, &name.0).await?.id;
+    let teacher = teacher(&state)?;
+    Ok(progress_response(async move |progress| {
+        let mut accounts = state.directory.account_ids_of(&[domain], None, ACCOUNTS_PAGE).await?;
+        let sample = sample_size(accounts.len());
+        let mut messages = 0;
+        while let Some(last) = accounts.last().copied() {
+            let mut changed = Vec::new();
+            for account in accounts {
+                let learned =
+                    match Box::pin(teacher.learn_mailboxes(Learner { account, domain }, sample)).await {
+                        Err(Error::NotFound(_)) => 0,
+                        learned => learned?,
+                    };
+                changed.extend((learned > 0).then_some(account));
+                messages += learned as u64;
+                progress.done(messages).await;
+            }
+            Box::pin(teacher.train_domain(domain, &changed)).await?;
+            accounts = state.directory.account_ids_of(&[domain], Some(last), ACCOUNTS_PAGE).await?;
+        }
+        tracing::info!(domain = %name.0, messages, "spam filter has learned from the mailboxes");
+        domain_status(&state, domain).await
+    }))
+}
+
+pub(in crate::http) async fn forget_account(
+    state: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<Empty>> {
+    let account = learner(&state, &address.0).await?.account;
+    state.spam.forget(Owner::Account(account)).await?;
+    Ok(Json(Empty {}))
+}
+
+pub(in crate::http) async fn forget_domain(
+    state: Context,
+    name: ApiPath<DomainName>,
+) -> ApiResult<Json<Empty>> {
+    let domain = domain::load_or_404(&state, &name.0).await?.id;
+    state.spam.forget(Owner::Domain(domain)).await?;
+    Ok(Json(Empty {}))
+}
+
+pub(in crate::http) async fn explain_given(
+    state: Context,
+    caller: Caller,
+    address: ApiPath<Address>,
+    given: ApiJson<ExplainRequest>,
+) -> ApiResult<Json<SpamExplanationView>> {
+    let learner = learner(&state, &address.0).await?;
+    let message = STANDARD.decode(&given.0.message_base64);
+    let message =
+        message.map_err(|_| ApiError::invalid("the message is not base64").in_field("message_base64"))?;
+    explain(&state, &caller, learner, async { Ok((message.into(), 0)) }).await
+}
+
+pub(in crate::http) async fn explain_stored(
+    state: Context,
+    caller: Caller,
+    path: ApiPath<(Address, u64, u32)>,
+) -> ApiResult<Json<SpamExplanationView>> {
+    let (address, mailbox, uid) = path.0;
+    let learner = learner(&state, &address).await?;
+    let uid = Uid::new(uid).ok_or_else(|| ApiError::invalid("a UID is at least 1").in_field("id"))?;
+    let record = state.mail.record(learner.account, MailboxId(mailbox), uid).await?;
+    let read = async {
+        let reader = state.mail.read(&record).await?;
+        let message = reader.read_all(0..reader.len().min(CLASSIFIED_OCTETS as u64)).await?;
+        Ok((message, record.local_header_octets as usize))
+    };
+    explain(&state, &caller, learner, Box::pin(read)).await
+}
+
+/// Explains the verdict on a message. `message` comes with the length of the header that this server has put in front.
+async fn explain(
+    state: &ApiState,
+    caller: &Caller,
+    learner: Learner,
+    message: impl Future<Output = Result<(Bytes, usize), Error>>,
+) -> ApiResult<Json<SpamExplanationView>> {
+    let memory = state.budget.reserve(EXPLANATION_OCTETS, IMPORT_MEMORY_TIMEOUT).await;
+    let _memory = memory.map_err(|error| ApiError::unavailable(error.to_string()))?;
+    let (message, local_octets) = message.await?;
+    // A user can make up any message, and store it too, but cannot write the fields of this server's checks.
+    let local_header = &message[..local_octets.min(message.len())];
+    let was_received = header::fields(local_header).any(|field| field.is("Authentication-Results"));
+    let sources = match was_received || (caller.administers(learner.domain) && caller.has_mail_access()) {
+        true => Sources::AccountAndDomain,
+        false => Sources::Account,
+    };
+    let advisor = Advisor::new(state.spam.clone(), state.policy.learning);
+    let Explanation { sender, advice, features } =
+        Box::pin(advisor.explain(learner, &message, sources)).await?;
+    let domain = state.directory.domain_by_id(learner.domain).await?;
+    let junk_score =
+        state.policy.of_domain(&domain.map(|domain| domain.policy).unwrap_or_default()).junk_score_tenths();
+    let mut scores = advice.scores(junk_score);
+    if let (Some(code), Some(is_allowed)) = (advice.list_code(), advice.is_allowed) {
+        scores.retain(|(_, tenths)| !is_allowed || *tenths == 0);
+        scores.insert(0, (code, if is_allowed { 0 } else { junk_score }));
+    }
+    let rounded = |weight: f32| (f64::from(weight) * 1000.0).round() / 1000.0;
+    let reason = |(code, tenths): &(&str, u32)| WeightView {
+        name: (*code).to_owned(),
+        weight: f64::from(*tenths) / 10.0,
+    };
+    Ok(Json(SpamExplanationView {
+        junk: scores.iter().map(|(_, tenths)| tenths).sum::<u32>() >= junk_score,
+        reasons: scores.iter().map(reason).collect(),
+        authenticated: sender.is_authenticated,
+        margin: advice.margin.map(rounded),
+        features: features
+            .into_iter()
+            .map(|(name, weight)| WeightView { name, weight: rounded(weight) })
+            .collect(),
+        on_arrival: spam_fields::reasons(&message),
+    }))
+}
+
+pub(in crate::http) async fn senders(
+    state: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<SenderListsView>> {
+    let account = learner(&state, &address.0).await?.account;
+    Ok(Json(state.spam.sender_lists(account).await?.into()))
+}
+
+pub(in crate::http) async fn change_senders(
+    state: Context,
+    address: ApiPath<Address>,
+    given: ApiJson<SenderListsChange>,
+) -> ApiResult<Json<SenderListsView>> {
+    let learner = learner(&state, &address.0).await?;
+    let SenderListsChange { allow, block, remove } = given.0;
+    let mut changes = Vec::new();
+    for (field, senders, is_allowed) in
+        [("remove", remove, None), ("block", block, Some(false)), ("allow", allow, Some(true))]
+    {
+        for sender in senders {
+            let invalid = |_| {
+                ApiError::invalid(format!("{sender:?} is neither an address nor a domain")).in_field(field)
+            };
+            changes.push((list_entry(&sender).map_err(invalid)?, is_allowed));
+        }
+    }
+    Ok(Json(state.spam.change_sender_lists(learner, &changes).await?.into()))
+}

@@ -1,0 +1,153 @@
+//! Handlers for aliases, and for resolving an address.
+
+use axum::Json;
+use sterna_node_api::{
+    AliasDetails, AliasQuery, AliasView, Empty, Page, PageQuery, ResolutionView, TypedAddress,
+    WithPropagation, into_addresses,
+};
+use sterna_storage_directory as directory;
+use sterna_storage_directory::{Alias, Resolution, check_targets};
+use sterna_storage_types::{Address, DomainName};
+
+use crate::http::api::account::load_or_404;
+use crate::http::api::list_search::{SearchText, select};
+use crate::http::caller::Caller;
+use crate::http::entity_tag::{IfMatch, Tagged};
+use crate::http::error::{ApiError, ApiResult, InField as _};
+use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
+use crate::http::reply::{Created, Naming};
+use crate::http::state::{ApiState, Context};
+
+pub(in crate::http) async fn list(
+    state: Context,
+    caller: Caller,
+    name: ApiPath<DomainName>,
+    query: ApiQuery<AliasQuery>,
+) -> ApiResult<Json<Page<AliasDetails>>> {
+    let AliasQuery { search, check, after, limit } = query.0;
+    let search = SearchText::new(search.as_deref());
+    let is_found =
+        |alias: &Alias| search.is_in(&alias.address) || alias.targets.iter().any(|to| search.is_in(to));
+    let page = selected(&state, &name.0, after, limit, is_found).await?;
+    let domain = crate::http::api::domain::load_or_404(&state, &name.0).await?;
+    let personal = state.directory.as_personal(domain.id, &page.items).await?;
+    let mut items: Vec<AliasDetails> = page.items.into_iter().zip(personal).map(Into::into).collect();
+    if check {
+        for alias in &mut items {
+            for target in into_addresses(alias.targets.clone()) {
+                if Box::pin(is_unknown(&state, &caller, &target)).await? {
+                    alias.unknown_targets.push(target);
+                }
+            }
+        }
+    }
+    Ok(Json(Page { items, next: page.next }))
+}
+
+/// Returns whether mail to an address would be refused as unknown. Is false for the domains of other administrators.
+async fn is_unknown(state: &ApiState, caller: &Caller, address: &Address) -> ApiResult<bool> {
+    // Most targets are assigned, and need no expansion. An expansion that exceeds its limits has found something.
+    Ok(!state.directory.is_assigned(address).await?
+        && matches!(resolve_as(state, caller, address).await, Ok((Resolution::Unknown, false))))
+}
+
+/// Resolves an address within the caller's domains. Also returns whether it leads to other local domains.
+async fn resolve_as(state: &ApiState, caller: &Caller, address: &Address) -> ApiResult<(Resolution, bool)> {
+    Ok(match caller.domains() {
+        Some(domains) => state.directory.resolve_within(address, domains).await?,
+        None => (state.directory.resolve(address).await?, false),
+    })
+}
+
+/// Returns a page of the domain's aliases that `is_selected` accepts.
+async fn selected(
+    state: &ApiState,
+    domain: &DomainName,
+    after: Option<String>,
+    limit: Option<usize>,
+    is_selected: impl Fn(&Alias) -> bool,
+) -> ApiResult<directory::Page<Alias>> {
+    let read = |after: Option<String>, limit| async move {
+        state.directory.aliases(domain, after.as_deref(), limit).await
+    };
+    Ok(select(after, limit, read, |alias: &Alias| alias.address.local_part().to_lowercase(), is_selected)
+        .await?)
+}
+
+pub(in crate::http) async fn create(
+    state: Context,
+    caller: Caller,
+    given: ApiJson<AliasView>,
+) -> ApiResult<Naming<Created<WithPropagation<AliasView>>>> {
+    let alias = Alias::from(given.0);
+    caller.check_domain(&state, alias.address.domain()).await.in_field("address")?;
+    caller.check_targets(&state, &alias.targets, &[]).await.in_field("targets")?;
+    check_targets(&alias.address, &alias.targets).in_field("targets")?;
+    let field = if alias.targets.is_empty() { "targets" } else { "address" };
+    state.directory.create_alias(&alias).await.in_field(field)?;
+    tracing::info!(alias = %alias.address, "alias created");
+    Ok(Naming::one(&alias.address.clone(), Created(state.changed(AliasView::from(alias)).await)))
+}
+
+pub(in crate::http) async fn show(
+    state: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Tagged<Json<AliasView>>> {
+    let alias = state.directory.alias(&address.0).await?;
+    let alias = alias.ok_or_else(|| ApiError::not_found(format!("alias {}", address.0)))?;
+    Ok(Tagged::new(&alias, Json(alias.clone().into())))
+}
+
+pub(in crate::http) async fn update(
+    state: Context,
+    caller: Caller,
+    address: ApiPath<Address>,
+    if_match: IfMatch,
+    targets: ApiJson<Vec<TypedAddress>>,
+) -> ApiResult<Tagged<Json<WithPropagation<AliasView>>>> {
+    let alias = Alias { address: address.0, targets: into_addresses(targets.0) };
+    let before = state.directory.alias(&alias.address).await?.map_or(Vec::new(), |alias| alias.targets);
+    caller.check_targets(&state, &alias.targets, &before).await?;
+    state.directory.only_if(if_match.0).update_alias(&alias).await?;
+    tracing::info!(alias = %alias.address, "alias changed");
+    Ok(Tagged::new(&alias, state.changed(AliasView::from(alias.clone())).await))
+}
+
+pub(in crate::http) async fn delete(
+    state: Context,
+    address: ApiPath<Address>,
+    if_match: IfMatch,
+) -> ApiResult<Json<WithPropagation<Empty>>> {
+    state.directory.only_if(if_match.0).delete_alias(&address.0).await?;
+    tracing::info!(alias = %address.0, "alias deleted");
+    Ok(state.changed(Empty {}).await)
+}
+
+/// Lists the aliases of the account's domain that deliver to the account. Pages may be short or empty; the
+/// last one has no `next`.
+pub(in crate::http) async fn of_account(
+    state: Context,
+    address: ApiPath<Address>,
+    query: ApiQuery<PageQuery>,
+) -> ApiResult<Json<Page<AliasView>>> {
+    let account = load_or_404(&state, &address.0).await?;
+    let leads_here = |alias: &Alias| alias.targets.contains(&account.address);
+    let page = selected(&state, account.address.domain(), query.0.after, query.0.limit, leads_here).await?;
+    Ok(Json(Page { items: page.items.into_iter().map(Into::into).collect(), next: page.next }))
+}
+
+/// Shows where mail goes. An administrator of domains does not see what other local domains do with it.
+pub(in crate::http) async fn resolve(
+    state: Context,
+    caller: Caller,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<ResolutionView>> {
+    let (resolution, other_domains) = resolve_as(&state, &caller, &address.0).await?;
+    let (local, accounts, forwards) = match resolution {
+        Resolution::NotLocal { .. } => (false, Vec::new(), Vec::new()),
+        Resolution::Unknown => (true, Vec::new(), Vec::new()),
+        Resolution::Deliver { accounts, forwards, .. } => (true, accounts, forwards),
+    };
+    let accounts = accounts.iter().map(|account| account.address.clone()).collect();
+    Ok(Json(ResolutionView { local, accounts, forwards, other_domains }))
+}

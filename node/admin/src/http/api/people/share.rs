@@ -1,0 +1,148 @@
+//! Handlers for what an account shares with others.
+
+use std::collections::HashSet;
+
+use axum::Json;
+use sterna_node_api::{Page, ShareChange, ShareView, SharesRepaired};
+use sterna_storage_directory::Account;
+use sterna_storage_mail::mailstore::{
+    AclChange, AclEntry, Grantee, MailStore, MailboxAcl, Rights, RightsChange,
+};
+use sterna_storage_types::{AccountId, Address};
+
+use crate::http::api::account::load_or_404;
+use crate::http::error::{ApiError, ApiResult};
+use crate::http::extract::{ApiJson, ApiPath};
+use crate::http::state::{ApiState, Context};
+
+const ANYONE: &str = "anyone";
+
+pub(in crate::http) async fn list(
+    state: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<Page<ShareView>>> {
+    let account = load_or_404(&state, &address.0).await?;
+    shares_of(&state, &account).await
+}
+
+async fn shares_of(state: &ApiState, account: &Account) -> ApiResult<Json<Page<ShareView>>> {
+    let mut items = Vec::new();
+    for MailboxAcl { mailbox, acl } in state.mail.acls(account.id).await? {
+        for AclEntry { grantee, is_negative: negative, rights } in acl.entries() {
+            let with = match grantee {
+                Grantee::Domain => ANYONE.to_owned(),
+                Grantee::Account(id) => match state.directory.account(*id).await? {
+                    Some(account) => account.address.to_string(),
+                    None => format!("deleted account {id}"),
+                },
+                Grantee::Group(id) => match state.directory.group_by_id(account.domain, *id).await? {
+                    Some(group) => group.address.to_string(),
+                    None => format!("deleted group {id}"),
+                },
+            };
+            items.push(ShareView { mailbox: mailbox.clone(), with, negative: *negative, rights: *rights });
+        }
+    }
+    Ok(Json(Page { items, next: None }))
+}
+
+pub(in crate::http) async fn update(
+    state: Context,
+    address: ApiPath<Address>,
+    change: ApiJson<ShareChange>,
+) -> ApiResult<Json<Page<ShareView>>> {
+    let account = load_or_404(&state, &address.0).await?;
+    let ShareChange { mailbox, with, negative, rights } = change.0;
+    let grantees = match with.eq_ignore_ascii_case(ANYONE) {
+        true => vec![Grantee::Domain],
+        false => {
+            let user = with
+                .parse::<Address>()
+                .map_err(|error| ApiError::invalid(format!("with: {error}")).in_field("with"))?;
+            match grantees_at(&state, &account, &user).await? {
+                Some(grantees) => grantees,
+                None if rights == Rights::NONE => return shares_of(&state, &account).await,
+                None => return Err(ApiError::forbidden(MailStore::WITHIN_DOMAIN).in_field("with")),
+            }
+        }
+    };
+    if grantees.contains(&Grantee::Account(account.id)) {
+        return Err(ApiError::invalid("the owner always has all rights"));
+    }
+    for grantee in grantees {
+        let change = AclChange { grantee, is_negative: negative, rights: RightsChange::Replace(rights) };
+        match &mailbox {
+            Some(mailbox) => state.mail.change_acl(account.id, mailbox, change).await?,
+            None => state.mail.change_all_acls(account.id, change).await?,
+        }
+    }
+    let mailbox = mailbox.map_or_else(|| "all".to_owned(), |mailbox| mailbox.to_string());
+    tracing::info!(account = %account.address, mailbox, with, negative, %rights, "sharing changed");
+    shares_of(&state, &account).await
+}
+
+/// Returns the grantees that an address stands for, or `None` if the owner cannot share with it.
+async fn grantees_at(
+    state: &ApiState,
+    owner: &Account,
+    address: &Address,
+) -> ApiResult<Option<Vec<Grantee>>> {
+    let grantees = Grantee::behind(&state.directory, owner, address).await?;
+    match grantees.is_empty() {
+        true => Ok(grantee_account(state, owner, address).await?.map(|id| vec![Grantee::Account(id)])),
+        false => Ok(Some(grantees)),
+    }
+}
+
+/// Returns the account at `address`, or `None` if the owner cannot share with that address. The result does
+/// not show whether another domain has such an account, unless one of the owner's lists names it already.
+async fn grantee_account(
+    state: &ApiState,
+    owner: &Account,
+    address: &Address,
+) -> ApiResult<Option<AccountId>> {
+    let domain = state.directory.domain(address.domain()).await?;
+    if state.mail.shares_across_domains() || domain.is_some_and(|domain| domain.id == owner.domain) {
+        return Ok(Some(load_or_404(state, address).await?.id));
+    }
+    let lists = state.mail.acls(owner.id).await?;
+    let user = state.directory.account_by_address(address).await?;
+    let is_known =
+        |user: &Account| user.domain == owner.domain || lists.iter().any(|list| list.acl.names(user.id));
+    Ok(user.filter(|user| is_known(user)).map(|user| user.id))
+}
+
+/// Removes deleted accounts and groups from the access control lists. Also rebuilds the index of what is
+/// shared with each user.
+pub(in crate::http) async fn repair(
+    state: Context,
+    address: ApiPath<Address>,
+) -> ApiResult<Json<SharesRepaired>> {
+    let account = load_or_404(&state, &address.0).await?;
+    let lists = state.mail.acls(account.id).await?;
+    let grantees: HashSet<Grantee> =
+        lists.iter().flat_map(|list| list.acl.entries()).map(|entry| entry.grantee).collect();
+    let mut gone = HashSet::new();
+    let mut removed = 0;
+    for grantee in grantees {
+        if let Grantee::Group(id) = grantee
+            && state.directory.group_by_id(account.domain, id).await?.is_none()
+        {
+            let change =
+                AclChange { grantee, is_negative: false, rights: RightsChange::Replace(Rights::NONE) };
+            state.mail.change_all_acls(account.id, change).await?;
+            removed += lists
+                .iter()
+                .flat_map(|list| list.acl.entries())
+                .filter(|entry| entry.grantee == grantee)
+                .count();
+        }
+        if let Grantee::Account(id) = grantee
+            && state.directory.account(id).await?.is_none()
+        {
+            gone.insert(id);
+        }
+    }
+    removed += state.mail.repair_acls(account.id, &gone).await?;
+    Ok(Json(SharesRepaired { removed }))
+}

@@ -1,0 +1,340 @@
+//! The generation of this node's data: a number that is stored in the folder of each Raft group, and in the
+//! bucket or shared folder. The node raises the number at each start (before it takes part in a group), at
+//! intervals while it runs, and when it stops. If the number in a folder is lower than the number in the
+//! bucket, the folder is an old copy: it lacks log entries that this node has confirmed, and votes that this
+//! node has cast.
+//!
+//! The folders are written before the bucket, so after a crash between these writes the folders have a higher
+//! generation than the bucket.
+
+use std::path::PathBuf;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::time::Duration;
+
+use anyhow::Context;
+use sterna_node_config::{Config, body_storage};
+use sterna_storage_bodies::Bucket;
+use sterna_storage_raft::ReplicaFolder;
+use sterna_storage_types::{Error, Result};
+use tokio::sync::watch;
+use tokio_util::sync::CancellationToken;
+
+use crate::groups::{CONFIG_GROUP, MAIL_GROUP, group_config};
+use crate::pki::identity::Identity;
+use crate::stated_data::StatedData;
+
+/// How often a node raises the generation of its data. The generation is a counter that is stored both in the
+/// data folder and in the bucket, so that an old copy of the folder can be detected. Each increase takes two
+/// requests to the bucket. If the folder of a running node is copied, the copy is recognized as old once this
+/// interval has passed, or once the node has stopped.
+const GENERATION_INTERVAL: Duration = Duration::from_secs(60);
+/// Retry interval after startup, until the node has compared its generation with the generation that is
+/// stored in the bucket.
+const GENERATION_RETRY_INTERVAL: Duration = Duration::from_secs(1);
+/// How long a stopping node waits for the bucket to store the generation of the node's data.
+const LAST_GENERATION_TIMEOUT: Duration = Duration::from_secs(3);
+/// By how much `sterna cluster recover` raises the generation of lost nodes. Interrupted starts can raise the
+/// generation in a node's folder above the one in the bucket, but never by this much.
+const SKIPPED_GENERATIONS: u64 = 1 << 32;
+
+/// The generation of this node's data.
+pub(crate) struct Generation {
+    identity: Identity,
+    bucket: Bucket,
+    folders: [ReplicaFolder; 2],
+    /// The folders that did not exist at the start, each identified by its `ReplicaFolder::old_copy` path.
+    /// Such a folder is created empty and has no generation yet, but it does not count as an old copy. This
+    /// is safe even if the node has lost an earlier folder: the group has recorded the identity (incarnation)
+    /// of that earlier folder, and does not let the node vote with the new one.
+    created: Vec<PathBuf>,
+    stated: StatedData,
+    /// Whether the folders' generations have been compared with the bucket's generation since the node
+    /// started.
+    is_compared: AtomicBool,
+    /// Whether an old copy was found while the node was already running. That can happen if the bucket was
+    /// unavailable at the start, or if the whole machine was reverted to an earlier state while it ran.
+    is_outdated: watch::Sender<bool>,
+}
+
+impl Generation {
+    /// Opens the bucket and the folders of the groups. Sends no request to the bucket. The groups must not be
+    /// open yet.
+    pub(crate) async fn open(
+        config: &Config,
+        identity: Identity,
+        stated: StatedData,
+    ) -> anyhow::Result<Self> {
+        let bucket = body_storage::open(config, false).await.context("opening the bodies")?;
+        let folders = [CONFIG_GROUP, MAIL_GROUP]
+            .map(|name| ReplicaFolder::of(&group_config(config, name, identity.node)));
+        for folder in &folders {
+            folder.resume().context("opening the folders of the Raft groups")?;
+        }
+        Ok(Self::new(identity, bucket, folders, stated))
+    }
+
+    fn new(identity: Identity, bucket: Bucket, folders: [ReplicaFolder; 2], stated: StatedData) -> Self {
+        let is_compared = AtomicBool::new(false);
+        let is_outdated = watch::Sender::new(false);
+        let created = folders.iter().filter(|folder| !folder.exists()).map(ReplicaFolder::old_copy).collect();
+        Self { identity, bucket, folders, created, stated, is_compared, is_outdated }
+    }
+
+    /// Replaces folders that are old copies by empty ones, and raises the generation. Must be called before
+    /// the groups are opened.
+    ///
+    /// If the bucket is unavailable, awaits `introduction`, which connects to the other nodes. The folders
+    /// are then compared with the generation that the other nodes remember for this node. `keep_raising`
+    /// compares the folders with the bucket later.
+    pub(crate) async fn begin(&self, introduction: impl Future<Output = ()>) -> Result<()> {
+        match self.witnessed().await {
+            Ok(Some(witnessed)) => {
+                let next = self.compare(witnessed).await?;
+                self.is_compared.store(true, Ordering::Release);
+                if let Err(error) = self.witness(next).await {
+                    tracing::warn!(%error, "cannot save the generation of this node's data, trying again later");
+                }
+            }
+            // The bucket has no generation for this node, so the node is starting for the first time with
+            // this release or with this bucket.
+            Ok(None) => {}
+            Err(error) => {
+                tracing::warn!(
+                    %error,
+                    "bucket unavailable, will check later whether the data folder is an old copy"
+                );
+                introduction.await;
+                if let Some(remembered) = self.stated.remembered() {
+                    self.compare(remembered).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+
+    async fn compare(&self, witnessed: u64) -> Result<u64> {
+        let folders = self.folders.clone();
+        let next = blocking(move || replace_or_raise(&folders, witnessed)).await?;
+        self.stated.set_generation(next);
+        Ok(next)
+    }
+
+    /// Raises the generation at intervals until `stop` is cancelled. If the folders could not be compared
+    /// with the bucket at the start, this comparison is made before the generation is first raised.
+    pub(crate) async fn keep_raising(&self, stop: CancellationToken) {
+        let raising = async {
+            loop {
+                if let Err(error) = self.raise().await {
+                    tracing::debug!(%error, "cannot raise the generation of this node's data, trying again later");
+                }
+                let is_compared = self.is_compared.load(Ordering::Acquire);
+                let interval = if is_compared { GENERATION_INTERVAL } else { GENERATION_RETRY_INTERVAL };
+                tokio::time::sleep(interval).await;
+            }
+        };
+        stop.run_until_cancelled(raising).await;
+    }
+
+    /// Raises the generation once more after the groups are closed, so that every copy of the folders made so
+    /// far counts as an old copy.
+    pub(crate) async fn end(&self) {
+        if !self.is_compared.load(Ordering::Acquire) {
+            return;
+        }
+        let raised = tokio::time::timeout(LAST_GENERATION_TIMEOUT, self.raise()).await;
+        if !matches!(raised, Ok(Ok(()))) {
+            tracing::info!("cannot save the generation of this node's data: the bucket does not answer");
+        }
+    }
+
+    /// Resolves if the data folder turns out to be an old copy while the node runs. The next start replaces
+    /// the copy.
+    pub(crate) async fn wait_outdated(&self) {
+        // This cannot fail, because `self` owns the sender.
+        let _ = self.is_outdated.subscribe().wait_for(|is_outdated| *is_outdated).await;
+    }
+
+    async fn raise(&self) -> Result<()> {
+        let witnessed = self.witnessed().await?;
+        let folders = self.folders.clone();
+        let known = blocking(move || generations(&folders)).await?;
+        let is_created = |folder: &ReplicaFolder| self.created.contains(&folder.old_copy());
+        let is_old_copy = |(folder, generation): &(ReplicaFolder, Option<u64>)| {
+            is_old(*generation, witnessed) && !(generation.is_none() && is_created(folder))
+        };
+        if known.iter().any(is_old_copy) {
+            self.is_outdated.send_replace(true);
+            return Ok(());
+        }
+        if witnessed.is_none() {
+            ensure_owned(&self.bucket).await?;
+        }
+        let next = next_generation(&known, witnessed);
+        blocking(move || known.iter().try_for_each(|(folder, _)| folder.set_generation(next))).await?;
+        self.stated.set_generation(next);
+        self.witness(next).await?;
+        self.is_compared.store(true, Ordering::Release);
+        Ok(())
+    }
+
+    async fn witnessed(&self) -> Result<Option<u64>> {
+        self.bucket.generation(self.identity.cluster.0, self.identity.node.0).await
+    }
+
+    async fn witness(&self, generation: u64) -> Result<()> {
+        self.bucket.set_generation(self.identity.cluster.0, self.identity.node.0, generation).await
+    }
+}
+
+/// Keeps lost nodes from taking part in a group if they start again. Adds `SKIPPED_GENERATIONS` to each
+/// node's generation in the bucket. The generation in the node's folders is then lower, so they count as old
+/// copies.
+pub(crate) async fn give_up(bucket: &Bucket, lost: &[Identity]) -> Result<()> {
+    ensure_owned(bucket).await?;
+    for Identity { cluster, node } in lost {
+        let known = bucket.generation(cluster.0, node.0).await?.unwrap_or(0);
+        bucket.set_generation(cluster.0, node.0, known.saturating_add(SKIPPED_GENERATIONS)).await?;
+    }
+    Ok(())
+}
+
+/// Fails if the bucket has no ownership marker. If the bucket is a shared folder, a missing marker can mean
+/// that the folder is not mounted.
+async fn ensure_owned(bucket: &Bucket) -> Result<()> {
+    let lacks = || Error::Unavailable(format!("{} has no ownership marker", bucket.name()).into());
+    bucket.owner().await?.map(drop).ok_or_else(lacks)
+}
+
+/// Returns the existing folders with their generations.
+fn generations(folders: &[ReplicaFolder]) -> Result<Vec<(ReplicaFolder, Option<u64>)>> {
+    let existing = folders.iter().filter(|folder| folder.exists());
+    existing.map(|folder| Ok((folder.clone(), folder.generation()?))).collect()
+}
+
+fn is_old(generation: Option<u64>, witnessed: Option<u64>) -> bool {
+    generation < witnessed
+}
+
+fn next_generation(known: &[(ReplicaFolder, Option<u64>)], witnessed: Option<u64>) -> u64 {
+    let known = known.iter().filter_map(|(_, generation)| *generation);
+    let highest = known.filter(|generation| *generation != ReplicaFolder::CURRENT).chain(witnessed).max();
+    highest.map_or(1, |highest| highest.saturating_add(1).min(ReplicaFolder::CURRENT - 1))
+}
+
+/// Replaces old copies by empty folders, and writes the next generation to the other folders. Returns that
+/// generation.
+fn replace_or_raise(folders: &[ReplicaFolder], witnessed: u64) -> Result<u64> {
+    let known = generations(folders)?;
+    let next = next_generation(&known, Some(witnessed));
+    for (folder, generation) in known {
+        if !is_old(generation, Some(witnessed)) {
+            folder.set_generation(next)?;
+            continue;
+        }
+        tracing::error!(
+            folder = %folder.old_copy().display(), ?generation, expected = witnessed,
+            "old copy of this node's data found and moved aside: the other nodes have to copy their state to this one. \
+             If all nodes have old copies and no other region was promoted, run `sterna cluster recover` on one of them"
+        );
+        folder.replace()?;
+    }
+    Ok(next)
+}
+
+async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T> + Send + 'static) -> Result<T> {
+    tokio::task::spawn_blocking(work).await.unwrap_or(Err(Error::Closed))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::future::ready;
+
+    use sterna_storage_bodies::BodyStore;
+    use sterna_storage_raft::cluster::ClusterId;
+    use sterna_storage_raft::{Group, GroupConfig, NodeId};
+
+    use super::*;
+    use crate::lifecycle::offline::NoTransport;
+
+    struct Data {
+        _folder: tempfile::TempDir,
+        bucket: Bucket,
+        groups: [GroupConfig; 2],
+    }
+
+    impl Data {
+        async fn new() -> Self {
+            let folder = tempfile::tempdir().expect("a folder");
+            let bodies = BodyStore::local_folder(&folder.path().join("bodies")).await.expect("opens");
+            let bucket = Bucket::shared_folder(bodies, "the folder".into());
+            bucket.reserve([7; 16]).await.expect("marks");
+            let groups =
+                ["config", "mail"].map(|name| GroupConfig::new(name, folder.path().join(name), NodeId(3)));
+            for group in &groups {
+                let opened = Group::open(group.clone(), std::sync::Arc::new(NoTransport)).await;
+                opened.expect("opens").close().await;
+            }
+            Self { _folder: folder, bucket, groups }
+        }
+
+        fn folders(&self) -> [ReplicaFolder; 2] {
+            self.groups.each_ref().map(ReplicaFolder::of)
+        }
+
+        /// Creates the `Generation` as a starting process does.
+        fn start(&self) -> Generation {
+            let identity = Identity { cluster: ClusterId([7; 16]), node: NodeId(3) };
+            Generation::new(identity, self.bucket.clone(), self.folders(), StatedData::default())
+        }
+
+        fn old_copies(&self) -> [bool; 2] {
+            self.folders().map(|folder| folder.old_copy().exists())
+        }
+
+        async fn witnessed(&self) -> Option<u64> {
+            self.start().witnessed().await.expect("reads")
+        }
+    }
+
+    /// Raising the generation writes two folders and then the bucket. It may be interrupted after any of
+    /// these steps.
+    #[tokio::test]
+    async fn interrupted_raise_leaves_no_old_copy() {
+        let data = Data::new().await;
+        for steps in 0..=3 {
+            let generation = data.start();
+            generation.begin(ready(())).await.expect("begins");
+            assert_eq!(data.old_copies(), [false, false], "after {steps} steps");
+            generation.raise().await.expect("raises");
+            let next = data.witnessed().await.expect("written") + 1;
+            data.folders().iter().take(steps).for_each(|folder| folder.set_generation(next).expect("writes"));
+            if steps == 3 {
+                generation.witness(next).await.expect("writes");
+            }
+        }
+        data.start().begin(ready(())).await.expect("begins");
+        assert_eq!(data.old_copies(), [false, false]);
+    }
+
+    #[tokio::test]
+    async fn folder_behind_bucket_is_replaced() {
+        let data = Data::new().await;
+        data.start().raise().await.expect("raises");
+        let copied = data.folders()[1].generation().expect("reads").expect("written");
+        data.start().begin(ready(())).await.expect("begins");
+        data.folders()[1].set_generation(copied).expect("writes");
+        data.start().begin(ready(())).await.expect("begins");
+        assert_eq!(data.old_copies(), [false, true]);
+        data.start().begin(ready(())).await.expect("begins");
+        assert_eq!(data.old_copies(), [false, true], "the empty folder is current");
+        let lost = Identity { cluster: ClusterId([7; 16]), node: NodeId(3) };
+        give_up(&data.bucket, &[lost]).await.expect("writes");
+        data.folders()[0].set_generation(ReplicaFolder::CURRENT).expect("writes");
+        data.start().begin(ready(())).await.expect("begins");
+        assert_eq!(data.old_copies(), [false, true], "an operator has accepted the first folder");
+        let generation = data.start();
+        give_up(&data.bucket, &[lost]).await.expect("writes");
+        generation.raise().await.expect("compares");
+        generation.wait_outdated().await;
+    }
+}

@@ -1,0 +1,149 @@
+//! `sterna cluster key rotate`: makes a new cluster key, brings it to the nodes, and wraps all stored keys with
+//! it. Replaced keys still decrypt, so an interruption at any step leaves everything readable
+//! (`docs/develop/decisions/0029`).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use sterna_node_config::Config;
+use sterna_storage_auxiliary::webhooks::WebhookStore;
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
+use sterna_storage_raft::NodeId;
+use sterna_storage_raft::cluster::{Roster, key_holders};
+use sterna_storage_types::{ClusterKey, Error, Result};
+use tokio::sync::Mutex;
+use tokio::time::{Instant, sleep};
+
+use crate::ClusterNode;
+use crate::keys::key_distribution::public_keys;
+use crate::keys::key_file::KeyFile;
+use crate::propagation::PROPAGATION_TIMEOUT;
+use crate::stores::Stores;
+
+/// How long a rotation waits for nodes that are starting, and then for running nodes to confirm the new key.
+const NODES_TIMEOUT: Duration = Duration::from_secs(10);
+/// Interval at which a rotation looks at the nodes during those waits.
+const NODES_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Returns a key that continues the given one.
+pub(crate) type NextKey<'a> = dyn Fn(&ClusterKey) -> Result<ClusterKey> + Sync + 'a;
+
+/// Rotates the cluster key; cheap to clone.
+#[derive(Clone)]
+pub struct KeyRotation(Arc<Inner>);
+
+struct Inner {
+    stores: Stores,
+    file: KeyFile,
+    cluster: Option<Arc<ClusterNode>>,
+    running: Mutex<()>,
+}
+
+/// Result of a rotation.
+pub struct RotationReport {
+    /// Number of rotations so far, including this one.
+    pub rotations: u16,
+    /// Number of domains that have got a new key.
+    pub domains: u64,
+    /// Number of other records whose secrets were encrypted again.
+    pub secrets: u64,
+    /// Nodes that have not confirmed the new key. They receive it when they reach the metadata again.
+    pub pending_nodes: Vec<NodeId>,
+}
+
+impl KeyRotation {
+    /// Creates the service for these stores. `cluster` is `None` on a single server.
+    pub fn new(config: &Config, stores: Stores, cluster: Option<Arc<ClusterNode>>) -> Self {
+        let file = KeyFile::new(&config.server.data, stores.cluster_key.clone());
+        Self(Arc::new(Inner { stores, file, cluster, running: Mutex::default() }))
+    }
+
+    /// Rotates the key. Each call makes a new key, and also finishes the work of an interrupted call. Fails with
+    /// `Invalid`, and changes nothing, if a node could not get the key.
+    pub async fn run(&self) -> Result<RotationReport> {
+        self.rotate_to(&ClusterKey::rotated).await
+    }
+
+    /// Like [`Self::run`], with the key that `next` makes from the present one. If that is no new key, only
+    /// finishes an interrupted rotation.
+    pub(crate) async fn rotate_to(&self, next: &NextKey<'_>) -> Result<RotationReport> {
+        let Inner { stores, file, cluster, running } = &*self.0;
+        let Ok(_running) = running.try_lock() else {
+            return Err(Error::Overloaded("a key rotation is already running on this node".into()));
+        };
+        let deadline = Instant::now() + NODES_TIMEOUT;
+        while let Err(error) = self.check_nodes().await {
+            if Instant::now() > deadline {
+                return Err(error);
+            }
+            sleep(NODES_INTERVAL).await;
+        }
+        let pending_nodes = match cluster {
+            Some(cluster) => self.distribute(cluster, next).await?,
+            None => file.adopt(next(&file.key)?).await.map(|()| Vec::new())?,
+        };
+        let domains = stores.bodies.renew_domain_keys().await?;
+        let mut secrets = stores.directory.reseal().await?;
+        secrets += stores.certificates.reseal().await?;
+        secrets += WebhookStore::new(stores.mail_db.clone(), stores.cluster_key.clone()).reseal().await?;
+        stores.spam.renew_keys().await?;
+        secrets += Roster::new(stores.directory_db.clone(), file.key.clone()).reseal().await?;
+        // The bucket comes last, so that its outage leaves nothing else undone.
+        stores.bodies.copy_domain_keys(&domains).await?;
+        let rotations = file.key.rotations();
+        tracing::info!(
+            rotations,
+            domains = domains.len(),
+            secrets,
+            "all keys wrapped with the new cluster key"
+        );
+        Ok(RotationReport { rotations, domains: domains.len() as u64, secrets, pending_nodes })
+    }
+
+    /// Fails with `Invalid` unless every node can receive and use a new key.
+    async fn check_nodes(&self) -> Result<()> {
+        let Inner { stores, cluster, .. } = &*self.0;
+        let check = async |tx: &mut Transaction| {
+            if cluster.is_some() {
+                public_keys(tx).await?;
+            } else if !is_only_server(tx).await? {
+                return Err(Error::Invalid(
+                    "a server without [cluster] cannot pass a new key on: stop the other servers, or run the \
+                     command on a node of their cluster"
+                        .into(),
+                ));
+            }
+            match tx.may_write(DataFormat::KEY_ROTATION) {
+                true => Ok(()),
+                false => Err(Error::Invalid("cannot rotate the key until all nodes run this release".into())),
+            }
+        };
+        stores.directory_db.run(check).await
+    }
+
+    /// Announces a new key, and waits until the running nodes use it. Returns the other nodes.
+    async fn distribute(&self, cluster: &ClusterNode, next: &NextKey<'_>) -> Result<Vec<NodeId>> {
+        let distribution = cluster.key_distribution();
+        distribution.receive().await?;
+        distribution.announce(&next(&self.0.file.key)?).await?;
+        distribution.receive().await?;
+        distribution.confirm().await?;
+        let silent = cluster.unreachable_nodes(PROPAGATION_TIMEOUT).await;
+        let deadline = Instant::now() + NODES_TIMEOUT;
+        loop {
+            let pending = distribution.pending_nodes().await?;
+            if pending.iter().all(|node| silent.contains(node)) || Instant::now() > deadline {
+                return Ok(pending);
+            }
+            sleep(NODES_INTERVAL).await;
+        }
+    }
+}
+
+/// Returns whether the database has neither the nodes of a cluster nor the heartbeat of another server.
+async fn is_only_server(tx: &mut Transaction) -> Result<bool> {
+    let options = RangeOptions { limit: Some(2), ..RangeOptions::SNAPSHOT };
+    let heartbeats = tx.range(KeyRange::prefix(&[subspace::NODE]), options).collect().await?;
+    Ok(heartbeats.len() < 2 && key_holders(tx).await?.is_empty())
+}

@@ -1,0 +1,6 @@
+//! Merges the state of a former primary region.
+
+pub(crate) mod former_node;
+pub mod merge_changes;
+pub mod own_past;
+pub mod region_merge;

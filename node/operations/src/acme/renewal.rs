@@ -1,0 +1,190 @@
+//! Orders certificates that are missing or due for renewal. A lease in the shared store ensures that only one
+//! node places orders at a time.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use metrics::counter;
+use sterna_node_config::AcmeSection;
+use sterna_storage_auxiliary::certificates::{CertificateId, CertificateStore, IssuedCertificate};
+use sterna_storage_kv::Lease;
+use sterna_storage_kv::lease::RENEW_INTERVAL;
+use sterna_storage_types::{Result, Timestamp};
+use tokio::sync::Notify;
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+use super::http_client::RequestedPause;
+use super::order::Orders;
+use super::renewal_info::{self, RenewalInfo};
+use super::schedule;
+
+/// Interval at which the certificate files are read. A renewed certificate is in use after this time at the
+/// latest.
+pub const CERTIFICATES_INTERVAL: Duration = Duration::from_secs(60);
+/// Retry interval when the store does not answer.
+pub(super) const ACME_STORE_RETRY: Duration = Duration::from_secs(5);
+
+/// Orders and renews the configured certificates.
+#[derive(Clone)]
+pub(super) struct Renewal {
+    pub(super) settings: Arc<AcmeSection>,
+    /// The host names of each configured certificate.
+    pub(super) wanted: Arc<Vec<Vec<String>>>,
+    pub(super) store: CertificateStore,
+    /// Notified when an operator asks for a retry. The notification cuts short the backoff that follows a
+    /// failed order.
+    pub(super) retry: Arc<Notify>,
+    pub(super) info: RenewalInfo,
+}
+
+impl Renewal {
+    /// Orders certificates until `stop` is cancelled. An order in progress is then dropped, and the next
+    /// leaseholder starts that order again.
+    pub(super) async fn run(mut self, stop: CancellationToken) {
+        let mut lease = self.store.lease();
+        let work = async {
+            // Failed orders are retried at once after a restart, because the cause of the failure may be
+            // gone.
+            let mut is_asked = true;
+            loop {
+                let pause = self.renew_due(&mut lease, is_asked).await.unwrap_or_else(|error| {
+                    tracing::debug!(%error, "cannot read the state of the certificates, retrying");
+                    ACME_STORE_RETRY
+                });
+                is_asked = tokio::time::timeout(pause, self.retry.notified()).await.is_ok();
+            }
+        };
+        stop.run_until_cancelled(work).await;
+        if let Err(error) = lease.release().await {
+            tracing::debug!(%error, "cannot release the lease for orders, it will expire");
+        }
+    }
+
+    /// Orders all certificates that are due, and returns the delay until the next check. If `is_asked` is
+    /// set, failed orders are retried without waiting for their backoff. The flag is set at startup and when
+    /// an operator asks for a retry.
+    async fn renew_due(&mut self, lease: &mut Lease, is_asked: bool) -> Result<Duration> {
+        // Ask before the lease is taken: it would expire during a slow request.
+        for names in &*self.wanted {
+            if let Some(certificate) = self.stored(names).await? {
+                Box::pin(self.info.refresh(&self.settings, &certificate, is_asked)).await;
+            }
+        }
+        let mut pause = CERTIFICATES_INTERVAL;
+        let mut is_held = false;
+        for names in &*Arc::clone(&self.wanted) {
+            let mut delay = self.delay(names, is_asked).await?;
+            if delay.is_zero() {
+                is_held = lease.acquire(Instant::now).await?;
+                if !is_held {
+                    return Ok(RENEW_INTERVAL);
+                }
+                // The previous holder of the lease may have ordered the certificate in the meantime.
+                delay = self.delay(names, is_asked).await?;
+            }
+            if delay.is_zero() {
+                tokio::select! {
+                    ordered = Box::pin(self.order(names)) => ordered?,
+                    () = keep(lease) => {
+                        tracing::warn!(
+                            ?names,
+                            "certificate order cancelled: another node has taken over the lease"
+                        );
+                        return Ok(RENEW_INTERVAL);
+                    }
+                }
+                delay = self.delay(names, false).await?;
+            }
+            pause = pause.min(delay);
+        }
+        if is_held {
+            lease.release().await?;
+        }
+        Ok(pause)
+    }
+
+    /// Returns the time until the certificate for these names should be ordered; zero if it is due now.
+    async fn delay(&self, names: &[String], is_asked: bool) -> Result<Duration> {
+        let id = CertificateId::of(names);
+        let until_renewal =
+            self.stored(names).await?.map_or(Duration::ZERO, |stored| self.until_renewal(&stored));
+        let until_retry = match self.store.failed_order(id).await? {
+            Some(failed) if is_asked => failed.limited_until.since(self.store.now().await?),
+            Some(failed) => failed.retry_at.since(self.store.now().await?),
+            None => Duration::ZERO,
+        };
+        Ok(until_renewal.max(until_retry))
+    }
+
+    fn until_renewal(&self, certificate: &IssuedCertificate) -> Duration {
+        schedule::until_renewal(Some(&certificate.chain), self.info.window(certificate), Timestamp::now())
+    }
+
+    async fn stored(&self, names: &[String]) -> Result<Option<IssuedCertificate>> {
+        let id = CertificateId::of(names);
+        let (stored, _) = self.store.certificates().await?;
+        Ok(stored.into_iter().find(|one| one.id() == id))
+    }
+
+    /// Orders a certificate, and stores either the certificate or the failure.
+    async fn order(&mut self, names: &[String]) -> Result<()> {
+        let id = CertificateId::of(names);
+        let before = self.store.failed_order(id).await?;
+        let replaced = self.stored(names).await?.and_then(|stored| renewal_info::identifier(&stored.chain));
+        // Record the order as failed before placing it. This early write also tests the store: if the store
+        // accepts no writes, no order is placed. Without this test, the node would keep ordering certificates
+        // that it cannot store.
+        let failed = schedule::after_failure(before, None, self.store.now().await?);
+        self.store.set_failed_order(id, failed).await?;
+        tracing::info!(?names, directory = %self.settings.directory, "ordering a certificate");
+        let pause = RequestedPause::default();
+        let orders = Orders { settings: &self.settings, store: &self.store, pause: pause.clone() };
+        let obtained = orders.obtain(names, replaced).await;
+        let error = match obtained {
+            Ok(certificate) => {
+                counter!("sterna_certificate_orders_total", "result" => "issued").increment(1);
+                self.save(&certificate).await;
+                self.info.refresh(&self.settings, &certificate, true).await;
+                if self.until_renewal(&certificate).is_zero() {
+                    tracing::warn!(?names, "the new certificate is due for renewal already: check the clock");
+                    self.store.set_failed_order(id, failed).await?;
+                }
+                return Ok(());
+            }
+            Err(error) => error,
+        };
+        counter!("sterna_certificate_orders_total", "result" => "failed").increment(1);
+        if error.is_unknown_account() {
+            self.store.set_account(&self.settings.directory, None).await?;
+        }
+        let now = self.store.now().await?;
+        let failed = schedule::after_failure(before, pause.get(), now);
+        self.store.set_failed_order(id, failed).await?;
+        let advice = error.advice(self.settings.challenge);
+        let retry_s = failed.retry_at.since(now).as_secs();
+        tracing::warn!(?names, %error, advice, retry_s, "cannot get a certificate, retrying");
+        Ok(())
+    }
+
+    /// Stores a certificate, and retries until that succeeds. The certificate must not be lost, because
+    /// authorities limit how many they issue for the same names.
+    async fn save(&self, certificate: &IssuedCertificate) {
+        while let Err(error) = self.store.put_certificate(certificate, Timestamp::now()).await {
+            tracing::warn!(names = ?certificate.names, %error, "cannot store a new certificate, retrying");
+            tokio::time::sleep(ACME_STORE_RETRY).await;
+        }
+    }
+}
+
+/// Keeps renewing the lease. Returns when another node has taken it over.
+async fn keep(lease: &mut Lease) {
+    loop {
+        tokio::time::sleep(RENEW_INTERVAL).await;
+        match lease.acquire(Instant::now).await {
+            Ok(true) => {}
+            Ok(false) => return,
+            Err(error) => tracing::debug!(%error, "cannot renew the lease for orders, retrying"),
+        }
+    }
+}

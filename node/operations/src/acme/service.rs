@@ -1,0 +1,73 @@
+//! A node's ACME tasks. Every node uses the stored certificates and answers challenges. The node that holds
+//! the lease for certificate orders also renews the certificates.
+
+use std::sync::Arc;
+
+use sterna_gateway_net::ServerTls;
+use sterna_node_config::{ChallengeKind, Config};
+use sterna_storage_auxiliary::certificates::{CertificateId, CertificateStore};
+use tokio::sync::Notify;
+use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
+
+use super::renewal::Renewal;
+use super::renewal_info::RenewalInfo;
+use super::responses::TlsResponder;
+use super::stored::StoredCertificates;
+
+/// This node's ACME service. Clones share their state.
+#[derive(Clone)]
+pub struct Acme {
+    stored: StoredCertificates,
+    renewal: Renewal,
+}
+
+impl Acme {
+    /// Loads the stored certificates into `tls`, and starts answering challenges. Returns `None` if the
+    /// configuration does not enable ACME.
+    pub async fn open(config: &Config, store: &CertificateStore, tls: &ServerTls) -> Option<Self> {
+        if !config.acme.enabled {
+            return None;
+        }
+        let names = config.acme.certificates(&config.public_names());
+        let stored = StoredCertificates {
+            store: store.clone(),
+            tls: tls.clone(),
+            wanted: Arc::new(names.iter().map(|names| CertificateId::of(names)).collect()),
+            replace_default: config.tls.certificate.is_none(),
+            state: Arc::default(),
+        };
+        let renewal = Renewal {
+            settings: Arc::new(config.acme.clone()),
+            wanted: Arc::new(names),
+            store: store.clone(),
+            retry: Arc::new(Notify::new()),
+            info: RenewalInfo::default(),
+        };
+        if config.acme.challenge == ChallengeKind::TlsAlpn {
+            tls.answer_challenges(Arc::new(TlsResponder(store.clone())));
+        }
+        if let Err(error) = stored.load().await {
+            tracing::warn!(%error, "cannot read the stored certificates, retrying");
+        }
+        Some(Self { stored, renewal })
+    }
+
+    /// Starts the background tasks, which run until `stop` is cancelled.
+    pub fn spawn(&self, tasks: &TaskTracker, stop: &CancellationToken) {
+        let following = self.stored.clone().follow();
+        let stopped = stop.clone();
+        tasks.spawn(async move { stopped.run_until_cancelled(following).await });
+        tasks.spawn(self.renewal.clone().run(stop.clone()));
+    }
+
+    /// Retries failed orders now, unless the authority has requested a delay with `Retry-After`.
+    pub fn retry(&self) {
+        self.renewal.retry.notify_one();
+    }
+
+    /// Returns whether any configured certificate has never been issued.
+    pub fn is_missing(&self) -> bool {
+        self.stored.is_missing()
+    }
+}

@@ -1,0 +1,93 @@
+//! Loads the certificates from the store into this node's TLS configuration, and reloads them when they
+//! change.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+use sterna_gateway_net::{IssuedCertificates, ServerTls, certified_key};
+use sterna_storage_auxiliary::certificates::{CertificateId, CertificateStore, IssuedCertificate};
+use sterna_storage_kv::Watch;
+use sterna_storage_types::{Result, Timestamp};
+
+use super::renewal::{ACME_STORE_RETRY, CERTIFICATES_INTERVAL};
+
+/// The stored certificates on this node. Clones share their state.
+#[derive(Clone)]
+pub(super) struct StoredCertificates {
+    pub(super) store: CertificateStore,
+    pub(super) tls: ServerTls,
+    /// The configured certificates, the default one first.
+    pub(super) wanted: Arc<Vec<CertificateId>>,
+    /// Whether the first certificate in `wanted` replaces the self-signed default certificate. That is the
+    /// case if `tls.certificate` is not set.
+    pub(super) replace_default: bool,
+    pub(super) state: Arc<State>,
+}
+
+#[derive(Default)]
+pub(super) struct State {
+    /// Whether any configured certificate has never been issued.
+    is_missing: AtomicBool,
+    /// Chains of the certificates in use.
+    chains: Mutex<Vec<String>>,
+}
+
+impl StoredCertificates {
+    /// Returns whether any configured certificate has never been issued.
+    pub(super) fn is_missing(&self) -> bool {
+        self.state.is_missing.load(Ordering::Relaxed)
+    }
+
+    /// Loads the stored certificates into the TLS configuration. Returns a watch that completes once they may
+    /// have changed.
+    pub(super) async fn load(&self) -> Result<Watch> {
+        let (stored, changed) = self.store.certificates().await?;
+        let chosen = self.choose(&stored, Timestamp::now());
+        let chains: Vec<String> = chosen.iter().map(|one| one.chain.clone()).collect();
+        if *self.state.chains.lock() == chains {
+            return Ok(changed);
+        }
+        let parse = |one: &&IssuedCertificate| {
+            let key = certified_key(one.chain.as_bytes(), one.key.expose());
+            key.inspect_err(|error| tracing::error!(names = ?one.names, %error, "stored certificate ignored"))
+                .ok()
+        };
+        let keys = chosen.iter().filter_map(parse).collect();
+        self.tls.use_issued(IssuedCertificates { keys, replace_default: self.replace_default });
+        *self.state.chains.lock() = chains;
+        for IssuedCertificate { names, expires, .. } in chosen {
+            let days_left = expires.since(Timestamp::now()).as_secs() / 86_400;
+            tracing::info!(?names, days_left, "using a certificate from the authority");
+        }
+        Ok(changed)
+    }
+
+    /// Returns the certificates to use. While a configured certificate is missing, the unexpired certificates
+    /// of an earlier configuration are appended. They may cover the names of the missing certificate.
+    fn choose<'a>(&self, stored: &'a [IssuedCertificate], now: Timestamp) -> Vec<&'a IssuedCertificate> {
+        let find = |id: &CertificateId| stored.iter().find(|one| one.id() == *id);
+        let mut chosen: Vec<_> = self.wanted.iter().filter_map(find).collect();
+        let is_missing = chosen.len() < self.wanted.len();
+        self.state.is_missing.store(is_missing, Ordering::Relaxed);
+        if is_missing {
+            let is_former = |one: &&IssuedCertificate| one.expires > now && !self.wanted.contains(&one.id());
+            chosen.extend(stored.iter().filter(is_former));
+        }
+        chosen
+    }
+
+    /// Loads the certificates again whenever they change. Never returns.
+    pub(super) async fn follow(self) {
+        loop {
+            let waiting = async { self.load().await?.await };
+            match tokio::time::timeout(CERTIFICATES_INTERVAL, waiting).await {
+                Ok(Ok(())) | Err(_) => {}
+                Ok(Err(error)) => {
+                    tracing::debug!(%error, "cannot read the stored certificates, retrying");
+                    tokio::time::sleep(ACME_STORE_RETRY).await;
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,14 @@
+//! Backups of the installation, made on a schedule or by command. The module `migrate` restores a whole
+//! installation from a backup.
+//!
+//! Reading order: `target` (where backups are stored), `service` (makes, lists and verifies backups, and
+//! restores accounts), `schedule` (automatic backups, and their metrics).
+
+mod schedule;
+mod service;
+mod target;
+
+pub use schedule::describe_metrics;
+pub use schedule::spawn;
+pub use service::BackupService;
+pub use target::open_target;

@@ -1,0 +1,209 @@
+//! Makes backups of a running installation, lists and verifies them, and restores accounts from them.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use sterna_gateway_delivery::deliver::journal::is_archive_copy;
+use sterna_node_cluster::stores::Stores;
+use sterna_node_config::{BackupSection, Config};
+use sterna_storage_kv::in_background;
+use sterna_storage_transfer::backup::{
+    AccountRestore, BackupLease, BackupProgress, BackupRequest, BackupRun, BackupSource, BackupState,
+    BackupSummary, BackupTarget, BackupVerification, RestoreSelection, RestoreTotals,
+};
+use sterna_storage_transfer::migrate::InstallationDatabases;
+use sterna_storage_types::{ClusterKey, Error, Result, Timestamp};
+use tokio::sync::{Mutex, OnceCell, watch};
+
+use super::target::{open_target, with_cause};
+
+/// Backups of this installation; cheap to clone.
+#[derive(Clone)]
+pub struct BackupService(Arc<Inner>);
+
+struct Inner {
+    config: BackupSection,
+    stores: Stores,
+    cluster_key: ClusterKey,
+    /// Number of this node in its cluster.
+    node_id: Option<u64>,
+    /// Whether this process is the only one that uses the metadata.
+    single_node: bool,
+    target: OnceCell<BackupTarget>,
+    running: Mutex<()>,
+    restoring: Mutex<()>,
+}
+
+impl BackupService {
+    /// Creates the service. `node_id` is the number of this node in its cluster. `single_node` means that no
+    /// other process uses the metadata.
+    pub fn new(
+        config: &Config,
+        stores: Stores,
+        cluster_key: ClusterKey,
+        node_id: Option<u64>,
+        single_node: bool,
+    ) -> Self {
+        Self(Arc::new(Inner {
+            config: config.backup.clone(),
+            stores,
+            cluster_key,
+            node_id,
+            single_node,
+            target: OnceCell::new(),
+            running: Mutex::default(),
+            restoring: Mutex::default(),
+        }))
+    }
+
+    /// Returns the time between two automatic backups, or `None` if none are made.
+    pub(crate) fn interval(&self) -> Option<Duration> {
+        let seconds = self.0.config.interval_seconds;
+        (self.is_configured() && seconds > 0).then(|| Duration::from_secs(seconds))
+    }
+
+    /// Returns whether a bucket or folder for backups is configured.
+    pub fn is_configured(&self) -> bool {
+        self.0.config.location().is_some()
+    }
+
+    /// Returns whether this node reads the metadata as well as any other: it has a replica, or no node has one.
+    pub(super) fn is_near_metadata(&self) -> bool {
+        let database = &self.0.stores.mail_db;
+        self.0.node_id.is_none() || database.is_external() || database.local_replica().is_some()
+    }
+
+    async fn target(&self) -> Result<&BackupTarget> {
+        let open = || open_target(&self.0.config, self.0.cluster_key.clone());
+        self.0.target.get_or_try_init(open).await
+    }
+
+    fn octets_per_second(&self) -> Option<u64> {
+        Some(self.0.config.octets_per_second).filter(|octets| *octets > 0)
+    }
+
+    /// Returns the state of the last backups, which all nodes share.
+    pub async fn state(&self) -> Result<BackupState> {
+        BackupState::load(&self.0.stores.mail_db).await
+    }
+
+    /// Makes a backup. Fails with `Overloaded` if another backup is running. Also fails if the target is
+    /// empty although it held backups before, unless `is_new_target` is set.
+    ///
+    /// `min_interval` is the minimum time between two backups. If less than that time has passed since the
+    /// last successful backup, this function returns `None` without making a backup. This happens, for
+    /// example, when another node has just made a backup.
+    pub async fn run(
+        &self,
+        is_new_target: bool,
+        min_interval: Option<Duration>,
+        progress: &(dyn Fn(BackupProgress) + Send + Sync),
+    ) -> Result<Option<BackupSummary>> {
+        let Inner { stores, node_id, single_node, running, config, .. } = &*self.0;
+        if config.is_read_only {
+            return Err(Error::Invalid("a trial copy makes no backups".into()));
+        }
+        let Ok(_running) = running.try_lock() else {
+            return Err(Error::Overloaded("a backup is already running on this node".into()));
+        };
+        if let Some(node) = node_id.filter(|_| min_interval.is_none() && !self.is_near_metadata())
+            && let Some(summary) =
+                BackupRequest::submit(&stores.mail_db, node, is_new_target, progress).await?
+        {
+            return Ok(Some(summary));
+        }
+        let lease = BackupLease::acquire(&stores.mail_db, *node_id, *single_node).await?;
+        let databases =
+            InstallationDatabases { mail: stores.mail_db.clone(), config: stores.directory_db.clone() };
+        let source = BackupSource { databases, bodies: stores.bodies.bucket().clone() };
+        let keep = config.keep_rule();
+        let octets_per_second = self.octets_per_second();
+        let work = async {
+            if let Some(interval) = min_interval
+                && !is_interval_over(&self.state().await?, interval)
+            {
+                return Ok(None);
+            }
+            let target = self.target().await?;
+            let run = BackupRun { source: &source, target, octets_per_second, keep, is_new_target, progress };
+            match run.run().await {
+                Err(error @ Error::Unavailable(_)) => Err(with_cause(config, error).await),
+                outcome => outcome.map(Some),
+            }
+        };
+        let outcome = lease.hold(Box::pin(in_background(work))).await;
+        match &outcome {
+            Ok(Some(summary)) => tracing::info!(?summary, "backup complete"),
+            Ok(None) => {}
+            Err(error) => {
+                tracing::error!(%error, "backup failed");
+                BackupState::failed(&stores.mail_db, &error.to_string()).await?;
+            }
+        }
+        outcome
+    }
+
+    /// Makes the backup that a node without a replica has asked for, if there is one. Other voters can take
+    /// the request during `delay`.
+    pub(super) async fn serve_request(&self, delay: Duration) -> Result<()> {
+        let Some(request) = BackupRequest::waiting(&self.0.stores.mail_db).await? else { return Ok(()) };
+        tokio::time::sleep(delay).await;
+        let (report, progress) = watch::channel(BackupProgress::Keys(0));
+        let on_progress = |reached| {
+            report.send_replace(reached);
+        };
+        let backup =
+            async { self.run(request.is_new_target, None, &on_progress).await?.ok_or(Error::Closed) };
+        request.serve(progress, Box::pin(backup)).await
+    }
+
+    /// Returns the name of the target and all complete backups, oldest first.
+    pub async fn list(&self) -> Result<(String, Vec<(Timestamp, Result<BackupSummary>)>)> {
+        let target = self.target().await?;
+        Ok((target.name().to_owned(), target.list().await?))
+    }
+
+    /// Verifies all backups. With `is_quick`, message bodies are not read.
+    pub async fn verify(
+        &self,
+        is_quick: bool,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> Result<BackupVerification> {
+        let report = self.target().await?.verify(is_quick, self.octets_per_second(), progress).await?;
+        match report.backups {
+            0 => Err(Error::Invalid("there is no backup to verify: run `sterna backup run`".into())),
+            _ => Ok(report),
+        }
+    }
+
+    /// Restores an account's missing data from the last backup made at or before `at`. Returns the time of
+    /// that backup and the totals.
+    pub async fn restore(
+        &self,
+        at: Option<Timestamp>,
+        wish: RestoreSelection,
+        progress: &(dyn Fn(u64) + Send + Sync),
+    ) -> Result<(Timestamp, RestoreTotals)> {
+        // Two concurrent restores could each add the same message.
+        let _restoring = self.0.restoring.lock().await;
+        let backup = self.target().await?.open(at).await?;
+        let Stores { directory, mail, bodies, .. } = &self.0.stores;
+        let restore = AccountRestore {
+            backup: &backup,
+            directory,
+            mail,
+            bodies,
+            is_archived: is_archive_copy,
+            progress,
+        };
+        let totals = restore.run(&wish).await?;
+        let messages: u64 = totals.folders.iter().map(|folder| folder.restored).sum();
+        tracing::info!(account = %wish.address, messages, "restored from a backup");
+        Ok((backup.summary.at, totals))
+    }
+}
+
+/// Returns whether the last good backup is older than the interval, or there is none.
+pub(super) fn is_interval_over(state: &BackupState, interval: Duration) -> bool {
+    state.last.is_none_or(|last| Timestamp::now().since(last.at) >= interval)
+}

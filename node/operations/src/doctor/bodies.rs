@@ -1,0 +1,54 @@
+//! Checks the body storage by reading a few bodies.
+
+use std::time::Duration;
+
+use sterna_node_api::finding::{Finding, SERVER, State};
+use sterna_node_api::{Text, text};
+use sterna_storage_bodies::{BodyStore, Problem};
+
+const SAMPLE_TIMEOUT: Duration = Duration::from_secs(20);
+
+/// Reports whether stored bodies can be read.
+pub async fn check_bodies(bodies: &BodyStore) -> Finding {
+    let store = bodies.bucket().name();
+    let finding = |state, text: Text| Finding::new(SERVER, &text!("bodies"), state, text);
+    let sample = match bodies.is_unavailable() {
+        true => None,
+        false => tokio::time::timeout(SAMPLE_TIMEOUT, bodies.verify_sample()).await.ok(),
+    };
+    if bodies.is_unavailable() {
+        let text =
+            text!("{store} is unavailable: messages wait on the nodes, and old ones cannot be read", store);
+        return finding(State::Problem, text).with_cure(text!("see docs/operate/bucket.md"));
+    }
+    let report = match sample {
+        Some(Ok(report)) => report,
+        Some(Err(error)) => {
+            return finding(State::Unknown, Text::verbatim(format!("{store}: {error}")))
+                .with_values(["unread"]);
+        }
+        None => {
+            return finding(State::Unknown, text!("{store} did not answer in time", store))
+                .with_values(["unread"]);
+        }
+    };
+    let damaged = report.problems.iter().filter(|problem| matches!(problem, Problem::Damaged { .. })).count();
+    match (damaged, report.read) {
+        (0, 0) if report.bodies == 0 => finding(State::Ok, text!("{store}: no body is stored yet", store)),
+        (0, 0) => finding(
+            State::Unknown,
+            text!("{store}: the sample has only deleted mail, so no body was read", store),
+        )
+        .with_values(["unread"]),
+        (0, read) => finding(State::Ok, text!("{store}: a sample of {read} was read", store, read)),
+        _ => {
+            let chosen = report.bodies;
+            finding(
+                State::Problem,
+                text!("{store}: {damaged} of a sample of {chosen} cannot be read", store, damaged, chosen),
+            )
+            .with_values(["damaged"])
+            .with_cure(text!("`sterna bodies verify --read` lists all damaged bodies"))
+        }
+    }
+}

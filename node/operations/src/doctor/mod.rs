@@ -1,0 +1,50 @@
+//! `sterna doctor`: compares the DNS records of domains with the required records, and checks the mail hosts
+//! from the point of view of other mail servers.
+//!
+//! Reading order: [`Finding`] is one result; `domain` checks the zone of a domain, `dkim_keys` its
+//! keys, `relay` checks a domain
+//! that relays its mail, and `web` checks the pages that a domain serves by HTTPS. `host` checks a mail host,
+//! `strict` and `tls_ports` check the host's TLS, and `blocklists` looks up the host's addresses. `server`
+//! checks the state that the server reports, `bodies` reads a few bodies, `machine` checks certificates, disk
+//! and clock, and `caa` checks whether certificates can be issued. [`Checker`] combines these checks.
+//! [`Doctor`] runs all checks and stores the result, `history` compares that result with the result of the
+//! previous run, and `schedule` starts a run each day.
+
+mod backups;
+mod blocklists;
+mod bodies;
+mod caa;
+mod checker;
+mod dkim_keys;
+mod domain;
+
+mod history;
+mod host;
+mod lookup;
+mod machine;
+mod relay;
+mod schedule;
+mod server;
+mod service;
+mod strict;
+mod sync;
+#[cfg(test)]
+mod tests;
+mod tls_ports;
+mod web;
+
+pub use backups::check_backups;
+pub use bodies::check_bodies;
+pub use caa::DOCTOR_PARALLEL;
+pub use checker::{CheckSettings, Checker};
+pub use dkim_keys::{check_key_task, shows_pending_key};
+pub use history::Tally;
+pub use lookup::mail_hosts;
+pub use schedule::describe_metrics;
+pub use schedule::run_daily;
+pub use server::{check_server, check_versions};
+pub use service::DOCTOR_PAGE_SUBJECTS;
+pub use service::{Doctor, Installation};
+pub use sterna_node_api::finding::{Finding, RECORDS, SERVER, State};
+pub use strict::check_tls;
+pub use sync::check_sync;

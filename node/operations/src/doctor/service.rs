@@ -1,0 +1,225 @@
+//! Runs all checks and stores the result. A lease ensures that only one node runs them at a time.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use futures::future::join_all;
+use sterna_node_api::finding::Finding;
+use sterna_storage_auxiliary::doctor::{Acceptance, DoctorStore, LastRun, SubjectFindings};
+use sterna_storage_kv::Lease;
+use sterna_storage_kv::lease::RENEW_INTERVAL;
+use sterna_storage_types::{DomainName, Error, Result, Timestamp};
+use tokio::sync::watch;
+use tokio::time::Instant;
+
+use super::caa::DOCTOR_PARALLEL;
+use super::checker::{CheckSettings, Checker};
+use super::history::{self, Tally};
+
+/// Number of domains or hosts in a page of stored findings. The findings of one domain or host may take
+/// 100,000 octets.
+pub const DOCTOR_PAGE_SUBJECTS: usize = 100;
+
+/// The installation that a run checks.
+#[async_trait]
+pub trait Installation: Send + Sync {
+    /// Checks the server and its mail hosts.
+    async fn check_server(&self, checker: &Checker) -> Result<Vec<Finding>>;
+
+    /// Returns the names of all domains and domain aliases.
+    async fn domain_names(&self) -> Result<Vec<DomainName>>;
+
+    /// Checks a domain. Returns no findings if the domain has been deleted.
+    async fn check_domain(&self, checker: &Checker, name: DomainName) -> Vec<Finding>;
+}
+
+/// Runs the checks and provides their stored results.
+pub struct Doctor {
+    store: DoctorStore,
+    settings: CheckSettings,
+    node: Option<u64>,
+    /// Locked during a run.
+    lease: tokio::sync::Mutex<Lease>,
+    /// The cached tally, and the revision of the store at which it was computed.
+    tally: parking_lot::Mutex<(Option<Bytes>, Tally)>,
+}
+
+impl Doctor {
+    /// Creates the doctor. `node` is the number of this node in its cluster. `is_alone` means that no other
+    /// process uses the store.
+    pub fn new(store: DoctorStore, settings: CheckSettings, node: Option<u64>, is_alone: bool) -> Arc<Self> {
+        let lease = store.lease(node, is_alone).into();
+        Arc::new(Self { store, settings, node, lease, tally: parking_lot::Mutex::default() })
+    }
+
+    /// Returns the store of results and acceptances. An acceptance records that an administrator has accepted
+    /// a finding.
+    pub fn store(&self) -> &DoctorStore {
+        &self.store
+    }
+
+    /// Returns a new checker with an empty DNS cache.
+    pub fn checker(&self) -> Result<Checker> {
+        Checker::new(&self.settings).map_err(|error| Error::Unavailable(error.to_string().into()))
+    }
+
+    /// Returns the ids of the accepted findings.
+    pub async fn accepted_ids(&self) -> Result<HashSet<String>> {
+        Ok(self.store.acceptances().await?.into_iter().map(|one| one.id).collect())
+    }
+
+    /// Deletes the findings and acceptances of a deleted domain. If that fails, the next run deletes them.
+    pub async fn forget(&self, name: &DomainName) {
+        if let Err(error) = self.store.forget(name.as_str()).await {
+            tracing::debug!(domain = %name, %error, "cannot delete the findings of a domain");
+        }
+    }
+
+    /// Counts the stored findings.
+    pub async fn tally(&self) -> Result<Tally> {
+        let revision = self.store.revision().await?;
+        let (counted, known) = self.tally.lock().clone();
+        if counted == revision {
+            return Ok(known);
+        }
+        let accepted = self.accepted_ids().await?;
+        let mut tally = Tally::default();
+        let count = |subject: SubjectFindings| {
+            subject.findings.iter().for_each(|one| tally.add(one, accepted.contains(&one.id)));
+        };
+        self.each_subject(count).await?;
+        *self.tally.lock() = (revision, tally);
+        Ok(tally)
+    }
+
+    /// Runs all checks. `previous` is the last run that the caller has seen. If the store has a different
+    /// last run, another run has finished in the meantime, and this call does nothing.
+    ///
+    /// `now` is the current wall-clock time; `progress` receives the number of domains checked. Fails with
+    /// `Overloaded` while another run is in progress.
+    pub async fn run(
+        &self,
+        installation: &dyn Installation,
+        previous: Option<LastRun>,
+        now: Timestamp,
+        progress: watch::Sender<u64>,
+    ) -> Result<()> {
+        let busy = || Error::Overloaded("the checks are running already".into());
+        let mut lease = self.lease.try_lock().map_err(|_| busy())?;
+        if !lease.acquire(Instant::now).await? {
+            return Err(busy());
+        }
+        let work = async {
+            match self.store.last_run().await? == previous {
+                true => self.check_all(installation, now, progress).await,
+                false => Ok(()),
+            }
+        };
+        let outcome = tokio::select! {
+            outcome = work => outcome,
+            error = keep(&mut lease) => Err(error),
+        };
+        // An error is ignored, because the lease expires by itself.
+        let _ = lease.release().await;
+        outcome
+    }
+
+    async fn check_all(
+        &self,
+        installation: &dyn Installation,
+        started: Timestamp,
+        progress: watch::Sender<u64>,
+    ) -> Result<()> {
+        let checker = self.checker()?;
+        let started_in_store = self.store.now().await?;
+        let accepted = self.store.acceptances().await?;
+        // The checks of domains can add findings about hosts. So the hosts' findings are stored last,
+        // together with the server's findings.
+        let mut shared: BTreeMap<String, Vec<Finding>> = BTreeMap::new();
+        add_by_subject(&mut shared, installation.check_server(&checker).await?);
+        let names = installation.domain_names().await?;
+        let domains = names.len() as u64;
+        let mut subjects: HashSet<String> = names.iter().map(ToString::to_string).collect();
+        for batch in names.chunks(DOCTOR_PARALLEL) {
+            let checks = join_all(batch.iter().map(|name| installation.check_domain(&checker, name.clone())));
+            let results = checks.await;
+            for (name, found) in batch.iter().zip(results) {
+                let is_own =
+                    |one: &Finding| one.subject == name.as_str() && !shared.contains_key(&one.subject);
+                let (own, others): (Vec<_>, Vec<_>) = found.into_iter().partition(is_own);
+                add_by_subject(&mut shared, others);
+                if !own.is_empty() {
+                    self.record(name.as_str(), &own, &accepted).await?;
+                }
+                progress.send_modify(|done| *done += 1);
+            }
+        }
+        for (subject, found) in &shared {
+            self.record(subject, found, &accepted).await?;
+        }
+        subjects.extend(shared.into_keys());
+        let mut known: BTreeSet<String> = accepted.into_iter().map(|one| one.subject).collect();
+        self.each_subject(|stored| known.extend([stored.subject])).await?;
+        known.retain(|subject| !subjects.contains(subject));
+        for gone in &known {
+            self.store.forget(gone).await?;
+        }
+        self.store.finish(&LastRun { started, started_in_store, node: self.node, domains }).await?;
+        let Tally { problems, unknown, accepted, alerts } = self.tally().await?;
+        tracing::info!(domains, problems, unknown, accepted, alerts, "doctor finished");
+        Ok(())
+    }
+
+    /// Stores the findings about a subject. Logs each finding that has lasted long enough for an alert,
+    /// unless an administrator has accepted that finding.
+    async fn record(&self, subject: &str, found: &[Finding], accepted: &[Acceptance]) -> Result<()> {
+        let accepted: Vec<&Acceptance> = accepted.iter().filter(|one| one.subject == subject).collect();
+        let outdated = accepted.iter().filter(|one| history::is_outdated(one, found));
+        let outdated: Vec<String> = outdated.map(|one| one.id.clone()).collect();
+        let findings = history::merge(&self.store.findings(subject).await?, found);
+        for one in findings.iter().filter(|one| one.is_confirmed && accepted.iter().all(|it| it.id != one.id))
+        {
+            let id = &one.id;
+            let check = &one.check;
+            let state = &one.state;
+            let text = &one.text;
+            let cure = &one.cure;
+            tracing::warn!(id, subject, check, state, text, cure, "doctor finding persists");
+        }
+        self.store.replace(SubjectFindings { subject: subject.to_owned(), findings }, &outdated).await
+    }
+
+    async fn each_subject(&self, mut visit: impl FnMut(SubjectFindings) + Send) -> Result<()> {
+        let mut after: Option<String> = None;
+        loop {
+            let page = self.store.subjects(after.as_deref(), DOCTOR_PAGE_SUBJECTS).await?;
+            let Some(last) = page.last() else { return Ok(()) };
+            after = Some(last.subject.clone());
+            page.into_iter().for_each(&mut visit);
+        }
+    }
+}
+
+/// Adds each finding to the list of its subject, and skips duplicates.
+fn add_by_subject(subjects: &mut BTreeMap<String, Vec<Finding>>, found: Vec<Finding>) {
+    for finding in found {
+        let known = subjects.entry(finding.subject.clone()).or_default();
+        if known.iter().all(|one| one.id != finding.id) {
+            known.push(finding);
+        }
+    }
+}
+
+/// Keeps renewing the lease. Returns the error when a renewal fails.
+async fn keep(lease: &mut Lease) -> Error {
+    loop {
+        tokio::time::sleep(RENEW_INTERVAL).await;
+        match lease.acquire(Instant::now).await {
+            Ok(true) => {}
+            Ok(false) => return Error::Overloaded("another node has taken over the checks".into()),
+            Err(error) => return error,
+        }
+    }
+}

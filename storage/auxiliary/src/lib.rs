@@ -1,0 +1,13 @@
+//! Small stores that serve one feature each.
+
+pub mod certificates;
+pub mod counters;
+pub mod doctor;
+pub mod observations;
+pub mod policy_cache;
+pub mod reports;
+pub mod spam;
+pub mod statistics;
+pub mod sync_status;
+pub mod trace;
+pub mod webhooks;

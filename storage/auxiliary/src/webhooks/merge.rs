@@ -1,0 +1,48 @@
+//! Webhooks in the merge of a former primary region: a URL that no longer got events there gets none here.
+
+use async_trait::async_trait;
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::merge::compare::{Change, Merger};
+use sterna_storage_kv::merge::facts::{Facts, Table};
+use sterna_storage_kv::moving::DatabaseRole;
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::Result;
+
+use super::records::Webhook;
+use super::store::WebhookStore;
+
+/// The records of webhooks, as a merge compares them.
+pub const WEBHOOK_TABLE: Table =
+    Table { role: DatabaseRole::Mail, prefix: &[subspace::WEBHOOK, b'h'], read: facts };
+
+fn facts(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
+    let webhook = Webhook::decode(value)?;
+    let facts = Facts::existing()
+        .with("URL", &webhook.url)
+        .with("description", &webhook.description)
+        .with("paused", webhook.is_paused)
+        .with("owner", webhook.owner)
+        .with_each("events", &webhook.events);
+    Ok(Some(facts))
+}
+
+#[async_trait]
+impl Merger for WebhookStore {
+    async fn apply(&self, change: &Change) -> Result<()> {
+        let Some(here) = &change.here else { return Ok(()) };
+        let id = Webhook::decode(here)?.id;
+        if change.is_deletion() {
+            return self.delete(id).await;
+        }
+        let restrict = |webhook: &mut Webhook| {
+            webhook.is_paused |= change.adds("paused", true) || change.removes("URL", &webhook.url);
+            webhook.events.retain(|event| !change.removes("events", event));
+        };
+        self.update(id, restrict).await.map(drop)
+    }
+
+    async fn describe(&self, change: &Change) -> Result<Option<String>> {
+        // The URL may contain a secret.
+        Ok(Some(format!("webhook {:032x}", u128::from_be_bytes(Webhook::decode(change.value())?.id.0))))
+    }
+}

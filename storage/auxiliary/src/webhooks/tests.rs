@@ -1,0 +1,98 @@
+//! Tests of the feed and the backlogs.
+
+use std::time::Duration;
+
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::shards::ShardSet;
+use sterna_storage_kv::{Database, KeyRange, MemoryEngine, RangeOptions};
+use sterna_storage_types::{ClusterKey, DomainId, QueueId, Timestamp};
+
+use super::backlog::DOMAIN_BACKLOG_OCTETS;
+use super::*;
+use crate::trace::{Step, TraceStore, TracedSteps};
+
+struct Fixture {
+    database: Database,
+    trace: TraceStore,
+    store: WebhookStore,
+}
+
+impl Fixture {
+    fn new() -> Self {
+        let database = Database::new(MemoryEngine::new());
+        let store = WebhookStore::new(database.clone(), ClusterKey::random());
+        Self { trace: TraceStore::new(database.clone()), store, database }
+    }
+
+    async fn webhook(&self) -> WebhookId {
+        let new = Webhook::new(Some(DomainId(7)), "https://a.example/".into(), String::new(), Vec::new());
+        self.store.create(&new).await.expect("created");
+        new.id
+    }
+
+    async fn record(&self) {
+        let step = Step { at: Timestamp::now(), name: "accepted".into(), details: Vec::new() };
+        let traced = TracedSteps { id: QueueId::new(step.at), steps: vec![step], terms: Vec::new() };
+        self.trace.add(&[traced]).await.expect("stored");
+    }
+
+    /// Records a step, and returns `count` events of `octets` for its entry.
+    async fn events(&self, webhook: WebhookId, count: u8, octets: usize) -> [EventsOfEntry; 1] {
+        self.record().await;
+        let entry = self.trace.feed(ShardSet::ALL, None).await.expect("reads").entries.remove(0);
+        let event = |number| NewEvent { webhook, id: [number; 16], body: "x".repeat(octets) };
+        [EventsOfEntry { entry, events: (0..count).map(event).collect() }]
+    }
+
+    async fn stored_keys(&self) -> usize {
+        let all = KeyRange::prefix(&[subspace::WEBHOOK]);
+        self.database.begin().range(all, RangeOptions::SNAPSHOT).collect().await.expect("reads").len()
+    }
+}
+
+#[tokio::test]
+async fn trace_writes_no_feed_without_webhook() {
+    let fixture = Fixture::new();
+    fixture.record().await;
+    assert_eq!(fixture.stored_keys().await, 0);
+}
+
+#[tokio::test]
+async fn repeated_steps_count_each_event_once() {
+    let fixture = Fixture::new();
+    let id = fixture.webhook().await;
+    let batch = fixture.events(id, 3, 10).await;
+    for _ in 0..2 {
+        fixture.store.add_events(&batch).await.expect("added");
+    }
+    assert_eq!(fixture.store.status(id).await.expect("reads").backlog, 3);
+    let mut finished = fixture.store.first_events(id, 2).await.expect("reads");
+    let failed = finished.split_off(1);
+    let attempt = Attempt { finished, failed, state: None, backoff: Duration::from_secs(600) };
+    for _ in 0..2 {
+        assert!(!fixture.store.finish_attempt(id, &attempt).await.expect("stored"));
+    }
+    assert_eq!(fixture.store.status(id).await.expect("reads").backlog, 2);
+    let left = fixture.store.first_events(id, 9).await.expect("reads");
+    assert_eq!(left.iter().map(|event| event.id[0]).collect::<Vec<_>>(), [2, 1], "the failed one is last");
+    fixture.store.add_events(&fixture.events(id, 1, 10).await).await.expect("added");
+    assert_eq!(
+        fixture.store.due(ShardSet::ALL).await.expect("reads"),
+        (Vec::new(), 1),
+        "new events keep the backoff"
+    );
+}
+
+#[tokio::test]
+async fn full_backlog_drops_and_deletion_purges() {
+    let fixture = Fixture::new();
+    let id = fixture.webhook().await;
+    let fitting = DOMAIN_BACKLOG_OCTETS / 90_000;
+    let dropped = fixture.store.add_events(&fixture.events(id, 100, 90_000).await).await.expect("added");
+    let status = fixture.store.status(id).await.expect("reads");
+    assert_eq!((status.backlog, status.dropped, dropped), (fitting, 100 - fitting, 100 - fitting));
+    fixture.store.delete_domain(DomainId(7)).await.expect("deleted");
+    assert_eq!(fixture.store.due(ShardSet::ALL).await.expect("reads").0, [(id, false)]);
+    fixture.store.purge(id).await.expect("purged");
+    assert_eq!(fixture.stored_keys().await, 1, "only the counter of creations stays");
+}

@@ -1,0 +1,92 @@
+//! Runs all steps of garbage collection, and implements the step that deletes bodies without references. In
+//! each step, the transaction that decides to delete an object also checks that nothing needs the object
+//! (invariant I5, docs/develop/architecture.md).
+
+use std::time::Duration;
+
+use sterna_storage_kv::shards::Duty;
+use sterna_storage_kv::{RangeOptions, Read, Transaction};
+use sterna_storage_types::{BodyId, Error, Result};
+use tokio::time::Instant;
+
+use super::deletion::DeletionPass;
+use super::unreferenced::schedule_deletion;
+use crate::gc_state::GcTotals;
+use crate::packing::pack::{BODIES_BATCH_TIME, clear_location};
+use crate::records::body::{BodyLocation, BodyRecord};
+use crate::records::keys;
+use crate::records::object_name::ObjectName;
+use crate::store::BodyStore;
+
+impl BodyStore {
+    /// Collects the garbage of this node's shards once. Concurrent calls run one after another.
+    pub async fn run_gc(&self) -> Result<GcTotals> {
+        let mut memory = self.inner.collecting.lock().await;
+        let mut collected = GcTotals::default();
+        let unreferenced = self.collect_candidates(&mut collected).await;
+        let rewritten = self.collect_segments(&mut collected).await;
+        // Objects are deleted even if the earlier steps failed, because a full disk or object store accepts
+        // no writes until something is deleted. For the same reason, the store clock is read from memory:
+        // syncing it with the stored time may need a write. The time in memory may lag behind the stored
+        // time, but is never ahead of it, so no object is deleted too early.
+        let now = self.inner.db.clock().await?.now();
+        let mut pass = DeletionPass::new(now, &mut collected);
+        let settled = self.settle_objects(&mut memory, &mut pass).await;
+        self.delete_unreferenced(&mut pass).await?;
+        settled.and(unreferenced).and(rewritten).map(|()| collected)
+    }
+
+    /// Goes through the bodies that are candidates for deletion (`b c` keys), and deletes each one that has
+    /// no reference left.
+    async fn collect_candidates(&self, collected: &mut GcTotals) -> Result<()> {
+        let delay = self.inner.config.deletion_delay;
+        let mut left = keys::candidates();
+        while !left.is_empty() {
+            let page = self.collected_page(&mut left).await?;
+            let mut ids = page.iter().map(|(key, _)| keys::read_body_id(key)).collect::<Result<Vec<_>>>()?;
+            while !ids.is_empty() {
+                let run = self.inner.db.run(async |tx| {
+                    let begun = Instant::now();
+tx.read_ahead(|| ids.iter().flat_map(|id| [Read::first(keys::references(*id), 1), keys::body(*id).into()]));
+                    let mut removed = 0;
+                    let mut count = 0;
+                    for id in ids.iter().take_while(|_| begun.elapsed() < BODIES_BATCH_TIME) {
+                        count += 1;
+                        match remove_unreferenced(tx, *id, delay).await {
+                            Err(error @ Error::Corrupt(_)) => {
+                                tracing::error!(body = %id, %error, "damaged body skipped by garbage collection");
+                            }
+                            gone => removed += u64::from(gone?),
+                        }
+                    }
+                    Ok((removed, count))
+                });
+                let (removed, count) = run.await?;
+                collected.bodies += removed;
+                Duty::GarbageCollection.count_done(removed);
+                ids.drain(..count);
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Deletes the body if it has no reference, and returns whether it was deleted. In both cases the body stops
+/// being a candidate for deletion. If its record is damaged, fails with `Corrupt`, and the body remains a
+/// candidate. If a deleted body has an object of its own, that object is kept for `delay`.
+async fn remove_unreferenced(tx: &mut Transaction, id: BodyId, delay: Duration) -> Result<bool> {
+    // This read adds a conflict range, so the transaction is retried if a reference is added or dropped
+    // meanwhile.
+    let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
+    let is_held = tx.range(keys::references(id), one).next().await?.is_some();
+    let value = if is_held { None } else { tx.get(&keys::body(id)).await? };
+    let record = value.map(|value| BodyRecord::decode(&value)).transpose()?;
+    tx.clear(keys::gc_candidate(id));
+    let Some(record) = record else { return Ok(false) };
+    clear_location(tx, id, &record);
+    if record.place == BodyLocation::Object {
+        schedule_deletion(tx, ObjectName::Body(id), delay).await?;
+    }
+    tx.clear(keys::body(id));
+    Ok(true)
+}

@@ -1,0 +1,93 @@
+//! Deletes objects from the object store, and stops after several consecutive failures.
+
+use bytes::Bytes;
+use futures::future::join_all;
+use sterna_storage_types::{Result, Timestamp};
+
+use crate::gc_state::GcTotals;
+use crate::records::keys;
+use crate::records::object_name::ObjectName;
+use crate::store::BodyStore;
+
+/// After this many consecutive failures, the remaining deletions wait for the next run.
+const REFUSED_IN_A_ROW: usize = 3;
+/// Objects that a node deletes at the same time. Most of its requests are left to clients.
+const DELETIONS_CONCURRENCY: usize = 16;
+
+/// The deletions of one garbage collection run.
+pub(super) struct DeletionPass<'a> {
+    /// Store clock at the start of the pass.
+    pub(super) now: Timestamp,
+    /// Totals of the run.
+    pub(super) collected: &'a mut GcTotals,
+    // Number of consecutive failed deletions.
+    refused: usize,
+}
+
+impl<'a> DeletionPass<'a> {
+    pub(super) fn new(now: Timestamp, collected: &'a mut GcTotals) -> Self {
+        Self { now, collected, refused: 0 }
+    }
+
+    /// Returns whether several consecutive deletions have failed. The next deletion would then most likely
+    /// time out as well.
+    pub(super) fn is_refused(&self) -> bool {
+        self.refused >= REFUSED_IN_A_ROW
+    }
+
+    fn record(&mut self, outcome: Result<()>) -> Result<()> {
+        self.refused = if outcome.is_ok() { 0 } else { self.refused + 1 };
+        self.collected.objects += u64::from(outcome.is_ok());
+        outcome
+    }
+}
+
+impl BodyStore {
+    /// Aborts an unfinished multipart upload of the object, and deletes the object. After too many failures
+    /// in this pass, sends no request and returns `false`.
+    pub(super) async fn delete(&self, name: ObjectName, pass: &mut DeletionPass<'_>) -> Result<bool> {
+        if pass.is_refused() {
+            return Ok(false);
+        }
+        pass.record(self.delete_object(name).await).map(|()| true)
+    }
+
+    /// Deletes objects, several at a time once that has worked. Returns whether each of them was deleted.
+    pub(super) async fn delete_all(&self, names: &[ObjectName], pass: &mut DeletionPass<'_>) -> Vec<bool> {
+        let mut deleted = Vec::with_capacity(names.len());
+        while deleted.len() < names.len() && !pass.is_refused() {
+            let at_once = if deleted.last() == Some(&true) { DELETIONS_CONCURRENCY } else { 1 };
+            let next = &names[deleted.len()..names.len().min(deleted.len() + at_once)];
+            for (name, outcome) in
+                next.iter().zip(join_all(next.iter().map(|name| self.delete_object(*name))).await)
+            {
+                if let Err(error) = &outcome {
+                    tracing::warn!(object = %name.path(), %error, "deleting an unreferenced object failed, will be retried");
+                }
+                deleted.push(pass.record(outcome).is_ok());
+            }
+        }
+        deleted.resize(names.len(), false);
+        deleted
+    }
+
+    async fn delete_object(&self, name: ObjectName) -> Result<()> {
+        let key = keys::multipart(name);
+        let upload = self.inner.db.begin().get_snapshot(&key).await?;
+        if let Some(id) = &upload {
+            self.inner.objects.abort_parts(name, id).await?;
+        }
+        self.inner.objects.delete(name).await?;
+        // `abort_parts` ignores permission errors. The upload id is therefore kept until the deletion has
+        // succeeded, which shows that the credentials work. Otherwise the parts could leak.
+        if upload.is_some() { self.forget_upload(key).await } else { Ok(()) }
+    }
+
+    async fn forget_upload(&self, key: Bytes) -> Result<()> {
+        let run = self.inner.db.run(async |tx| {
+            tx.clear(key.clone());
+            Ok(())
+        });
+        run.await
+    }
+}

@@ -1,0 +1,39 @@
+//! Keeps the objects whose uploads were in progress when a standby was promoted. The former primary region may
+//! have committed them afterwards. If both regions use one bucket, a merge then needs these objects.
+
+use std::time::Duration;
+
+use sterna_storage_kv::{KeyRange, Transaction};
+use sterna_storage_types::Result;
+
+use crate::records::object_name::ObjectName;
+use crate::records::pending_object::PendingObject;
+use crate::store::BodyStore;
+
+/// How long such an object waits for the merge before its upload times out.
+const LOST_UPLOAD_RETENTION: Duration = Duration::from_secs(90 * 24 * 60 * 60);
+
+impl BodyStore {
+    /// Postpones the timeout of all uploads in progress by `LOST_UPLOAD_RETENTION`. Safe to repeat.
+    pub async fn keep_lost_uploads(&self) -> Result<()> {
+        let mut left = ObjectName::keys();
+        loop {
+            let page = self.page(&left).await?;
+            let Some((last, _)) = page.last() else { return Ok(()) };
+            left.begin = KeyRange::key(last).end;
+            let keys: Vec<_> = page.into_iter().map(|(key, _)| key).collect();
+            let keep = async |tx: &mut Transaction| {
+                let kept = PendingObject::Uploading(tx.now().await?.plus(LOST_UPLOAD_RETENTION));
+                let values = tx.get_many(&keys, false).await?;
+                for (key, value) in keys.iter().zip(values) {
+                    let state = value.map(|value| PendingObject::decode(&value));
+                    if matches!(state, Some(Ok(PendingObject::Uploading(_)))) {
+                        tx.set(key.clone(), kept.encode());
+                    }
+                }
+                Ok(())
+            };
+            self.inner.db.run_idempotent(keep).await?;
+        }
+    }
+}

@@ -1,0 +1,8 @@
+//! Deletes unreferenced bodies and objects; repacks segments that are mostly garbage.
+
+pub(crate) mod collect;
+pub(crate) mod deletion;
+mod lost_uploads;
+pub(crate) mod objects;
+pub(crate) mod repack;
+pub(crate) mod unreferenced;

@@ -1,0 +1,111 @@
+//! Deletion of unreferenced objects. Backups of the metadata may need these objects for weeks, so many of
+//! them can be waiting for deletion. The objects are therefore indexed by the time at which they lost their
+//! last reference. A garbage collection run then reads only the entries that are due for deletion.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_storage_kv::{DataFormat, Transaction};
+use sterna_storage_types::{Result, Timestamp};
+use tokio::time::Instant;
+
+use super::deletion::DeletionPass;
+use crate::records::keys;
+use crate::records::object_name::ObjectName;
+use crate::records::pending_object::PendingObject;
+use crate::store::BodyStore;
+
+/// Time limit for one run; the remaining objects wait for the next run. Reducing the deletion delay can make
+/// the objects of several weeks due at once. Without this limit, deleting them would hold up all other
+/// garbage collection.
+const LONGEST_RUN: Duration = Duration::from_secs(60);
+
+/// Records that an object has no references any more, and is to be kept for `delay`.
+///
+/// While any node runs the first release of Sterna, the object is recorded in that release's format. Such a
+/// node deletes the object once its own deletion delay (one hour by default) has passed since the recorded
+/// time. That node's delay may be much shorter than `delay`. To keep the object long enough, the recorded
+/// time is then the current time plus `delay`.
+pub(crate) async fn schedule_deletion(tx: &mut Transaction, name: ObjectName, delay: Duration) -> Result<()> {
+    let now = tx.now().await?;
+    if tx.may_write(DataFormat::UNREFERENCED_BY_TIME) {
+        index(tx, name, now);
+    } else {
+        tx.set(name.key(), PendingObject::Unreferenced(now.plus(delay)).encode());
+    }
+    Ok(())
+}
+
+/// Adds an object to the index. `since` is when it lost its last reference, on the store clock.
+fn index(tx: &mut Transaction, name: ObjectName, since: Timestamp) {
+    tx.set(keys::unreferenced(name), Bytes::new());
+    tx.set(keys::unreferenced_since(since, name), Bytes::new());
+}
+
+impl BodyStore {
+    /// Deletes the unreferenced objects whose deletion delay is over.
+    pub(super) async fn delete_unreferenced(&self, pass: &mut DeletionPass<'_>) -> Result<()> {
+        let begun = Instant::now();
+        let mut left = keys::unreferenced_until(pass.now.minus(self.inner.config.deletion_delay));
+        while !left.is_empty() && !pass.is_refused() && begun.elapsed() < LONGEST_RUN {
+            let mut names = Vec::new();
+            let mut entries = Vec::new();
+            for (key, _) in self.collected_page(&mut left).await? {
+                match keys::read_unreferenced_since(&key) {
+                    Ok((_, name)) => {
+                        names.push(name);
+                        entries.push([key, keys::unreferenced(name)]);
+                    }
+                    Err(error) => {
+                        tracing::warn!(key = %key.escape_ascii(), %error, "corrupt key of an object skipped")
+                    }
+                }
+            }
+            let outcomes = entries.into_iter().zip(self.delete_all(&names, pass).await);
+            let deleted: Vec<_> =
+                outcomes.filter_map(|(keys, is_deleted)| is_deleted.then_some(keys)).collect();
+            let run = self.inner.db.run(async |tx| {
+                deleted.iter().flatten().for_each(|key| tx.clear(key.clone()));
+                Ok(())
+            });
+            run.await?;
+        }
+        Ok(())
+    }
+
+    /// Moves unreferenced objects from the list of pending objects to the index by time. Objects that are
+    /// already due for deletion are not moved. Does nothing while any node runs the first release, because
+    /// such a node would not find objects in the index.
+    pub(super) async fn index_unreferenced(
+        &self,
+        pending: &[(ObjectName, PendingObject)],
+        now: Timestamp,
+    ) -> Result<()> {
+        let delay = self.inner.config.deletion_delay;
+        let unreferenced: Vec<_> = pending
+            .iter()
+            .filter_map(|(name, state)| match state {
+                PendingObject::Unreferenced(since) if now < since.plus(delay) => Some((*name, *since)),
+                _ => None,
+            })
+            .collect();
+        if unreferenced.is_empty() {
+            return Ok(());
+        }
+        let run = self.inner.db.run(async |tx| {
+            if !tx.may_write(DataFormat::UNREFERENCED_BY_TIME) {
+                return Ok(());
+            }
+            for (name, since) in &unreferenced {
+                // Another node may have deleted the object meanwhile.
+                if tx.get(&name.key()).await?.is_some() {
+                    tx.clear(name.key());
+                    // `schedule_deletion` may have recorded a time in the future.
+                    index(tx, *name, now.min(*since));
+                }
+            }
+            Ok(())
+        });
+        run.await
+    }
+}

@@ -1,0 +1,29 @@
+//! Totals of a garbage collection run, and what is kept from one run to the next.
+
+use std::collections::HashMap;
+
+use tokio::time::Instant;
+
+use super::records::object_name::ObjectName;
+
+/// Totals of a garbage collection run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct GcTotals {
+    /// Bodies deleted because they had no reference left.
+    pub bodies: u64,
+    /// Segments repacked because less than half of their data was live.
+    pub rewritten: u64,
+    /// Segments without live bodies, to be deleted after the deletion delay.
+    pub pending_deletion: u64,
+    /// Objects deleted.
+    pub objects: u64,
+    /// Uploads abandoned because they had expired.
+    pub abandoned: u64,
+}
+
+/// State kept from one run to the next. If it is lost in a restart, some work is repeated.
+#[derive(Default)]
+pub(crate) struct GcState {
+    // When deletion of each abandoned object was last requested, on the monotonic clock.
+    pub(super) tidied: HashMap<ObjectName, Instant>,
+}

@@ -1,0 +1,77 @@
+//! Message body store: encrypts bodies, packs them into segments in object storage, reads ranges of bodies,
+//! and deletes unreferenced bodies.
+//!
+//! Reading order: `BodyStore`, its configuration, and references; writing (`BodyWriter`, `StagedBody`,
+//! `ObjectUpload`); reading (`BodyReader`, `FrameCache`, `DiskCache`); packing staged bodies (`PackBacklog`,
+//! `SegmentDraft`); garbage collection and repacking, with the background tasks; verification, and recovery
+//! without metadata; finding the objects that the metadata refers to (`named_objects`). All of these build on
+//! `encryption` (domain keys and frames), `records` (stored records and their database keys) and `objects`
+//! (the client of the object store). `sterna_storage_transfer::migrate` copies bodies to another bucket.
+
+mod background;
+mod config;
+mod disk_cache;
+mod domain_keys;
+mod encryption;
+mod frame_cache;
+mod gathered_bodies;
+mod gc;
+mod gc_state;
+mod named_objects;
+pub mod objects;
+mod pack_trigger;
+mod packing;
+mod pages;
+mod read;
+pub mod records;
+mod recover;
+mod references;
+mod rewrite;
+mod store;
+mod verify;
+mod write;
+
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub mod fuzzing;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+#[cfg(test)]
+mod tests;
+
+pub use config::BODIES_BATCH;
+pub use config::{BodyStoreConfig, DiskCacheConfig};
+pub use gc_state::GcTotals;
+pub use named_objects::bodies_in;
+pub use named_objects::body_after;
+pub use named_objects::has_body;
+pub use named_objects::is_known;
+pub use named_objects::is_queued;
+pub use named_objects::last_body;
+pub use named_objects::naming_key;
+pub use named_objects::naming_ranges;
+pub use named_objects::object_dropped_with;
+pub use named_objects::object_named_by;
+pub use named_objects::owners_of;
+pub use objects::copier::MIGRATION_PART_OCTETS;
+pub use objects::{
+    Bucket, BucketConfig, BucketKind, BucketReport, ConditionalPut, Credentials, RequestKind, RequestMetrics,
+    RequestTotals,
+};
+pub use packing::backlog::PackBacklog;
+pub use packing::pack::PackTotals;
+pub use packing::standby_copies::announce_standby;
+pub use packing::standby_copies::confirm_copy;
+pub use packing::standby_copies::uploading_segment;
+pub use packing::standby_copies::withdraw_standby;
+pub use read::batch::BODY_LOADED_OCTETS;
+pub use read::reader::BODY_READ_AHEAD_OCTETS;
+pub use read::reader::BodyReader;
+pub use read::reader::concat;
+pub use records::body::Owner;
+pub use records::keys::not_migrated;
+pub use records::object_name::ObjectName;
+pub use recover::{BucketRecovery, RecoverableBody};
+pub use store::BodyStore;
+pub use verify::{Problem, VerifyOptions, VerifyReport};
+pub use write::staged::StagedBody;
+pub use write::writer::BodyWriter;

@@ -1,0 +1,131 @@
+//! Copies immutable objects from one bucket to another, in parts and at a limited rate, and verifies each
+//! copy by reading it back. Migration and backup use this module. The caller selects the objects and records
+//! which ones were copied.
+
+use std::ops::Range;
+use std::sync::Arc;
+
+use bytes::Bytes;
+use object_store::PutPayload;
+use sterna_storage_types::{Error, Result};
+
+use super::client::ObjectClient;
+use super::transfer_rate::TransferRate;
+use crate::records::object_name::ObjectName;
+
+/// Size of the parts in which a migration reads and uploads objects, in octets. S3 requires at least 5 MiB.
+/// Each running copy holds two parts in memory.
+pub const MIGRATION_PART_OCTETS: u64 = 5 << 20;
+
+/// Identifies which of the two buckets caused a copy to fail.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CopySide {
+    /// The bucket from which objects are read.
+    Source,
+    /// The bucket to which objects are written.
+    Target,
+}
+
+/// Result of a copy. An error includes the bucket in which it occurred.
+pub type CopyResult<T> = Result<T, (CopySide, Error)>;
+
+/// Copies objects between two buckets.
+pub struct ObjectCopier {
+    /// The bucket that is read.
+    pub source: Arc<ObjectClient>,
+    /// The bucket that is written.
+    pub target: Arc<ObjectClient>,
+    /// Largest object that is copied with one request, in octets. Larger objects use a multipart upload.
+    pub whole_octets: u64,
+    /// Limits the rate of reading and writing.
+    pub rate: TransferRate,
+}
+
+impl ObjectCopier {
+    /// Copies an object of length `octets` and reads the copy back. Returns the hash of its content. Fails
+    /// with `NotFound` on the source side if the object was deleted after it was listed. Fails with `Corrupt`
+    /// if the copy differs. The callback `record_upload` must store the id of a multipart upload, so that a
+    /// later run can abort the upload if this copy is interrupted.
+    pub async fn copy<F: Future<Output = Result<()>>>(
+        &self,
+        name: ObjectName,
+        octets: u64,
+        record_upload: impl Fn(Bytes) -> F,
+    ) -> CopyResult<blake3::Hash> {
+        let hash = match octets <= self.whole_octets {
+            true => self.copy_whole(name, octets).await?,
+            false => self.copy_parts(name, octets, record_upload).await?,
+        };
+        if self.hash(CopySide::Target, name, octets).await? != hash {
+            let text = format!("the copy of {} differs from the source when read back", name.path());
+            return Err((CopySide::Target, Error::Corrupt(text.into())));
+        }
+        Ok(hash)
+    }
+
+    async fn copy_whole(&self, name: ObjectName, octets: u64) -> CopyResult<blake3::Hash> {
+        let whole = self.read(CopySide::Source, name, 0..octets).await?;
+        let hash = blake3::hash(&whole);
+        let put = self.target.put(name, PutPayload::from(whole)).await;
+        put.map(|()| hash).map_err(|error| (CopySide::Target, error))
+    }
+
+    async fn copy_parts<F: Future<Output = Result<()>>>(
+        &self,
+        name: ObjectName,
+        octets: u64,
+        record_upload: impl Fn(Bytes) -> F,
+    ) -> CopyResult<blake3::Hash> {
+        let at_target = |error| (CopySide::Target, error);
+        let mut upload = self.target.begin_parts(name).await.map_err(at_target)?;
+        if let Some(id) = upload.id() {
+            record_upload(Bytes::copy_from_slice(id)).await.map_err(at_target)?;
+        }
+        let mut hasher = blake3::Hasher::new();
+        for range in parts(octets) {
+            let part = self.read(CopySide::Source, name, range).await?;
+            hasher.update(&part);
+            let sent = upload.send(PutPayload::from(part)).await;
+            upload.sent(sent.map_err(at_target)?);
+        }
+        upload.complete().await.map_err(at_target)?;
+        Ok(hasher.finalize())
+    }
+
+    /// Returns the hash of an object's content. Fails with `Corrupt` if the object does not have the expected
+    /// length.
+    pub async fn hash(&self, side: CopySide, name: ObjectName, octets: u64) -> CopyResult<blake3::Hash> {
+        let size = self.client(side).size(name).await.map_err(|error| (side, error))?;
+        if size != Some(octets) {
+            let found = size.map_or("is missing".to_owned(), |size| format!("has {size} octets"));
+            let text = format!("object {} {found}, expected {octets} octets", name.path());
+            return Err((side, Error::Corrupt(text.into())));
+        }
+        let mut hasher = blake3::Hasher::new();
+        for range in parts(octets) {
+            hasher.update(&self.read(side, name, range).await?);
+        }
+        Ok(hasher.finalize())
+    }
+
+    async fn read(&self, side: CopySide, name: ObjectName, range: Range<u64>) -> CopyResult<Bytes> {
+        if range.is_empty() {
+            return Ok(Bytes::new());
+        }
+        self.rate.wait_for(range.end - range.start).await;
+        self.client(side).get(name, range).await.map_err(|error| (side, error))
+    }
+
+    fn client(&self, side: CopySide) -> &ObjectClient {
+        match side {
+            CopySide::Source => &self.source,
+            CopySide::Target => &self.target,
+        }
+    }
+}
+
+/// Returns the ranges in which an object is read.
+fn parts(octets: u64) -> impl Iterator<Item = Range<u64>> {
+    (0..octets.div_ceil(MIGRATION_PART_OCTETS))
+        .map(move |number| number * MIGRATION_PART_OCTETS..octets.min((number + 1) * MIGRATION_PART_OCTETS))
+}

@@ -1,0 +1,163 @@
+//! Counts staged bodies for metrics, and reads them for packing.
+
+use bytes::Bytes;
+use futures::{StreamExt, TryStreamExt, stream};
+use sterna_storage_kv::shards::Duty;
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{BodyId, Error, Result};
+
+use super::pack::{PackableBody, owners, read_owners_ahead};
+use crate::records::body::BodyLocation;
+use crate::records::keys;
+use crate::records::segment_format::BODY_OWNERS_LISTED;
+use crate::store::BodyStore;
+
+/// Staged bodies read in parallel while packing. This costs no extra memory, since all bodies of a segment
+/// are held in memory anyway.
+pub(crate) const PACKED_CONCURRENCY: usize = 16;
+
+/// Bodies that are staged and not yet packed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct PackBacklog {
+    /// Number of bodies.
+    pub bodies: u64,
+    /// Total sealed length of these bodies, in octets.
+    pub octets: u64,
+}
+
+impl BodyStore {
+    /// Counts all staged bodies. This reads the whole index of staged bodies.
+    pub async fn pack_backlog(&self) -> Result<PackBacklog> {
+        let mut waiting = PackBacklog::default();
+        let mut left = keys::all_staged();
+        loop {
+            let page = self.page(&left).await?;
+            let Some((last, _)) = page.last() else { return Ok(waiting) };
+            left.begin = KeyRange::key(last).end;
+            waiting.bodies += page.len() as u64;
+            waiting.octets += page.iter().map(|(_, value)| keys::staged_octets(value)).sum::<u64>();
+        }
+    }
+
+    /// Returns whether this node's shards have enough staged octets for a segment.
+    pub(crate) async fn is_enough_staged(&self) -> Result<bool> {
+        self.is_staged(self.inner.config.segment_octets as u64).await
+    }
+
+    /// Returns whether at least `wanted` octets are staged in this node's shards.
+    pub(crate) async fn is_staged(&self, wanted: u64) -> Result<bool> {
+        let mut left = keys::all_staged();
+        let mut octets = 0;
+        while octets < wanted && !left.is_empty() {
+            let page = self.own_staged(&mut left).await?;
+            octets += page.iter().map(|(_, value)| keys::staged_octets(value)).sum::<u64>();
+        }
+        Ok(octets >= wanted)
+    }
+
+    async fn own_staged(&self, left: &mut KeyRange) -> Result<Vec<(Bytes, Bytes)>> {
+        self.own_page(left, Duty::Packing, keys::staged_shard).await
+    }
+
+    /// Reads enough staged bodies for the next segment, several at a time. Advances the start of the range
+    /// `left` past these bodies. Those of a mailbox follow each other, so that one request can read them.
+    pub(crate) async fn staged_page(&self, left: &mut KeyRange) -> Result<Vec<PackableBody>> {
+        let mut staged = self.own_staged(left).await?;
+        let begun = self.begun_within_a_segment(&staged);
+        if let Some((next, _)) = staged.get(begun) {
+            left.begin = next.clone();
+        }
+        staged.truncate(begun);
+        let ids: Vec<BodyId> =
+            staged.iter().map(|(key, _)| keys::read_body_id(key)).collect::<Result<_>>()?;
+        let each = ids.len().div_ceil(PACKED_CONCURRENCY).max(1);
+        let reads: Vec<_> = ids.chunks(each).map(|ids| self.find_staged(ids)).collect();
+        let found: Vec<Vec<PackableBody>> =
+            stream::iter(reads).buffered(PACKED_CONCURRENCY).try_collect().await?;
+        let mut found: Vec<_> = found.into_iter().flatten().collect();
+        found.sort_by_key(|body| body.owners.iter().find_map(|owner| owner.mailbox()));
+        Ok(found)
+    }
+
+    /// Returns how many of these staged bodies fill a segment, according to the sizes in the index of staged
+    /// bodies.
+    fn begun_within_a_segment(&self, staged: &[(Bytes, Bytes)]) -> usize {
+        let mut octets = 0u64;
+        let begun = staged.iter().take_while(|(_, value)| {
+            let begins = octets < self.inner.config.segment_octets as u64;
+            octets = octets.saturating_add(keys::staged_octets(value));
+            begins
+        });
+        begun.count()
+    }
+
+    /// Reads these bodies in one transaction.
+    async fn find_staged(&self, ids: &[BodyId]) -> Result<Vec<PackableBody>> {
+        let mut tx = self.inner.db.begin();
+        let mut found = Vec::with_capacity(ids.len());
+        Self::read_records_ahead(&mut tx, ids.iter().copied());
+        let references = few_references(&mut tx, ids).await?;
+        if references.is_none() {
+            read_owners_ahead(&mut tx, ids);
+        }
+        for id in ids {
+            match self.found(&mut tx, *id, references.as_deref()).await {
+                // A corrupt body stays staged, and `verify` reports it. The other bodies are packed.
+                Err(error @ Error::Corrupt(_)) => {
+                    tracing::error!(body = %id, %error, "body cannot be packed")
+                }
+                body => found.extend(body?),
+            }
+        }
+        Ok(found)
+    }
+
+    /// Reads one staged body. Returns `None` if it was packed or deleted meanwhile, or has no reference left.
+    /// If `references` is given, it contains all reference keys of the body.
+    async fn found(
+        &self,
+        tx: &mut Transaction,
+        id: BodyId,
+        references: Option<&[Bytes]>,
+    ) -> Result<Option<PackableBody>> {
+        let record = match self.record(tx, id).await {
+            Err(Error::NotFound(_)) => return Ok(None),
+            record => record?,
+        };
+        let owners = match references {
+            Some(references) => {
+                let own = keys::references(id);
+                let own = references.iter().filter(|key| own.contains(key));
+                own.map(|key| Ok(keys::reference_of(key)?.1)).collect::<Result<_>>()?
+            }
+            None => owners(tx, id).await?,
+        };
+        if owners.is_empty() {
+            return Ok(None);
+        }
+        let snapshot = RangeOptions { snapshot: true, ..RangeOptions::default() };
+        let parts = match &record.place {
+            BodyLocation::Inline(octets) => vec![octets.clone()],
+            BodyLocation::Pieces if record.header.size > self.inner.config.staging_octets as u64 => {
+                Vec::new()
+            }
+            BodyLocation::Pieces => {
+                let pieces = tx.range(keys::pieces(id), snapshot).collect().await?;
+                pieces.into_iter().map(|(_, piece)| piece).collect()
+            }
+            BodyLocation::Segment(..) | BodyLocation::Object => return Ok(None),
+        };
+        Ok(Some(PackableBody { id, record, owners, parts }))
+    }
+}
+
+/// Returns the reference keys of all bodies from the first to the last of the ascending `ids`. One range read
+/// costs much less than one for each body. Returns `None` if these bodies have many references.
+async fn few_references(tx: &mut Transaction, ids: &[BodyId]) -> Result<Option<Vec<Bytes>>> {
+    let Some((first, last)) = ids.first().zip(ids.last()) else { return Ok(None) };
+    let range = KeyRange::new(keys::references(*first).begin, keys::references(*last).end);
+    let limit = BODY_OWNERS_LISTED.min(4 * ids.len());
+    let options = RangeOptions { limit: Some(limit), snapshot: true, ..RangeOptions::default() };
+    let pairs = tx.range(range, options).collect().await?;
+    Ok((pairs.len() < limit).then(|| pairs.into_iter().map(|(key, _)| key).collect()))
+}

@@ -1,0 +1,360 @@
+//! Packs staged bodies into segments, then changes the bodies' records to point to the new location. A
+//! segment is durable before any record refers to it. A body's record is changed only if the body is still at
+//! the location from which packing read it. After a crash at any point, each body is either still staged or
+//! in the segment. Garbage collection finds an unfinished segment through its upload record.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_storage_kv::shards::Duty;
+use sterna_storage_kv::{Read, Transaction};
+use sterna_storage_types::{BodyId, DomainId, Error, Result};
+use tokio::time::Instant;
+
+use crate::config::BODIES_BATCH;
+use crate::named_objects::owners_of;
+use crate::records::body::{BODY_PIECE_OCTETS, BodyLocation, BodyRecord, Owner, SegmentId, SegmentRecord};
+use crate::records::keys;
+use crate::records::object_name::ObjectName;
+use crate::records::pending_object::{PendingObject, is_uploading};
+use crate::records::segment_format::{
+    BODY_OWNERS_LISTED, Builder, MAGIC, SINGLE_BODY_OFFSET, SegmentEntry, encode_footer,
+};
+use crate::store::BodyStore;
+use crate::write::object_upload::ObjectUpload;
+use crate::write::writer::BODY_PIECES_BATCH;
+
+/// Time after which packing and garbage collection commit their current transaction and begin a new one. The
+/// limit matters on a node far from the voters, where a full batch of `BODIES_BATCH` reads would take
+/// longer than `TRANSACTION_LIFETIME`.
+pub(crate) const BODIES_BATCH_TIME: Duration = Duration::from_millis(if cfg!(test) { 20 } else { 2_000 });
+
+/// After this many long bodies have failed to upload, the remaining long bodies wait for the next run. Each
+/// failed attempt is costly: a delayed request may still create the object, so garbage collection has to
+/// delete the object repeatedly for a day.
+const FAILED_LONG_BODIES: usize = 3;
+
+/// Totals of a packing run.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct PackTotals {
+    /// Bodies that were moved into a segment.
+    pub bodies: u64,
+    /// Total sealed length of these bodies, in octets.
+    pub octets: u64,
+    /// Segments written.
+    pub segments: u64,
+}
+
+/// Location from which a body was read. The body's record is changed only if the body is still there.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum PackedFrom {
+    /// In the metadata.
+    Staged,
+    /// In another segment, at this offset.
+    Packed(SegmentId, u64),
+}
+
+impl PackedFrom {
+    fn is(self, place: &BodyLocation) -> bool {
+        match self {
+            Self::Staged => place.is_staged(),
+            Self::Packed(segment, offset) => *place == BodyLocation::Segment(segment, offset),
+        }
+    }
+}
+
+/// A segment being built, with the former location of each body.
+pub(crate) struct SegmentDraft {
+    pub(crate) builder: Builder,
+    pub(crate) sources: Vec<PackedFrom>,
+}
+
+impl SegmentDraft {
+    pub(crate) fn new() -> Self {
+        Self { builder: Builder::new(0), sources: Vec::new() }
+    }
+
+    /// Adds a body. A body with damaged octets is not added: it stays where it is, and `verify` reports it.
+    pub(crate) fn push(&mut self, source: PackedFrom, body: PackableBody) {
+        let PackableBody { id, record, owners, parts } = body;
+        match self.builder.push(id, record.header, owners, &parts) {
+            Ok(()) => self.sources.push(source),
+            Err(error) => tracing::error!(body = %id, %error, "body cannot be packed"),
+        }
+    }
+}
+
+/// A body to be packed.
+pub(crate) struct PackableBody {
+    pub(crate) id: BodyId,
+    pub(crate) record: BodyRecord,
+    pub(crate) owners: Vec<Owner>,
+    // The body's sealed octets. Empty for a long body, which is streamed separately.
+    pub(crate) parts: Vec<Bytes>,
+}
+
+impl BodyStore {
+    /// Packs the staged bodies of this node's shards. Concurrent calls run one after another.
+    ///
+    /// A long body that cannot be uploaded
+    /// stays staged. The run continues with the other bodies, and returns the first such error at the end.
+    /// Any other error ends the run at once, and the remaining bodies stay staged.
+    pub async fn pack_once(&self) -> Result<PackTotals> {
+        let _alone = self.inner.packing.lock().await;
+        // Check first that the object store is available. A failed upload would be recorded as abandoned, and
+        // garbage collection would then repeat the deletion of its object for a day.
+        self.inner.objects.ensure_available().await?;
+        let mut packed = PackTotals::default();
+        let mut left = keys::all_staged();
+        let mut draft = SegmentDraft::new();
+        let mut failed = Vec::new();
+        loop {
+            let found = self.staged_page(&mut left).await?;
+            if found.is_empty() && left.is_empty() {
+                break;
+            }
+            for body in found {
+                if body.parts.is_empty() {
+                    if failed.len() < FAILED_LONG_BODIES {
+                        match self.pack_long(body).await {
+                            Ok(long) => packed.add(long),
+                            // Other uploads hold the memory that this body needs. The body stays staged for
+                            // the next run.
+                            Err(Error::Overloaded(_)) => {}
+                            Err(error) => failed.push(error),
+                        }
+                    }
+                    continue;
+                }
+                if draft.sources.is_empty() {
+                    // Growing step by step would copy the segment several times. The last body and the footer
+                    // exceed the target size.
+                    let target = self.inner.config.segment_octets;
+                    draft.builder = Builder::new(target + target / 4);
+                }
+                draft.push(PackedFrom::Staged, body);
+                if self.is_full(&draft) {
+                    let full = std::mem::replace(&mut draft, SegmentDraft::new());
+                    packed.add(self.write_segment(full).await?);
+                }
+            }
+        }
+        packed.add(self.write_segment(draft).await?);
+        failed.into_iter().next().map_or(Ok(packed), Err)
+    }
+
+    pub(crate) fn is_full(&self, draft: &SegmentDraft) -> bool {
+        draft.builder.is_full() || draft.builder.body_octets() >= self.inner.config.segment_octets
+    }
+
+    /// Writes a segment, and changes the records of its bodies to point to it.
+    pub(crate) async fn write_segment(&self, draft: SegmentDraft) -> Result<PackTotals> {
+        if draft.sources.is_empty() {
+            return Ok(PackTotals::default());
+        }
+        let (segment, octets, entries) = self.put_segment(draft.builder).await?;
+        self.switch_locations(segment, octets, &entries, &draft.sources).await
+    }
+
+    /// Records in the metadata that an upload has started, then writes the segment's object. The object is
+    /// durable when this returns, but no body record refers to it yet.
+    pub(crate) async fn put_segment(&self, builder: Builder) -> Result<(SegmentId, u64, Vec<SegmentEntry>)> {
+        let domains: BTreeSet<_> = builder.entries().iter().map(|entry| entry.header.domain).collect();
+        for domain in domains {
+            self.back_up_key(domain).await?;
+        }
+        let segment = self.intend_segment().await?;
+        let name = ObjectName::Segment(segment);
+        let (object, entries) = builder.finish();
+        let octets = object.len() as u64;
+        if let Err(error) = self.inner.objects.put(name, object.into()).await {
+            self.abandon(name).await?;
+            return Err(error);
+        }
+        Ok((segment, octets, entries))
+    }
+
+    /// Copies the domain's key to the object store, unless the key was erased. An erased key is not an error,
+    /// because the domain's bodies then need not be recoverable.
+    async fn back_up_key(&self, domain: DomainId) -> Result<()> {
+        match self.inner.domains.back_up(&self.inner.objects, domain).await {
+            Err(Error::NotFound(_)) => Ok(()),
+            result => result,
+        }
+    }
+
+    /// Chooses the name of a new segment, and records that its upload has started.
+    pub(crate) async fn intend_segment(&self) -> Result<SegmentId> {
+        let segment = SegmentId(rand::random());
+        let intend = self.inner.db.run(async |tx| {
+            tx.set(ObjectName::Segment(segment).key(), PendingObject::Uploading(tx.now().await?).encode());
+            Ok(())
+        });
+        intend.await.map(|()| segment)
+    }
+
+    /// Streams a long body from its pieces in the metadata into a segment of its own.
+    async fn pack_long(&self, body: PackableBody) -> Result<PackTotals> {
+        let PackableBody { id, record, owners, .. } = body;
+        self.back_up_key(record.header.domain).await?;
+        let name = ObjectName::Segment(self.intend_segment().await?);
+        let ObjectName::Segment(segment) = name else { unreachable!("created as a segment above") };
+        let entry = SegmentEntry { id, offset: SINGLE_BODY_OFFSET, header: record.header, owners };
+        let streamed = self.stream_pieces(name, &entry).await;
+        match streamed {
+            Ok(true) => {}
+            // The body was deleted while it was read.
+            Ok(false) => return self.abandon(name).await.map(|()| PackTotals::default()),
+            Err(error) => {
+                self.abandon(name).await?;
+                return Err(error);
+            }
+        }
+        let entries = [entry];
+        let footer = encode_footer(entries.iter()).len() as u64;
+        let octets = MAGIC.len() as u64 + entries[0].header.sealed_octets() + footer;
+        self.switch_locations(segment, octets, &entries, &[PackedFrom::Staged]).await
+    }
+
+    /// Writes the object of a body that is stored in pieces. Returns `false` if a piece is missing.
+    async fn stream_pieces(&self, name: ObjectName, entry: &SegmentEntry) -> Result<bool> {
+        let mut upload = ObjectUpload::begin(self.clone(), name).await?;
+        let total = entry.header.sealed_octets();
+        let step = (BODY_PIECES_BATCH * BODY_PIECE_OCTETS) as u64;
+        let mut sealed = Vec::new();
+        let mut at = 0;
+        while at < total {
+            let end = total.min(at + step);
+            match self.sealed(entry.id, &BodyLocation::Pieces, at..end).await {
+                Err(Error::NotFound(_)) => return Ok(false),
+                octets => sealed.extend_from_slice(&octets?),
+            }
+            upload.push(&mut sealed).await?;
+            at = end;
+        }
+        upload.finish(&mut sealed, entry).await?;
+        Ok(true)
+    }
+
+    /// Waits for the standbys to copy a segment, then changes the records of the segment's bodies to point to
+    /// the segment. Uses transactions of limited size.
+    pub(crate) async fn switch_locations(
+        &self,
+        segment: SegmentId,
+        octets: u64,
+        entries: &[SegmentEntry],
+        sources: &[PackedFrom],
+    ) -> Result<PackTotals> {
+        if sources.iter().all(|source| *source == PackedFrom::Staged) {
+            self.wait_for_standbys(segment).await;
+        } else if let Err(error) = self.require_standbys(segment).await {
+            self.abandon(ObjectName::Segment(segment)).await?;
+            return Err(error);
+        }
+        let total: u64 = entries.iter().map(|entry| entry.header.sealed_octets()).sum();
+        let record = SegmentRecord { octets, body_octets: total };
+        let mut packed = PackTotals { segments: 1, ..PackTotals::default() };
+        let mut switched = 0;
+        while switched < entries.len() {
+            let entries_left = &entries[switched..];
+            let sources_left = &sources[switched..];
+            let (pointed, count) = self
+                .inner
+                .db
+                .run(async |tx| {
+                    let (pointed, count) = point_batch(tx, segment, entries_left, sources_left).await?;
+                    tx.set(keys::segment(segment), record.encode());
+                    if count == entries_left.len() {
+                        tx.clear(ObjectName::Segment(segment).key());
+                        tx.clear(keys::multipart(ObjectName::Segment(segment)));
+                        tx.clear_range(keys::copies_of_segment(segment));
+                        let wasted = total - packed.octets - pointed.octets;
+                        if wasted > 0 {
+                            tx.add(keys::garbage_octets(segment), wasted as i64);
+                        }
+                    }
+                    Ok((pointed, count))
+                })
+                .await?;
+            Duty::Packing.count_done(pointed.bodies);
+            packed.add(pointed);
+            switched += count;
+        }
+        Ok(packed)
+    }
+}
+
+impl PackTotals {
+    pub(crate) fn add(&mut self, other: Self) {
+        self.bodies += other.bodies;
+        self.octets += other.octets;
+        self.segments += other.segments;
+    }
+}
+
+/// Returns the owners of a body, up to the number that a segment's footer can list.
+pub(crate) async fn owners(tx: &mut Transaction, id: BodyId) -> Result<Vec<Owner>> {
+    owners_of(tx, id, Some(BODY_OWNERS_LISTED)).await
+}
+
+/// Announces the reads of [`owners`].
+pub(crate) fn read_owners_ahead(tx: &mut Transaction, ids: &[BodyId]) {
+    tx.read_ahead(|| ids.iter().map(|id| Read::first(keys::references(*id), BODY_OWNERS_LISTED)));
+}
+
+/// Takes one batch of bodies from the start of `entries`, and changes their records to point to the segment.
+/// Skips any body that is no longer at the location from which it was read. Returns the totals and the number
+/// of entries processed.
+async fn point_batch(
+    tx: &mut Transaction,
+    segment: SegmentId,
+    entries: &[SegmentEntry],
+    sources: &[PackedFrom],
+) -> Result<(PackTotals, usize)> {
+    let begun = Instant::now();
+    BodyStore::read_records_ahead(tx, entries.iter().take(BODIES_BATCH).map(|entry| entry.id));
+    // If packing took too long, the upload was abandoned and its object may already be deleted.
+    if !is_uploading(tx, ObjectName::Segment(segment)).await? {
+        return Err(Error::Unavailable("packing took too long, and its segment was abandoned".into()));
+    }
+    let mut packed = PackTotals::default();
+    let mut count = 0;
+    for (entry, source) in entries.iter().zip(sources).take(BODIES_BATCH) {
+        if count > 0 && begun.elapsed() >= BODIES_BATCH_TIME {
+            break;
+        }
+        count += 1;
+        let key = keys::body(entry.id);
+        let Some(value) = tx.get(&key).await? else { continue };
+        let record = BodyRecord::decode(&value)?;
+        if !source.is(&record.place) {
+            continue;
+        }
+        clear_location(tx, entry.id, &record);
+        let place = BodyLocation::Segment(segment, entry.offset);
+        let sealed_octets = record.header.sealed_octets();
+        tx.set(key, BodyRecord { header: record.header, place }.encode());
+        tx.set(keys::segment_body(segment, entry.id), sealed_octets.to_be_bytes().to_vec());
+        packed.bodies += 1;
+        packed.octets += sealed_octets;
+    }
+    Ok((packed, count))
+}
+
+/// Clears the keys that belong to the body's current location, except the body's record.
+pub(crate) fn clear_location(tx: &mut Transaction, id: BodyId, record: &BodyRecord) {
+    match record.place {
+        BodyLocation::Inline(_) => tx.clear(keys::staged(id)),
+        BodyLocation::Pieces => {
+            tx.clear(keys::staged(id));
+            tx.clear(keys::fallback_octets(id));
+            tx.clear_range(keys::pieces(id));
+        }
+        BodyLocation::Segment(segment, _) => {
+            tx.clear(keys::segment_body(segment, id));
+            tx.add(keys::garbage_octets(segment), record.header.sealed_octets() as i64);
+        }
+        BodyLocation::Object => {}
+    }
+}

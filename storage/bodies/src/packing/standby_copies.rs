@@ -1,0 +1,145 @@
+//! Packing waits until the standbys of other regions have copied a new segment. Until then the segment's
+//! bodies stay in the metadata, which standbys replicate. The wait keeps a body from existing only in the
+//! primary region. Repacking is not urgent, so it is postponed while a standby does not copy.
+//!
+//! A standby announces itself periodically (key `b y`). After copying a segment, the standby writes a
+//! confirmation (key `b a`), provided that the segment's upload record still exists in the state `Uploading`.
+
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_storage_kv::{Database, RangeOptions, Transaction};
+use sterna_storage_types::{Error, Result, Timestamp};
+use tokio::time::Instant;
+
+use crate::records::body::SegmentId;
+use crate::records::keys;
+use crate::records::object_name::ObjectName;
+use crate::records::pending_object::{PendingObject, is_uploading};
+use crate::store::BodyStore;
+
+/// Longest wait for one segment.
+const LONGEST_WAIT: Duration = Duration::from_secs(10);
+/// Interval at which the confirmations are read.
+const LOOK_INTERVAL: Duration = Duration::from_millis(200);
+/// A standby counts as gone once its last announcement is this old.
+const SILENT_AFTER: Duration = Duration::from_secs(20);
+/// If the staged bodies of a node's shards would fill this many segments, it does not wait for standbys. This
+/// limits the growth of the metadata.
+const MOST_WAITING_SEGMENTS: u64 = 8;
+/// Longest wait for a segment of repacked bodies. After it the bodies stay in their former segments.
+const LONGEST_REPACK_WAIT: Duration = Duration::from_secs(30);
+/// A silent standby postpones repacking for this long. Afterwards it is assumed to be gone for good.
+const FORGOTTEN_AFTER: Duration = Duration::from_secs(7 * 24 * 60 * 60);
+
+impl BodyStore {
+    /// Returns whether a standby would probably not copy a new segment now.
+    pub(crate) async fn has_lagging_standby(&self) -> Result<bool> {
+        let standbys = standbys(&mut self.inner.db.begin()).await?;
+        let is_slow = self.inner.is_standby_slow.load(Ordering::Relaxed);
+        Ok(standbys.iter().any(|(_, silence)| is_slow || *silence >= SILENT_AFTER))
+    }
+
+    /// Waits until all standbys, even silent ones, have copied a segment. Fails with `Unavailable` after a
+    /// timeout.
+    pub(crate) async fn require_standbys(&self, segment: SegmentId) -> Result<()> {
+        let begun = Instant::now();
+        for (node, _) in standbys(&mut self.inner.db.begin()).await? {
+            let confirmation = keys::copied_segment(segment, node);
+            while self.inner.db.begin().get_snapshot(&confirmation).await?.is_none() {
+                if begun.elapsed() >= LONGEST_REPACK_WAIT {
+                    self.inner.is_standby_slow.store(true, Ordering::Relaxed);
+                    let text = format!("the standby on node {node} has not copied a repacked segment");
+                    return Err(Error::Unavailable(text.into()));
+                }
+                tokio::time::sleep(LOOK_INTERVAL).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Waits until all standbys have copied a segment. Stops waiting after a timeout, or if many bodies are
+    /// staged. Even after a timeout, packing waits for the standbys again at the next segment, because a
+    /// broken network link may have recovered by then.
+    pub(crate) async fn wait_for_standbys(&self, segment: SegmentId) {
+        let begun = Instant::now();
+        loop {
+            match self.awaits_standby(segment).await {
+                Ok(true) if begun.elapsed() < LONGEST_WAIT => tokio::time::sleep(LOOK_INTERVAL).await,
+                Ok(true) => {
+                    if !self.inner.is_standby_slow.swap(true, Ordering::Relaxed) {
+                        tracing::warn!(
+                            "a standby is slow to copy message bodies, packing continues without it"
+                        );
+                    }
+                    return;
+                }
+                Ok(false) => return self.inner.is_standby_slow.store(false, Ordering::Relaxed),
+                Err(error) => {
+                    tracing::debug!(%error, "cannot read which standbys have copied a segment");
+                    return;
+                }
+            }
+        }
+    }
+
+    async fn awaits_standby(&self, segment: SegmentId) -> Result<bool> {
+        let mut tx = self.inner.db.begin();
+        for (node, silence) in standbys(&mut tx).await? {
+            if silence < SILENT_AFTER
+                && tx.get_snapshot(&keys::copied_segment(segment, node)).await?.is_none()
+            {
+                let most = self.inner.config.segment_octets as u64 * MOST_WAITING_SEGMENTS;
+                return Ok(!self.is_staged(most).await?);
+            }
+        }
+        Ok(false)
+    }
+}
+
+/// Returns the standbys that are not forgotten, each with the time since its last announcement.
+async fn standbys(tx: &mut Transaction) -> Result<Vec<(u64, Duration)>> {
+    let mut found = Vec::new();
+    for (key, seen) in tx.range(keys::standbys(), RangeOptions::SNAPSHOT).collect().await? {
+        let seen = seen.first_chunk().map_or(0, |millis| i64::from_be_bytes(*millis));
+        let silence = tx.now().await?.since(Timestamp::from_millis(seen));
+        if silence < FORGOTTEN_AFTER {
+            found.push((keys::standby_of(&key)?, silence));
+        }
+    }
+    Ok(found)
+}
+
+/// Records that `node` is no longer a standby.
+pub fn withdraw_standby(tx: &mut Transaction, node: u64) {
+    tx.clear(keys::standby(node));
+}
+
+/// Records that the standby `node` is running and copies segments.
+pub async fn announce_standby(db: &Database, node: u64) -> Result<()> {
+    let run = db.run_idempotent(async |tx| {
+        let now = tx.now().await?.as_millis().to_be_bytes();
+        tx.set(keys::standby(node), Bytes::copy_from_slice(&now));
+        Ok(())
+    });
+    run.await
+}
+
+/// Confirms that a standby has copied a segment. Does nothing if the segment is no longer recorded as being
+/// uploaded.
+pub async fn confirm_copy(db: &Database, segment: SegmentId, node: u64) -> Result<()> {
+    let run = db.run_idempotent(async |tx| {
+        if is_uploading(tx, ObjectName::Segment(segment)).await? {
+            tx.set(keys::copied_segment(segment, node), Bytes::new());
+        }
+        Ok(())
+    });
+    run.await
+}
+
+/// If the pair is the record of a segment upload in progress, returns that segment.
+pub fn uploading_segment(key: &[u8], value: &[u8]) -> Option<ObjectName> {
+    let name = ObjectName::of_key(key).ok().filter(|name| matches!(name, ObjectName::Segment(_)))?;
+    matches!(PendingObject::decode(value), Ok(PendingObject::Uploading(_))).then_some(name)
+}

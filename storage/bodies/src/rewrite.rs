@@ -1,0 +1,90 @@
+//! Writes a body again under its id, from another copy of its text. All messages and queue entries that refer
+//! to the body can then be read again.
+
+use futures::TryStreamExt;
+use sterna_storage_kv::Transaction;
+use sterna_storage_types::{BodyId, Error, Result};
+
+use super::records::object_name::ObjectName;
+use super::write::object_upload::ObjectUpload;
+use crate::encryption::frame::{FRAME_OCTETS, Sealer, frame_count};
+use crate::gc::unreferenced::schedule_deletion;
+use crate::packing::pack::{clear_location, owners};
+use crate::records::body::{BodyLocation, BodyRecord, Header, SegmentId, SegmentRecord};
+use crate::records::keys;
+use crate::records::pending_object::is_uploading;
+use crate::records::segment_format::{MAGIC, SINGLE_BODY_OFFSET, SegmentEntry, encode_footer};
+use crate::store::BodyStore;
+
+impl BodyStore {
+    /// Reads a body, and returns whether its octets are missing or damaged. A deleted body is not damaged.
+    pub async fn is_damaged(&self, id: BodyId) -> Result<bool> {
+        let read =
+            async { self.open_original(id).await?.read(0..u64::MAX).try_for_each(async |_| Ok(())).await };
+        match read.await {
+            Ok(()) | Err(Error::NotFound(_)) => Ok(false),
+            Err(Error::Corrupt(_)) => Ok(true),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Replaces the stored octets of a body by `text`, which must be the body's plaintext. The body gets a
+    /// new key and a segment of its own, because neither keys nor names of objects may be used twice. Fails
+    /// with `NotFound` if the body was deleted, and with `Invalid` if `text` has another length.
+    pub async fn rewrite(&self, id: BodyId, text: &[u8]) -> Result<()> {
+        let Header { domain, size, .. } = self.record(&mut self.inner.db.begin(), id).await?.header;
+        if size != text.len() as u64 {
+            return Err(Error::Invalid(format!("body {id} has {size} octets, not {}", text.len()).into()));
+        }
+        let owners = owners(&mut self.inner.db.begin(), id).await?;
+        let (key, wrapped) = self.inner.domains.new_body_key(domain, id).await?;
+        self.inner.domains.back_up(&self.inner.objects, domain).await?;
+        let segment = self.intend_segment().await?;
+        let upload = async {
+            let mut upload = ObjectUpload::begin(self.clone(), ObjectName::Segment(segment)).await?;
+            let mut header = Header { domain, key: wrapped, size, frames: Default::default() };
+            let mut sealer = Sealer::new(key);
+            let mut sealed = Vec::new();
+            let count = frame_count(size);
+            for number in 0..count {
+                let frame = &text[number * FRAME_OCTETS..text.len().min((number + 1) * FRAME_OCTETS)];
+                header.frames.push(sealer.seal(frame, number + 1 == count, &mut sealed));
+                upload.push(&mut sealed).await?;
+                tokio::task::coop::consume_budget().await;
+            }
+            let entry = SegmentEntry { id, offset: SINGLE_BODY_OFFSET, header, owners };
+            upload.finish(&mut sealed, &entry).await?;
+            self.inner.db.run(async |tx| self.point_to(tx, segment, &entry).await).await
+        };
+        let written = Box::pin(upload).await;
+        if written.is_err() {
+            self.abandon_or_leave(ObjectName::Segment(segment)).await;
+        }
+        written
+    }
+
+    /// Changes the body's record to the new segment, and gives up the body's former location.
+    async fn point_to(&self, tx: &mut Transaction, segment: SegmentId, entry: &SegmentEntry) -> Result<()> {
+        let id = entry.id;
+        let name = ObjectName::Segment(segment);
+        if !is_uploading(tx, name).await? {
+            return Err(Error::Unavailable("the upload took too long, and was abandoned".into()));
+        }
+        let value = tx.get(&keys::body(id)).await?;
+        let former = BodyRecord::decode(&value.ok_or_else(|| Error::NotFound(format!("body {id}").into()))?)?;
+        clear_location(tx, id, &former);
+        if former.place == BodyLocation::Object {
+            schedule_deletion(tx, ObjectName::Body(id), self.inner.config.deletion_delay).await?;
+        }
+        let body_octets = entry.header.sealed_octets();
+        let octets = (MAGIC.len() + encode_footer(std::iter::once(entry)).len()) as u64 + body_octets;
+        let place = BodyLocation::Segment(segment, entry.offset);
+        tx.set(keys::body(id), BodyRecord { header: entry.header.clone(), place }.encode());
+        tx.set(keys::segment(segment), SegmentRecord { octets, body_octets }.encode());
+        tx.set(keys::segment_body(segment, id), body_octets.to_be_bytes().to_vec());
+        tx.clear(name.key());
+        tx.clear(keys::multipart(name));
+        tx.clear_range(keys::copies_of_segment(segment));
+        Ok(())
+    }
+}

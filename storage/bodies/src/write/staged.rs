@@ -1,0 +1,106 @@
+//! A fully written body that is committed in the same transaction as its first owner, such as a message in a
+//! mailbox.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sterna_storage_kv::Transaction;
+use sterna_storage_types::{BodyId, Error, Result};
+
+use super::intent::UploadIntent;
+use crate::gathered_bodies::SharedPlace;
+use crate::objects::capabilities::ABANDONED_OBJECT_CLEANUP;
+use crate::records::body::Owner;
+use crate::records::keys;
+use crate::records::object_name::ObjectName;
+use crate::records::pending_object::{PendingObject, is_uploading};
+use crate::store::BodyStore;
+
+/// A complete body, ready to be committed. Cheap to clone. If the last clone is dropped before the body is
+/// committed, the body is abandoned, and the next garbage collection deletes it.
+#[derive(Clone)]
+pub struct StagedBody {
+    /// Id of the body.
+    pub id: BodyId,
+    /// Length of the plaintext, in octets.
+    pub size: u64,
+    pub(super) bodies: BodyStore,
+    pub(super) record: Bytes,
+    pub(super) pieces: Vec<Bytes>,
+    // Number of sealed octets that are still to be packed; `None` for a body in the object store.
+    pub(super) unpacked_octets: Option<u64>,
+    // Upload intent of a long body: the record of its upload in progress. Committing the body removes the
+    // intent.
+    pub(super) intent: Option<Arc<UploadIntent>>,
+    // Set if the body is already in a segment.
+    pub(super) shared: Option<Arc<SharedPlace>>,
+}
+
+impl std::fmt::Debug for StagedBody {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Staged").field("id", &self.id).field("size", &self.size).finish_non_exhaustive()
+    }
+}
+
+impl StagedBody {
+    /// Writes the body's record, its staged octets and a reference for `owner` in `tx`. May be called again
+    /// for another owner, or when the transaction is retried. Fails with `Invalid` if the upload was
+    /// abandoned because it took longer than [`crate::BodyStoreConfig::upload_timeout`]: the body
+    /// must be written again.
+    pub async fn commit_into(&self, tx: &mut Transaction, owner: Owner) -> Result<()> {
+        let key = keys::body(self.id);
+        tx.read_ahead(|| self.shared.iter().map(|shared| ObjectName::Segment(shared.segment).key()));
+        let is_stored = tx.get(&key).await?.is_some();
+        tx.set(keys::reference(self.id, owner), Bytes::new());
+        if is_stored {
+            return Ok(());
+        }
+        if self.intent.is_some() {
+            let name = ObjectName::Body(self.id);
+            check_uploading(tx, name).await?;
+            self.end_intent(tx, name.key()).await?;
+        }
+        if let Some(shared) = &self.shared {
+            check_uploading(tx, ObjectName::Segment(shared.segment)).await?;
+            tx.set(keys::segment(shared.segment), shared.record.encode());
+            tx.set(keys::segment_body(shared.segment, self.id), shared.sealed_octets.to_be_bytes().to_vec());
+        }
+        tx.set(key, self.record.clone());
+        for (number, piece) in (0..).zip(&self.pieces) {
+            tx.set(keys::piece(self.id, number), piece.clone());
+        }
+        if let Some(octets) = self.unpacked_octets {
+            tx.set(keys::staged(self.id), keys::staged_value(octets, owner));
+            self.bodies.inner.pack_hint.staged(octets);
+        }
+        Ok(())
+    }
+
+    async fn end_intent(&self, tx: &mut Transaction, intent: Bytes) -> Result<()> {
+        if self.unpacked_octets.is_none() {
+            tx.clear(keys::multipart(ObjectName::Body(self.id)));
+            tx.clear(intent);
+            return Ok(());
+        }
+        // The body was stored in pieces because the object store was unavailable. A request that was sent
+        // before this fallback may still create the object, so the upload is recorded as abandoned.
+        let until = tx.now().await?.plus(ABANDONED_OBJECT_CLEANUP);
+        tx.set(intent, PendingObject::Abandoned(until).encode());
+        Ok(())
+    }
+
+    /// Returns roughly how many octets [`StagedBody::commit_into`] adds to a transaction.
+    pub fn staged_octets(&self) -> usize {
+        const KEYS: usize = 200;
+        KEYS + self.record.len() + self.pieces.iter().map(|piece| piece.len() + 32).sum::<usize>()
+    }
+}
+
+async fn check_uploading(tx: &mut Transaction, name: ObjectName) -> Result<()> {
+    match is_uploading(tx, name).await? {
+        true => Ok(()),
+        false => {
+            Err(Error::Invalid("upload of the body took too long and was abandoned, write it again".into()))
+        }
+    }
+}

@@ -1,0 +1,123 @@
+//! Links with which users set their password. An account has at most one link. It ends when the password
+//! changes, so it works once, and with every other change that ends all sessions of the account.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::Transaction;
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{AccountId, Error, Result, Secret, Timestamp};
+
+use crate::accounts::revocation::change_and_end_sessions;
+use crate::keys;
+use crate::model::{Account, ScramKeys};
+use crate::records::AccountRecord;
+use crate::store::Directory;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct PasswordLinkRecord {
+    /// See [`fingerprint`].
+    fingerprint: [u8; 32],
+    /// When the link expires, by the store clock.
+    due: Timestamp,
+}
+
+impl Record for PasswordLinkRecord {
+    const VERSION: u8 = 1;
+}
+
+/// Hashes the secret of a link together with the state of the account on which the link depends.
+fn fingerprint(account: &Account, secret: &[u8; 32]) -> blake3::Hash {
+    let mut hasher = blake3::Hasher::new_keyed(secret);
+    hasher.update(&account.revocations.to_be_bytes());
+    hasher.update(account.password_hash.as_ref().map_or("", |hash| hash.expose().as_str()).as_bytes());
+    hasher.finalize()
+}
+
+impl Directory {
+    /// Replaces the link of an account, and returns the new link's secret.
+    pub async fn create_password_link(
+        &self,
+        account: &Account,
+        lifetime: Duration,
+    ) -> Result<Secret<[u8; 32]>> {
+        self.create_link(keys::password_link(account.id), account, lifetime).await
+    }
+
+    /// Stores a link of the account under `key`, and returns its secret.
+    pub(crate) async fn create_link(
+        &self,
+        key: Bytes,
+        account: &Account,
+        lifetime: Duration,
+    ) -> Result<Secret<[u8; 32]>> {
+        let secret = Secret::new(rand::random::<[u8; 32]>());
+        let write = self.shared.database.run_idempotent(async |tx| {
+            let current =
+                account_in(tx, account.id).await?.filter(|current| current.address == account.address);
+            let current =
+                current.ok_or_else(|| Error::NotFound(format!("account {}", account.address).into()))?;
+            if !current.may_log_in() {
+                return Err(Error::Invalid("a suspended account or a shared mailbox cannot log in".into()));
+            }
+            let fingerprint = *fingerprint(&current, secret.expose()).as_bytes();
+            let record = PasswordLinkRecord { fingerprint, due: tx.now().await?.plus(lifetime) };
+            tx.set(key.clone(), record.encode());
+            Ok(())
+        });
+        write.await?;
+        Ok(secret)
+    }
+
+    /// Returns the account of a link. Fails with `NotFound` unless the link is valid.
+    pub async fn account_of_password_link(&self, id: AccountId, secret: &[u8; 32]) -> Result<Account> {
+        check_link(&mut self.shared.database.begin(), id, secret).await
+    }
+
+    /// Sets the password of an account, deletes its link and ends its sessions. Fails with `NotFound` unless the
+    /// link is valid.
+    pub async fn use_password_link(
+        &self,
+        id: AccountId,
+        secret: &[u8; 32],
+        hash: Secret<String>,
+        scram: Option<ScramKeys>,
+    ) -> Result<()> {
+        let set = |account: &mut Account| {
+            account.password_hash = Some(hash.clone());
+            account.scram.extend(scram.clone());
+            account.drop_old_scram_keys();
+        };
+        self.change(async |tx| {
+            check_link(tx, id, secret).await?;
+            tx.clear(keys::password_link(id));
+            change_and_end_sessions(tx, id, None, set).await
+        })
+        .await
+    }
+}
+
+async fn account_in(tx: &mut Transaction, id: AccountId) -> Result<Option<Account>> {
+    tx.get(&keys::account(id)).await?.map(|value| Ok(AccountRecord::decode(&value)?.into())).transpose()
+}
+
+async fn check_link(tx: &mut Transaction, id: AccountId, secret: &[u8; 32]) -> Result<Account> {
+    check_link_at(tx, &keys::password_link(id), "password link", id, secret).await
+}
+
+/// Returns the account of the link under `key`. Fails with `NotFound`, which names `what`, unless it is valid.
+pub(crate) async fn check_link_at(
+    tx: &mut Transaction,
+    key: &[u8],
+    what: &'static str,
+    id: AccountId,
+    secret: &[u8; 32],
+) -> Result<Account> {
+    let missing = || Error::NotFound(what.into());
+    let link = PasswordLinkRecord::decode(&tx.get(key).await?.ok_or_else(missing)?)?;
+    let account = account_in(tx, id).await?.filter(Account::may_log_in).ok_or_else(missing)?;
+    // `blake3::Hash` compares in constant time.
+    let is_valid = fingerprint(&account, secret) == link.fingerprint && tx.now().await? < link.due;
+    is_valid.then_some(account).ok_or_else(missing)
+}

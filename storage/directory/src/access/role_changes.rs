@@ -1,0 +1,98 @@
+//! Changes the role of an account, together with what depends on the role.
+
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, Error, Result};
+
+use super::admin_role::{AdminRole, AdminRoleRecord, RoleParts, StoredRole, decode_parts};
+use super::api_token::ApiToken;
+use crate::accounts::account::check_exists;
+use crate::change_log::mark_changed;
+use crate::keys;
+use crate::revision::Revised as _;
+use crate::store::{Directory, encode_bounded};
+
+/// Maximum domains that one account administers. An account that must administer more can be made an
+/// administrator of the whole server.
+const ROLE_DOMAINS: usize = 1000;
+
+impl Directory {
+    /// Replaces the manual part of an account's role. The new role applies from the next request on, on every
+    /// node. Can fail with `NotFound` or `TooLarge`.
+    pub async fn set_admin_role(&self, account: AccountId, role: &AdminRole) -> Result<()> {
+        self.set_role_part(account, None, role).await.map(drop)
+    }
+
+    /// Like [`Self::set_admin_role`], for the part that comes from the identity provider with this id. Notes
+    /// the time even if the part stays the same. Returns `false` and stores nothing until all nodes read
+    /// [`DataFormat::PROVIDER_ROLES`].
+    pub async fn set_provider_role(
+        &self,
+        account: AccountId,
+        provider: &str,
+        role: &AdminRole,
+    ) -> Result<bool> {
+        self.set_role_part(account, Some(provider), role).await
+    }
+
+    async fn set_role_part(
+        &self,
+        account: AccountId,
+        provider: Option<&str>,
+        role: &AdminRole,
+    ) -> Result<bool> {
+        if role.domains.len() > ROLE_DOMAINS {
+            let text = format!("{} domains, at most {}", role.domains.len(), ROLE_DOMAINS);
+            return Err(Error::TooLarge(text.into()));
+        }
+        let write = self.shared.database.run_idempotent(async |tx| {
+            check_exists(tx, account).await?;
+            let mut parts = decode_parts(tx.get(&keys::admin_role(account)).await?.as_deref())?;
+            // Nodes of earlier releases would take the union for a manual role.
+            let is_first = provider.is_some() && role.is_any() && parts.providers.is_empty();
+            if is_first && !tx.may_write(DataFormat::PROVIDER_ROLES) {
+                return Ok(false);
+            }
+            let former = parts.clone();
+            let before = parts.replace(provider, role.clone());
+            lower_limits(tx, account, &former, &parts).await?;
+            // A retry after an unknown result may find the new role.
+            if before.revision() != role.revision() {
+                self.precondition.check("the role", &before)?;
+            }
+            // Whoever has created the link may lack the new rights.
+            if !before.covers(role) {
+                tx.clear(keys::password_link(account));
+            }
+            match parts.combined().is_any() {
+                true => {
+                    tx.set(keys::admin_role(account), encode_bounded(&AdminRoleRecord::new(account, &parts))?)
+                }
+                false => tx.clear(keys::admin_role(account)),
+            }
+            mark_changed(tx, account);
+            Ok(true)
+        });
+        write.await
+    }
+}
+
+/// Limits each token of the account to what it may do both before and after a change of the role. So a token gains no
+/// right, and does not get back one that it has lost.
+async fn lower_limits(
+    tx: &mut Transaction,
+    account: AccountId,
+    before: &RoleParts,
+    after: &RoleParts,
+) -> Result<()> {
+    for (key, value) in tx.range(keys::api_tokens(account), RangeOptions::default()).collect().await? {
+        let token = ApiToken::decode(&value)?;
+        let provider = token.provider.as_deref();
+        let kept = token.restrict(before.through(provider).intersection(&after.through(provider)));
+        let limit = Some(StoredRole::from(&kept));
+        if limit != token.limit {
+            tx.set(key, encode_bounded(&ApiToken { limit, ..token })?);
+        }
+    }
+    Ok(())
+}

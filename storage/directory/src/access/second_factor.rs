@@ -1,0 +1,259 @@
+//! Second factors of accounts: the secret of a person's authenticator app, and recovery codes. The caller
+//! computes and compares the codes.
+
+use std::time::Duration;
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{DataFormat, Transaction};
+use sterna_storage_types::{AccountId, ClusterKey, Error, OperationId, Result, Secret, Timestamp};
+
+use crate::accounts::revocation::change_and_end_sessions;
+use crate::keys;
+use crate::store::{Directory, Shared, encode_bounded};
+
+/// After this many consecutive wrong codes of a second factor, no code is accepted for
+/// [`SECOND_FACTOR_LOCK`].
+const SECOND_FACTOR_FAILURES: u32 = 5;
+/// Duration of the lockout after [`SECOND_FACTOR_FAILURES`] wrong codes. At this rate, guessing a code takes
+/// years.
+const SECOND_FACTOR_LOCK: Duration = Duration::from_secs(15 * 60);
+
+/// Prefix of an encrypted secret.
+const MARK: &[u8; 8] = b"sternaT1";
+
+/// The second factor of an account.
+#[derive(Debug, Clone)]
+pub struct SecondFactor {
+    /// Key from which the codes are computed; shared with the authenticator app.
+    pub secret: Secret<Vec<u8>>,
+    /// Whether a valid code has proved that the app has the secret. While this is false, logins do not ask
+    /// for a code.
+    pub is_confirmed: bool,
+    /// Time step of the last code that was used. Codes of this step and earlier ones are refused.
+    pub last_step: u64,
+    /// Hashes of the recovery codes that are left.
+    pub recovery_codes: Vec<[u8; 16]>,
+    /// When it was created, by the wall clock.
+    pub created: Timestamp,
+}
+
+/// What a submitted code matched.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum CodeMatch {
+    /// The app's code for this time step.
+    Step(u64),
+    /// The recovery code with this hash.
+    Recovery([u8; 16]),
+}
+
+/// Result of a login with a code.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum CodeResult {
+    /// The code was right, and cannot be used again.
+    Accepted,
+    /// The code was wrong, or had been used before.
+    Wrong,
+    /// This code was not checked, because too many earlier codes were wrong.
+    Locked,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SecondFactorRecord {
+    secret: Vec<u8>,
+    pub(crate) is_confirmed: bool,
+    pub(crate) last_step: u64,
+    pub(crate) recovery_codes: Vec<[u8; 16]>,
+    pub(crate) created: Timestamp,
+    /// Number of consecutive wrong codes. `last_failure` is when the last of them was entered, by the store
+    /// clock.
+    failures: u32,
+    last_failure: Timestamp,
+}
+
+impl Record for SecondFactorRecord {
+    const VERSION: u8 = 1;
+}
+
+impl SecondFactorRecord {
+    /// Encrypts the secret with the newest cluster key. Returns whether it changed.
+    pub(crate) fn reseal(&mut self, cluster_key: &ClusterKey, account: AccountId) -> bool {
+        let Some(mut sealed) = self.secret.strip_prefix(MARK).map(<[u8]>::to_vec) else { return false };
+        let is_changed = cluster_key.reseal(&context(account), &mut sealed);
+        self.secret = [&MARK[..], &sealed].concat();
+        is_changed
+    }
+}
+
+/// Returns the associated data for the encryption. It binds a secret to its account, so that the secret
+/// cannot be moved to another account.
+fn context(account: AccountId) -> Vec<u8> {
+    [&MARK[..], &account.0.to_be_bytes()].concat()
+}
+
+impl Shared {
+    fn seal_secret(&self, account: AccountId, secret: &Secret<Vec<u8>>) -> Vec<u8> {
+        match self.cluster_key.get() {
+            Some(key) => [&MARK[..], &key.seal(&context(account), secret.expose())].concat(),
+            None => secret.expose().clone(),
+        }
+    }
+
+    /// Stores an existing second factor for a new account. `Invalid` while a node runs a release that does
+    /// not support second factors.
+    pub(crate) fn put_factor(
+        &self,
+        tx: &mut Transaction,
+        account: AccountId,
+        factor: &SecondFactor,
+    ) -> Result<()> {
+        check_format(tx)?;
+        let record = SecondFactorRecord {
+            secret: self.seal_secret(account, &factor.secret),
+            is_confirmed: factor.is_confirmed,
+            last_step: factor.last_step,
+            recovery_codes: factor.recovery_codes.clone(),
+            created: factor.created,
+            failures: 0,
+            last_failure: Timestamp::from_secs(0),
+        };
+        tx.set(keys::second_factor(account), encode_bounded(&record)?);
+        Ok(())
+    }
+
+    fn open_factor(&self, account: AccountId, record: &SecondFactorRecord) -> Result<SecondFactor> {
+        let secret = match record.secret.strip_prefix(MARK) {
+            None => Secret::new(record.secret.clone()),
+            Some(encrypted) => {
+                let key = self.cluster_key.get();
+                let opened = key.and_then(|key| key.open(&context(account), encrypted));
+                opened.ok_or_else(|| Error::Corrupt("secret of a second factor".into()))?
+            }
+        };
+        Ok(SecondFactor {
+            secret,
+            is_confirmed: record.is_confirmed,
+            last_step: record.last_step,
+            recovery_codes: record.recovery_codes.clone(),
+            created: record.created,
+        })
+    }
+}
+
+impl Directory {
+    /// Returns the second factor of an account, which may not be confirmed yet.
+    pub async fn second_factor(&self, account: AccountId) -> Result<Option<SecondFactor>> {
+        let value = self.uncached_source().value(&keys::second_factor(account)).await?;
+        let record = value.map(|value| SecondFactorRecord::decode(&value)).transpose()?;
+        record.map(|record| self.shared.open_factor(account, &record)).transpose()
+    }
+
+    /// Stores a new secret, replacing any unconfirmed secret. Fails with `Exists` if the account has a
+    /// confirmed second factor, and with `Invalid` while a node runs a release that does not support second
+    /// factors.
+    pub async fn start_second_factor(&self, account: AccountId, secret: &Secret<Vec<u8>>) -> Result<()> {
+        let record = SecondFactorRecord {
+            secret: self.shared.seal_secret(account, secret),
+            is_confirmed: false,
+            last_step: 0,
+            recovery_codes: Vec::new(),
+            created: Timestamp::now(),
+            failures: 0,
+            last_failure: Timestamp::from_secs(0),
+        };
+        let value = encode_bounded(&record)?;
+        let write = self.shared.database.run_idempotent(async |tx| {
+            check_format(tx)?;
+            let missing = || Error::NotFound(format!("account {account}").into());
+            tx.get(&keys::account(account)).await?.ok_or_else(missing)?;
+            if let Some(stored) = stored(tx, account).await?
+                && stored.is_confirmed
+            {
+                return Err(Error::Exists("a second factor of this account".into()));
+            }
+            tx.set(keys::second_factor(account), value.clone());
+            Ok(())
+        });
+        write.await
+    }
+
+    /// Turns the second factor on, with these recovery codes. `step` is the time step of the code that
+    /// confirmed the secret. Ends all sessions except the browser session `kept`.
+    pub async fn confirm_second_factor(
+        &self,
+        account: AccountId,
+        step: u64,
+        recovery_codes: &[[u8; 16]],
+        kept: Option<[u8; 16]>,
+    ) -> Result<()> {
+        self.change(async |tx| {
+            let missing = || Error::NotFound("unconfirmed second factor".into());
+            let factor =
+                stored(tx, account).await?.filter(|factor| !factor.is_confirmed).ok_or_else(missing)?;
+            let recovery_codes = recovery_codes.to_vec();
+            let factor = SecondFactorRecord { is_confirmed: true, last_step: step, recovery_codes, ..factor };
+            tx.set(keys::second_factor(account), encode_bounded(&factor)?);
+            change_and_end_sessions(tx, account, kept, |account| account.second_factor = true).await
+        })
+        .await
+    }
+
+    /// Removes the second factor, and ends all sessions except the browser session `kept`. Fails with
+    /// `NotFound` if there is no second factor.
+    pub async fn remove_second_factor(&self, account: AccountId, kept: Option<[u8; 16]>) -> Result<()> {
+        self.change(async |tx| {
+            if stored(tx, account).await?.is_none() {
+                return Err(Error::NotFound("a second factor of this account".into()));
+            }
+            tx.clear(keys::second_factor(account));
+            change_and_end_sessions(tx, account, kept, |account| account.second_factor = false).await
+        })
+        .await
+    }
+
+    /// Checks a code with `find`, and makes sure that the code is not accepted again. After
+    /// `SECOND_FACTOR_FAILURES` consecutive wrong codes, no code is accepted for
+    /// `SECOND_FACTOR_LOCK`.
+    pub async fn use_second_factor(
+        &self,
+        account: AccountId,
+        find: impl Fn(&SecondFactor) -> Option<CodeMatch> + Send + Sync,
+    ) -> Result<CodeResult> {
+        let write = self.shared.database.run_once(OperationId::random(), async |tx| {
+            let Some(mut record) = stored(tx, account).await? else { return Ok(CodeResult::Wrong) };
+            let now = tx.now().await?;
+            let age: Duration = now.since(record.last_failure);
+            if record.failures >= SECOND_FACTOR_FAILURES && age < SECOND_FACTOR_LOCK {
+                return Ok(CodeResult::Locked);
+            }
+            let found = find(&self.shared.open_factor(account, &record)?);
+            let is_new = match found {
+                Some(CodeMatch::Step(step)) => step > record.last_step,
+                Some(CodeMatch::Recovery(code)) => record.recovery_codes.contains(&code),
+                None => false,
+            };
+            match found.filter(|_| is_new) {
+                Some(CodeMatch::Step(step)) => record.last_step = step,
+                Some(CodeMatch::Recovery(used)) => record.recovery_codes.retain(|code| *code != used),
+                None => {}
+            }
+            record.failures = if is_new { 0 } else { record.failures.saturating_add(1) };
+            record.last_failure = if is_new { record.last_failure } else { now };
+            tx.set(keys::second_factor(account), encode_bounded(&record)?);
+            Ok(if is_new { CodeResult::Accepted } else { CodeResult::Wrong })
+        });
+        write.await
+    }
+}
+
+fn check_format(tx: &Transaction) -> Result<()> {
+    match tx.may_write(DataFormat::SECOND_FACTOR) {
+        true => Ok(()),
+        false => Err(Error::Invalid("second factors need all nodes to run this release".into())),
+    }
+}
+
+async fn stored(tx: &mut Transaction, account: AccountId) -> Result<Option<SecondFactorRecord>> {
+    let value = tx.get(&keys::second_factor(account)).await?;
+    value.map(|value| SecondFactorRecord::decode(&value)).transpose()
+}

@@ -1,0 +1,26 @@
+//! A secret that all nodes share. Outgoing mail carries tokens that are computed from it, for example in
+//! return paths. The installation verifies these tokens when they come back.
+
+use sterna_storage_types::{Result, Secret};
+
+use crate::keys;
+use crate::store::Directory;
+
+impl Directory {
+    /// Returns the secret; creates it on first use.
+    pub async fn mail_secret(&self) -> Result<Secret<Vec<u8>>> {
+        let known = self.shared.database.begin().get_snapshot(&keys::mail_secret()).await?;
+        if let Some(known) = known {
+            return Ok(Secret::new(known.to_vec()));
+        }
+        let new: [u8; 32] = rand::random();
+        let stored = self.shared.database.run(async |tx| match tx.get(&keys::mail_secret()).await? {
+            Some(known) => Ok(known.to_vec()),
+            None => {
+                tx.set(keys::mail_secret(), new.to_vec());
+                Ok(new.to_vec())
+            }
+        });
+        stored.await.map(Secret::new)
+    }
+}

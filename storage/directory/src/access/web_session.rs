@@ -1,0 +1,193 @@
+//! Browser sessions. Every node accepts every session, since a load balancer may send each request to a
+//! different node.
+
+use std::cmp::Reverse;
+use std::net::IpAddr;
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::RangeOptions;
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{AccountId, Login, Result, Timestamp};
+
+use crate::accounts::account::check_exists;
+use crate::keys;
+use crate::store::{Directory, encode_bounded};
+
+/// Maximum concurrent browser sessions of an account. A further login ends the oldest session.
+pub(crate) const WEB_SESSIONS: usize = 32;
+
+/// A browser session, created by a login.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct WebSession {
+    /// Hash of the secret that the browser sends. Only the hash is stored, so that a copy of the database
+    /// cannot be used to open a session.
+    pub id: [u8; 16],
+    /// When the account logged in, by the wall clock.
+    pub created: Timestamp,
+    /// When the session expires, by the wall clock.
+    pub expires: Timestamp,
+    /// Fingerprint of the account's password hash at the time of the login. When the password changes, the
+    /// fingerprint no longer matches and the session ends.
+    pub password_mark: [u8; 16],
+    /// IP address of the login; `None` if an earlier release created the session.
+    pub source: Option<IpAddr>,
+    /// The browser's User-Agent text.
+    pub client: String,
+    /// How the account logged in; `None` if an earlier release created the session.
+    pub login: Option<Login>,
+    /// Set if the account has logged in without a password.
+    pub single_sign_on: Option<SingleSignOn>,
+    /// When the user last entered the password again in this session, by the wall clock.
+    pub confirmed: Option<Timestamp>,
+}
+
+/// A login at an identity provider, or by a login link. This struct is stored inside a record, so fields must
+/// not be added, removed or reordered.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SingleSignOn {
+    /// Id of the provider; `None` for a login link.
+    pub provider: Option<String>,
+    /// When the user last proved their identity, by the wall clock, if that is known.
+    pub authenticated: Option<Timestamp>,
+    /// Whether the provider has not named the user's groups, so that the session lacks their role.
+    pub lacks_groups: bool,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct WebSessionRecord {
+    id: [u8; 16],
+    created: Timestamp,
+    expires: Timestamp,
+    password_mark: [u8; 16],
+    #[serde(default)]
+    source: Option<IpAddr>,
+    #[serde(default)]
+    client: String,
+    #[serde(default)]
+    login: Option<Login>,
+    #[serde(default)]
+    single_sign_on: Option<SingleSignOn>,
+    #[serde(default)]
+    confirmed: Option<Timestamp>,
+}
+
+impl Record for WebSessionRecord {
+    const VERSION: u8 = 1;
+}
+
+impl From<WebSessionRecord> for WebSession {
+    fn from(record: WebSessionRecord) -> Self {
+        let WebSessionRecord {
+            id,
+            created,
+            expires,
+            password_mark,
+            source,
+            client,
+            login,
+            single_sign_on,
+            confirmed,
+        } = record;
+        Self { id, created, expires, password_mark, source, client, login, single_sign_on, confirmed }
+    }
+}
+
+impl Directory {
+    /// Stores a browser session. Removes the account's expired sessions, and its oldest session if there are
+    /// too many.
+    pub async fn put_web_session(&self, account: AccountId, session: &WebSession) -> Result<()> {
+        let WebSession {
+            id,
+            created,
+            expires,
+            password_mark,
+            source,
+            client,
+            login,
+            single_sign_on,
+            confirmed,
+        } = session.clone();
+        let value = encode_bounded(&WebSessionRecord {
+            id,
+            created,
+            expires,
+            password_mark,
+            source,
+            client,
+            login,
+            single_sign_on,
+            confirmed,
+        })?;
+        let write = self.shared.database.run_idempotent(async |tx| {
+            check_exists(tx, account).await?;
+            let stored = tx.range(keys::web_sessions(account), RangeOptions::default()).collect().await?;
+            let read = |(_, value): &(_, bytes::Bytes)| WebSessionRecord::decode(value);
+            let stored: Vec<WebSessionRecord> = stored.iter().map(read).collect::<Result<_>>()?;
+            let (mut live, expired): (Vec<_>, Vec<_>) =
+                stored.into_iter().filter(|one| one.id != id).partition(|one| one.expires > created);
+            live.sort_by_key(|one| one.created);
+            let surplus = (live.len() + 1).saturating_sub(WEB_SESSIONS);
+            for old in expired.iter().chain(&live[..surplus]) {
+                tx.clear(keys::web_session(account, old.id));
+            }
+            tx.set(keys::web_session(account, id), value.clone());
+            Ok(())
+        });
+        write.await
+    }
+
+    /// Returns a browser session, which may have expired. While the directory database is unavailable, the
+    /// session is read from the local replica.
+    pub async fn web_session(&self, account: AccountId, id: [u8; 16]) -> Result<Option<WebSession>> {
+        let value = self.uncached_source().value(&keys::web_session(account, id)).await?;
+        value.map(|value| WebSessionRecord::decode(&value).map(Into::into)).transpose()
+    }
+
+    /// Lists the browser sessions of an account, newest first. Some may have expired.
+    pub async fn web_sessions(&self, account: AccountId) -> Result<Vec<WebSession>> {
+        let stored = self.uncached_source().values(keys::web_sessions(account), WEB_SESSIONS).await?;
+        let mut sessions = Vec::with_capacity(stored.len());
+        for value in &stored {
+            sessions.push(WebSession::from(WebSessionRecord::decode(value)?));
+        }
+        sessions.sort_by_key(|session| Reverse(session.created));
+        Ok(sessions)
+    }
+
+    /// Sets [`WebSession::confirmed`]. Returns `false` if the session has ended.
+    pub async fn confirm_web_session(
+        &self,
+        account: AccountId,
+        id: [u8; 16],
+        now: Timestamp,
+    ) -> Result<bool> {
+        let confirm = self.shared.database.run_idempotent(async |tx| {
+            let Some(value) = tx.get(&keys::web_session(account, id)).await? else { return Ok(false) };
+            let record = WebSessionRecord { confirmed: Some(now), ..WebSessionRecord::decode(&value)? };
+            tx.set(keys::web_session(account, id), encode_bounded(&record)?);
+            Ok(true)
+        });
+        confirm.await
+    }
+
+    /// Ends a browser session.
+    pub async fn delete_web_session(&self, account: AccountId, id: [u8; 16]) -> Result<()> {
+        let delete = self.shared.database.run_idempotent(async |tx| {
+            tx.clear(keys::web_session(account, id));
+            Ok(())
+        });
+        delete.await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn session_of_earlier_release_has_no_source() {
+        let stored = [&[1][..], &[7; 16], &[2, 4], &[9; 16]].concat();
+        let session = WebSession::from(WebSessionRecord::decode(&stored).expect("valid"));
+        assert_eq!((session.password_mark, session.source, session.client), ([9; 16], None, String::new()));
+    }
+}

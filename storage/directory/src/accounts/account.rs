@@ -1,0 +1,383 @@
+//! Creates, changes, deletes and lists accounts.
+
+use std::sync::Arc;
+
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Secret, Timestamp};
+
+use super::revocation;
+use crate::change_log;
+use crate::change_log::CacheKey;
+use crate::domains::domain::domain_in;
+use crate::keys;
+use crate::model::{Account, MailGroup, Page, ScramKeys};
+use crate::records::{AccountRecord, AddressRecord};
+use crate::store::{DIRECTORY_IDS_TAKEN, DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
+
+/// Maximum targets of one alias, and maximum forward addresses of one account. Longer lists need mailing list
+/// software.
+pub(crate) const ALIAS_TARGETS: usize = 500;
+/// Longest display name of an account or group, and longest name of an app password or API token, in octets.
+pub(crate) const ACCOUNT_NAME_OCTETS: usize = 1000;
+
+/// Properties of a new account.
+#[derive(Debug, Clone)]
+pub struct NewAccount {
+    /// Its address. The domain must exist in the directory.
+    pub address: Address,
+    /// See [`Account::name`].
+    pub name: String,
+    /// See [`Account::password_hash`].
+    pub password_hash: Option<Secret<String>>,
+    /// See [`Account::quota_octets`].
+    pub quota_octets: Option<u64>,
+    /// See [`Account::forward`].
+    pub forward: Vec<Address>,
+    /// See [`Account::shared`].
+    pub shared: bool,
+    /// See [`Account::scram`].
+    pub scram: Vec<ScramKeys>,
+    /// See [`Account::enabled`].
+    pub enabled: bool,
+}
+
+impl NewAccount {
+    /// Returns a new account with this address and defaults for all other properties.
+    pub fn at(address: Address) -> Self {
+        let name = String::new();
+        let password_hash = None;
+        let quota_octets = None;
+        let forward = Vec::new();
+        Self {
+            address,
+            name,
+            password_hash,
+            quota_octets,
+            forward,
+            shared: false,
+            scram: Vec::new(),
+            enabled: true,
+        }
+    }
+
+    pub(crate) fn made(self, id: AccountId, domain: DomainId) -> Account {
+        let Self { address, name, password_hash, quota_octets, forward, shared, scram, enabled } = self;
+        Account {
+            id,
+            domain,
+            address,
+            name,
+            password_hash,
+            quota_octets,
+            enabled,
+            forward,
+            keep_copy: true,
+            mail_group: MailGroup::default(),
+            created: Timestamp::now(),
+            temporary_password: None,
+            recipients_per_day: None,
+            session_epoch: 0,
+            revocations: 0,
+            address_since: None,
+            shared,
+            second_factor: false,
+            scram,
+            identity: None,
+            login_networks: Vec::new(),
+            has_left: false,
+            is_forward_paused: false,
+            withdrawn: None,
+            login_source: None,
+            login: None,
+        }
+    }
+}
+
+impl Directory {
+    /// Creates an account. Fails with `Exists` if the address is already an account, alias or group.
+    ///
+    /// Before the account is written, `init_mailboxes` creates the account's data in the other stores, so
+    /// that no account is ever visible without its mailboxes. If `init_mailboxes` returns `Exists`, the
+    /// account id was used before, and another id is tried. That can happen after the stores were restored to
+    /// different points in time. If the node crashes after `init_mailboxes` but before the account is
+    /// written, the mailboxes remain, and no account refers to them. Their account id is not reused.
+    pub async fn create_account<F>(
+        &self,
+        new: NewAccount,
+        init_mailboxes: impl Fn(AccountId, DomainId) -> F + Send,
+    ) -> Result<Arc<Account>>
+    where
+        F: Future<Output = Result<()>> + Send,
+    {
+        let account = self.prepare_account(new, init_mailboxes).await?;
+        self.change(async |tx| {
+            let [address, record] = insert_account(tx, &account).await?;
+            change_log::append(tx, vec![address, record, CacheKey::Members(account.domain)]).await
+        })
+        .await?;
+        self.account(account.id).await?.ok_or_else(|| missing(&account.address))
+    }
+
+    /// Returns whether a restore has created the account, but has yet to add its scripts and aliases.
+    pub async fn is_restore_unfinished(&self, id: AccountId) -> Result<bool> {
+        Ok(self.shared.database.begin().get_snapshot(&keys::unfinished_restore(id)).await?.is_some())
+    }
+
+    /// Records that the account's scripts and aliases are restored.
+    pub async fn finish_restore(&self, id: AccountId) -> Result<()> {
+        let finish = self.shared.database.run_idempotent(async |tx| {
+            tx.clear(keys::unfinished_restore(id));
+            Ok(())
+        });
+        finish.await
+    }
+
+    /// Checks a new account, assigns its id and creates its mailboxes. Does not write the account.
+    pub(crate) async fn prepare_account<F>(
+        &self,
+        new: NewAccount,
+        init_mailboxes: impl Fn(AccountId, DomainId) -> F + Send,
+    ) -> Result<Account>
+    where
+        F: Future<Output = Result<()>> + Send,
+    {
+        let domain =
+            self.shared.database.run(async |tx| domain_of_free_address(tx, &new.address).await).await?;
+        let mut account = new.made(AccountId(self.new_id().await?), domain);
+        check(&account)?;
+        self.withdraw_leftover_rights(&[(domain, &account.address)]).await?;
+        let mut tried = 1;
+        while let Err(error) = init_mailboxes(account.id, domain).await {
+            if !matches!(error, Error::Exists(_)) || tried == DIRECTORY_IDS_TAKEN {
+                return Err(error);
+            }
+            account.id = AccountId(self.new_id().await?);
+            tried += 1;
+        }
+        Ok(account)
+    }
+
+    /// Changes an account by calling `update` on it. Changes to the id, domain, address, mail group, creation
+    /// time and session epoch are ignored. A change that takes away a way to log in ends all sessions.
+    pub async fn update_account(
+        &self,
+        id: AccountId,
+        update: impl Fn(&mut Account) -> Result<()> + Send + Sync,
+    ) -> Result<Arc<Account>> {
+        let missing = || Error::NotFound(format!("account {id}").into());
+        self.change(async |tx| {
+            let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
+            let before: Account = AccountRecord::decode(&value)?.into();
+            self.precondition.check("the account", &before)?;
+            let mut account = before.clone();
+            update(&mut account)?;
+            let ends_sessions = revocation::ends_sessions(&before, &account);
+            account.is_forward_paused &= account.forward == before.forward;
+            if account.enabled {
+                account.set_left(false);
+            }
+            account.id = before.id;
+            account.domain = before.domain;
+            account.address = before.address;
+            account.mail_group = before.mail_group;
+            account.created = before.created;
+            account.address_since = before.address_since;
+            account.session_epoch = before.session_epoch;
+            let [old, new] = [&before.password_hash, &account.password_hash]
+                .map(|hash| hash.as_ref().map(|hash| hash.expose()));
+            account.revocations = before.revocations + u32::from(ends_sessions || old != new);
+            if ends_sessions {
+                account.session_epoch += 1;
+                tx.clear_range(keys::web_sessions(id));
+            }
+            account.drop_old_scram_keys();
+            check(&account)?;
+            if !account.login_networks.is_empty()
+                && !tx.may_write(sterna_storage_kv::DataFormat::LOGIN_NETWORKS)
+            {
+                return Err(Error::Invalid("login_networks needs all nodes to run this release".into()));
+            }
+            tx.set(keys::account(id), encode_bounded(&AccountRecord::from(&account))?);
+            change_log::append(tx, vec![CacheKey::Account(id)]).await
+        })
+        .await?;
+        self.account(id).await?.ok_or_else(missing)
+    }
+
+    /// Marks an account as under a legal hold, or removes the mark. The mark is needed because directory
+    /// transactions cannot read the hold itself, which is in the mail store. Fails with `NotFound` if there
+    /// is no such account.
+    pub async fn mark_held(&self, id: AccountId, is_held: bool) -> Result<()> {
+        let mark = self.shared.database.run_idempotent(async |tx| {
+            check_exists(tx, id).await?;
+            match is_held {
+                true => tx.set(keys::held(id), bytes::Bytes::new()),
+                false => tx.clear(keys::held(id)),
+            }
+            Ok(())
+        });
+        mark.await
+    }
+
+    /// Lists the accounts of a domain, sorted by local part, starting after the case-folded local part
+    /// `after`.
+    pub async fn accounts(
+        &self,
+        domain: &DomainName,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Page<Arc<Account>>> {
+        let id = domain_in(&mut self.shared.database.begin(), domain).await?;
+        let forward = |account: &Arc<Account>| account.forward.len();
+        self.page_with_addresses(keys::addresses(id, after), limit, forward, async |tx, entry, value| {
+            let AddressRecord::Account(id) = AddressRecord::decode(value)? else { return Ok(None) };
+            let value = tx.get_snapshot(&keys::account(AccountId(id))).await?;
+            let Some(value) = value else { return Ok(None) };
+            let account = Arc::new(AccountRecord::decode(&value)?.into());
+            Ok(Some((keys::read_local_part(entry)?, account)))
+        })
+        .await
+    }
+
+    /// Lists the accounts of all domains, lowest id first, starting after `after`.
+    pub async fn accounts_by_id(&self, after: Option<AccountId>, limit: usize) -> Result<Vec<Account>> {
+        self.records::<AccountRecord, _>(keys::accounts(after), limit).await
+    }
+
+    /// Lists the ids of the accounts of some domains, lowest first, starting after `after`.
+    pub async fn account_ids_of(
+        &self,
+        domains: &[DomainId],
+        after: Option<AccountId>,
+        limit: usize,
+    ) -> Result<Vec<AccountId>> {
+        let mut ids = Vec::new();
+        for domain in domains {
+            let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };
+            let mut tx = self.shared.database.begin();
+            for (key, _) in tx.range(keys::members_after(*domain, after), options).collect().await? {
+                ids.push(keys::read_member(&key)?);
+            }
+            ids.sort_unstable_by_key(|id| id.0);
+            ids.truncate(limit);
+        }
+        Ok(ids)
+    }
+
+    /// Returns the first records of a range.
+    pub(crate) async fn records<R: Record + Into<T>, T>(
+        &self,
+        range: KeyRange,
+        limit: usize,
+    ) -> Result<Vec<T>> {
+        let limit = Some(limit.clamp(1, DIRECTORY_PAGE_ITEMS));
+        let mut tx = self.shared.database.begin();
+        let options = RangeOptions { limit, snapshot: true, ..RangeOptions::default() };
+        let entries = tx.range(range, options).collect().await?;
+        entries.iter().map(|(_, value)| R::decode(value).map(Into::into)).collect()
+    }
+}
+
+/// Writes a new account; on an error, writes nothing. Returns the affected cache keys. The caller must add
+/// the key for the domain's list of accounts (`CacheKey::Members`). Fails with `NotFound` if the domain was
+/// deleted, or replaced by a new domain with the same name.
+pub(crate) async fn insert_account(tx: &mut Transaction, account: &Account) -> Result<[CacheKey; 2]> {
+    let id = account.id;
+    let domain = account.domain;
+    if domain_in(tx, account.address.domain()).await? != domain {
+        let text = format!("domain {} (deleted or replaced meanwhile)", account.address.domain());
+        return Err(Error::NotFound(text.into()));
+    }
+    let value = encode_bounded(&AccountRecord::from(account))?;
+    let touched = claim_address(tx, domain, &account.address, &AddressRecord::Account(id.0)).await?;
+    tx.set(keys::account(id), value);
+    tx.set(keys::member(domain, id), bytes::Bytes::new());
+    Ok([touched, CacheKey::Account(id)])
+}
+
+/// Assigns an address of the domain to an account, alias or group, and returns the affected cache key. Fails
+/// with `Exists` if an account, alias or group already has the address. If the address is a relay recipient
+/// (its mailbox is on another server), `record` replaces the relay recipient's record.
+pub(crate) async fn claim_address(
+    tx: &mut Transaction,
+    domain: DomainId,
+    address: &Address,
+    record: &AddressRecord,
+) -> Result<CacheKey> {
+    let at = keys::address_of(domain, address);
+    if is_taken(tx.get(&at).await?)? {
+        return Err(taken(address));
+    }
+    tx.set(at, encode_bounded(record)?);
+    Ok(CacheKey::Address(domain, keys::folded(address.local_part())))
+}
+
+/// Returns the domain of an unused address. Fails with `Exists` if the address is an account, alias or group.
+async fn domain_of_free_address(tx: &mut Transaction, address: &Address) -> Result<DomainId> {
+    let domain = domain_in(tx, address.domain()).await?;
+    match is_taken(tx.get(&keys::address_of(domain, address)).await?)? {
+        true => Err(taken(address)),
+        false => Ok(domain),
+    }
+}
+
+/// Returns whether an address with this record is in use by an account, alias or group.
+fn is_taken(record: Option<bytes::Bytes>) -> Result<bool> {
+    let record = record.map(|value| AddressRecord::decode(&value)).transpose()?;
+    Ok(matches!(record, Some(AddressRecord::Account(_) | AddressRecord::Alias(..) | AddressRecord::Group(_))))
+}
+
+/// Checks that the account still exists, before something is stored for it.
+pub(crate) async fn check_exists(tx: &mut Transaction, account: AccountId) -> Result<()> {
+    match tx.get(&keys::account(account)).await? {
+        Some(_) => Ok(()),
+        None => Err(Error::NotFound(format!("account {account}").into())),
+    }
+}
+
+/// Returns the error for an attempt to delete an account that is under a legal hold.
+pub fn held_error(address: &Address) -> Error {
+    let text =
+        format!("{address} is under a legal hold: an administrator of the server must release it first");
+    Error::Invalid(text.into())
+}
+
+fn taken(address: &Address) -> Error {
+    Error::Exists(format!("address {address}").into())
+}
+
+/// Checks that the display name of a person or group is not too long and has no control characters.
+pub fn check_display_name(name: &str) -> Result<()> {
+    let most = ACCOUNT_NAME_OCTETS;
+    match name.len() > most || name.chars().any(char::is_control) {
+        true => Err(Error::Invalid(format!("name: at most {most} octets, no control characters").into())),
+        false => Ok(()),
+    }
+}
+
+pub(crate) fn check(account: &Account) -> Result<()> {
+    check_display_name(&account.name)?;
+    if account.shared && account.password_hash.is_some() {
+        return Err(Error::Invalid("a shared mailbox has no password: members use their own logins".into()));
+    }
+    check_targets(&account.address, &account.forward)
+}
+
+/// Checks an alias's targets or an account's forward addresses. Fails with `TooLarge` if there are too many,
+/// and with `Invalid` if they include `from`.
+pub fn check_targets(from: &Address, targets: &[Address]) -> Result<()> {
+    if targets.len() > ALIAS_TARGETS {
+        let is = targets.len();
+        let most = ALIAS_TARGETS;
+        return Err(Error::TooLarge(format!("{is} targets, at most {most}").into()));
+    }
+    match targets.iter().any(|target| target.lookup_key() == from.lookup_key()) {
+        true => Err(Error::Invalid(format!("{from} forwards to itself").into())),
+        false => Ok(()),
+    }
+}
+
+pub(crate) fn missing(address: &Address) -> Error {
+    Error::NotFound(format!("account {address}").into())
+}

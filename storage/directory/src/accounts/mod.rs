@@ -1,0 +1,8 @@
+//! Accounts, the marks that tell other stores of their changes, and the end of their rights.
+
+pub(crate) mod account;
+pub(crate) mod changed_accounts;
+pub(crate) mod create_accounts;
+pub(crate) mod revocation;
+pub(crate) mod tenure;
+pub(crate) mod unsettled;

@@ -1,0 +1,79 @@
+//! Ends the sessions of an account, and revokes its credentials. Sessions of mail programs end when the
+//! account's session epoch changes. Browser sessions are records, and end when they are deleted.
+
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, Error, Result};
+
+use super::tenure;
+use crate::change_log;
+use crate::change_log::CacheKey;
+use crate::keys;
+use crate::model::Account;
+use crate::records::AccountRecord;
+use crate::store::Directory;
+
+/// Returns whether a change ends all sessions of the account. These changes can be undone, so a session that
+/// only compared the account's state with that at its login would become valid again.
+pub(crate) fn ends_sessions(before: &Account, after: &Account) -> bool {
+    before.may_log_in() != after.may_log_in()
+        || (before.password_hash.is_some() && after.password_hash.is_none())
+        || (before.identity.is_some() && before.identity != after.identity)
+}
+
+/// Changes the account, and ends all its sessions except the browser session `kept`. Fails with `NotFound` if
+/// there is no such account.
+pub(crate) async fn change_and_end_sessions(
+    tx: &mut Transaction,
+    id: AccountId,
+    kept: Option<[u8; 16]>,
+    change: impl FnOnce(&mut Account),
+) -> Result<Vec<CacheKey>> {
+    let missing = || Error::NotFound(format!("account {id}").into());
+    let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
+    let mut account = Account::from(AccountRecord::decode(&value)?);
+    change(&mut account);
+    account.session_epoch += 1;
+    account.revocations += 1;
+    tx.set(keys::account(id), AccountRecord::from(&account).encode());
+    let kept = kept.map(|session| keys::web_session(id, session));
+    for (key, _) in tx.range(keys::web_sessions(id), RangeOptions::default()).collect().await? {
+        if Some(&key) != kept.as_ref() {
+            tx.clear(key);
+        }
+    }
+    change_log::append(tx, vec![CacheKey::Account(id)]).await
+}
+
+/// Deletes the app passwords, API tokens and password link of an account.
+pub(crate) fn clear_credentials(tx: &mut Transaction, account: AccountId) {
+    tx.clear_range(keys::app_passwords(account));
+    tx.clear_range(keys::api_tokens(account));
+    tx.clear(keys::password_link(account));
+}
+
+/// Deletes the temporary password of an account, and ends its webhooks and scheduled messages. The caller writes
+/// the account's record.
+pub(crate) fn withdraw(account: &mut Account) {
+    tenure::end(account);
+    account.temporary_password = None;
+    account.drop_old_scram_keys();
+}
+
+impl Directory {
+    /// Ends all mail client sessions of the account, and all its browser sessions except `kept`. Fails with
+    /// `NotFound` if there is no such account.
+    pub async fn end_sessions(&self, account: AccountId, kept: Option<[u8; 16]>) -> Result<()> {
+        self.change(async |tx| change_and_end_sessions(tx, account, kept, |_| {}).await).await
+    }
+
+    /// Like [`Directory::end_sessions`], and in the same transaction deletes the account's app passwords, API
+    /// tokens, temporary password and password link, and ends its webhooks and scheduled messages.
+    pub async fn revoke_credentials(&self, account: AccountId, kept: Option<[u8; 16]>) -> Result<()> {
+        self.change(async |tx| {
+            clear_credentials(tx, account);
+            change_and_end_sessions(tx, account, kept, withdraw).await
+        })
+        .await
+    }
+}

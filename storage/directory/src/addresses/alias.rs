@@ -1,0 +1,124 @@
+//! Creates, changes, deletes and lists aliases: addresses that expand to other addresses.
+
+use sterna_storage_kv::Transaction;
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{Address, DomainId, DomainName, Error, Result};
+
+use super::alias_index::retarget;
+use super::personal_alias::disown;
+use crate::accounts::account::{check_targets, claim_address};
+use crate::change_log;
+use crate::change_log::CacheKey;
+use crate::domains::domain::domain_in;
+use crate::keys;
+use crate::model::{Alias, Page};
+use crate::records::AddressRecord;
+use crate::revision::Precondition;
+use crate::store::{Directory, encode_bounded};
+
+impl Directory {
+    /// Creates an alias. Fails with `Exists` if the address is already an account, alias or group.
+    pub async fn create_alias(&self, alias: &Alias) -> Result<()> {
+        check(alias)?;
+        self.change(async |tx| {
+            let domain = domain_in(tx, alias.address.domain()).await?;
+            let mut touched =
+                vec![claim_address(tx, domain, &alias.address, &AddressRecord::from(alias)).await?];
+            disown(tx, domain, &alias.address).await?;
+            touched.extend(retarget(tx, domain, &alias.address, &[], &alias.targets).await?);
+            change_log::append(tx, touched).await
+        })
+        .await
+    }
+
+    /// Replaces the targets of an alias. A personal alias thereby becomes an ordinary alias.
+    pub async fn update_alias(&self, alias: &Alias) -> Result<()> {
+        check(alias)?;
+        self.change(async |tx| {
+            let (domain, targets) = existing(tx, &alias.address, &self.precondition).await?;
+            disown(tx, domain, &alias.address).await?;
+            let value = encode_bounded(&AddressRecord::from(alias))?;
+            tx.set(keys::address_of(domain, &alias.address), value);
+            let mut touched = vec![CacheKey::Address(domain, keys::folded(alias.address.local_part()))];
+            touched.extend(retarget(tx, domain, &alias.address, &targets, &alias.targets).await?);
+            change_log::append(tx, touched).await
+        })
+        .await
+    }
+
+    /// Deletes an alias.
+    pub async fn delete_alias(&self, address: &Address) -> Result<()> {
+        self.change(async |tx| {
+            let (domain, targets) = existing(tx, address, &self.precondition).await?;
+            disown(tx, domain, address).await?;
+            tx.clear(keys::address_of(domain, address));
+            let mut touched = vec![CacheKey::Address(domain, keys::folded(address.local_part()))];
+            touched.extend(retarget(tx, domain, address, &targets, &[]).await?);
+            change_log::append(tx, touched).await
+        })
+        .await
+    }
+
+    /// Returns the alias for this address, ignoring case. The address may use the domain's own name or an
+    /// alias domain.
+    pub async fn alias(&self, address: &Address) -> Result<Option<Alias>> {
+        let lookup = self.lookup();
+        let record = match lookup.domain_id(address.domain()).await? {
+            Some(domain) => lookup.address_record(domain, keys::folded(address.local_part())).await?,
+            None => None,
+        };
+        lookup.reject_stale_absence(match record.as_deref() {
+            Some(AddressRecord::Alias(address, targets)) => {
+                Some(Alias { address: address.clone(), targets: targets.clone() })
+            }
+            _ => None,
+        })
+    }
+
+    /// Lists the aliases of a domain, sorted by local part, starting after the case-folded local part
+    /// `after`.
+    pub async fn aliases(
+        &self,
+        domain: &DomainName,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Page<Alias>> {
+        let id = domain_in(&mut self.shared.database.begin(), domain).await?;
+        let targets = |alias: &Alias| alias.targets.len();
+        self.page_with_addresses(keys::addresses(id, after), limit, targets, async |_, entry, value| {
+            let AddressRecord::Alias(address, targets) = AddressRecord::decode(value)? else {
+                return Ok(None);
+            };
+            Ok(Some((keys::read_local_part(entry)?, Alias { address, targets })))
+        })
+        .await
+    }
+}
+
+/// Returns the domain and the targets of an existing alias that meets the precondition.
+async fn existing(
+    tx: &mut Transaction,
+    address: &Address,
+    precondition: &Precondition,
+) -> Result<(DomainId, Vec<Address>)> {
+    let domain = domain_in(tx, address.domain()).await?;
+    match tx.get(&keys::address_of(domain, address)).await? {
+        None => Err(Error::NotFound(format!("alias {address}").into())),
+        Some(value) => match AddressRecord::decode(&value)? {
+            AddressRecord::Alias(address, targets) => {
+                let alias = Alias { address, targets };
+                precondition.check("the alias", &alias).map(|()| (domain, alias.targets))
+            }
+            AddressRecord::Account(_) => Err(Error::Invalid(format!("{address} is an account").into())),
+            AddressRecord::Group(_) => Err(Error::Invalid(format!("{address} is a group").into())),
+            AddressRecord::Relayed => Err(Error::NotFound(format!("alias {address}").into())),
+        },
+    }
+}
+
+fn check(alias: &Alias) -> Result<()> {
+    if alias.targets.is_empty() {
+        return Err(Error::Invalid("an alias needs a target".into()));
+    }
+    check_targets(&alias.address, &alias.targets)
+}

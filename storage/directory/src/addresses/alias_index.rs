@@ -1,0 +1,215 @@
+//! Indexes the aliases by their targets, so that the addresses of an account are found without a search of the
+//! directory. Nodes of earlier releases change aliases without the index, so each alias is checked when it is read.
+
+use std::collections::HashSet;
+
+use bytes::Bytes;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Read, Transaction};
+use sterna_storage_types::{AccountId, Address, DomainId, Result};
+
+use crate::change_log::CacheKey;
+use crate::keys;
+use crate::records::{AddressRecord, NameRecord};
+use crate::store::{Directory, next_batch};
+
+/// Number of targets that are notified of a changed alias in one step.
+const NOTIFIED_TARGETS: usize = 32;
+/// Number of a domain's addresses that are searched for aliases until the index is complete.
+const UNINDEXED_ADDRESSES: usize = 20_000;
+
+/// Replaces the targets `old` of an alias by `new` in the index. Returns the cache keys of the accounts that gain or
+/// lose the alias, so that their sessions learn of the change.
+pub(crate) async fn retarget(
+    tx: &mut Transaction,
+    domain: DomainId,
+    alias: &Address,
+    old: &[Address],
+    new: &[Address],
+) -> Result<Vec<CacheKey>> {
+    old.iter().for_each(|target| tx.clear(keys::alias_by_target(target, domain, alias)));
+    index(tx, domain, alias, new);
+    let old: HashSet<&Address> = old.iter().collect();
+    let new: HashSet<&Address> = new.iter().collect();
+    let changed: Vec<&Address> = old.symmetric_difference(&new).take(NOTIFIED_TARGETS).copied().collect();
+    let mut touched = Vec::new();
+    for target in changed {
+        touched.extend(account_at(tx, target).await?.map(CacheKey::Account));
+    }
+    Ok(touched)
+}
+
+fn index(tx: &mut Transaction, domain: DomainId, alias: &Address, targets: &[Address]) {
+    for target in targets {
+        tx.set(keys::alias_by_target(target, domain, alias), keys::address_of(domain, alias));
+    }
+}
+
+async fn account_at(tx: &mut Transaction, address: &Address) -> Result<Option<AccountId>> {
+    let Some(name) = tx.get_snapshot(&keys::name(address.domain())).await? else { return Ok(None) };
+    let (NameRecord::Domain(domain) | NameRecord::AliasOf(domain)) = NameRecord::decode(&name)?;
+    let value = tx.get_snapshot(&keys::address_of(DomainId(domain), address)).await?;
+    Ok(match value.map(|value| AddressRecord::decode(&value)).transpose()? {
+        Some(AddressRecord::Account(account)) => Some(AccountId(account)),
+        _ => None,
+    })
+}
+
+impl Directory {
+    /// Indexes the aliases that earlier releases have stored, once all nodes keep the index current. Costs one read
+    /// when that is done.
+    pub async fn index_aliases(&self) -> Result<()> {
+        let mut tx = self.shared.database.begin();
+        if !tx.may_write(DataFormat::ALIAS_INDEX)
+            || tx.get_snapshot(&keys::aliases_indexed()).await?.is_some()
+        {
+            return Ok(());
+        }
+        // An empty directory stays empty, so that it can be the target of a migration.
+        if self.for_each_alias(keys::all_addresses(), index).await? {
+            let finish = async |tx: &mut Transaction| {
+                tx.set(keys::aliases_indexed(), Bytes::new());
+                Ok(())
+            };
+            self.shared.database.run_idempotent(finish).await?;
+        }
+        Ok(())
+    }
+
+    /// Removes the aliases of a deleted domain from the index.
+    pub(crate) async fn unindex_aliases_of(&self, domain: DomainId) -> Result<()> {
+        let unindex = |tx: &mut Transaction, domain: DomainId, alias: &Address, targets: &[Address]| {
+            targets.iter().for_each(|target| tx.clear(keys::alias_by_target(target, domain, alias)));
+        };
+        self.for_each_alias(keys::addresses(domain, None), unindex).await.map(drop)
+    }
+
+    /// Calls `write` for each alias in a range of addresses, in transactions of limited size. Returns whether the range
+    /// has any address.
+    async fn for_each_alias(
+        &self,
+        mut rest: KeyRange,
+        write: fn(&mut Transaction, DomainId, &Address, &[Address]),
+    ) -> Result<bool> {
+        const BATCH_KEYS: usize = 2_000;
+        let mut has_any = false;
+        loop {
+            let from = rest.clone();
+            let step = self.shared.database.run_idempotent(async |tx| {
+                let pairs = next_batch(tx, &mut from.clone()).await?;
+                let mut written = 0;
+                let mut last = None;
+                for (key, value) in pairs {
+                    if let AddressRecord::Alias(alias, targets) = AddressRecord::decode(&value)? {
+                        tx.add_read_conflict(KeyRange::key(&key));
+                        write(tx, keys::read_address_domain(&key)?, &alias, &targets);
+                        written += targets.len();
+                    }
+                    last = Some(key);
+                    if written >= BATCH_KEYS {
+                        break;
+                    }
+                }
+                Ok(last)
+            });
+            let Some(last) = step.await? else { return Ok(has_any) };
+            rest.begin = KeyRange::key(&last).end;
+            has_any = true;
+        }
+    }
+
+    /// Returns the keys of at most about `limit` aliases that may have one of these targets. The aliases of `home`
+    /// come first, so that other domains cannot displace them.
+    pub(crate) async fn alias_candidates(
+        &self,
+        targets: &[Address],
+        home: DomainId,
+        limit: usize,
+    ) -> Result<Vec<Bytes>> {
+        let of = |domain| {
+            targets
+                .iter()
+                .map(move |target| keys::aliases_by_target(target.local_part(), target.domain(), domain))
+        };
+        let ranges: Vec<KeyRange> = of(Some(home)).chain(of(None)).collect();
+        let mut tx = self.shared.database.begin();
+        tx.read_ahead(|| ranges.iter().cloned().map(Read::range));
+        let mut seen = HashSet::new();
+        let mut found = Vec::new();
+        for range in ranges {
+            let mut reader = tx.range(range, RangeOptions::SNAPSHOT);
+            while found.len() < limit
+                && let Some((_, alias)) = reader.next().await?
+            {
+                if seen.insert(alias.clone()) {
+                    found.push(alias);
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    /// Returns the keys of the aliases of `domain` with this target that the index may lack.
+    pub(crate) async fn unindexed_aliases(&self, target: &Address, domain: DomainId) -> Result<Vec<Bytes>> {
+        let database = &self.shared.database;
+        let mut found = Vec::new();
+        if database.begin().get_snapshot(&keys::aliases_indexed()).await?.is_some() {
+            return Ok(found);
+        }
+        let mut rest = keys::addresses(domain, None);
+        let mut read = 0;
+        while read < UNINDEXED_ADDRESSES {
+            let pairs = next_batch(&mut database.begin(), &mut rest).await?;
+            if pairs.is_empty() {
+                break;
+            }
+            read += pairs.len();
+            for (key, value) in pairs {
+                if matches!(AddressRecord::decode(&value)?, AddressRecord::Alias(_, targets) if targets.contains(target))
+                {
+                    found.push(key);
+                }
+            }
+        }
+        Ok(found)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_kv::{Database, MemoryEngine};
+
+    use super::*;
+    use crate::{Alias, NewAccount, NewDomain};
+
+    #[tokio::test]
+    async fn aliases_of_earlier_release_get_indexed() {
+        let database = Database::new(MemoryEngine::new());
+        let directory = Directory::open(database.clone()).await.expect("opens");
+        let address = |text: &str| text.parse::<Address>().expect("valid");
+        let ann = address("ann@a.example");
+        let mut aliases = Vec::new();
+        for alias in ["info@a.example", "sales@b.example"].map(address) {
+            let domain =
+                directory.create_domain(NewDomain::named(alias.domain().clone())).await.expect("created");
+            directory
+                .create_alias(&Alias { address: alias.clone(), targets: vec![ann.clone()] })
+                .await
+                .expect("created");
+            aliases.push((keys::alias_by_target(&ann, domain.id, &alias), alias));
+        }
+        let account = directory
+            .create_account(NewAccount::at(ann.clone()), |_, _| async { Ok(()) })
+            .await
+            .expect("created");
+        let mut tx = database.begin();
+        aliases.iter().for_each(|(key, _)| tx.clear(key.clone()));
+        tx.commit().await.expect("commits");
+        let listed = async || directory.addresses_of(&account, 10).await.expect("reads");
+        assert_eq!(listed().await, [ann.clone(), aliases[0].1.clone()]);
+        directory.index_aliases().await.expect("indexed");
+        assert_eq!(listed().await, [ann.clone(), aliases[0].1.clone(), aliases[1].1.clone()]);
+        directory.delete_domain(aliases[1].1.domain()).await.expect("deleted");
+        assert_eq!(database.begin().get(&aliases[1].0).await.expect("reads"), None);
+    }
+}

@@ -1,0 +1,140 @@
+//! Remembers the places in groups and the personal aliases that an account loses at its deletion, and gives them
+//! back when the account is restored.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp};
+
+use super::personal_alias::PersonalAlias;
+use super::resolve::is_role;
+use crate::groups::group::{AddressGroup, contains};
+use crate::groups::group_references::GroupPlaces;
+use crate::keys;
+use crate::model::Account;
+use crate::store::{DIRECTORY_PAGE_ITEMS, Directory, next_batch};
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum FormerPlace {
+    Group(FormerGroup),
+    /// A personal alias, and its expiry by the wall clock.
+    Alias(Address, Option<Timestamp>),
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct FormerGroup {
+    address: Address,
+    id: u64,
+    is_owner: bool,
+    /// If so, the postmaster has taken the account's place.
+    is_only_owner: bool,
+    is_sender: bool,
+    /// The address under which the account was a member, which may have a detail.
+    member: Option<Address>,
+}
+
+impl Record for FormerPlace {
+    const VERSION: u8 = 1;
+}
+
+impl FormerGroup {
+    fn new(places: &GroupPlaces) -> Self {
+        Self {
+            address: places.group.clone(),
+            id: places.id,
+            is_owner: !places.owners.is_empty(),
+            is_only_owner: places.is_only_owner,
+            is_sender: !places.senders.is_empty(),
+            member: places.members.last().cloned(),
+        }
+    }
+
+    /// Makes the account an owner and a named sender again, if it was one.
+    fn name_again(&self, group: &mut AddressGroup, account: &Address) {
+        if self.is_only_owner && matches!(&group.owners[..], [owner] if is_role(owner.local_part())) {
+            group.owners.clear();
+        }
+        for (was_named, list) in
+            [(self.is_owner, &mut group.owners), (self.is_sender, &mut group.named_senders)]
+        {
+            if was_named && !contains(list, account) {
+                list.push(account.clone());
+            }
+        }
+    }
+}
+
+impl Directory {
+    /// Stores these places and the account's personal aliases.
+    pub(crate) async fn remember_places(&self, account: AccountId, groups: &[GroupPlaces]) -> Result<()> {
+        let database = &self.shared.database;
+        database.clear_range_in_batches(keys::former_places(account)).await?;
+        let mut records = Vec::new();
+        for places in groups {
+            let place = FormerPlace::Group(FormerGroup::new(places));
+            records.push((keys::former_place(account, &places.group), place.encode()));
+        }
+        for PersonalAlias { address, expires } in self.personal_aliases(account).await? {
+            records
+                .push((keys::former_place(account, &address), FormerPlace::Alias(address, expires).encode()));
+        }
+        for batch in records.chunks(DIRECTORY_PAGE_ITEMS) {
+            let write = database.run_idempotent(async |tx| {
+                batch.iter().for_each(|(key, value)| tx.set(key.clone(), value.clone()));
+                Ok(())
+            });
+            write.await?;
+        }
+        Ok(())
+    }
+
+    /// Gives a restored account its personal aliases, and its places in the groups of `domains`, or of all
+    /// domains for `None`. Skips what is no longer possible, for example because a group is full.
+    pub async fn restore_places(
+        &self,
+        account: &Account,
+        domains: Option<&BTreeSet<DomainId>>,
+    ) -> Result<()> {
+        let database = &self.shared.database;
+        let mut rest = keys::former_places(account.id);
+        loop {
+            let records = next_batch(&mut database.begin(), &mut rest).await?;
+            if records.is_empty() {
+                return database.clear_range_in_batches(keys::former_places(account.id)).await;
+            }
+            for (_, value) in records {
+                let restored = match FormerPlace::decode(&value)? {
+                    FormerPlace::Group(former) => self.rejoin(&account.address, &former, domains).await,
+                    FormerPlace::Alias(_, Some(expires)) if expires <= Timestamp::now() => Ok(()),
+                    FormerPlace::Alias(address, expires) => {
+                        self.create_personal_alias(account.id, &PersonalAlias { address, expires }).await
+                    }
+                };
+                match restored {
+                    Ok(()) | Err(Error::NotFound(_)) => {}
+                    Err(error) if error.is_temporary() => return Err(error),
+                    Err(error) => {
+                        tracing::warn!(account = %account.address, %error, "cannot restore an alias or a place in a group");
+                    }
+                }
+            }
+        }
+    }
+
+    async fn rejoin(
+        &self,
+        account: &Address,
+        former: &FormerGroup,
+        domains: Option<&BTreeSet<DomainId>>,
+    ) -> Result<()> {
+        let group = self.existing_group(&former.address).await?;
+        if group.id != former.id || domains.is_some_and(|domains| !domains.contains(&group.domain)) {
+            return Ok(());
+        }
+        if former.is_owner || former.is_sender {
+            self.update_group(&group.address, |group| former.name_again(group, account)).await?;
+        }
+        self.add_group_members(&group.address, former.member.as_slice()).await.map(drop)
+    }
+}

@@ -1,0 +1,248 @@
+//! Personal aliases: aliases that an account creates for itself, and that may expire. Each is stored as an
+//! ordinary alias plus a separate record that names its owner. Resolving the address therefore needs no extra
+//! read, and earlier releases, which do not know personal aliases, can still deliver mail to the alias.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp};
+
+use super::alias_index::retarget;
+use crate::accounts::account::claim_address;
+use crate::change_log;
+use crate::change_log::CacheKey;
+use crate::domains::domain::PERSONAL_ALIASES;
+use crate::keys;
+use crate::model::{Account, Alias};
+use crate::records::{AccountRecord, AddressRecord};
+use crate::store::Directory;
+
+/// An alias that belongs to an account and delivers to that account.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PersonalAlias {
+    /// Its address, in the domain of the account.
+    pub address: Address,
+    /// When it expires and is deleted, by the wall clock. With `None`, it never expires.
+    pub expires: Option<Timestamp>,
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct PersonalAliasRecord {
+    domain: DomainId,
+    owner: AccountId,
+    address: Address,
+    /// Address of the owner when the alias was created.
+    target: Address,
+    /// When the alias expires, by the wall clock; for display.
+    expires: Option<Timestamp>,
+    /// When the alias expires, by the store clock.
+    due: Option<Timestamp>,
+}
+
+impl Record for PersonalAliasRecord {
+    const VERSION: u8 = 1;
+}
+
+impl From<PersonalAliasRecord> for PersonalAlias {
+    fn from(record: PersonalAliasRecord) -> Self {
+        Self { address: record.address, expires: record.expires }
+    }
+}
+
+impl PersonalAliasRecord {
+    async fn read(tx: &mut Transaction, key: &[u8]) -> Result<Option<Self>> {
+        tx.get(key).await?.map(|value| Self::decode(&value)).transpose()
+    }
+
+    fn key(&self) -> Bytes {
+        keys::personal_alias(self.domain, &self.address)
+    }
+
+    /// Returns the alias's keys in the owner index and the expiry index. The value stored under each key is
+    /// [`Self::key`].
+    fn index_keys(&self) -> impl Iterator<Item = Bytes> {
+        let by_expiry = self.due.map(|due| keys::alias_expiry(due, self.domain, &self.address));
+        by_expiry.into_iter().chain([keys::owned_alias(self.owner, &self.address)])
+    }
+
+    fn clear(&self, tx: &mut Transaction) {
+        self.index_keys().chain([self.key()]).for_each(|key| tx.clear(key));
+    }
+
+    /// Returns whether the alias is still as it was created. A node that runs an earlier release may have
+    /// changed or deleted the alias without updating this record.
+    async fn is_current(&self, tx: &mut Transaction) -> Result<bool> {
+        let stored = tx.get(&keys::address_of(self.domain, &self.address)).await?;
+        let stored = stored.map(|value| AddressRecord::decode(&value)).transpose()?;
+        Ok(matches!(stored, Some(AddressRecord::Alias(_, targets)) if targets == [self.target.clone()]))
+    }
+}
+
+impl Directory {
+    /// Creates an alias that delivers to an account. The caller must choose an address at which no other
+    /// account expects mail. Fails with `Denied` if the domain allows no personal aliases, with `TooLarge` if
+    /// the account has reached the domain's limit, and with `Exists` if the address is in use.
+    pub async fn create_personal_alias(&self, owner: AccountId, alias: &PersonalAlias) -> Result<()> {
+        let missing = || Error::NotFound(format!("account {owner}").into());
+        self.change(async |tx| {
+            let value = tx.get(&keys::account(owner)).await?.ok_or_else(missing)?;
+            let Account { domain, address: target, .. } = AccountRecord::decode(&value)?.into();
+            if alias.address.domain() != target.domain() {
+                return Err(Error::Invalid("a personal alias must be in the domain of its account".into()));
+            }
+            let value = tx.get(&keys::domain(domain)).await?.ok_or_else(missing)?;
+            let most = self.shared.decode_domain(&value)?.personal_aliases as usize;
+            if most == 0 {
+                return Err(Error::Denied(format!("{} allows no personal aliases", target.domain()).into()));
+            }
+            if owned(tx, owner).await?.len() >= most {
+                return Err(Error::TooLarge(format!("more than {most} personal aliases").into()));
+            }
+            let plain = AddressRecord::Alias(alias.address.clone(), vec![target.clone()]);
+            let mut touched = vec![claim_address(tx, domain, &alias.address, &plain).await?];
+            touched.extend(retarget(tx, domain, &alias.address, &[], std::slice::from_ref(&target)).await?);
+            disown(tx, domain, &alias.address).await?;
+            let (now, PersonalAlias { address, expires }) = (tx.now().await?, alias.clone());
+            let due = expires.map(|expires| now.plus(expires.since(Timestamp::now())));
+            let record = PersonalAliasRecord { domain, owner, address, target, expires, due };
+            tx.set(record.key(), record.encode());
+            record.index_keys().for_each(|key| tx.set(key, record.key()));
+            change_log::append(tx, touched).await
+        })
+        .await
+    }
+
+    /// Lists the personal aliases of an account, sorted by local part.
+    pub async fn personal_aliases(&self, owner: AccountId) -> Result<Vec<PersonalAlias>> {
+        owned(&mut self.shared.database.begin(), owner).await
+    }
+
+    /// Returns one entry for each of a domain's `aliases`: its [`PersonalAlias`], or `None` if it is an
+    /// ordinary alias.
+    pub async fn as_personal(
+        &self,
+        domain: DomainId,
+        aliases: &[Alias],
+    ) -> Result<Vec<Option<PersonalAlias>>> {
+        let mut found = Vec::with_capacity(aliases.len());
+        let mut tx = self.shared.database.begin();
+        tx.read_ahead(|| aliases.iter().map(|alias| keys::personal_alias(domain, &alias.address)));
+        for alias in aliases {
+            let record =
+                PersonalAliasRecord::read(&mut tx, &keys::personal_alias(domain, &alias.address)).await?;
+            found.push(record.filter(|record| alias.targets == [record.target.clone()]).map(Into::into));
+        }
+        Ok(found)
+    }
+
+    /// Deletes a personal alias of an account. Fails with `NotFound` for any other alias.
+    pub async fn delete_personal_alias(&self, owner: &Account, address: &Address) -> Result<()> {
+        // The alias stays in its domain when its owner moves to another one.
+        let domain = self.domain(address.domain()).await?.filter(|domain| domain.name == *address.domain());
+        let key = domain.map(|domain| keys::personal_alias(domain.id, address));
+        self.change(async |tx| {
+            let index = keys::owned_alias(owner.id, address);
+            let touched = match tx.get(&index).await? == key {
+                true => delete_indexed(tx, index).await?,
+                false => None,
+            };
+            let touched =
+                touched.ok_or_else(|| Error::NotFound(format!("personal alias {address}").into()))?;
+            change_log::append(tx, vec![touched, CacheKey::Account(owner.id)]).await
+        })
+        .await
+    }
+
+    /// Frees an address that is a personal alias of a deleted account, without waiting for the cleanup.
+    pub async fn release_alias_of_deleted(&self, domain: DomainId, address: &Address) -> Result<()> {
+        let mut tx = self.shared.database.begin();
+        if let Some(alias) =
+            PersonalAliasRecord::read(&mut tx, &keys::personal_alias(domain, address)).await?
+            && tx.get(&keys::account(alias.owner)).await?.is_none()
+        {
+            self.delete_all_indexed(keys::owned_aliases(alias.owner)).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the personal aliases that have expired at `now`, by the store clock. Returns the count.
+    pub async fn delete_expired_aliases(&self, now: Timestamp) -> Result<usize> {
+        self.delete_all_indexed(keys::aliases_expired_at(now)).await
+    }
+
+    /// Deletes the aliases that are listed in a range of index keys, and returns the count.
+    pub(crate) async fn delete_all_indexed(&self, index: KeyRange) -> Result<usize> {
+        let mut deleted = 0;
+        loop {
+            let limit = Some(PERSONAL_ALIASES as usize);
+            let options = RangeOptions { limit, ..RangeOptions::SNAPSHOT };
+            let entries = self.shared.database.begin().range(index.clone(), options).collect().await?;
+            if entries.is_empty() {
+                return Ok(deleted);
+            }
+            self.change(async |tx| {
+                let mut touched = Vec::new();
+                for (key, _) in &entries {
+                    touched.extend(delete_indexed(tx, key.clone()).await?);
+                }
+                change_log::append(tx, touched).await
+            })
+            .await?;
+            deleted += entries.len();
+        }
+    }
+}
+
+async fn owned(tx: &mut Transaction, owner: AccountId) -> Result<Vec<PersonalAlias>> {
+    let mut found = Vec::new();
+    for (_, key) in tx.range(keys::owned_aliases(owner), RangeOptions::default()).collect().await? {
+        if let Some(record) = PersonalAliasRecord::read(tx, &key).await?
+            && record.is_current(tx).await?
+        {
+            found.push(record.into());
+        }
+    }
+    Ok(found)
+}
+
+/// Deletes the alias that an index key refers to. Returns the affected cache key if there was such an alias.
+async fn delete_indexed(tx: &mut Transaction, index: Bytes) -> Result<Option<CacheKey>> {
+    let Some(key) = tx.get(&index).await? else { return Ok(None) };
+    tx.clear(index);
+    let Some(record) = PersonalAliasRecord::read(tx, &key).await? else { return Ok(None) };
+    record.clear(tx);
+    if !record.is_current(tx).await? {
+        return Ok(None);
+    }
+    tx.clear(keys::address_of(record.domain, &record.address));
+    tx.clear(keys::alias_by_target(&record.target, record.domain, &record.address));
+    Ok(Some(CacheKey::Address(record.domain, keys::folded(record.address.local_part()))))
+}
+
+/// Removes the [`PersonalAliasRecord`] of an address, if there is one, with its index entries. Call this when
+/// the alias is changed or deleted, or when its address is reassigned.
+pub(crate) async fn disown(tx: &mut Transaction, domain: DomainId, address: &Address) -> Result<()> {
+    if let Some(record) = PersonalAliasRecord::read(tx, &keys::personal_alias(domain, address)).await? {
+        record.clear(tx);
+    }
+    Ok(())
+}
+
+/// Keeps an alias personal, if it is, when its targets `old` are replaced by another address of its owner.
+pub(crate) async fn follow_target(
+    tx: &mut Transaction,
+    domain: DomainId,
+    address: &Address,
+    old: &[Address],
+    new: &[Address],
+) -> Result<()> {
+    if let Some(mut record) = PersonalAliasRecord::read(tx, &keys::personal_alias(domain, address)).await?
+        && let ([old], [new]) = (old, new)
+        && record.target == *old
+    {
+        record.target = new.clone();
+        tx.set(record.key(), record.encode());
+    }
+    Ok(())
+}

@@ -1,0 +1,95 @@
+//! Lists the addresses from which an account may send, so that mail programs can offer them.
+
+use std::collections::HashSet;
+
+use bytes::Bytes;
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{Address, DomainId, Result};
+
+use crate::groups::group::{AddressGroup, GroupRecord, SendAs};
+use crate::groups::group_references::Spellings;
+use crate::keys;
+use crate::model::Account;
+use crate::records::AddressRecord;
+use crate::store::{Directory, next_batch};
+
+/// Levels of aliases that are followed: an alias of the account, an alias of that alias, and so on.
+const ALIAS_LEVELS: usize = 4;
+/// Number of aliases that are read at once. Each may have a thousand targets.
+const ALIASES_BATCH: usize = 32;
+
+impl Directory {
+    /// Returns at most `limit` addresses that deliver to the account: its own, also in the alias domains of its
+    /// domain, and then its aliases in any domain.
+    pub async fn addresses_of(&self, account: &Account, limit: usize) -> Result<Vec<Address>> {
+        let mut found = self.in_all_names(account.domain, &account.address).await?;
+        let mut spellings = found.clone();
+        let mut level = vec![(account.domain, account.address.clone())];
+        let mut candidates = self.unindexed_aliases(&account.address, account.domain).await?;
+        let mut seen = HashSet::from([keys::address_of(account.domain, &account.address)]);
+        for _ in 0..ALIAS_LEVELS {
+            let left = limit.saturating_sub(found.len());
+            candidates.extend(self.alias_candidates(&spellings, account.domain, left).await?);
+            candidates.retain(|key| seen.insert(key.clone()));
+            candidates.truncate(left);
+            level = self.aliases_among(&std::mem::take(&mut candidates), &level).await?;
+            if level.is_empty() {
+                break;
+            }
+            spellings = level.iter().map(|(_, alias)| alias.clone()).collect();
+            found.extend(spellings.iter().cloned());
+        }
+        found.truncate(limit);
+        Ok(found)
+    }
+
+    /// Returns the groups of a domain that allow sending from their address. Reads only the first
+    /// thousand groups.
+    pub async fn groups_with_senders(&self, domain: DomainId) -> Result<Vec<AddressGroup>> {
+        let pairs = next_batch(&mut self.shared.database.begin(), &mut keys::groups(domain)).await?;
+        let groups = pairs.iter().map(|(_, value)| GroupRecord::decode(value).map(AddressGroup::from));
+        let mut groups = groups.collect::<Result<Vec<_>>>()?;
+        groups.retain(|group| group.send_as != SendAs::None);
+        Ok(groups)
+    }
+
+    /// Returns the address, and the same local part in each alias domain.
+    async fn in_all_names(&self, domain: DomainId, address: &Address) -> Result<Vec<Address>> {
+        let names = self.alias_domains_of(domain).await?.into_iter();
+        let others = names.filter_map(|name| Address::new(address.local_part(), name).ok());
+        Ok([address.clone()].into_iter().chain(others).collect())
+    }
+
+    /// Returns the aliases under these keys that have one of `wanted` as a target, each with its domain.
+    async fn aliases_among(
+        &self,
+        candidates: &[Bytes],
+        wanted: &[(DomainId, Address)],
+    ) -> Result<Vec<(DomainId, Address)>> {
+        let base =
+            |address: &Address| keys::folded(address.local_part().split('+').next().unwrap_or_default());
+        let wanted: Vec<(String, Spellings<'_>)> = wanted
+            .iter()
+            .map(|(domain, address)| (base(address), Spellings::new(self, *domain, address)))
+            .collect();
+        let mut found = Vec::new();
+        for batch in candidates.chunks(ALIASES_BATCH) {
+            let values = self.shared.database.begin().get_many(batch, true).await?;
+            for (key, value) in batch.iter().zip(values) {
+                let Some(AddressRecord::Alias(alias, targets)) =
+                    value.map(|value| AddressRecord::decode(&value)).transpose()?
+                else {
+                    continue;
+                };
+                let bases: HashSet<String> = targets.iter().map(base).collect();
+                for (base, spellings) in &wanted {
+                    if bases.contains(base) && !spellings.among(&targets).await?.is_empty() {
+                        found.push((keys::read_address_domain(key)?, alias));
+                        break;
+                    }
+                }
+            }
+        }
+        Ok(found)
+    }
+}

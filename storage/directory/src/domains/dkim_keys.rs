@@ -1,0 +1,176 @@
+//! Encrypts the private DKIM keys in domain records with the cluster key, so that a stolen copy of the store
+//! cannot be used to sign mail. Earlier releases stored the DKIM keys in plaintext;
+//! [`Directory::encrypt_dkim_keys`] encrypts such keys.
+
+use bytes::Bytes;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{DataFormat, Transaction};
+use sterna_storage_types::{ClusterKey, DomainId, Error, Result, Secret, sealed};
+use zeroize::Zeroizing;
+
+use super::relay_recipients::not_yet;
+use crate::keys;
+use crate::model::Domain;
+use crate::records::DomainRecord;
+use crate::store::{DIRECTORY_PAGE_ITEMS, Directory, Shared, encode_bounded};
+
+/// Prefix of an encrypted DKIM key. A plaintext key cannot be mistaken for an encrypted key, because it is
+/// either DER or random octets. DER starts with a different octet than this prefix, and random octets are
+/// very unlikely to match all eight octets of the prefix.
+const MARK: &[u8; 8] = b"sternaI1";
+/// Prefix of a DKIM key that an installation's first cluster key has encrypted. Its associated data equals that
+/// of the domain's key for bodies, so no later cluster key is used with it.
+const FIRST_MARK: &[u8; 8] = b"sternaD1";
+
+/// Returns the associated data for the encryption. It binds a key to its domain, so that the key cannot be
+/// moved to another domain.
+fn context(mark: &[u8; 8], id: DomainId) -> Vec<u8> {
+    [&mark[..], &id.0.to_be_bytes()].concat()
+}
+
+fn is_encrypted(stored: &[u8]) -> bool {
+    stored.starts_with(MARK) || stored.starts_with(FIRST_MARK)
+}
+
+/// Encrypts a DKIM key. Until the first rotation, it uses the form that earlier releases read.
+fn seal(cluster_key: &ClusterKey, id: DomainId, plain: &[u8]) -> Vec<u8> {
+    let cluster_key = cluster_key.snapshot();
+    let mark = if cluster_key.rotations() == 0 { FIRST_MARK } else { MARK };
+    [&mark[..], &cluster_key.seal(&context(mark, id), plain)].concat()
+}
+
+fn open(cluster_key: &ClusterKey, id: DomainId, stored: &[u8]) -> Option<Secret<Vec<u8>>> {
+    match stored.strip_prefix(FIRST_MARK) {
+        Some(encrypted) => sealed::open(&cluster_key.first(), &context(FIRST_MARK, id), encrypted),
+        None => cluster_key.open(&context(MARK, id), stored.strip_prefix(MARK)?),
+    }
+}
+
+/// Encrypts the encrypted DKIM keys of a domain again, with the newest cluster key. Returns whether it has any.
+pub(crate) fn reseal(cluster_key: &ClusterKey, id: DomainId, record: &mut DomainRecord) -> bool {
+    let mut is_changed = false;
+    for key in record.private_keys() {
+        if let Some(plain) = open(cluster_key, id, key) {
+            *key = seal(cluster_key, id, plain.expose());
+            is_changed = true;
+        }
+    }
+    is_changed
+}
+
+impl Shared {
+    /// Encodes the record of a domain. Its DKIM keys are encrypted if all nodes can read encrypted keys.
+    /// `replaced` is the record's previous stored value.
+    pub(crate) fn encode_domain(
+        &self,
+        tx: &Transaction,
+        domain: &Domain,
+        replaced: Option<&[u8]>,
+    ) -> Result<Bytes> {
+        if domain.relay.is_some() && !tx.may_write(DataFormat::RELAY_DOMAINS) {
+            return Err(not_yet());
+        }
+        if domain.needs_second_factor && !tx.may_write(DataFormat::SECOND_FACTOR) {
+            return Err(Error::Invalid(
+                "cannot require a second factor until all nodes run this release".into(),
+            ));
+        }
+        // An earlier release would ignore these settings, and drop them when it changes the domain.
+        let has_newer_settings = !domain.age_limits.is_empty()
+            || domain.quarantine_score_tenths.is_some()
+            || domain.phishing_checks
+            || domain.mark_external
+            || domain.footer.is_some();
+        if has_newer_settings && !tx.may_write(DataFormat::WITHHELD_MAIL) {
+            return Err(Error::Invalid("this setting needs all nodes to run this release".into()));
+        }
+        if !domain.login_networks.is_empty() && !tx.may_write(DataFormat::LOGIN_NETWORKS) {
+            return Err(Error::Invalid("login_networks needs all nodes to run this release".into()));
+        }
+        if !domain.external_forwarding && !tx.may_write(DataFormat::FILTER_RULES) {
+            return Err(Error::Invalid("cannot forbid forwarding until all nodes run this release".into()));
+        }
+        if domain.subdomains && !tx.may_write(DataFormat::SUBDOMAINS) {
+            return Err(Error::Invalid("cannot accept subdomains until all nodes run this release".into()));
+        }
+        if !domain.inactive_dkim.is_empty() && !tx.may_write(DataFormat::DKIM_STATES) {
+            return Err(Error::Invalid(
+                "pending and retired DKIM keys need all nodes to run this release".into(),
+            ));
+        }
+        let mut record = DomainRecord::from(domain);
+        if let Some(replaced) = replaced {
+            record.keep_unknown_rules(DomainRecord::decode(replaced)?);
+        }
+        if let Some(cluster_key) = self.cluster_key.get().filter(|_| tx.may_write(DataFormat::DKIM_ENCRYPTED))
+        {
+            for key in record.private_keys() {
+                let plain = Zeroizing::new(std::mem::take(key));
+                *key = seal(cluster_key, domain.id, &plain);
+            }
+        }
+        encode_bounded(&record)
+    }
+
+    /// Decodes the record of a domain. Fails with `Corrupt` if a DKIM key was encrypted with another cluster
+    /// key or for another domain.
+    pub(crate) fn decode_domain(&self, value: &[u8]) -> Result<Domain> {
+        self.open_domain(DomainRecord::decode(value)?)
+    }
+
+    /// Like [`Self::decode_domain`], for a record that is already decoded: only decrypts its DKIM keys.
+    pub(crate) fn open_domain(&self, record: DomainRecord) -> Result<Domain> {
+        let mut domain = Domain::from(record);
+        let inactive = domain.inactive_dkim.iter_mut().map(|one| &mut one.key);
+        for key in domain.dkim.iter_mut().chain(inactive) {
+            let stored = key.private_key.expose();
+            if !is_encrypted(stored) {
+                continue;
+            }
+            let opened = self.cluster_key.get().and_then(|it| open(it, domain.id, stored));
+            key.private_key = opened.ok_or_else(|| {
+                Error::Corrupt("DKIM key: altered, or encrypted with another cluster key".into())
+            })?;
+        }
+        Ok(domain)
+    }
+}
+
+impl Directory {
+    /// Sets the key that encrypts DKIM keys, SCRAM keys and second factor secrets. Call this before the first
+    /// lookup. Later calls have no effect.
+    #[must_use]
+    pub fn with_cluster_key(self, key: impl Into<ClusterKey>) -> Self {
+        let _ = self.shared.cluster_key.set(key.into());
+        self
+    }
+
+    /// Encrypts the DKIM keys that are stored in plaintext, once all nodes can read encrypted keys.
+    pub async fn encrypt_dkim_keys(&self) -> Result<()> {
+        let mut after = None;
+        loop {
+            let page = self.domains(after.as_ref(), DIRECTORY_PAGE_ITEMS).await?;
+            for domain in &page.items {
+                self.encrypt_keys_of(domain).await?;
+            }
+            match page.items.last().filter(|_| page.next.is_some()) {
+                Some(last) => after = Some(last.name.clone()),
+                None => return Ok(()),
+            }
+        }
+    }
+
+    async fn encrypt_keys_of(&self, domain: &Domain) -> Result<()> {
+        let mut tx = self.shared.database.begin();
+        if domain.dkim.is_empty() || !tx.may_write(DataFormat::DKIM_ENCRYPTED) {
+            return Ok(());
+        }
+        let Some(value) = tx.get_snapshot(&keys::domain(domain.id)).await? else { return Ok(()) };
+        let has_plain = DomainRecord::decode(&value)?.private_keys().any(|key| !is_encrypted(key));
+        if has_plain && self.shared.cluster_key.get().is_some() {
+            self.update_domain(&domain.name, |_| Ok(())).await?;
+            tracing::info!(domain = %domain.name, "DKIM keys encrypted");
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,437 @@
+//! Creates, changes, deletes and lists domains and alias domains.
+
+use std::net::IpAddr;
+use std::sync::Arc;
+use std::time::Duration;
+
+use parking_lot::Mutex;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{Address, DomainId, DomainName, Error, Result, Timestamp};
+
+use super::dkim_tasks;
+use crate::age_limit::{AGE_LIMITS, TRASH_DAYS};
+use crate::change_log;
+use crate::change_log::CacheKey;
+use crate::keys;
+use crate::model::{
+    AliasDomain, DEFAULT_QUARANTINE_DAYS, DkimKey, Domain, DomainPolicy, DomainRelay, Page, ScriptStage,
+};
+use crate::records::{DomainRecord, NameRecord, SettingsRecord};
+use crate::store::{Directory, settings_in};
+
+/// Days after which messages in Junk and Trash are deleted. This is the initial setting of a new domain.
+pub const NEW_DOMAIN_TRASH_DAYS: u32 = 30;
+/// Longest time that can be configured for keeping messages in quarantine, in days.
+const QUARANTINE_DAYS: u32 = 30;
+/// Longest footer of a domain, in octets.
+const FOOTER_OCTETS: usize = 4_000;
+/// Highest limit that a domain can set for the number of personal aliases per account. One transaction reads
+/// all aliases of an account.
+pub(crate) const PERSONAL_ALIASES: u32 = 200;
+/// Maximum DKIM keys of a domain: current and previous ones for two algorithms, and spare ones for a
+/// rotation.
+pub const DKIM_KEYS: usize = 8;
+/// Time after the creation of a domain at which DNS is first asked for its DKIM keys.
+const DKIM_FIRST_LOOK: Duration = Duration::from_secs(60);
+/// Maximum rules of a domain for incoming mail. The rules and the domain's DKIM keys together fit into
+/// `DIRECTORY_RECORD_OCTETS`.
+pub(crate) const MAIL_RULES: usize = 100;
+/// Maximum alias domains of a domain. They are all deleted with it in one transaction.
+pub(crate) const ALIAS_DOMAINS: usize = 1000;
+
+/// Properties of a new domain.
+#[derive(Debug, Clone)]
+pub struct NewDomain {
+    /// Its name.
+    pub name: DomainName,
+    /// See [`Domain::catch_all`].
+    pub catch_all: Option<Address>,
+    /// See [`Domain::contact`].
+    pub contact: Option<Address>,
+    /// See [`Domain::quota_octets`].
+    pub quota_octets: Option<u64>,
+    /// See [`Domain::dkim`].
+    pub dkim: Vec<DkimKey>,
+    /// DKIM keys that sign once DNS shows them.
+    pub pending_dkim: Vec<DkimKey>,
+    /// See [`Domain::relay`].
+    pub relay: Option<DomainRelay>,
+}
+
+impl NewDomain {
+    /// Returns a new domain with this name and defaults for all other properties.
+    pub fn named(name: DomainName) -> Self {
+        Self {
+            name,
+            catch_all: None,
+            contact: None,
+            quota_octets: None,
+            dkim: Vec::new(),
+            pending_dkim: Vec::new(),
+            relay: None,
+        }
+    }
+}
+
+impl Directory {
+    /// Creates a domain. The first domain becomes the default domain for login names without `@`. Fails with
+    /// `Exists` if the name is a domain or alias domain already.
+    pub async fn create_domain(&self, new: NewDomain) -> Result<Arc<Domain>> {
+        let mut domain = Domain {
+            id: DomainId(self.new_id().await?),
+            name: new.name,
+            enabled: true,
+            catch_all: new.catch_all,
+            contact: new.contact,
+            quota_octets: new.quota_octets,
+            dkim: new.dkim,
+            inactive_dkim: Vec::new(),
+            created: Timestamp::now(),
+            policy: DomainPolicy::default(),
+            mta_sts: None,
+            relay: new.relay,
+            needs_second_factor: false,
+            trash_days: Some(NEW_DOMAIN_TRASH_DAYS),
+            journal: None,
+            rules: Vec::new(),
+            personal_aliases: 0,
+            session_epoch: 0,
+            subdomains: false,
+            age_limits: Vec::new(),
+            quarantine_score_tenths: None,
+            quarantine_days: DEFAULT_QUARANTINE_DAYS,
+            phishing_checks: false,
+            mark_external: false,
+            login_networks: Vec::new(),
+            external_forwarding: true,
+            footer: None,
+        };
+        new.pending_dkim.into_iter().for_each(|key| domain.add_pending_key(key, Vec::new()));
+        check(&domain)?;
+        let id = domain.id;
+        let has_keys = domain.dkim_keys().count() > 0;
+        self.change(async |tx| {
+            claim_name(tx, &domain.name, &NameRecord::Domain(id.0)).await?;
+            tx.set(keys::domain(id), self.shared.encode_domain(tx, &domain, None)?);
+            super::domain_shards::add(tx, id).await?;
+            if has_keys {
+                dkim_tasks::schedule(tx, id, DKIM_FIRST_LOOK).await?;
+            }
+            let mut touched = vec![CacheKey::Name(domain.name.clone()), CacheKey::Domain(id)];
+            let mut settings = settings_in(tx).await?;
+            if settings.default_domain.is_none() {
+                settings.default_domain = Some(id);
+                tx.set(keys::settings(), SettingsRecord::from(&settings).encode());
+                touched.push(CacheKey::Settings);
+            }
+            change_log::append(tx, touched).await
+        })
+        .await?;
+        Ok(Arc::new(domain))
+    }
+
+    /// Changes a domain by calling `update` on it. Changes to the id, name and creation time are ignored.
+    pub async fn update_domain(
+        &self,
+        name: &DomainName,
+        update: impl Fn(&mut Domain) -> Result<()> + Send + Sync,
+    ) -> Result<Arc<Domain>> {
+        self.change(async |tx| {
+            let id = domain_in(tx, name).await?;
+            let value = tx.get(&keys::domain(id)).await?.ok_or_else(|| missing(name))?;
+            let before = self.shared.decode_domain(&value)?;
+            self.precondition.check("the domain", &before)?;
+            let mut domain = before.clone();
+            update(&mut domain)?;
+            if dkim_tasks::is_affected(&before, &domain) {
+                dkim_tasks::schedule(tx, id, Duration::ZERO).await?;
+            }
+            domain.session_epoch =
+                before.session_epoch.wrapping_add((domain.enabled != before.enabled).into());
+            (domain.id, domain.name, domain.created) = (before.id, before.name, before.created);
+            check(&domain)?;
+            tx.set(keys::domain(id), self.shared.encode_domain(tx, &domain, Some(&value[..]))?);
+            change_log::append(tx, vec![CacheKey::Domain(id)]).await
+        })
+        .await?;
+        self.domain(name).await?.ok_or_else(|| missing(name))
+    }
+
+    /// Deletes a domain with its aliases and alias domains. Fails with `Invalid` while the domain has
+    /// accounts, so that no mail is deleted by mistake. [`Directory::deleted_domains`] lists the deleted
+    /// domain until all data that is encrypted with the domain's key has been removed.
+    pub async fn delete_domain(&self, name: &DomainName) -> Result<()> {
+        let deleted = Mutex::new(None);
+        self.change(async |tx| {
+            let id = domain_in(tx, name).await?;
+            self.check_precondition_in(tx, name).await?;
+            let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
+            if tx.range(keys::members(id), one).next().await?.is_some() {
+                return Err(Error::Invalid(
+                    format!(
+                        "domain {name} still has accounts: delete them first, or together with the domain"
+                    )
+                    .into(),
+                ));
+            }
+            let mut touched = vec![CacheKey::Name(name.clone()), CacheKey::Domain(id)];
+            for (entry, _) in tx.range(keys::alias_domains(id), RangeOptions::default()).collect().await? {
+                let further = keys::read_alias_domain(&entry)?;
+                tx.clear(keys::name(&further));
+                touched.push(CacheKey::Name(further));
+            }
+            tx.clear_range(keys::alias_domains(id));
+            tx.clear_range(keys::scripts(id.into()));
+            for stage in [ScriptStage::Before, ScriptStage::After] {
+                tx.clear(keys::active_domain_script(id, stage));
+            }
+            tx.clear(keys::name(name));
+            tx.clear(keys::domain(id));
+            tx.clear(keys::domain_in_shard(id));
+            dkim_tasks::cancel(tx, id).await?;
+            tx.set(keys::deleted_domain(id), tx.now().await?.as_millis().to_be_bytes().to_vec());
+            let mut settings = settings_in(tx).await?;
+            if settings.default_domain == Some(id) {
+                settings.default_domain = None;
+                tx.set(keys::settings(), SettingsRecord::from(&settings).encode());
+                touched.push(CacheKey::Settings);
+            }
+            *deleted.lock() = Some(id);
+            change_log::append(tx, touched).await
+        })
+        .await?;
+        // There may be more addresses than one transaction can delete, so they are deleted afterwards. That
+        // is safe: lookups no longer find these addresses, and no address can be added to the domain.
+        let deleted = deleted.into_inner().expect("set by the transaction");
+        if let Err(error) = self.clear_addresses(deleted).await {
+            tracing::warn!(%error, domain = %name, "cannot delete addresses of a deleted domain, will retry");
+        }
+        Ok(())
+    }
+
+    /// Checks that the domain meets the precondition that was set with [`Directory::only_if`]. Call this
+    /// before a change that takes several transactions.
+    pub async fn check_domain_precondition(&self, name: &DomainName) -> Result<()> {
+        self.check_precondition_in(&mut self.shared.database.begin(), name).await
+    }
+
+    async fn check_precondition_in(&self, tx: &mut Transaction, name: &DomainName) -> Result<()> {
+        if !self.precondition.is_set() {
+            return Ok(());
+        }
+        let id = domain_in(tx, name).await?;
+        let value = tx.get(&keys::domain(id)).await?.ok_or_else(|| missing(name))?;
+        self.precondition.check("the domain", &self.shared.decode_domain(&value)?)
+    }
+
+    async fn clear_addresses(&self, id: DomainId) -> Result<()> {
+        for range in keys::groups_of(id).chain([keys::personal_aliases(id)]) {
+            self.shared.database.clear_range_in_batches(range).await?;
+        }
+        self.release_groups_of(id).await?;
+        self.unindex_aliases_of(id).await?;
+        self.shared.database.clear_range_in_batches(keys::all_scim(id)).await?;
+        self.shared.database.clear_range_in_batches(keys::addresses(id, None)).await
+    }
+
+    /// Lists domains, sorted by name, starting after `after`.
+    pub async fn domains(&self, after: Option<&DomainName>, limit: usize) -> Result<Page<Arc<Domain>>> {
+        let records = self.page(keys::names(after), limit, async |tx, entry, value| {
+            let NameRecord::Domain(id) = NameRecord::decode(value)? else { return Ok(None) };
+            let Some(value) = tx.get_snapshot(&keys::domain(DomainId(id))).await? else { return Ok(None) };
+            Ok(Some((keys::read_name(entry)?.to_string(), DomainRecord::decode(&value)?)))
+        });
+        let Page { items, next } = records.await?;
+        let domains = items.into_iter().map(|record| self.shared.open_domain(record).map(Arc::new));
+        Ok(Page { items: domains.collect::<Result<_>>()?, next })
+    }
+
+    /// Creates an alias domain. Fails with `Exists` if the name is a domain or alias domain already.
+    pub async fn create_alias_domain(&self, name: &DomainName, target: &DomainName) -> Result<AliasDomain> {
+        self.change(async |tx| {
+            let id = domain_in(tx, target).await?;
+            let options = RangeOptions { limit: Some(ALIAS_DOMAINS), ..RangeOptions::default() };
+            if tx.range(keys::alias_domains(id), options).collect().await?.len() >= ALIAS_DOMAINS {
+                let most = ALIAS_DOMAINS;
+                return Err(Error::TooLarge(format!("{target} already has {most} alias domains").into()));
+            }
+            claim_name(tx, name, &NameRecord::AliasOf(id.0)).await?;
+            tx.set(keys::alias_domain(id, name), bytes::Bytes::new());
+            change_log::append(tx, vec![CacheKey::Name(name.clone())]).await
+        })
+        .await?;
+        let target = self.lookup().domain_id(name).await?.ok_or_else(|| missing(name))?;
+        Ok(AliasDomain { name: name.clone(), target })
+    }
+
+    /// Deletes an alias domain.
+    pub async fn delete_alias_domain(&self, name: &DomainName) -> Result<()> {
+        self.change(async |tx| {
+            let value = tx.get(&keys::name(name)).await?.ok_or_else(|| missing(name))?;
+            let NameRecord::AliasOf(id) = NameRecord::decode(&value)? else {
+                return Err(Error::Invalid(format!("{name} is a domain, not an alias domain").into()));
+            };
+            tx.clear(keys::name(name));
+            tx.clear(keys::alias_domain(DomainId(id), name));
+            change_log::append(tx, vec![CacheKey::Name(name.clone())]).await
+        })
+        .await
+    }
+
+    /// Lists the alias domains of all domains, sorted by name, starting after `after`.
+    pub async fn alias_domains(&self, after: Option<&DomainName>, limit: usize) -> Result<Page<AliasDomain>> {
+        self.page(keys::names(after), limit, async |_, entry, value| {
+            let NameRecord::AliasOf(id) = NameRecord::decode(value)? else { return Ok(None) };
+            let name = keys::read_name(entry)?;
+            Ok(Some((name.to_string(), AliasDomain { name, target: DomainId(id) })))
+        })
+        .await
+    }
+
+    /// Returns the names of a domain's alias domains.
+    pub async fn alias_domains_of(&self, domain: DomainId) -> Result<Vec<DomainName>> {
+        let mut tx = self.shared.database.begin();
+        let entries = tx.range(keys::alias_domains(domain), RangeOptions::SNAPSHOT).collect().await?;
+        entries.iter().map(|(key, _)| keys::read_alias_domain(key)).collect()
+    }
+
+    /// Lists deleted domains with the time of their deletion. Their encryption keys may still be needed.
+    pub async fn deleted_domains(&self) -> Result<Vec<(DomainId, Timestamp)>> {
+        let mut tx = self.shared.database.begin();
+        let entries = tx.range(keys::deleted_domains(), RangeOptions::SNAPSHOT).collect().await?;
+        let read = |(entry, value): &(bytes::Bytes, bytes::Bytes)| {
+            let since = value.as_ref().try_into().map(i64::from_be_bytes);
+            let since = since.map_err(|_| Error::Corrupt("time of a deleted domain".into()))?;
+            Ok((keys::read_deleted_domain(entry)?, Timestamp::from_millis(since)))
+        };
+        entries.iter().map(read).collect()
+    }
+
+    /// Removes the record of a deleted domain. Call this once all of the domain's data has been removed.
+    pub async fn forget_deleted_domain(&self, id: DomainId) -> Result<()> {
+        self.clear_addresses(id).await?;
+        self.shared
+            .database
+            .run(async |tx| {
+                tx.clear(keys::deleted_domain(id));
+                tx.clear_range(keys::key_users(id));
+                Ok(())
+            })
+            .await
+    }
+}
+
+/// Returns the id of the domain with this name. Fails with `Invalid` if the name is an alias domain. The
+/// commit of `tx` fails if the domain is deleted meanwhile.
+pub(crate) async fn domain_in(tx: &mut Transaction, name: &DomainName) -> Result<DomainId> {
+    let value = tx.get(&keys::name(name)).await?.ok_or_else(|| missing(name))?;
+    match NameRecord::decode(&value)? {
+        NameRecord::Domain(id) => Ok(DomainId(id)),
+        NameRecord::AliasOf(_) => {
+            Err(Error::Invalid(format!("{name} is an alias domain: use the name of its domain").into()))
+        }
+    }
+}
+
+async fn claim_name(tx: &mut Transaction, name: &DomainName, record: &NameRecord) -> Result<()> {
+    let at = keys::name(name);
+    if tx.get(&at).await?.is_some() {
+        return Err(Error::Exists(format!("domain {name}").into()));
+    }
+    tx.set(at, record.encode());
+    Ok(())
+}
+
+/// Checks a value of [`Domain::trash_days`].
+pub fn check_trash_days(days: u32) -> Result<()> {
+    let most = TRASH_DAYS;
+    match (1..=most).contains(&days) {
+        true => Ok(()),
+        false => Err(Error::Invalid(format!("trash_days must be between 1 and {most}").into())),
+    }
+}
+
+/// Checks a value of [`Domain::personal_aliases`].
+pub fn check_personal_aliases(count: u32) -> Result<()> {
+    let most = PERSONAL_ALIASES;
+    match count <= most {
+        true => Ok(()),
+        false => Err(Error::Invalid(format!("{count} personal aliases, at most {most}").into())),
+    }
+}
+
+/// Checks a value of [`Domain::quarantine_days`].
+pub fn check_quarantine_days(days: u32) -> Result<()> {
+    match (1..=QUARANTINE_DAYS).contains(&days) {
+        true => Ok(()),
+        false => {
+            Err(Error::Invalid(format!("quarantine_days must be between 1 and {QUARANTINE_DAYS}").into()))
+        }
+    }
+}
+
+/// Checks a value of [`Domain::footer`].
+pub fn check_footer(text: &str) -> Result<()> {
+    if text.len() > FOOTER_OCTETS {
+        return Err(Error::TooLarge(
+            format!("footer of {} octets, at most {FOOTER_OCTETS}", text.len()).into(),
+        ));
+    }
+    let has_control = text.lines().any(|line| line.contains(|one: char| one.is_control() && one != '\t'));
+    match text.trim().is_empty() || has_control {
+        true => Err(Error::Invalid("a footer must be lines of text without control characters".into())),
+        false => Ok(()),
+    }
+}
+
+fn check(domain: &Domain) -> Result<()> {
+    if domain.subdomains && !domain.name.as_str().contains('.') {
+        return Err(Error::Invalid("a top-level domain cannot receive the mail of its subdomains".into()));
+    }
+    domain.trash_days.map(check_trash_days).transpose()?;
+    check_quarantine_days(domain.quarantine_days)?;
+    domain.footer.as_deref().map(check_footer).transpose()?;
+    if domain.age_limits.len() > AGE_LIMITS {
+        let count = domain.age_limits.len();
+        return Err(Error::TooLarge(format!("{count} age limits, at most {AGE_LIMITS}").into()));
+    }
+    check_personal_aliases(domain.personal_aliases)?;
+    if let Some(DomainRelay { host, port, .. }) = &domain.relay {
+        let is_host = host.parse::<DomainName>().is_ok() || host.parse::<IpAddr>().is_ok();
+        if !is_host || *port == 0 {
+            return Err(Error::Invalid(
+                format!(
+                    "relay server {host:?}, port {port}: use a domain name or IP address, and a port other \
+                     than 0"
+                )
+                .into(),
+            ));
+        }
+    }
+    if domain.rules.len() > MAIL_RULES {
+        return Err(Error::TooLarge(format!("{} rules, at most {}", domain.rules.len(), MAIL_RULES).into()));
+    }
+    let mut selectors: Vec<&str> = domain.dkim_keys().map(|(key, _)| key.selector.as_str()).collect();
+    if selectors.len() > DKIM_KEYS {
+        let is = selectors.len();
+        let most = DKIM_KEYS;
+        return Err(Error::TooLarge(format!("{is} DKIM keys, at most {most}").into()));
+    }
+    selectors.sort_unstable();
+    if selectors.windows(2).any(|pair| pair[0] == pair[1]) {
+        return Err(Error::Exists("DKIM key with that selector".into()));
+    }
+    // A selector consists of sub-domain labels (RFC 6376 §3.1). A key with any other selector could not be
+    // published in DNS.
+    match selectors.iter().find(|selector| selector.parse::<DomainName>().is_err()) {
+        Some(selector) => Err(Error::Invalid(
+            format!("DKIM selector {selector:?}: must consist of valid DNS labels").into(),
+        )),
+        None => Ok(()),
+    }
+}
+
+fn missing(name: &DomainName) -> Error {
+    Error::NotFound(format!("domain {name}").into())
+}

@@ -1,0 +1,9 @@
+//! Domains, with their DKIM keys, subdomains and relay recipients.
+
+pub(crate) mod dkim_keys;
+pub(crate) mod dkim_states;
+pub(crate) mod dkim_tasks;
+pub(crate) mod domain;
+pub(crate) mod domain_shards;
+pub(crate) mod relay_recipients;
+pub(crate) mod subdomains;

@@ -1,0 +1,112 @@
+//! The recipients in relay domains, which have their mailboxes on another server. Each recipient is a record
+//! without content, because this system only needs to know that the address exists.
+
+use parking_lot::Mutex;
+use sterna_storage_kv::DataFormat;
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{Address, DomainName, Error, Result};
+
+use super::domain::domain_in;
+use crate::change_log;
+use crate::change_log::CacheKey;
+use crate::keys;
+use crate::model::Page;
+use crate::records::AddressRecord;
+use crate::store::{Directory, encode_bounded};
+
+/// Maximum recipients of a relay domain that one transaction adds or removes. They all go into one entry of
+/// the change log.
+pub const RELAY_RECIPIENTS_BATCH: usize = 500;
+
+/// A change to the recipients of a domain.
+#[derive(Clone, Copy)]
+enum Change {
+    Add,
+    Remove,
+}
+
+impl Directory {
+    /// Adds recipients to a domain that relays its mail, at most `RELAY_RECIPIENTS_BATCH` at once.
+    /// Addresses that exist already stay as they are. Returns the number of new recipients. Fails with
+    /// `Invalid` if an address is not in the domain.
+    pub async fn add_relay_recipients(&self, domain: &DomainName, addresses: &[Address]) -> Result<usize> {
+        self.change_relay_recipients(domain, addresses, Change::Add).await
+    }
+
+    /// Removes recipients, with the same limit and errors as [`Self::add_relay_recipients`]. Accounts and
+    /// aliases are not removed. Returns the number of removed recipients.
+    pub async fn delete_relay_recipients(&self, domain: &DomainName, addresses: &[Address]) -> Result<usize> {
+        self.change_relay_recipients(domain, addresses, Change::Remove).await
+    }
+
+    /// Returns the number of addresses that were changed.
+    async fn change_relay_recipients(
+        &self,
+        domain: &DomainName,
+        addresses: &[Address],
+        change: Change,
+    ) -> Result<usize> {
+        check(domain, addresses)?;
+        if addresses.is_empty() {
+            return Ok(0);
+        }
+        let changed = Mutex::new(0);
+        self.change(async |tx| {
+            if !tx.may_write(DataFormat::RELAY_DOMAINS) {
+                return Err(not_yet());
+            }
+            let id = domain_in(tx, domain).await?;
+            let mut touched = Vec::new();
+            for address in addresses {
+                let at = keys::address_of(id, address);
+                let record = tx.get(&at).await?.map(|value| AddressRecord::decode(&value)).transpose()?;
+                match (change, record) {
+                    (Change::Add, None) => tx.set(at, encode_bounded(&AddressRecord::Relayed)?),
+                    (Change::Remove, Some(AddressRecord::Relayed)) => tx.clear(at),
+                    _ => continue,
+                }
+                touched.push(CacheKey::Address(id, keys::folded(address.local_part())));
+            }
+            *changed.lock() = touched.len();
+            change_log::append(tx, touched).await
+        })
+        .await?;
+        Ok(changed.into_inner())
+    }
+
+    /// Lists the recipients of a domain in lower case, sorted, starting after the local part `after`.
+    pub async fn relay_recipients(
+        &self,
+        domain: &DomainName,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Page<Address>> {
+        let id = domain_in(&mut self.shared.database.begin(), domain).await?;
+        let page = self.page(keys::addresses(id, after), limit, async |_, entry, value| {
+            let AddressRecord::Relayed = AddressRecord::decode(value)? else { return Ok(None) };
+            let local_part = keys::read_local_part(entry)?;
+            Ok(Some((local_part.clone(), local_part)))
+        });
+        let Page { items, next } = page.await?;
+        let addresses = items.iter().map(|local_part| Address::new(local_part, domain.clone()));
+        let items = addresses.collect::<std::result::Result<_, _>>();
+        Ok(Page { items: items.map_err(|error| Error::Corrupt(error.to_string().into()))?, next })
+    }
+}
+
+/// Returns the error for a write in a data format that some nodes cannot read yet.
+pub(crate) fn not_yet() -> Error {
+    Error::Invalid("domains cannot relay their mail until all nodes run this release".into())
+}
+
+fn check(domain: &DomainName, addresses: &[Address]) -> Result<()> {
+    if addresses.len() > RELAY_RECIPIENTS_BATCH {
+        let are = addresses.len();
+        let most = RELAY_RECIPIENTS_BATCH;
+        return Err(Error::TooLarge(format!("{are} recipients at once, at most {most}").into()));
+    }
+    match addresses.iter().find(|address| address.domain() != domain) {
+        Some(address) => Err(Error::Invalid(format!("{address} is not in the domain {domain}").into())),
+        None => Ok(()),
+    }
+}

@@ -1,0 +1,49 @@
+//! Finds the domain that receives the mail for a name, which may be one of its subdomains.
+
+use std::sync::Arc;
+
+use sterna_storage_types::{DomainId, DomainName, Result};
+
+use crate::lookup::{Lookup, cut_off};
+use crate::model::Domain;
+use crate::store::Directory;
+
+/// Most labels in the name of a subdomain. Each costs a lookup, and senders choose the name.
+const SUBDOMAIN_LABELS: usize = 10;
+
+impl Directory {
+    /// Like [`Directory::domain`]. For any other name, returns the nearest domain above it if that domain has
+    /// [`Domain::subdomains`]. A domain therefore never gets mail for a name at or below another domain.
+    pub async fn receiving_domain(&self, name: &DomainName) -> Result<Option<Arc<Domain>>> {
+        let lookup = self.lookup();
+        lookup.reject_stale_absence(match lookup.receiving_domain_id(name).await? {
+            Some(id) => lookup.domain_by_id(id).await?,
+            None => None,
+        })
+    }
+}
+
+impl Lookup<'_> {
+    /// See [`Directory::receiving_domain`].
+    pub(crate) async fn receiving_domain_id(&self, name: &DomainName) -> Result<Option<DomainId>> {
+        let exact = self.domain_id(name).await?;
+        let mut rest = name.as_str();
+        if exact.is_some() || rest.split('.').count() > SUBDOMAIN_LABELS {
+            return Ok(exact);
+        }
+        while let Some((_, parent)) = rest.split_once('.')
+            && parent.contains('.')
+        {
+            rest = parent;
+            let Ok(parent) = parent.parse::<DomainName>() else { continue };
+            match Box::pin(self.domain(&parent)).await? {
+                None => {}
+                Some(domain) if !domain.subdomains => break,
+                // The local replica may lack a nearer domain, which may be another customer's.
+                Some(_) if !self.is_current() => return Err(cut_off()),
+                Some(domain) => return Ok(Some(domain.id)),
+            }
+        }
+        Ok(None)
+    }
+}

@@ -1,0 +1,113 @@
+//! Reads all mail filter scripts of an account at once, and replaces them in one transaction.
+
+use std::collections::BTreeMap;
+
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{DataFormat, RangeOptions, Read, Transaction};
+use sterna_storage_types::{AccountId, Error, Result};
+
+use super::scripts::{ACCOUNT_SCRIPTS, ActiveScriptRecord, ScriptRecord, check_script_name};
+use crate::accounts::account::check_exists;
+use crate::change_log;
+use crate::change_log::CacheKey;
+use crate::keys;
+use crate::revision;
+use crate::revision::Revised;
+use crate::store::{Directory, encode_bounded};
+
+/// Identifies a script within its account, also after a rename.
+pub type ScriptId = [u8; 8];
+
+/// A script without its name.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct StoredScript {
+    /// Its id; random for a new script.
+    pub id: ScriptId,
+    /// Its text.
+    pub text: String,
+}
+
+/// All scripts of an account.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct ScriptSet {
+    /// The scripts, by name.
+    pub scripts: BTreeMap<String, StoredScript>,
+    /// Name of the script that filters the account's mail.
+    pub active: Option<String>,
+}
+
+impl Revised for ScriptSet {
+    fn revision(&self) -> String {
+        // A name is not empty, and has no control characters.
+        let mut lines = vec![self.active.clone().unwrap_or_default()];
+        for (name, script) in &self.scripts {
+            lines.extend([name.clone(), revision::of_octets(script.text.as_bytes())]);
+        }
+        revision::of_octets(lines.join("\n").as_bytes())
+    }
+}
+
+impl Directory {
+    /// Returns all scripts of an account.
+    pub async fn script_set(&self, account: AccountId) -> Result<ScriptSet> {
+        read(&mut self.shared.database.begin(), account).await
+    }
+
+    /// Returns whether all nodes read [`DataFormat::FILTER_RULES`].
+    pub fn may_store_filter_rules(&self) -> bool {
+        self.shared.database.begin().may_write(DataFormat::FILTER_RULES)
+    }
+
+    /// Replaces the scripts `before` of an account by `after`. Fails with `Changed` if it has other scripts by now,
+    /// and otherwise as [`Self::put_script`] and [`Self::activate_script`] do.
+    pub async fn replace_scripts(
+        &self,
+        account: AccountId,
+        before: &ScriptSet,
+        after: &ScriptSet,
+    ) -> Result<()> {
+        if after.scripts.len() > ACCOUNT_SCRIPTS {
+            return Err(Error::TooLarge(format!("at most {ACCOUNT_SCRIPTS} scripts").into()));
+        }
+        if after.active.as_ref().is_some_and(|name| !after.scripts.contains_key(name)) {
+            return Err(Error::NotFound("active script".into()));
+        }
+        self.change(async |tx| {
+            check_exists(tx, account).await?;
+            if read(tx, account).await? != *before {
+                return Err(Error::Changed("the set of scripts".into()));
+            }
+            for name in before.scripts.keys().filter(|name| !after.scripts.contains_key(*name)) {
+                tx.clear(keys::script(account.into(), name));
+            }
+            for (name, script) in &after.scripts {
+                if before.scripts.get(name) != Some(script) {
+                    check_script_name(name)?;
+                    let record = ScriptRecord { text: script.text.clone(), id: Some(script.id) };
+                    tx.set(keys::script(account.into(), name), encode_bounded(&record)?);
+                }
+            }
+            match after.active.clone() {
+                Some(name) => tx.set(keys::active_script(account), ActiveScriptRecord { name }.encode()),
+                None => tx.clear(keys::active_script(account)),
+            }
+            change_log::append(tx, vec![CacheKey::Account(account)]).await
+        })
+        .await
+    }
+}
+
+async fn read(tx: &mut Transaction, account: AccountId) -> Result<ScriptSet> {
+    tx.read_ahead(|| [Read::range(keys::scripts(account.into()))]);
+    let active = tx.get(&keys::active_script(account)).await?;
+    let active =
+        active.map(|value| ActiveScriptRecord::decode(&value)).transpose()?.map(|record| record.name);
+    let mut scripts = BTreeMap::new();
+    for (key, value) in tx.range(keys::scripts(account.into()), RangeOptions::default()).collect().await? {
+        let name = keys::read_script_name(account.into(), &key)?;
+        let record = ScriptRecord::decode(&value)?;
+        let id = record.id(&name);
+        scripts.insert(name, StoredScript { id, text: record.text });
+    }
+    Ok(ScriptSet { scripts, active })
+}

@@ -1,0 +1,5 @@
+//! Groups and their members.
+
+pub(crate) mod group;
+pub(crate) mod group_members;
+pub(crate) mod group_references;

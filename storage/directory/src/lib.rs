@@ -1,0 +1,94 @@
+//! The directory: domains, accounts and aliases, and the resolution of addresses to recipients.
+//!
+//! Reading order:
+//! - public types, stored records, their keys and their revisions
+//! - the change log, the cache that it invalidates, and notifications of changed accounts
+//! - lookups of single records, in the database or the local replica
+//! - [`Directory`] with its operations on domains, accounts, aliases, personal aliases, groups and recipients
+//!   in relay domains
+//! - deleted accounts, accounts that change their domain, and what the mail store must learn of both
+//! - what a deleted account could do last, and how a restore from a backup follows that
+//! - DKIM keys with their encryption, states and tasks
+//! - the index of domains by shard
+//! - mail filter scripts, and the secret for tokens in mail
+//! - links to the entries of outside sources, and the changes that such a source makes
+//! - roles of administrators, browser sessions, second factors, app passwords, and their revocation
+//! - what ends the tokens, webhooks, shares and scheduled messages of an account
+//! - the users and groups that providers send by SCIM
+//! - the new encryption of all secrets after a rotation of the cluster key
+//! - the merge of what a former primary region has changed
+//! - resolution of addresses, the search for what refers to an address, and the addresses of an account
+
+mod access;
+mod accounts;
+mod addresses;
+mod age_limit;
+mod caching;
+mod change_log;
+mod domains;
+mod filters;
+#[cfg(any(test, fuzzing, feature = "testing"))]
+pub mod fuzzing;
+mod groups;
+mod keys;
+mod lifecycle;
+mod link_edits;
+mod linked;
+mod links;
+mod lookup;
+mod mail_rule;
+mod merge;
+mod model;
+mod records;
+mod reseal;
+mod revision;
+mod scim;
+mod store;
+#[cfg(test)]
+mod tests;
+
+pub use access::admin_role::{AdminRole, RoleParts, StoredRole};
+pub use access::api_token::ApiToken;
+pub use access::app_password::{AppPassword, Restrictions};
+pub use access::second_factor::{CodeMatch, CodeResult, SecondFactor};
+pub use access::web_session::{SingleSignOn, WebSession};
+pub use accounts::account::{NewAccount, check_display_name, check_targets, held_error};
+pub use accounts::create_accounts::ACCOUNTS_BATCH;
+pub use accounts::create_accounts::AccountCreation;
+pub use accounts::tenure::{Standing, Tenure};
+pub use addresses::occupants::{Holder, Occupant};
+pub use addresses::personal_alias::PersonalAlias;
+pub use addresses::prefix_search::{AddressKind, FoundAddresses};
+pub use addresses::references::{Reference, ReferenceKind};
+pub use addresses::resolve::{ExternalForwards, Resolution, is_role};
+pub use age_limit::AgeLimit;
+pub use domains::dkim_tasks::{DkimTask, DkimWork};
+pub use domains::domain::{DKIM_KEYS, NEW_DOMAIN_TRASH_DAYS, check_footer, check_quarantine_days};
+pub use domains::domain::{NewDomain, check_personal_aliases, check_trash_days};
+pub use domains::relay_recipients::RELAY_RECIPIENTS_BATCH;
+pub use filters::script_set::{ScriptId, ScriptSet, StoredScript};
+pub use filters::scripts::{ACCOUNT_SCRIPTS, SCRIPT_NAME_CHARACTERS, check_script_name};
+pub use groups::group::{AddressGroup, GroupSenders, NewGroup, SendAs};
+pub use groups::group_members::GROUP_MEMBERS_BATCH;
+pub use groups::group_members::{GroupMember, MemberCursor, MemberToken};
+pub use keys::all_of_log as bound_to_engine;
+pub use keys::is_account_key;
+pub use lifecycle::deletion::{ACCOUNT_RETENTION, RestorableAccount};
+pub use lifecycle::last_access::LastAccess;
+pub use link_edits::{LinkEdit, interim_address};
+pub use linked::{LinkKind, Linked};
+pub use links::{LINK_ID_OCTETS, Link};
+pub use mail_rule::{MailRule, RuleAction, RuleTest, SenderPattern};
+pub use merge::{DIRECTORY_TABLE, DirectoryMerger};
+pub use model::{
+    Account, Alias, AliasDomain, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin,
+    Domain, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity, FailureAction, FilterScript,
+    FilterScriptEntry, ListedAction, MailGroup, MaybeStale, Page, ScramKeys, ScramVerifier, ScriptOwner,
+    ScriptStage, Settings, StsMode, TemporaryPassword,
+};
+pub use model::{InactiveKey, InactiveState};
+pub use revision::of_octets as revision_of;
+pub use revision::{Precondition, Revised};
+pub use scim::{Departure, HeldSuspensions, ScimId, ScimKind, ScimResource, ScimStore, Suspension};
+pub use store::DIRECTORY_PAGE_ITEMS;
+pub use store::{Directory, DirectoryConfig, PAGE_ADDRESSES};

@@ -1,0 +1,284 @@
+//! Deletes accounts. A closed account can be restored for some time. An account that is deleted for good is
+//! listed until the mail store has begun to remove its mail.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Timestamp};
+
+use super::last_access::{self, Fate};
+use crate::accounts::account::{held_error, insert_account};
+use crate::accounts::{revocation, unsettled};
+use crate::change_log;
+use crate::change_log::CacheKey;
+use crate::domains::domain::domain_in;
+use crate::linked::Linked;
+use crate::model::{Account, DeletedAccount, Page};
+use crate::records::{AccountRecord, DeletedAccountRecord};
+use crate::store::{Directory, next_batch};
+use crate::{keys, links};
+
+/// How long a deleted account can be restored: as long as a deleted message.
+pub const ACCOUNT_RETENTION: Duration = Duration::from_secs(14 * 24 * 60 * 60);
+
+/// A deleted account that can still be restored.
+#[derive(Debug, Clone)]
+pub struct RestorableAccount {
+    /// Its id, which it keeps when it is restored.
+    pub id: AccountId,
+    /// Its former address, which may now belong to another account.
+    pub address: Address,
+    /// The person's name.
+    pub name: String,
+    /// When it is deleted for good, by the wall clock.
+    pub expires: Timestamp,
+    domain: DomainId,
+    /// When it is deleted for good, by the store clock.
+    due: Timestamp,
+}
+
+impl RestorableAccount {
+    /// Decodes a stored account. `now` is the time of the store clock.
+    fn decode(key: &[u8], value: &[u8], now: Timestamp) -> Result<Self> {
+        let Account { id, address, name, domain, .. } = AccountRecord::decode(value)?.into();
+        let due = keys::read_restorable_due(key)?;
+        Ok(Self { id, address, name, expires: Timestamp::now().plus(due.since(now)), domain, due })
+    }
+
+    fn key(&self) -> Bytes {
+        keys::restorable_account(self.domain, &self.address, self.due, self.id)
+    }
+
+    fn cursor(&self) -> String {
+        format!("{}.{}.{}", self.due.as_millis(), self.id.0, self.address)
+    }
+}
+
+/// Returns the key that a [`RestorableAccount::cursor`] stands for.
+fn key_of_cursor(domain: DomainId, cursor: &str) -> Option<Bytes> {
+    let mut parts = cursor.splitn(3, '.');
+    let due = Timestamp::from_millis(parts.next()?.parse().ok()?);
+    let id = AccountId(parts.next()?.parse().ok()?);
+    Some(keys::restorable_account(domain, &parts.next()?.parse().ok()?, due, id))
+}
+
+impl Directory {
+    /// Deletes an account for good: it no longer accepts mail or logins, and its address is free. Until its
+    /// mail is removed, [`Directory::deleted_accounts`] lists the account. Fails with `Invalid` if the account
+    /// is under a legal hold (see [`Directory::mark_held`]).
+    pub async fn delete_account(&self, id: AccountId) -> Result<()> {
+        self.change(async |tx| {
+            let (account, touched) = self.remove_account(tx, id).await?;
+            last_access::record_deletion(tx, &account, Fate::Purged).await?;
+            erase(tx, account).await?;
+            change_log::append(tx, touched).await
+        })
+        .await
+    }
+
+    /// Like [`Directory::delete_account`], but keeps the account's mail, settings, password, second factor and
+    /// scripts for [`ACCOUNT_RETENTION`].
+    pub async fn close_account(&self, id: AccountId) -> Result<()> {
+        self.change(async |tx| {
+            let (mut account, touched) = self.remove_account(tx, id).await?;
+            // No session may become valid again when the account is restored.
+            account.session_epoch += 1;
+            account.revocations += 1;
+            revocation::withdraw(&mut account);
+            let due = tx.now().await?.plus(ACCOUNT_RETENTION);
+            last_access::record_deletion(tx, &account, Fate::Closed(due)).await?;
+            let key = keys::restorable_account(account.domain, &account.address, due, id);
+            tx.set(key.clone(), AccountRecord::from(&account).encode());
+            tx.set(keys::account_expiry(due, id), key);
+            unsettled::mark(tx, id);
+            change_log::append(tx, touched).await
+        })
+        .await
+    }
+
+    /// Removes an account with its role, sessions, app passwords and tokens. Returns the account and the
+    /// affected cache keys.
+    async fn remove_account(&self, tx: &mut Transaction, id: AccountId) -> Result<(Account, Vec<CacheKey>)> {
+        let missing = || Error::NotFound(format!("account {id}").into());
+        let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
+        let account: Account = AccountRecord::decode(&value)?.into();
+        self.precondition.check("the account", &account)?;
+        if tx.get(&keys::held(id)).await?.is_some() {
+            return Err(held_error(&account.address));
+        }
+        let domain = account.domain;
+        tx.clear(keys::account(id));
+        tx.clear(keys::address_of(domain, &account.address));
+        tx.clear(keys::member(domain, id));
+        tx.clear(keys::admin_role(id));
+        tx.clear(keys::password_link(id));
+        tx.clear(keys::login_link(id));
+        tx.clear_range(keys::web_sessions(id));
+        tx.clear_range(keys::app_passwords(id));
+        tx.clear_range(keys::api_tokens(id));
+        tx.clear_range(keys::former_addresses(id));
+        let address = CacheKey::Address(domain, keys::folded(account.address.local_part()));
+        Ok((account, vec![address, CacheKey::Account(id), CacheKey::Members(domain)]))
+    }
+
+    /// Lists the restorable accounts of a domain, sorted by local part and then by time.
+    pub async fn restorable_accounts(
+        &self,
+        domain: &DomainName,
+        after: Option<&str>,
+        limit: usize,
+    ) -> Result<Page<RestorableAccount>> {
+        let domain = domain_in(&mut self.shared.database.begin(), domain).await?;
+        let invalid = || Error::Invalid("after: not a cursor of this list".into());
+        let after = after.map(|cursor| key_of_cursor(domain, cursor).ok_or_else(invalid)).transpose()?;
+        let now = self.shared.database.now().await?;
+        self.page(keys::restorable_accounts(domain, after), limit, async move |_, key, value| {
+            let account = RestorableAccount::decode(key, value, now)?;
+            Ok(Some((account.cursor(), account)))
+        })
+        .await
+    }
+
+    /// Returns a restorable account that had this address: the one with `id`, or else the one that was deleted
+    /// last. Fails with `NotFound` if there is none.
+    pub async fn restorable_account(
+        &self,
+        address: &Address,
+        id: Option<AccountId>,
+    ) -> Result<RestorableAccount> {
+        let missing = || Error::NotFound(format!("deleted account {address}").into());
+        let domain = self.domain(address.domain()).await?.ok_or_else(missing)?.id;
+        let mut tx = self.shared.database.begin();
+        let now = tx.now().await?;
+        let options = RangeOptions { reverse: true, ..RangeOptions::SNAPSHOT };
+        let mut records = tx.range(keys::restorable_at(domain, address), options);
+        while let Some((key, value)) = records.next().await? {
+            let account = RestorableAccount::decode(&key, &value, now)?;
+            if id.is_none_or(|id| id == account.id) {
+                return Ok(account);
+            }
+        }
+        Err(missing())
+    }
+
+    /// Restores a closed account; suspended, if its user has left its source. Fails with `Exists` if its address is in use again.
+    pub async fn reopen_account(&self, closed: &RestorableAccount) -> Result<Arc<Account>> {
+        self.reopen(closed, false).await
+    }
+
+    /// Like [`Self::reopen_account`], but the account comes back suspended, without forwarding and without an
+    /// active script. So its former user can neither log in nor get its new mail.
+    pub async fn reopen_suspended(&self, closed: &RestorableAccount) -> Result<Arc<Account>> {
+        self.reopen(closed, true).await
+    }
+
+    async fn reopen(&self, closed: &RestorableAccount, is_suspended: bool) -> Result<Arc<Account>> {
+        let missing = || Error::NotFound(format!("deleted account {}", closed.address).into());
+        if !self.is_assigned(&closed.address).await? {
+            self.withdraw_leftover_rights(&[(closed.domain, &closed.address)]).await?;
+        }
+        self.change(async |tx| {
+            let mut account = take_restorable(tx, closed.key()).await?.ok_or_else(missing)?;
+            account.address_since = Some(Timestamp::now());
+            if is_suspended {
+                account.enabled = false;
+                account.forward.clear();
+                tx.clear(keys::active_script(account.id));
+            }
+            links::suspend_if_inactive(tx, &mut account).await?;
+            let [address, record] = insert_account(tx, &account).await?;
+            unsettled::mark(tx, account.id);
+            change_log::append(tx, vec![address, record, CacheKey::Members(account.domain)]).await
+        })
+        .await?;
+        self.account(closed.id).await?.ok_or_else(missing)
+    }
+
+    /// Deletes a closed account for good. Fails with `NotFound` if it was restored or purged meanwhile.
+    pub async fn purge_account(&self, closed: &RestorableAccount) -> Result<()> {
+        self.purge(closed.key()).await
+    }
+
+    /// Deletes for good the closed accounts that have expired at `now`, by the store clock.
+    pub async fn purge_expired_accounts(&self, now: Timestamp) -> Result<()> {
+        let mut rest = keys::accounts_expired_at(now);
+        loop {
+            let entries = next_batch(&mut self.shared.database.begin(), &mut rest).await?;
+            if entries.is_empty() {
+                return Ok(());
+            }
+            for (_, key) in entries {
+                match self.purge(key).await {
+                    Ok(()) | Err(Error::NotFound(_)) => {}
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+    }
+
+    async fn purge(&self, key: Bytes) -> Result<()> {
+        self.change(async |tx| {
+            let account = take_restorable(tx, key.clone()).await?;
+            let account = account.ok_or_else(|| Error::NotFound("deleted account".into()))?;
+            let touched = vec![CacheKey::Account(account.id)];
+            last_access::record_purge(tx, &account).await?;
+            erase(tx, account).await?;
+            change_log::append(tx, touched).await
+        })
+        .await
+    }
+
+    /// Lists the deleted accounts whose mail has yet to be removed, lowest id first, starting after `after`.
+    pub async fn deleted_accounts(
+        &self,
+        after: Option<AccountId>,
+        limit: usize,
+    ) -> Result<Vec<DeletedAccount>> {
+        self.records::<DeletedAccountRecord, _>(keys::deleted_accounts(after), limit).await
+    }
+
+    /// Removes a deleted account's record and personal aliases. Call this once all of the account's mail has
+    /// been removed.
+    pub async fn forget_deleted_account(&self, id: AccountId) -> Result<()> {
+        self.delete_all_indexed(keys::owned_aliases(id)).await?;
+        self.shared.database.clear_range_in_batches(keys::former_places(id)).await?;
+        self.shared
+            .database
+            .run(async |tx| {
+                tx.clear(keys::deleted_account(id));
+                tx.clear(keys::unfinished_restore(id));
+                // An older release leaves these keys behind when it deletes an account.
+                tx.clear(keys::held(id));
+                tx.clear(keys::password_link(id));
+                tx.clear(keys::login_link(id));
+                tx.clear_range(keys::former_addresses(id));
+                Ok(())
+            })
+            .await
+    }
+}
+
+/// Removes the record of a restorable account with its index entry, and returns the account.
+async fn take_restorable(tx: &mut Transaction, key: Bytes) -> Result<Option<Account>> {
+    let Some(value) = tx.get(&key).await? else { return Ok(None) };
+    let account = Account::from(AccountRecord::decode(&value)?);
+    tx.clear(keys::account_expiry(keys::read_restorable_due(&key)?, account.id));
+    tx.clear(key);
+    Ok(Some(account))
+}
+
+/// Deletes what a closed account still has in the directory, and lists the account for the removal of its mail.
+async fn erase(tx: &mut Transaction, account: Account) -> Result<()> {
+    let Account { id, domain, address, .. } = account;
+    crate::scim::erase_user_of(tx, id).await?;
+    tx.clear_range(keys::scripts(id.into()));
+    tx.clear(keys::active_script(id));
+    tx.clear(keys::second_factor(id));
+    links::unlink(tx, Linked::Account(id)).await?;
+    let deleted = DeletedAccount { id, domain, address, deleted: tx.now().await? };
+    tx.set(keys::deleted_account(id), DeletedAccountRecord::from(&deleted).encode());
+    Ok(())
+}

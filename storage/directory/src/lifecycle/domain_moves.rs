@@ -1,0 +1,63 @@
+//! Moves an account to another domain. Its bodies stay encrypted with the old domain's key, and a copy within
+//! the new domain shares them. The old key is therefore needed for as long as that of the new domain.
+
+use std::collections::HashSet;
+
+use bytes::Bytes;
+use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
+use sterna_storage_types::{DomainId, Error, Result};
+
+use crate::accounts::unsettled;
+use crate::change_log::CacheKey;
+use crate::keys;
+use crate::model::Account;
+use crate::store::Directory;
+
+/// Makes the account a member of the domain `to`, and returns the affected cache keys. The caller writes the
+/// account's record and address.
+pub(crate) fn change_domain(
+    tx: &mut Transaction,
+    account: &mut Account,
+    to: DomainId,
+) -> Result<[CacheKey; 2]> {
+    if !tx.may_write(DataFormat::ACCOUNT_MOVES) {
+        return Err(Error::Invalid("cannot move to another domain until all nodes run this release".into()));
+    }
+    let from = std::mem::replace(&mut account.domain, to);
+    tx.clear(keys::member(from, account.id));
+    tx.set(keys::member(to, account.id), Bytes::new());
+    tx.set(keys::key_user(from, to), Bytes::new());
+    unsettled::mark(tx, account.id);
+    Ok([CacheKey::Members(from), CacheKey::Members(to)])
+}
+
+impl Directory {
+    /// Records that accounts of `user` may have bodies that are encrypted with the key of `domain`.
+    pub async fn add_key_user(&self, domain: DomainId, user: DomainId) -> Result<()> {
+        let add = self.shared.database.run_idempotent(async |tx| {
+            tx.set(keys::key_user(domain, user), Bytes::new());
+            Ok(())
+        });
+        add.await
+    }
+
+    /// Returns whether mail has moved from `domain`, directly or in several steps, to a domain that still needs
+    /// its keys. `expired` are the deleted domains that no longer need keys for their own mail.
+    pub async fn is_key_used_elsewhere(&self, domain: DomainId, expired: &HashSet<DomainId>) -> Result<bool> {
+        let mut seen = HashSet::from([domain]);
+        let mut work = vec![domain];
+        while let Some(next) = work.pop() {
+            let mut tx = self.shared.database.begin();
+            let is_known = tx.get_snapshot(&keys::domain(next)).await?.is_some()
+                || tx.get_snapshot(&keys::deleted_domain(next)).await?.is_some();
+            if is_known && !expired.contains(&next) {
+                return Ok(true);
+            }
+            for (key, _) in tx.range(keys::key_users(next), RangeOptions::SNAPSHOT).collect().await? {
+                let user = keys::read_key_user(&key)?;
+                work.extend(seen.insert(user).then_some(user));
+            }
+        }
+        Ok(false)
+    }
+}

@@ -1,0 +1,238 @@
+//! Remembers what a deleted account could do last, so that a restore from an older backup gives back nothing that
+//! was taken away in between. The record outlasts the account, since backups do. So it has no name, address or
+//! secret, only digests with which the values in a backup are compared.
+//!
+//! A restored account has a new id. All accounts that stem from the same original share one record.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, Address, Result, Timestamp};
+
+use crate::access::second_factor::{SecondFactor, SecondFactorRecord};
+use crate::filters::scripts::{ActiveScriptRecord, ScriptRecord};
+use crate::model::{Account, Alias, ExternalIdentity};
+use crate::records::AddressRecord;
+use crate::store::Directory;
+use crate::{keys, links};
+
+/// Maximum ordinary aliases that are remembered. A restore creates no others, but most still exist anyway.
+const REMEMBERED_ALIASES: usize = 200;
+
+type Digest = [u8; 16];
+
+/// What has become of the account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Fate {
+    /// It is closed, and can be undeleted until this time of the store clock.
+    Closed(Timestamp),
+    Purged,
+    /// A restore has created it. The rest of the record describes its predecessor.
+    Restored,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+struct FactorState {
+    /// Identifies the secret.
+    created: Timestamp,
+    last_step: u64,
+    recovery_codes: Vec<Digest>,
+}
+
+/// The access that an account had when it was deleted.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct LastAccess {
+    pub(crate) account: AccountId,
+    pub(crate) fate: Fate,
+    enabled: bool,
+    has_left: bool,
+    is_forward_paused: bool,
+    shared: bool,
+    recipients_per_day: Option<u32>,
+    login_networks: Vec<String>,
+    password: Option<Digest>,
+    identity: Option<Digest>,
+    factor: Option<FactorState>,
+    forward: Vec<Digest>,
+    scripts: Digest,
+    /// `None` if an earlier release has deleted the account.
+    pub(crate) aliases: Option<Vec<Digest>>,
+}
+
+impl Record for LastAccess {
+    const VERSION: u8 = 1;
+}
+
+impl LastAccess {
+    /// Reads the access of an account that is not purged yet, except for its aliases.
+    pub(crate) async fn of(tx: &mut Transaction, account: &Account, fate: Fate) -> Result<Self> {
+        let factor = tx.get(&keys::second_factor(account.id)).await?;
+        let factor = factor.map(|value| SecondFactorRecord::decode(&value)).transpose()?;
+        let factor = factor.filter(|factor| factor.is_confirmed).map(|factor| FactorState {
+            created: factor.created,
+            last_step: factor.last_step,
+            recovery_codes: factor.recovery_codes.iter().map(|code| digest([code])).collect(),
+        });
+        let has_left = links::is_inactive(tx, account.id).await? && !account.shared;
+        Ok(Self {
+            account: account.id,
+            fate,
+            enabled: account.enabled && !has_left,
+            has_left: account.has_left || has_left,
+            is_forward_paused: account.is_forward_paused || (has_left && !account.has_left),
+            shared: account.shared,
+            recipients_per_day: account.recipients_per_day,
+            login_networks: account.login_networks.clone(),
+            password: password_digest(account),
+            identity: account.identity.as_ref().map(identity_digest),
+            factor,
+            forward: account.forward.iter().map(|target| address_digest([target])).collect(),
+            scripts: scripts_digest(tx, account.id).await?,
+            aliases: None,
+        })
+    }
+
+    /// Takes away from the account and the second factor in a backup what the account has lost since. A
+    /// password that has changed is removed. A second factor or an identity that the backup lacks cannot
+    /// protect the account, which is therefore suspended.
+    pub(crate) fn restrict(&self, account: &mut Account, factor: &mut Option<SecondFactor>) {
+        self.restrict_settings(account);
+        if password_digest(account) != self.password {
+            account.password_hash = None;
+        }
+        if account.identity.as_ref().map(identity_digest) != self.identity {
+            account.identity = None;
+            account.enabled &= self.identity.is_none();
+        }
+        match (factor.as_mut(), &self.factor) {
+            (Some(factor), Some(last)) if factor.created == last.created => {
+                factor.last_step = factor.last_step.max(last.last_step);
+                factor.recovery_codes.retain(|code| last.recovery_codes.contains(&digest([code])));
+            }
+            (_, last) => {
+                account.enabled &= last.is_none();
+                account.second_factor = false;
+                *factor = None;
+            }
+        }
+    }
+
+    /// Like [`Self::restrict`], for all but the credentials.
+    pub(crate) fn restrict_settings(&self, account: &mut Account) {
+        account.enabled &= self.enabled;
+        account.has_left |= self.has_left;
+        account.is_forward_paused |= self.is_forward_paused;
+        account.shared |= self.shared;
+        account.recipients_per_day = self.recipients_per_day;
+        account.login_networks.clone_from(&self.login_networks);
+        let forwards = account.forward.len();
+        account.forward.retain(|target| self.forward.contains(&address_digest([target])));
+        account.keep_copy |= account.forward.len() < forwards;
+    }
+
+    /// Returns whether the account still had this ordinary alias, with the same targets.
+    pub fn had_alias(&self, alias: &Alias) -> bool {
+        self.had(address_digest([&alias.address].into_iter().chain(&alias.targets)))
+    }
+
+    /// Returns whether the account still had this personal alias.
+    pub fn had_personal_alias(&self, alias: &Address) -> bool {
+        self.had(digest([keys::folded(alias.local_part())]))
+    }
+
+    fn had(&self, alias: Digest) -> bool {
+        self.aliases.as_ref().is_none_or(|aliases| aliases.contains(&alias))
+    }
+
+    /// Returns whether the account still had the scripts that `old` has in `backup`, with the same one active.
+    pub async fn had_scripts(&self, backup: &Directory, old: AccountId) -> Result<bool> {
+        Ok(scripts_digest(&mut backup.shared.database.begin(), old).await? == self.scripts)
+    }
+}
+
+/// Returns the key of the record that an account shares with those that it stems from. The creation time is part
+/// of it, because another installation's backup has the same ids for other accounts.
+pub(crate) async fn key_of(tx: &mut Transaction, account: &Account) -> Result<Bytes> {
+    let inherited = tx.get(&keys::restored_from(account.id, account.created)).await?;
+    Ok(inherited.unwrap_or_else(|| keys::last_access(account.id, account.created)))
+}
+
+pub(crate) async fn read(tx: &mut Transaction, key: &[u8]) -> Result<Option<LastAccess>> {
+    tx.get(key).await?.map(|value| LastAccess::decode(&value)).transpose()
+}
+
+/// Records the access of an account that this transaction closes or deletes.
+pub(crate) async fn record_deletion(tx: &mut Transaction, account: &Account, fate: Fate) -> Result<()> {
+    let mut last = LastAccess::of(tx, account, fate).await?;
+    last.aliases = Some(alias_digests(tx, account).await?);
+    let key = key_of(tx, account).await?;
+    tx.set(key, last.encode());
+    Ok(())
+}
+
+/// Updates the record of a closed account before it is purged: its user may have left meanwhile.
+pub(crate) async fn record_purge(tx: &mut Transaction, account: &Account) -> Result<()> {
+    let key = key_of(tx, account).await?;
+    let earlier = read(tx, &key).await?;
+    if earlier.as_ref().is_none_or(|earlier| earlier.account == account.id) {
+        let mut last = LastAccess::of(tx, account, Fate::Purged).await?;
+        last.aliases = earlier.and_then(|earlier| earlier.aliases);
+        tx.set(key, last.encode());
+    }
+    Ok(())
+}
+
+async fn alias_digests(tx: &mut Transaction, account: &Account) -> Result<Vec<Digest>> {
+    let mut digests = Vec::new();
+    for (key, _) in tx.range(keys::owned_aliases(account.id), RangeOptions::SNAPSHOT).collect().await? {
+        digests.push(digest([keys::read_owned_alias(&key)?]));
+    }
+    let address = &account.address;
+    let index = keys::aliases_by_target(address.local_part(), address.domain(), Some(account.domain));
+    let options = RangeOptions { limit: Some(REMEMBERED_ALIASES), ..RangeOptions::SNAPSHOT };
+    let aliases: Vec<Bytes> =
+        tx.range(index, options).collect().await?.into_iter().map(|(_, key)| key).collect();
+    for value in tx.get_many(&aliases, true).await?.into_iter().flatten() {
+        if let AddressRecord::Alias(alias, targets) = AddressRecord::decode(&value)? {
+            digests.push(address_digest([&alias].into_iter().chain(&targets)));
+        }
+    }
+    Ok(digests)
+}
+
+async fn scripts_digest(tx: &mut Transaction, account: AccountId) -> Result<Digest> {
+    let active = tx.get_snapshot(&keys::active_script(account)).await?;
+    let active = active.map(|value| ActiveScriptRecord::decode(&value)).transpose()?;
+    let mut parts = vec![digest(active.map(|active| active.name))];
+    let mut scripts = tx.range(keys::scripts(account.into()), RangeOptions::SNAPSHOT);
+    while let Some((key, value)) = scripts.next().await? {
+        let name = keys::read_script_name(account.into(), &key)?;
+        parts.push(digest([name, ScriptRecord::decode(&value)?.text]));
+    }
+    Ok(digest(parts))
+}
+
+/// The hash has a random salt, so its digest does not help to guess the password.
+fn password_digest(account: &Account) -> Option<Digest> {
+    account.password_hash.as_ref().map(|hash| digest([hash.expose()]))
+}
+
+fn identity_digest(identity: &ExternalIdentity) -> Digest {
+    digest([&identity.issuer, &identity.subject])
+}
+
+fn address_digest<'a>(addresses: impl IntoIterator<Item = &'a Address>) -> Digest {
+    digest(addresses.into_iter().map(ToString::to_string))
+}
+
+fn digest(parts: impl IntoIterator<Item = impl AsRef<[u8]>>) -> Digest {
+    let mut hasher = blake3::Hasher::new();
+    for part in parts {
+        let part = part.as_ref();
+        hasher.update(&(part.len() as u64).to_be_bytes()).update(part);
+    }
+    let mut digest = Digest::default();
+    hasher.finalize_xof().fill(&mut digest);
+    digest
+}

@@ -1,0 +1,184 @@
+//! Creates a deleted account again from a backup, with the restrictions and the link that it had last.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, DomainId, Result};
+
+use super::last_access::{self, Fate, LastAccess};
+use crate::access::second_factor::SecondFactor;
+use crate::accounts::account::{NewAccount, insert_account, missing};
+use crate::change_log;
+use crate::change_log::CacheKey;
+use crate::model::Account;
+use crate::records::AccountRecord;
+use crate::store::Directory;
+use crate::{keys, links, scim};
+
+/// An account of a backup, without what it has lost since.
+struct Predecessor {
+    account: Account,
+    factor: Option<SecondFactor>,
+    /// The key of its [`LastAccess`].
+    key: Bytes,
+    /// `None` if an earlier release has purged the account, or if it is from another installation.
+    last: Option<LastAccess>,
+    /// The key of the closed account, if it can still be undeleted.
+    closed: Option<Bytes>,
+}
+
+impl Directory {
+    /// Like [`Directory::create_account`], with the password, settings and second factor of the deleted
+    /// account `old` from a backup, except for what it has lost since. One transaction writes them all, so an
+    /// interruption cannot leave the new account without a restriction. The restore counts as unfinished until
+    /// [`Self::finish_restore`] is called.
+    pub async fn recreate_account<F>(
+        &self,
+        old: &Account,
+        factor: Option<&SecondFactor>,
+        init_mailboxes: impl Fn(AccountId, DomainId) -> F + Send,
+    ) -> Result<Arc<Account>>
+    where
+        F: Future<Output = Result<()>> + Send,
+    {
+        let predecessor = Box::pin(self.predecessor(old, factor)).await?;
+        let old = &predecessor.account;
+        let new = NewAccount {
+            address: old.address.clone(),
+            name: old.name.clone(),
+            password_hash: old.password_hash.clone(),
+            quota_octets: old.quota_octets,
+            forward: old.forward.clone(),
+            shared: old.shared,
+            scram: Vec::new(),
+            enabled: true,
+        };
+        let mut account = self.prepare_account(new, init_mailboxes).await?;
+        account.enabled = old.enabled;
+        account.has_left = old.has_left;
+        account.is_forward_paused = old.is_forward_paused;
+        account.keep_copy = old.keep_copy;
+        account.recipients_per_day = old.recipients_per_day;
+        account.second_factor = old.second_factor;
+        account.identity.clone_from(&old.identity);
+        account.login_networks.clone_from(&old.login_networks);
+        self.change(async |tx| {
+            let mut account = account.clone();
+            Box::pin(predecessor.pass_on(tx, &mut account)).await?;
+            let [address, record] = insert_account(tx, &account).await?;
+            if let Some(factor) = &predecessor.factor {
+                self.shared.put_factor(tx, account.id, factor)?;
+            }
+            tx.set(keys::unfinished_restore(account.id), Bytes::new());
+            change_log::append(tx, vec![address, record, CacheKey::Members(account.domain)]).await
+        })
+        .await?;
+        self.account(account.id).await?.ok_or_else(|| missing(&account.address))
+    }
+
+    /// Returns what an account of a backup could do when it was last deleted, if that is known.
+    pub async fn last_access(&self, old: &Account) -> Result<Option<LastAccess>> {
+        let mut tx = self.shared.database.begin();
+        let key = last_access::key_of(&mut tx, old).await?;
+        last_access::read(&mut tx, &key).await
+    }
+
+    /// Returns the account that has taken the place of an account of a backup by a restore, if it still exists.
+    pub async fn successor(&self, old: &Account) -> Result<Option<Arc<Account>>> {
+        match self.last_access(old).await? {
+            Some(last) => self.account(last.account).await,
+            None => Ok(None),
+        }
+    }
+
+    /// Restricts an account of a backup. If it can still be undeleted, it gets its latest credentials. If nothing
+    /// is known about its time after the backup, it is suspended.
+    async fn predecessor(&self, old: &Account, factor: Option<&SecondFactor>) -> Result<Predecessor> {
+        let mut tx = self.shared.database.begin();
+        let key = last_access::key_of(&mut tx, old).await?;
+        let stored = last_access::read(&mut tx, &key).await?;
+        let closed = closed_account(&mut tx, old, stored.as_ref()).await?;
+        let mut account = old.clone();
+        let mut factor = factor.cloned();
+        let last = match &closed {
+            Some((_, closed)) => {
+                let mut last = LastAccess::of(&mut tx, closed, Fate::Purged).await?;
+                last.aliases = stored.and_then(|stored| stored.aliases);
+                last.restrict_settings(&mut account);
+                account.password_hash = closed.password_hash.clone().filter(|_| !account.shared);
+                account.identity.clone_from(&closed.identity);
+                account.second_factor = closed.second_factor;
+                factor = self.second_factor(closed.id).await?.filter(|factor| factor.is_confirmed);
+                Some(last)
+            }
+            None => {
+                // With another fate, a node of an earlier release has removed the account.
+                let last = stored.filter(|stored| stored.fate == Fate::Purged);
+                match &last {
+                    Some(last) => last.restrict(&mut account, &mut factor),
+                    None => account.enabled = false,
+                }
+                last
+            }
+        };
+        Ok(Predecessor { account, factor, key, last, closed: closed.map(|(key, _)| key) })
+    }
+}
+
+impl Predecessor {
+    /// Makes `account` the successor, in the transaction that creates it. It takes over the link to a source, so
+    /// that the source can still suspend it.
+    async fn pass_on(&self, tx: &mut Transaction, account: &mut Account) -> Result<()> {
+        let mut last = match self.last.clone() {
+            Some(last) => last,
+            None => LastAccess::of(tx, account, Fate::Restored).await?,
+        };
+        if let Some(closed) = &self.closed
+            && links::move_link(tx, last.account, account.id).await?
+        {
+            scim::move_user(tx, last.account, account.id).await?;
+            links::suspend_if_inactive(tx, account).await?;
+            suspend_closed(tx, closed).await?;
+        }
+        last.account = account.id;
+        last.fate = Fate::Restored;
+        tx.set(self.key.clone(), last.encode());
+        tx.set(keys::restored_from(account.id, account.created), self.key.clone());
+        Ok(())
+    }
+}
+
+/// Suspends a closed account that has lost its link. After an undelete, no source could suspend it.
+async fn suspend_closed(tx: &mut Transaction, key: &Bytes) -> Result<()> {
+    let Some(value) = tx.get(key).await? else { return Ok(()) };
+    let account = Account { enabled: false, ..AccountRecord::decode(&value)?.into() };
+    tx.set(key.clone(), AccountRecord::from(&account).encode());
+    Ok(())
+}
+
+/// Returns the closed account that `last` names, with its key. Earlier releases write no such record, so the
+/// address of `old` is searched too.
+async fn closed_account(
+    tx: &mut Transaction,
+    old: &Account,
+    last: Option<&LastAccess>,
+) -> Result<Option<(Bytes, Account)>> {
+    let decode = |value: &Bytes| AccountRecord::decode(value).map(Account::from);
+    let id = last.map_or(old.id, |last| last.account);
+    if let Some(Fate::Closed(due)) = last.map(|last| last.fate)
+        && let Some(key) = tx.get(&keys::account_expiry(due, id)).await?
+        && let Some(value) = tx.get(&key).await?
+    {
+        return Ok(Some((key, decode(&value)?)));
+    }
+    let mut closed = tx.range(keys::restorable_at(old.domain, &old.address), RangeOptions::SNAPSHOT);
+    while let Some((key, value)) = closed.next().await? {
+        let account = decode(&value)?;
+        if account.id == id && (last.is_some() || account.created == old.created) {
+            return Ok(Some((key, account)));
+        }
+    }
+    Ok(None)
+}

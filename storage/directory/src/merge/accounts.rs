@@ -1,0 +1,175 @@
+//! Applies what the former primary region has taken from accounts and domains. A field that was also changed here
+//! keeps its value, and is reported.
+
+use sterna_storage_kv::Transaction;
+use sterna_storage_kv::merge::baseline::{earlier_forms, note_new_form};
+use sterna_storage_kv::merge::compare::Change;
+use sterna_storage_kv::merge::facts::digest;
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{AccountId, Error, OperationId, Result, Secret};
+
+use super::facts::{
+    ENABLED, FORWARD, FORWARD_PAUSED, HAS_LEFT, IDENTITY, NEEDS_SECOND_FACTOR, NETWORKS, PASSWORD,
+    REVOCATIONS, SESSIONS, SHARED, STATE, TEMPORARY_PASSWORD, WITHDRAWN, password_of, state_of,
+    temporary_password_of,
+};
+use crate::accounts::tenure;
+use crate::change_log;
+use crate::change_log::CacheKey;
+use crate::keys;
+use crate::links;
+use crate::links::Link;
+use crate::model::{Account, Domain};
+use crate::records::{AccountRecord, DomainRecord};
+use crate::store::Directory;
+
+/// Returns whether the list `former` admits no network that `here` refuses. An empty list admits all.
+fn is_narrower(former: &[String], here: &[String]) -> bool {
+    !former.is_empty() && (here.is_empty() || former.iter().all(|network| here.contains(network)))
+}
+
+fn password_digest(hash: Option<&String>) -> u64 {
+    digest(PASSWORD, &hash)
+}
+
+impl Directory {
+    /// Records that two hashes are of the same password, so that a merge does not take the replacement for a change
+    /// of the password. Must be called before `new` is stored.
+    pub async fn note_rehash(&self, old: &Secret<String>, new: &Secret<String>) -> Result<()> {
+        let [old, new] = [old, new].map(|hash| password_digest(Some(hash.expose())));
+        self.shared.database.run_idempotent(async |tx| note_new_form(tx, old, new).await).await
+    }
+}
+
+/// `revoked` is the digest of a password hash here, if only the former region has changed that password.
+fn restrict_account(account: &mut Account, former: &Account, change: &Change, revoked: Option<u64>) {
+    if revoked == Some(password_digest(password_of(account))) {
+        account.password_hash.clone_from(&former.password_hash);
+        // SCRAM keys depend on the address.
+        if account.address == former.address {
+            account.scram.extend(former.scram.iter().cloned());
+        }
+    }
+    if temporary_password_of(account).is_some_and(|hash| change.removes(TEMPORARY_PASSWORD, hash)) {
+        account.temporary_password = None;
+    }
+    if change.removes(IDENTITY, &account.identity) {
+        account.identity.clone_from(&former.identity);
+    }
+    if change.removes(NETWORKS, &account.login_networks)
+        && is_narrower(&former.login_networks, &account.login_networks)
+    {
+        account.login_networks.clone_from(&former.login_networks);
+    }
+    if change.adds(SHARED, true) {
+        account.shared = true;
+        account.password_hash = None;
+    }
+    account.enabled &= !change.adds(ENABLED, false);
+    account.has_left |= change.adds(HAS_LEFT, true);
+    account.forward.retain(|target| !change.removes(FORWARD, target));
+}
+
+pub(super) async fn apply_account(directory: &Directory, change: &Change) -> Result<()> {
+    let Some(here) = &change.here else { return Ok(()) };
+    let here = Account::from(AccountRecord::decode(here)?);
+    if change.is_deletion() {
+        return close(directory, &here).await;
+    }
+    let former = Account::from(AccountRecord::decode(change.value())?);
+    let password = password_digest(password_of(&here));
+    let mut forms = earlier_forms(&mut directory.shared.database.begin(), password).await?;
+    forms.insert(password);
+    let revoked = forms.into_iter().any(|form| change.removes_digest(form)).then_some(password);
+    let restrict = |account: &mut Account| {
+        restrict_account(account, &former, change, revoked);
+        Ok(())
+    };
+    directory.update_account(here.id, restrict).await?;
+    // Removing one target must not resume the forwarding to the others.
+    let is_paused = here.is_forward_paused || change.adds(FORWARD_PAUSED, true);
+    directory.change(async |tx| end_sessions(tx, &former, change, is_paused).await).await
+}
+
+/// Ends what the former region has ended. That includes sessions that have begun here since, because a revoked
+/// credential may have opened them.
+async fn end_sessions(
+    tx: &mut Transaction,
+    former: &Account,
+    change: &Change,
+    is_forward_paused: bool,
+) -> Result<Vec<CacheKey>> {
+    let id = former.id;
+    let Some(value) = tx.get(&keys::account(id)).await? else { return Ok(Vec::new()) };
+    let mut account = Account::from(AccountRecord::decode(&value)?);
+    let is_revoked = change.adds(REVOCATIONS, former.revocations);
+    let has_ended = change.adds(SESSIONS, former.session_epoch);
+    // Above the values of both regions, to which a session or a link may be bound.
+    if is_revoked {
+        account.revocations = account.revocations.max(former.revocations) + 1;
+    }
+    if has_ended {
+        account.session_epoch = account.session_epoch.max(former.session_epoch) + 1;
+    }
+    if change.adds(WITHDRAWN, former.withdrawn) {
+        account.withdrawn = account.withdrawn.max(former.withdrawn);
+        tenure::end(&mut account);
+    }
+    if is_revoked && has_ended {
+        tx.clear_range(keys::web_sessions(id));
+    }
+    account.is_forward_paused |= is_forward_paused && !account.enabled;
+    tx.set(keys::account(id), AccountRecord::from(&account).encode());
+    change_log::append(tx, vec![CacheKey::Account(id)]).await
+}
+
+/// Deletes an account so that it can be restored, because it may have received mail here. An account under a legal
+/// hold is only suspended.
+async fn close(directory: &Directory, account: &Account) -> Result<()> {
+    match directory.close_account(account.id).await {
+        Err(Error::Invalid(_)) => return suspend(directory, account.id).await,
+        closed => closed?,
+    }
+    tracing::info!(account = %account.address, "account deleted, as in the former primary region");
+    Box::pin(directory.end_references(account)).await.map(drop)
+}
+
+async fn suspend(directory: &Directory, id: AccountId) -> Result<()> {
+    let suspend = |account: &mut Account| {
+        account.enabled = false;
+        account.forward.clear();
+        Ok(())
+    };
+    directory.update_account(id, suspend).await.map(drop)
+}
+
+/// Marks the entry of a source as inactive, so that a restore keeps its account suspended, and the source may lift
+/// the suspension.
+pub(super) async fn apply_link(directory: &Directory, change: &Change) -> Result<()> {
+    let (Some(here), Some(former)) = (&change.here, &change.former) else { return Ok(()) };
+    let here = Link::decode(here)?;
+    let former = Link::decode(former)?;
+    if former.is_active || former.object != here.object || !change.removes(STATE, state_of(&here)) {
+        return Ok(());
+    }
+    let link = Link { aliases: here.aliases.clone(), ..former };
+    let write = async |tx: &mut Transaction| links::replace(tx, Some(&here), &link).await;
+    directory.shared.database.run_once(OperationId::random(), write).await
+}
+
+pub(super) async fn apply_domain(directory: &Directory, change: &Change) -> Result<()> {
+    let (Some(_), Some(former)) = (&change.here, &change.former) else { return Ok(()) };
+    let former = Domain::from(DomainRecord::decode(former)?);
+    let restrict = |domain: &mut Domain| {
+        domain.enabled &= !change.adds(ENABLED, false);
+        domain.external_forwarding &= !change.adds(FORWARD, false);
+        domain.needs_second_factor |= change.adds(NEEDS_SECOND_FACTOR, true);
+        if change.removes(NETWORKS, &domain.login_networks)
+            && is_narrower(&former.login_networks, &domain.login_networks)
+        {
+            domain.login_networks.clone_from(&former.login_networks);
+        }
+        Ok(())
+    };
+    directory.update_domain(&former.name, restrict).await.map(drop)
+}

@@ -1,0 +1,121 @@
+//! Applies what the former primary region has removed from aliases and groups.
+
+use sterna_storage_kv::Database;
+use sterna_storage_kv::merge::compare::Change;
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{AccountId, Address, DomainId, Result};
+
+use super::facts::{NAMED_SENDERS, OWNERS, SEND_AS, SENDERS, TARGETS, after_kind};
+use crate::groups::group::{AddressGroup, GroupRecord, contains};
+use crate::groups::group_members::{GroupMember, GroupMemberRecord};
+use crate::keys;
+use crate::model::Alias;
+use crate::records::{AccountRecord, AddressRecord};
+use crate::store::Directory;
+
+/// Returns the address of an account in one region's directory.
+pub(super) async fn address_in(database: &Database, id: AccountId) -> Result<Option<Address>> {
+    let value = database.begin().get_snapshot(&keys::account(id)).await?;
+    value.map(|value| Ok(AccountRecord::decode(&value)?.address)).transpose()
+}
+
+/// The two directories of a merge.
+pub(super) struct Addresses<'a> {
+    pub(super) directory: &'a Directory,
+    pub(super) former: &'a Database,
+}
+
+impl Addresses<'_> {
+    /// Returns the addresses of `here` that the former region has removed from its list. An account stays the
+    /// same if either region has renamed it.
+    async fn removed(
+        &self,
+        change: &Change,
+        name: &str,
+        here: &[Address],
+        former: &[Address],
+    ) -> Result<Vec<Address>> {
+        let mut removed = Vec::new();
+        for address in here {
+            let renamed = match self.directory.account_by_address(address).await? {
+                Some(account) => address_in(self.former, account.id).await?,
+                None => None,
+            };
+            let there = renamed.as_ref().unwrap_or(address);
+            if (change.removes(name, address) || change.removes(name, there)) && !contains(former, there) {
+                removed.push(address.clone());
+            }
+        }
+        Ok(removed)
+    }
+
+    pub(super) async fn apply_alias(&self, change: &Change) -> Result<()> {
+        let here = change.here.as_deref().map(AddressRecord::decode).transpose()?;
+        let Some(AddressRecord::Alias(address, mut targets)) = here else { return Ok(()) };
+        let former = match change.former.as_deref().map(AddressRecord::decode).transpose()? {
+            Some(AddressRecord::Alias(_, targets)) => targets,
+            None => Vec::new(),
+            // The address has become an account or a group, which is not merged. Its mail must not be refused.
+            Some(_) => return Ok(()),
+        };
+        let removed = self.removed(change, TARGETS, &targets, &former).await?;
+        if removed.is_empty() {
+            return Ok(());
+        }
+        targets.retain(|target| !removed.contains(target));
+        if targets.is_empty() {
+            targets = former;
+        }
+        match targets.is_empty() {
+            true => self.directory.delete_alias(&address).await,
+            false => self.directory.update_alias(&Alias { address, targets }).await,
+        }
+    }
+
+    pub(super) async fn apply_group(&self, change: &Change) -> Result<()> {
+        let Some(here) = &change.here else { return Ok(()) };
+        let here = AddressGroup::from(GroupRecord::decode(here)?);
+        if change.is_deletion() {
+            return self.directory.delete_group(&here.address).await;
+        }
+        let former = AddressGroup::from(GroupRecord::decode(change.value())?);
+        let owners = self.removed(change, OWNERS, &here.owners, &former.owners).await?;
+        let senders = self.removed(change, NAMED_SENDERS, &here.named_senders, &former.named_senders).await?;
+        let restrict = |group: &mut AddressGroup| {
+            group.owners.retain(|owner| !owners.contains(owner));
+            if group.owners.is_empty() {
+                group.owners.clone_from(&former.owners);
+            }
+            group.named_senders.retain(|sender| !senders.contains(sender));
+            // `GroupSenders` begins with the widest choice, and `SendAs` ends with it.
+            if change.removes(SENDERS, group.senders) && (former.senders as u8) > (group.senders as u8) {
+                group.senders = former.senders;
+            }
+            if change.removes(SEND_AS, group.send_as) && (former.send_as as u8) < (group.send_as as u8) {
+                group.send_as = former.send_as;
+            }
+        };
+        self.directory.update_group(&here.address, restrict).await.map(drop)
+    }
+
+    /// Returns whether the former region has the member under another address, because either region has renamed it.
+    pub(super) async fn is_renamed_member(&self, change: &Change) -> Result<bool> {
+        let Some(account) = GroupMemberRecord::decode(change.value())?.account else { return Ok(false) };
+        let Some(address) = address_in(self.former, AccountId(account)).await? else { return Ok(false) };
+        let mut key = after_kind(&change.key)?;
+        let member = keys::group_member(DomainId(key.u64()?), key.u64()?, &address.lookup_key());
+        Ok(member != change.key && self.former.begin().get_snapshot(&member).await?.is_some())
+    }
+
+    pub(super) async fn apply_member(&self, change: &Change) -> Result<()> {
+        if change.here.is_none() || !change.is_deletion() || self.is_renamed_member(change).await? {
+            return Ok(());
+        }
+        let mut key = after_kind(&change.key)?;
+        let domain = DomainId(key.u64()?);
+        let id = key.u64()?;
+        let Some(group) = self.directory.group_by_id(domain, id).await? else { return Ok(()) };
+        let member = GroupMember::from(GroupMemberRecord::decode(change.value())?);
+        self.directory.remove_group_members(&group.address, &[member.address]).await.map(drop)
+    }
+}

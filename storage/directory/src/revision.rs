@@ -1,0 +1,94 @@
+//! Revisions of the objects that administrators and users edit. A caller uses a revision to avoid
+//! overwriting a concurrent change. A revision is a hash of the object. All nodes therefore compute the same
+//! revision, and revisions need not be stored.
+
+use std::sync::Arc;
+
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{Error, Result, Secret};
+
+use super::model::{Account, Alias, Domain, FilterScript, Settings, TemporaryPassword};
+use super::records::{AccountRecord, AddressRecord, DomainRecord, SettingsRecord};
+
+/// An object that has a revision.
+pub trait Revised {
+    /// Returns 32 hexadecimal digits that change whenever the object changes.
+    fn revision(&self) -> String;
+}
+
+pub(super) fn of_record(record: &impl Record) -> String {
+    of_octets(&record.encode())
+}
+
+/// Returns the revision of an object with this content.
+pub fn of_octets(content: &[u8]) -> String {
+    blake3::hash(content).to_hex()[..32].to_owned()
+}
+
+impl Revised for Account {
+    /// The revision leaves out the session epoch and the second factor. It also leaves out password hashes,
+    /// SCRAM keys and the external identity, because a login may change them.
+    fn revision(&self) -> String {
+        let hidden = || Secret::new(String::new());
+        let temporary = self.temporary_password.as_ref();
+        of_record(&AccountRecord::from(&Self {
+            password_hash: self.password_hash.as_ref().map(|_| hidden()),
+            temporary_password: temporary.map(|old| TemporaryPassword { hash: hidden(), ..old.clone() }),
+            scram: Vec::new(),
+            session_epoch: 0,
+            revocations: 0,
+            withdrawn: None,
+            address_since: None,
+            second_factor: false,
+            identity: None,
+            ..self.clone()
+        }))
+    }
+}
+
+impl Revised for Domain {
+    fn revision(&self) -> String {
+        of_record(&DomainRecord::from(self))
+    }
+}
+
+impl Revised for Alias {
+    fn revision(&self) -> String {
+        of_record(&AddressRecord::from(self))
+    }
+}
+
+impl Revised for FilterScript {
+    fn revision(&self) -> String {
+        of_octets(self.text.as_bytes())
+    }
+}
+
+impl Revised for Settings {
+    fn revision(&self) -> String {
+        of_record(&SettingsRecord::from(self))
+    }
+}
+
+/// The revisions that an object may have for a change to proceed. By default, any revision is accepted.
+#[derive(Debug, Clone, Default)]
+pub struct Precondition(Option<Arc<[String]>>);
+
+impl Precondition {
+    /// Accepts only these revisions.
+    pub fn one_of(revisions: impl IntoIterator<Item = String>) -> Self {
+        Self(Some(revisions.into_iter().collect()))
+    }
+
+    pub(super) fn is_set(&self) -> bool {
+        self.0.is_some()
+    }
+
+    /// Fails with `Changed` if the object's revision is not accepted. `what` names the object in the error.
+    pub fn check(&self, what: &'static str, object: &impl Revised) -> Result<()> {
+        match &self.0 {
+            Some(accepted) if !accepted.contains(&object.revision()) => Err(Error::Changed(what.into())),
+            _ => Ok(()),
+        }
+    }
+}

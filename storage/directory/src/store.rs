@@ -1,0 +1,325 @@
+//! The `Directory` handle, with its settings and the helpers for making changes, allocating ids and listing
+//! in pages.
+
+use std::ops::Range;
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
+use sterna_storage_kv::database::TransactionFn;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, ClusterKey, Error, OperationId, Result};
+use tokio::sync::{Mutex, watch};
+use tokio_util::sync::{CancellationToken, DropGuard};
+
+use super::change_log::{self, CacheKey};
+use super::keys;
+use super::model::{Page, Settings};
+use super::records::SettingsRecord;
+use super::revision::Precondition;
+use crate::caching::account_notifier::AccountNotifier;
+use crate::caching::cache::Cache;
+use crate::caching::cache_invalidator::CacheInvalidator;
+
+/// Ids that a node reserves at once, so that concurrent account creations do not wait for each other.
+pub(super) const DIRECTORY_IDS_TAKEN: u64 = 64;
+/// Ids that the directory skips after a data loss: more than the lost commits can have assigned.
+pub(super) const SKIPPED_IDS: u64 = 1 << 20;
+/// Maximum size of one directory record, in octets: well below `VALUE_OCTETS`.
+pub(super) const DIRECTORY_RECORD_OCTETS: usize = 64 << 10;
+/// Maximum items on one page of a directory listing.
+pub const DIRECTORY_PAGE_ITEMS: usize = 1000;
+
+/// Number of targets, forwarding addresses, owners and named senders at which a page of a list ends. This
+/// keeps a page below a few megabytes.
+pub const PAGE_ADDRESSES: usize = 10_000;
+/// Octets of records at which one read of a list ends.
+const BATCH_OCTETS: usize = 1 << 20;
+
+/// A handle on the directory; cheap to clone. Lookups are cached. When any node makes a change, the affected
+/// cache entries are dropped within milliseconds. For a change made on this node, they are dropped before the
+/// call returns.
+#[derive(Clone)]
+pub struct Directory {
+    pub(super) shared: Arc<Shared>,
+    /// See [`Directory::only_if`].
+    pub(super) precondition: Precondition,
+}
+
+/// Settings of the directory on a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DirectoryConfig {
+    /// How long logins are accepted from the local replica while the directory database is unavailable.
+    /// The period starts at the last moment at which this node was up to date with the directory.
+    pub stale_login_limit: Duration,
+}
+
+impl Default for DirectoryConfig {
+    fn default() -> Self {
+        Self { stale_login_limit: Duration::from_secs(60 * 60) }
+    }
+}
+
+pub(super) struct Shared {
+    pub(super) config: DirectoryConfig,
+    /// Key that encrypts DKIM keys, SCRAM keys and second factor secrets. Tests may leave it unset.
+    pub(super) cluster_key: OnceLock<ClusterKey>,
+    pub(super) database: Database,
+    /// Whether the database is in another region.
+    pub(super) is_remote: bool,
+    pub(super) cache: Cache,
+    version: watch::Sender<u64>,
+    notifier: AccountNotifier,
+    /// Ids reserved in the database and not used yet.
+    ids: Mutex<Range<u64>>,
+    /// Stops the [`CacheInvalidator`] when the last handle is dropped.
+    _stop: DropGuard,
+}
+
+impl Directory {
+    /// Opens the directory with default settings. A background task reads the change log until the last
+    /// handle is dropped.
+    pub async fn open(database: Database) -> Result<Self> {
+        Self::open_with(database, DirectoryConfig::default()).await
+    }
+
+    /// Like [`Directory::open`], with the given settings.
+    pub async fn open_with(database: Database, config: DirectoryConfig) -> Result<Self> {
+        let cache = Cache::new();
+        let seen = change_log::latest(&mut database.begin()).await?;
+        Ok(Self::start(database, config, cache, seen))
+    }
+
+    /// Like [`Directory::open_with`], but does not wait for the database. Until the database answers, lookups
+    /// read the local replica. Fails with `Unavailable` if there is no readable replica.
+    pub async fn open_from_replica(database: Database, config: DirectoryConfig) -> Result<Self> {
+        let replica = database.local_replica();
+        let replica =
+            replica.ok_or_else(|| Error::Unavailable("no local replica of the directory".into()))?;
+        let cache = Cache::new();
+        let seen = change_log::stamp(replica.get(&keys::latest()).await?);
+        cache.mark_never_synced();
+        Ok(Self::start(database, config, cache, seen))
+    }
+
+    /// Starts the background task that reads the change log. `cache` must be empty. `seen` is the
+    /// versionstamp of the latest change at the time the cache was created.
+    fn start(database: Database, config: DirectoryConfig, cache: Cache, seen: [u8; 10]) -> Self {
+        // Only a backup region starts without an answer from the database.
+        let is_remote = cache.is_cut_off();
+        let version = watch::Sender::new(0);
+        let notifier = AccountNotifier::new();
+        let stop = CancellationToken::new();
+        let follower =
+            CacheInvalidator::new(database.clone(), cache.clone(), version.clone(), notifier.clone(), seen);
+        tokio::spawn(follower.run(stop.clone()));
+        let _stop = stop.drop_guard();
+        let ids = Mutex::default();
+        Self {
+            shared: Arc::new(Shared {
+                config,
+                cluster_key: OnceLock::new(),
+                database,
+                is_remote,
+                cache,
+                version,
+                notifier,
+                ids,
+                _stop,
+            }),
+            precondition: Precondition::default(),
+        }
+    }
+
+    /// Returns a handle for conditional changes to an account, role, script, domain, alias, group or the
+    /// settings. An update, rename or deletion through this handle fails with `Changed` unless the object
+    /// meets the precondition. Every method except [`Directory::delete_group`] checks the precondition in the
+    /// same transaction that makes the change.
+    pub fn only_if(&self, precondition: Precondition) -> Self {
+        Self { shared: self.shared.clone(), precondition }
+    }
+
+    /// Returns the version of the latest change in the local replica, or `None` if there is no readable
+    /// replica.
+    pub async fn replica_version(&self) -> Option<u64> {
+        let stamp = self.shared.database.local_replica()?.get(&keys::latest()).await.ok()?;
+        Some(change_log::version_of(change_log::stamp(stamp)))
+    }
+
+    /// Returns how long ago this node was last known to be up to date. Returns [`Duration::MAX`] if the
+    /// database has not answered yet.
+    pub fn age(&self) -> Duration {
+        self.shared.cache.age()
+    }
+
+    /// Subscribes to the version of the latest change that this node has applied.
+    pub fn subscribe(&self) -> watch::Receiver<u64> {
+        self.shared.version.subscribe()
+    }
+
+    /// Subscribes to changes of the account. Occasionally the receiver is also notified when a different
+    /// account changes.
+    pub fn subscribe_to(&self, account: AccountId) -> watch::Receiver<()> {
+        self.shared.notifier.subscribe(account)
+    }
+
+    /// Returns the version of the latest change that this node has applied.
+    pub fn version(&self) -> u64 {
+        *self.shared.version.borrow()
+    }
+
+    /// Returns the version of the latest change in the database, even if this node has not applied it yet.
+    pub async fn latest_version(&self) -> Result<u64> {
+        let stamp = change_log::latest(&mut self.shared.database.begin()).await?;
+        Ok(change_log::version_of(stamp))
+    }
+
+    /// Changes the settings of the whole system.
+    pub async fn update_settings(&self, update: impl Fn(&mut Settings) + Send + Sync) -> Result<Settings> {
+        self.change(async |tx| {
+            let mut settings = settings_in(tx).await?;
+            self.precondition.check("the set of global settings", &settings)?;
+            update(&mut settings);
+            tx.set(keys::settings(), SettingsRecord::from(&settings).encode());
+            change_log::append(tx, vec![CacheKey::Settings]).await
+        })
+        .await?;
+        self.settings().await.map(|settings| settings.as_ref().clone())
+    }
+
+    /// Makes a change exactly once, and drops the affected entries from this node's cache before returning.
+    /// The closure must end with [`change_log::append`].
+    pub(super) async fn change<F>(&self, body: F) -> Result<()>
+    where
+        F: AsyncFn(&mut Transaction) -> Result<Vec<CacheKey>> + for<'t> TransactionFn<'t, Vec<CacheKey>>,
+    {
+        let touched = self.shared.database.run_once(OperationId::random(), body).await?;
+        self.shared.cache.forget(&touched);
+        Ok(())
+    }
+
+    /// Returns an id that was never assigned before, and that no node will assign again.
+    pub(super) async fn new_id(&self) -> Result<u64> {
+        let mut ids = self.shared.ids.lock().await;
+        if let Some(id) = ids.next() {
+            return Ok(id);
+        }
+        *ids = self.reserve_ids(DIRECTORY_IDS_TAKEN).await?;
+        ids.next().ok_or_else(|| Error::Unavailable("no directory ids reserved".into()))
+    }
+
+    /// Skips the ids that may have been assigned before data was lost; does nothing if there was no loss.
+    /// Must be called before this node assigns its first id.
+    pub async fn skip_lost_ids(&self) -> Result<()> {
+        let pass_over = async |tx: &mut Transaction| {
+            let Some(pending) = PendingSkip::of(tx, IdAllocator::Directory).await? else { return Ok(()) };
+            pending.save_progress(tx, None);
+            next_ids(tx, SKIPPED_IDS).await.map(drop)
+        };
+        self.shared.database.run_idempotent(pass_over).await
+    }
+
+    /// Reserves a range of ids.
+    pub(super) async fn reserve_ids(&self, count: u64) -> Result<Range<u64>> {
+        let taken =
+            self.shared.database.run_once(OperationId::random(), async |tx| next_ids(tx, count).await);
+        let first = taken.await?;
+        Ok(first..first + count)
+    }
+
+    /// Returns one page of a range, with at most `limit` items. `read` converts a key-value pair into a
+    /// paging cursor and an item, or returns `None` to skip the pair.
+    pub(super) async fn page<T>(
+        &self,
+        range: KeyRange,
+        limit: usize,
+        read: impl AsyncFn(&mut Transaction, &[u8], &[u8]) -> Result<Option<(String, T)>>,
+    ) -> Result<Page<T>> {
+        self.page_with_addresses(range, limit, |_| 0, read).await
+    }
+
+    /// Like [`Self::page`], for items that hold lists of addresses. The page also ends once its items have
+    /// [`PAGE_ADDRESSES`] addresses.
+    pub(super) async fn page_with_addresses<T>(
+        &self,
+        range: KeyRange,
+        limit: usize,
+        count_addresses: fn(&T) -> usize,
+        read: impl AsyncFn(&mut Transaction, &[u8], &[u8]) -> Result<Option<(String, T)>>,
+    ) -> Result<Page<T>> {
+        let mut addresses = 0;
+        let limit = limit.clamp(1, DIRECTORY_PAGE_ITEMS);
+        let mut page = Page { items: Vec::new(), next: None };
+        let mut rest = range;
+        let mut last = None;
+        loop {
+            // `read` may skip most of the range, and transactions have a time limit, so each batch gets its
+            // own transaction.
+            let mut tx = self.shared.database.begin();
+            let pairs = next_batch(&mut tx, &mut rest).await?;
+            if pairs.is_empty() {
+                return Ok(page);
+            }
+            for (key, value) in &pairs {
+                let Some((cursor, item)) = read(&mut tx, key, value).await? else { continue };
+                if page.items.len() == limit || addresses >= PAGE_ADDRESSES {
+                    page.next = last;
+                    return Ok(page);
+                }
+                addresses += count_addresses(&item);
+                page.items.push(item);
+                last = Some(cursor);
+            }
+        }
+    }
+}
+
+/// Reads the first pairs of `rest`, and removes them from that range. The result is empty at its end.
+pub(super) async fn next_batch(tx: &mut Transaction, rest: &mut KeyRange) -> Result<Vec<(Bytes, Bytes)>> {
+    let options = RangeOptions { limit: Some(DIRECTORY_PAGE_ITEMS), ..RangeOptions::SNAPSHOT };
+    let mut reader = tx.range(rest.clone(), options);
+    let mut pairs = Vec::new();
+    let mut octets = 0;
+    while octets < BATCH_OCTETS
+        && let Some((key, value)) = reader.next().await?
+    {
+        octets += value.len();
+        pairs.push((key, value));
+    }
+    if let Some((last, _)) = pairs.last() {
+        rest.begin = KeyRange::key(last).end;
+    }
+    Ok(pairs)
+}
+
+pub(super) async fn settings_in(tx: &mut Transaction) -> Result<Settings> {
+    match tx.get(&keys::settings()).await? {
+        Some(value) => Ok(SettingsRecord::decode(&value)?.into()),
+        None => Ok(Settings::default()),
+    }
+}
+
+/// Reserves `count` ids and returns the first one.
+async fn next_ids(tx: &mut Transaction, count: u64) -> Result<u64> {
+    let first = tx.get(&keys::next_id()).await?.map(|value| number(&value)).transpose()?.unwrap_or(1);
+    tx.set(keys::next_id(), (first + count).to_be_bytes().to_vec());
+    Ok(first)
+}
+
+fn number(value: &[u8]) -> Result<u64> {
+    let octets = value.try_into().map_err(|_| Error::Corrupt("malformed directory id counter".into()))?;
+    Ok(u64::from_be_bytes(octets))
+}
+
+/// Encodes a record. Fails with `TooLarge` if it exceeds the limit.
+pub(super) fn encode_bounded<R: Record>(record: &R) -> Result<Bytes> {
+    let value = record.encode();
+    if value.len() > DIRECTORY_RECORD_OCTETS {
+        let is = value.len();
+        let most = DIRECTORY_RECORD_OCTETS;
+        return Err(Error::TooLarge(format!("directory record of {is} octets, at most {most}").into()));
+    }
+    Ok(value)
+}

@@ -1,0 +1,146 @@
+//! Tests of administrator roles and browser sessions.
+
+use sterna_storage_kv::{CommonFormat, DataFormat, Database, MemoryEngine};
+use sterna_storage_types::{DomainId, Error, Timestamp};
+
+use super::fixture::*;
+use crate::access::web_session::WEB_SESSIONS;
+use crate::{AdminRole, AppPassword, Restrictions, WebSession};
+
+fn role(server: bool, domains: &[u64]) -> AdminRole {
+    AdminRole { server, domains: domains.iter().copied().map(DomainId).collect(), mail_access: true }
+}
+
+fn session(number: u8, created: i64) -> WebSession {
+    let (created, expires) = (Timestamp::from_millis(created), Timestamp::from_millis(created + 100));
+    WebSession {
+        id: [number; 16],
+        created,
+        expires,
+        password_mark: [0; 16],
+        source: Some([192, 0, 2, number].into()),
+        client: "Browser".into(),
+        single_sign_on: None,
+        confirmed: None,
+        login: None,
+    }
+}
+
+#[test]
+fn roles_cover_only_lesser_ones() {
+    for (one, other, covers) in [
+        (role(true, &[]), role(true, &[1]), true),
+        (role(false, &[1, 2]), role(false, &[2]), true),
+        (role(false, &[1, 2]), role(false, &[3]), false),
+        (role(false, &[1]), role(true, &[]), false),
+        (role(false, &[]), role(false, &[]), true),
+        (AdminRole { mail_access: false, ..role(true, &[]) }, role(false, &[1]), false),
+        (AdminRole { mail_access: false, ..role(true, &[]) }, AdminRole::default(), true),
+    ] {
+        assert_eq!(one.covers(&other), covers, "{one:?} {other:?}");
+    }
+}
+
+#[tokio::test]
+async fn roles_are_listed_until_removed() {
+    let directory = two_domains().await;
+    let ann = account(&directory, "ann@a.example").await.id;
+    let bob = account(&directory, "bob@a.example").await.id;
+    assert_eq!(directory.admin_role(ann).await.expect("reads"), AdminRole::default());
+    directory.set_admin_role(ann, &role(true, &[])).await.expect("set");
+    directory.set_admin_role(bob, &role(false, &[1])).await.expect("set");
+    let listed = directory.admin_roles(None, 10).await.expect("lists");
+    assert_eq!(listed, [(ann, role(true, &[])), (bob, role(false, &[1]))]);
+    directory.set_admin_role(ann, &AdminRole::default()).await.expect("removed");
+    directory.delete_account(bob).await.expect("deleted");
+    assert!(directory.admin_roles(None, 10).await.expect("lists").is_empty());
+    assert!(matches!(directory.set_admin_role(bob, &role(true, &[])).await, Err(Error::NotFound(_))));
+}
+
+#[tokio::test]
+async fn role_from_provider_waits_for_all_nodes() {
+    let formats = CommonFormat::single_node();
+    let directory =
+        Directory::open(Database::shared(MemoryEngine::new(), formats.clone())).await.expect("opens");
+    directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
+    let ann = account(&directory, "ann@a.example").await.id;
+    let server = role(true, &[]);
+    formats.set_listed([DataFormat::ALIAS_INDEX]);
+    assert!(!directory.set_provider_role(ann, "first", &server).await.expect("no error"));
+    assert_eq!(directory.admin_role(ann).await.expect("reads"), AdminRole::default());
+    formats.set_listed([DataFormat::CURRENT]);
+    assert!(directory.set_provider_role(ann, "first", &server).await.expect("no error"));
+    assert_eq!(directory.admin_role(ann).await.expect("reads"), server);
+}
+
+#[tokio::test]
+async fn further_web_session_ends_oldest() {
+    let directory = two_domains().await;
+    let ann = account(&directory, "ann@a.example").await.id;
+    let stored = async |number: u8| directory.web_session(ann, [number; 16]).await.expect("reads");
+    let most = u8::try_from(WEB_SESSIONS).expect("fits in u8");
+    for number in 0..=most {
+        directory.put_web_session(ann, &session(number, i64::from(number))).await.expect("stored");
+    }
+    assert_eq!((stored(0).await, stored(1).await), (None, Some(session(1, 1))));
+    directory.delete_web_session(ann, [1; 16]).await.expect("deleted");
+    assert_eq!(stored(1).await, None);
+    directory.put_web_session(ann, &session(99, 1000)).await.expect("stored");
+    assert_eq!(stored(most).await, None, "expired sessions are removed");
+    directory.delete_account(ann).await.expect("deleted");
+    assert_eq!(stored(99).await, None);
+    assert!(matches!(directory.put_web_session(ann, &session(1, 1)).await, Err(Error::NotFound(_))));
+}
+
+#[tokio::test]
+async fn deleted_app_password_ends_sessions() {
+    let directory = two_domains().await;
+    let ann = account(&directory, "ann@a.example").await;
+    let created = Timestamp::from_millis(1);
+    let new = |number: u8| AppPassword {
+        id: [number; 16],
+        name: "Phone".into(),
+        created,
+        last_used: None,
+        scram: None,
+        restrictions: Restrictions::default(),
+    };
+    for number in 0..50 {
+        directory.put_app_password(ann.id, &new(number)).await.expect("stored");
+    }
+    assert!(matches!(directory.put_app_password(ann.id, &new(99)).await, Err(Error::TooLarge(_))));
+    directory.app_password_used(ann.id, [1; 16], created, None).await.expect("stored");
+    let used = directory.app_password(ann.id, [1; 16]).await.expect("reads").expect("stored");
+    assert_eq!(used, AppPassword { last_used: Some(created), ..new(1) });
+    directory.delete_app_password(ann.id, [1; 16]).await.expect("deleted");
+    assert!(matches!(directory.delete_app_password(ann.id, [1; 16]).await, Err(Error::NotFound(_))));
+    assert_eq!(directory.app_passwords(ann.id).await.expect("lists").len(), 49);
+    let account = directory.account(ann.id).await.expect("reads").expect("exists");
+    assert_eq!(account.session_epoch, ann.session_epoch + 1);
+    directory.delete_account(ann.id).await.expect("deleted");
+    assert_eq!(directory.app_passwords(ann.id).await.expect("lists"), []);
+}
+
+#[tokio::test]
+async fn expired_app_password_ends_sessions_once() {
+    let directory = two_domains().await;
+    let ann = account(&directory, "ann@a.example").await;
+    let created = Timestamp::from_millis(1);
+    let expires = Some(Timestamp::from_millis(10));
+    let restrictions = Restrictions { protocols: vec!["one".into()], expires };
+    let new = AppPassword {
+        id: [1; 16],
+        name: "Phone".into(),
+        created,
+        last_used: None,
+        scram: None,
+        restrictions,
+    };
+    directory.put_app_password(ann.id, &new).await.expect("stored");
+    for (now, ended) in [(9, 0), (10, 1), (11, 1)] {
+        directory.end_sessions_of_expired_app_passwords(Timestamp::from_millis(now)).await.expect("works");
+        let account = directory.account(ann.id).await.expect("reads").expect("exists");
+        assert_eq!(account.session_epoch, ann.session_epoch + ended, "at {now}");
+    }
+    assert_eq!(directory.app_passwords(ann.id).await.expect("lists"), [new], "its owner still sees it");
+}

@@ -1,0 +1,151 @@
+//! Tests of the change log: a change made through one handle must reach all other handles.
+
+use std::time::Duration;
+
+use sterna_storage_types::AccountId;
+
+use super::fixture::*;
+use crate::{Domain, change_log, keys};
+
+/// Waits until the directory has applied a change later than `version`.
+async fn later(directory: &Directory, version: u64) {
+    let mut versions = directory.subscribe();
+    let newer = versions.wait_for(|known| *known > version);
+    tokio::time::timeout(Duration::from_secs(60), newer).await.expect("notified in time").expect("open");
+}
+
+#[tokio::test]
+async fn change_invalidates_cache_of_other_node() {
+    let (here, database) = empty().await;
+    let there = Directory::open(database).await.expect("opens");
+    let version = there.version();
+    here.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
+    later(&there, version).await;
+    assert_eq!(recipients(&there, "ann@a.example").await, "unknown", "the result is now cached");
+    let version = there.version();
+    let ann = account(&here, "ann@a.example").await;
+    later(&there, version).await;
+    assert_eq!(recipients(&there, "ann@a.example").await, "ann@a.example");
+    let version = there.version();
+    here.delete_account(ann.id).await.expect("deleted");
+    later(&there, version).await;
+    assert_eq!(recipients(&there, "ann@a.example").await, "unknown");
+}
+
+#[tokio::test]
+async fn account_subscriber_receives_only_its_changes() {
+    let (here, database) = empty().await;
+    here.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
+    let ann = account(&here, "ann@a.example").await;
+    let bob = account(&here, "bob@a.example").await;
+    let there = Directory::open(database).await.expect("opens");
+    let mut of_ann = there.subscribe_to(ann.id);
+    let of_bob = there.subscribe_to(bob.id);
+    let disable = |account: &mut Account| {
+        account.enabled = false;
+        Ok(())
+    };
+    here.update_account(ann.id, disable).await.expect("updated");
+    let told = tokio::time::timeout(Duration::from_secs(10), of_ann.changed()).await;
+    told.expect("notified in time").expect("open");
+    let seen = there.account(ann.id).await.expect("reads").expect("exists");
+    assert!(!seen.enabled, "a read after the notification returns the change");
+    assert!(!of_bob.has_changed().expect("open"));
+}
+
+#[tokio::test]
+async fn disabled_domain_notifies_account_subscribers() {
+    let (here, database) = empty().await;
+    here.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
+    let ann = account(&here, "ann@a.example").await;
+    let there = Directory::open(database).await.expect("opens");
+    assert!(there.account_of_enabled_domain(ann.id).await.expect("reads").found.is_some());
+    let mut of_ann = there.subscribe_to(ann.id);
+    let disable = |domain: &mut Domain| {
+        domain.enabled = false;
+        Ok(())
+    };
+    here.update_domain(&name("a.example"), disable).await.expect("updated");
+    let told = tokio::time::timeout(Duration::from_secs(10), of_ann.changed()).await;
+    told.expect("notified in time").expect("open");
+    let seen = there.account_of_enabled_domain(ann.id).await.expect("reads");
+    assert!(seen.found.is_none() && seen.is_current);
+}
+
+#[tokio::test]
+async fn change_applies_locally_when_call_returns() {
+    let directory = two_domains().await;
+    for round in 0..50 {
+        assert_eq!(recipients(&directory, "ann@a.example").await, "unknown", "{round}");
+        let ann = account(&directory, "ann@a.example").await;
+        assert_eq!(recipients(&directory, "ann@a.example").await, "ann@a.example", "{round}");
+        directory.delete_account(ann.id).await.expect("deleted");
+    }
+}
+
+#[tokio::test]
+async fn concurrent_readers_never_return_stale_account() {
+    let directory = two_domains().await;
+    let ann = account(&directory, "ann@a.example").await;
+    let readers: Vec<_> = (0..4)
+        .map(|_| {
+            let directory = directory.clone();
+            let id = ann.id;
+            tokio::spawn(async move {
+                let mut quota = Some(0);
+                while quota != Some(100) {
+                    let seen = directory.account(id).await.expect("reads").expect("exists").quota_octets;
+                    assert!(
+                        seen >= quota || quota == Some(0),
+                        "an older value after a newer one: {seen:?} after {quota:?}"
+                    );
+                    quota = seen.or(quota);
+                    tokio::task::yield_now().await;
+                }
+            })
+        })
+        .collect();
+    for quota in 1..=100 {
+        let update = |account: &mut Account| {
+            account.quota_octets = Some(quota);
+            Ok(())
+        };
+        let updated = directory.update_account(ann.id, update).await.expect("updated");
+        assert_eq!(updated.quota_octets, Some(quota));
+    }
+    for reader in readers {
+        reader.await.expect("every reader saw the last change");
+    }
+}
+
+#[tokio::test]
+async fn node_behind_trimmed_log_clears_cache() {
+    let (here, database) = empty().await;
+    let there = Directory::open(database.clone()).await.expect("opens");
+    here.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
+    account(&here, "ann@a.example").await;
+    later(&there, 0).await;
+    assert_eq!(change_log::trim(&database, Duration::from_secs(3600)).await.expect("trims"), 0);
+    assert_eq!(change_log::trim(&database, Duration::ZERO).await.expect("trims"), 2);
+    assert_eq!(change_log::trim(&database, Duration::ZERO).await.expect("trims"), 0);
+    let version = there.version();
+    account(&here, "bob@a.example").await;
+    later(&there, version).await;
+    assert_eq!(recipients(&there, "bob@a.example").await, "bob@a.example");
+    assert!(there.account(AccountId(999)).await.expect("reads").is_none());
+}
+
+#[tokio::test]
+async fn trimmed_log_position_never_decreases() {
+    let (here, database) = empty().await;
+    let further = [0xfe; 10];
+    let trimmed_further = database.run(async |tx| {
+        tx.set(keys::trimmed_through(), further.to_vec());
+        Ok(())
+    });
+    trimmed_further.await.expect("written");
+    here.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
+    assert_eq!(change_log::trim(&database, Duration::ZERO).await.expect("trims"), 1);
+    let mark = database.run(async |tx| tx.get(&keys::trimmed_through()).await).await.expect("reads");
+    assert_eq!(mark.as_deref(), Some(&further[..]));
+}

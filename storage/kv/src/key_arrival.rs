@@ -1,0 +1,39 @@
+//! Where a new cluster key is announced, and the wait for its arrival on this node.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_storage_types::{ClusterKey, Error, Result};
+use tokio::time::{Instant, sleep};
+
+use crate::KeyWriter;
+use crate::key::subspace;
+
+/// How long a node waits for a key that other nodes already use. A connected node needs milliseconds.
+const KEY_ARRIVAL_TIMEOUT: Duration = Duration::from_secs(5);
+/// Interval at which a waiting task looks for the key.
+const KEY_ARRIVAL_INTERVAL: Duration = Duration::from_millis(20);
+
+/// `d K`: the announcement of the last rotation in the directory's database.
+pub fn config_announcement_key() -> Bytes {
+    KeyWriter::new(subspace::DIRECTORY).u8(b'K').finish()
+}
+
+/// `b r`: the same announcement in the mail database.
+pub fn mail_announcement_key() -> Bytes {
+    KeyWriter::new(subspace::BODY_PIECE).u8(b'r').finish()
+}
+
+/// Waits until `cluster_key` has been rotated so often. Fails with `Unavailable` after a few seconds.
+pub async fn wait_for_rotation(cluster_key: &ClusterKey, rotations: u16) -> Result<()> {
+    let mut deadline = None;
+    while cluster_key.rotations() < rotations {
+        if Instant::now() > *deadline.get_or_insert_with(|| Instant::now() + KEY_ARRIVAL_TIMEOUT) {
+            return Err(Error::Unavailable(
+                "the cluster key was rotated, and this node lacks the new one".into(),
+            ));
+        }
+        sleep(KEY_ARRIVAL_INTERVAL).await;
+    }
+    Ok(())
+}

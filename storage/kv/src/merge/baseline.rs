@@ -1,0 +1,193 @@
+//! The baseline: the facts of all compared records at a data loss, recorded before any client is served. Without
+//! it, a merge could not tell what the former primary region has changed from what was changed here since.
+
+use std::collections::BTreeSet;
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+use sterna_storage_types::Result;
+
+use super::facts::Table;
+use super::keys;
+use super::pairs::next_batch;
+use crate::data_loss::{IdAllocator, PendingSkip};
+use crate::moving::DatabaseRole;
+use crate::record::Record;
+use crate::{DataFormat, Database, KeyRange, RangeOptions, Transaction};
+
+/// Number of data losses whose baselines are kept.
+const KEPT_BASELINES: u64 = 4;
+/// Octets of digests at which a transaction ends. Those of an access control list are much longer than the list.
+const BATCH_DIGEST_OCTETS: usize = 1 << 20;
+
+/// How far a baseline is recorded.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+struct Progress {
+    /// Format of the release that records it. Another format may have other facts.
+    format: DataFormat,
+    /// Position of the table that is being recorded.
+    table: usize,
+    /// The next key in that table; empty at its start.
+    next: Vec<u8>,
+    is_complete: bool,
+}
+
+impl Record for Progress {
+    const VERSION: u8 = 1;
+}
+
+async fn progress_in(tx: &mut Transaction, loss: u64) -> Result<Option<Progress>> {
+    tx.get(&keys::baseline(loss)).await?.map(|value| Progress::decode(&value)).transpose()
+}
+
+/// Returns the number of the loss from which the mail store has yet to recover. No client is served until then.
+async fn pending_loss(mail: &Database) -> Result<Option<u64>> {
+    let pending = mail.run(async |tx| PendingSkip::of(tx, IdAllocator::Mail).await).await?;
+    Ok(pending.map(|pending| pending.loss()))
+}
+
+fn encode(digests: &BTreeSet<u64>) -> Bytes {
+    digests.iter().flat_map(|digest| digest.to_be_bytes()).collect()
+}
+
+fn decode(value: &[u8]) -> BTreeSet<u64> {
+    value.as_chunks::<8>().0.iter().map(|octets| u64::from_be_bytes(*octets)).collect()
+}
+
+/// Returns the keys of a fact's earlier forms, one for each baseline, oldest first.
+async fn form_keys(tx: &mut Transaction, digest: u64) -> Result<Vec<Bytes>> {
+    // No record's key begins with this octet.
+    let identity = [&[0xff_u8][..], &digest.to_be_bytes()[..]].concat();
+    let baselines = tx.range(keys::all_baselines(), RangeOptions::SNAPSHOT).collect().await?;
+    let losses = baselines.iter().filter_map(|(key, _)| key.last_chunk::<8>().copied());
+    Ok(losses.map(|loss| keys::entry(u64::from_be_bytes(loss), &identity)).collect())
+}
+
+/// Returns the digests that a fact had before [`note_new_form`].
+pub async fn earlier_forms(tx: &mut Transaction, digest: u64) -> Result<BTreeSet<u64>> {
+    let mut forms = BTreeSet::new();
+    for key in form_keys(tx, digest).await? {
+        forms.extend(decode(&tx.get_snapshot(&key).await?.unwrap_or_default()));
+    }
+    Ok(forms)
+}
+
+/// Records that a fact gets another digest but keeps its meaning. The record is deleted with the latest baseline.
+pub async fn note_new_form(tx: &mut Transaction, old: u64, new: u64) -> Result<()> {
+    let Some(key) = form_keys(tx, new).await?.pop() else { return Ok(()) };
+    let mut forms = earlier_forms(tx, old).await?;
+    forms.insert(old);
+    tx.set(key, encode(&forms));
+    Ok(())
+}
+
+/// Records the baseline of a pending data loss. Several nodes may do so at once, and a later call continues an
+/// interrupted one.
+pub async fn record(config: &Database, mail: &Database, tables: &[Table]) -> Result<()> {
+    let Some(loss) = pending_loss(mail).await? else { return Ok(()) };
+    for range in keys::baselines_before((loss + 1).saturating_sub(KEPT_BASELINES)) {
+        config.clear_range_in_batches(range).await?;
+    }
+    loop {
+        let before = config.run(async |tx| progress_in(tx, loss).await).await?;
+        let start = Progress { format: DataFormat::CURRENT, table: 0, next: Vec::new(), is_complete: false };
+        let mut after = before.clone().unwrap_or(start);
+        let is_open = !after.is_complete && after.format == DataFormat::CURRENT;
+        let Some(table) = tables.get(after.table).filter(|_| is_open) else { return Ok(()) };
+        let whole = table.range();
+        let mut rest = KeyRange::new(whole.begin.max(Bytes::from(after.next)), whole.end);
+        let pairs =
+            next_batch(if table.role == DatabaseRole::Mail { mail } else { config }, &mut rest).await?;
+        // A node of an earlier release may have finished the recovery, and its clients may have changed the pairs.
+        if pending_loss(mail).await? != Some(loss) {
+            return Ok(());
+        }
+        after.next = if pairs.is_empty() { Vec::new() } else { rest.begin.to_vec() };
+        after.table += usize::from(pairs.is_empty());
+        after.is_complete = after.table == tables.len();
+        let mut entries = Vec::new();
+        let mut octets = 0;
+        for (key, value) in &pairs {
+            if octets >= BATCH_DIGEST_OCTETS {
+                after.next = key.to_vec();
+                break;
+            }
+            let facts = table.facts(key, Some(value));
+            octets += facts.list.len() * size_of::<u64>();
+            if !facts.list.is_empty() {
+                let identity = facts.identity.as_ref().unwrap_or(key);
+                entries.push((keys::entry(loss, identity), encode(&facts.digests())));
+            }
+        }
+        let write = config.run_idempotent(async |tx| {
+            if progress_in(tx, loss).await? == before {
+                entries.iter().for_each(|(key, value)| tx.set(key.clone(), value.clone()));
+                tx.set(keys::baseline(loss), after.encode());
+            }
+            Ok(())
+        });
+        write.await?;
+    }
+}
+
+/// A complete baseline.
+#[derive(Clone)]
+pub struct Baseline {
+    config: Database,
+    loss: u64,
+}
+
+impl Baseline {
+    /// Returns `None` if this release has recorded none for the loss.
+    pub async fn open(config: &Database, loss: u64) -> Result<Option<Self>> {
+        let progress = progress_in(&mut config.begin(), loss).await?;
+        let is_usable = progress.is_some_and(|it| it.is_complete && it.format == DataFormat::CURRENT);
+        Ok(is_usable.then(|| Self { config: config.clone(), loss }))
+    }
+
+    /// Returns the digests of a record; none if it did not exist.
+    pub(super) async fn digests(&self, identity: &[u8]) -> Result<BTreeSet<u64>> {
+        let value = self.config.begin().get_snapshot(&keys::entry(self.loss, identity)).await?;
+        Ok(decode(&value.unwrap_or_default()))
+    }
+
+    /// Replaces the digests of a record, after a merge has applied its changes.
+    pub(super) async fn advance(&self, identity: &[u8], digests: &BTreeSet<u64>) -> Result<()> {
+        let key = keys::entry(self.loss, identity);
+        let value = encode(digests);
+        let write = self.config.run_idempotent(async |tx| {
+            tx.set(key.clone(), value.clone());
+            Ok(())
+        });
+        write.await
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::key::subspace;
+    use crate::merge::facts::Facts;
+    use crate::{MemoryEngine, record_data_loss};
+
+    /// As many facts as the longest access control list has.
+    fn many_facts(_: &[u8], _: &[u8]) -> Result<Option<Facts>> {
+        Ok(Some(Facts::default().with_each("rights", 0..11_000)))
+    }
+
+    #[tokio::test]
+    async fn digests_may_exceed_one_transaction() {
+        let database = Database::new(MemoryEngine::new());
+        let keys: Vec<_> = (0..120).map(|number| Bytes::from(vec![subspace::ACL, number])).collect();
+        let mut tx = database.begin();
+        keys.iter().for_each(|key| tx.set(key.clone(), Bytes::new()));
+        tx.commit().await.expect("commits");
+        record_data_loss(&database).await.expect("commits");
+        let table = Table { role: DatabaseRole::Mail, prefix: &[subspace::ACL], read: many_facts };
+        record(&database, &database, &[table]).await.expect("records");
+        let baseline = Baseline::open(&database, 1).await.expect("reads").expect("complete");
+        for key in &keys {
+            assert_eq!(baseline.digests(key).await.expect("reads").len(), 11_000);
+        }
+    }
+}

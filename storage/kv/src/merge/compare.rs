@@ -1,0 +1,170 @@
+//! Finds the records that the former primary region has changed, lets their store apply what took access away,
+//! and reports the rest.
+
+use std::collections::BTreeSet;
+use std::fmt::Debug;
+
+use async_trait::async_trait;
+use bytes::Bytes;
+use sterna_storage_types::Result;
+
+use super::baseline::Baseline;
+use super::facts::{EXISTS, Fact, Facts, Table, digest};
+use super::pairs::Pairs;
+use super::unmerged::Unmerged;
+use crate::Database;
+
+/// A record that the former primary region has changed after the regions were separated.
+pub struct Change {
+    pub key: Bytes,
+    /// Its value in the former region.
+    pub former: Option<Bytes>,
+    /// Its value here. It may change before it is used.
+    pub here: Option<Bytes>,
+    former_digests: BTreeSet<u64>,
+    base_digests: BTreeSet<u64>,
+}
+
+impl Change {
+    /// Returns whether the record had this fact at the promotion, and has lost it in the former region. For the
+    /// present value of a field, that means that only the former region has changed the field.
+    pub fn removes(&self, name: &str, value: impl Debug) -> bool {
+        self.removes_digest(digest(name, &value))
+    }
+
+    /// Like [`Self::removes`], for the digest of a fact.
+    pub fn removes_digest(&self, digest: u64) -> bool {
+        self.base_digests.contains(&digest) && !self.former_digests.contains(&digest)
+    }
+
+    /// Returns whether the record has gained this fact in the former region.
+    pub fn adds(&self, name: &str, value: impl Debug) -> bool {
+        let digest = digest(name, &value);
+        !self.base_digests.contains(&digest) && self.former_digests.contains(&digest)
+    }
+
+    pub fn is_deletion(&self) -> bool {
+        self.removes(EXISTS, ())
+    }
+
+    pub fn is_creation(&self) -> bool {
+        self.adds(EXISTS, ())
+    }
+
+    /// Returns the value in the former region, or else the one here.
+    pub fn value(&self) -> &[u8] {
+        self.former.as_deref().or(self.here.as_deref()).unwrap_or_default()
+    }
+
+    /// Returns the names of the changed facts that differ here. A record that was deleted here has none.
+    fn unmerged(&self, former: &Facts, here: &Facts) -> BTreeSet<&'static str> {
+        if here.list.is_empty() && !self.is_creation() {
+            return BTreeSet::new();
+        }
+        let present = here.digests();
+        let is_base = |fact: &Fact| self.base_digests.contains(&fact.digest);
+        let lacking = former.list.iter().filter(|fact| !is_base(fact) && !present.contains(&fact.digest));
+        let left =
+            here.list.iter().filter(|fact| is_base(fact) && !self.former_digests.contains(&fact.digest));
+        lacking.chain(left).filter(|fact| fact.is_reported).map(|fact| fact.name).collect()
+    }
+
+    /// Returns the baseline with the changes that are merged, so that no later merge applies them again.
+    fn advanced(&self, former: &Facts, here: &Facts) -> BTreeSet<u64> {
+        let present = here.digests();
+        let merged = former.list.iter().filter(|fact| !fact.is_reported || present.contains(&fact.digest));
+        let is_left = |digest: &u64| present.contains(digest) || self.former_digests.contains(digest);
+        merged.map(|fact| fact.digest).chain(self.base_digests.iter().copied().filter(is_left)).collect()
+    }
+}
+
+/// The part of a store in a merge.
+#[async_trait]
+pub trait Merger: Sync {
+    /// Applies those parts of a change that take access away. Must be safe to repeat, also on several nodes at once.
+    async fn apply(&self, change: &Change) -> Result<()>;
+
+    /// Names the record in a report. Returns `None` if its change needs no line.
+    async fn describe(&self, change: &Change) -> Result<Option<String>>;
+}
+
+/// The comparison of one database with that of the former primary region.
+pub struct Comparison<'a> {
+    pub former: &'a Database,
+    pub here: &'a Database,
+    /// Without a baseline, each difference is reported and none is applied.
+    pub baseline: Option<&'a Baseline>,
+    pub applies: bool,
+}
+
+impl Comparison<'_> {
+    /// Merges a table, and returns what stays unmerged.
+    pub async fn run(&self, table: Table, merger: &dyn Merger) -> Result<Vec<Unmerged>> {
+        let mut former = Pairs::new(self.former, table.range());
+        let mut here = Pairs::new(self.here, table.range());
+        let mut unmerged = Vec::new();
+        loop {
+            let next = [former.peek().await?, here.peek().await?];
+            let Some(key) = next.into_iter().flatten().min() else { return Ok(unmerged) };
+            let value = former.take(&key);
+            let present = here.take(&key);
+            if value != present
+                && table.facts(&key, value.as_ref()).digests()
+                    != table.facts(&key, present.as_ref()).digests()
+            {
+                unmerged.extend(self.merge_record(table, merger, key, value).await?);
+            }
+        }
+    }
+
+    async fn merge_record(
+        &self,
+        table: Table,
+        merger: &dyn Merger,
+        key: Bytes,
+        value: Option<Bytes>,
+    ) -> Result<Option<Unmerged>> {
+        // The merge of an earlier record may have changed this one.
+        let present = self.here.begin().get_snapshot(&key).await?;
+        let former = table.facts(&key, value.as_ref());
+        let mut here = table.facts(&key, present.as_ref());
+        let identity = former.identity.as_ref().or(here.identity.as_ref()).unwrap_or(&key).clone();
+        let base_digests = match self.baseline {
+            Some(baseline) => baseline.digests(&identity).await?,
+            None => here.digests(),
+        };
+        let former_digests = former.digests();
+        if former_digests == base_digests {
+            return Ok(None);
+        }
+        let mut change = Change { key, former: value, here: present, former_digests, base_digests };
+        if let Some(baseline) = self.baseline.filter(|_| self.applies) {
+            match merger.apply(&change).await {
+                Err(error) if error.is_temporary() => return Err(error),
+                Err(error) => tracing::warn!(%error, "cannot apply a change of the former primary region"),
+                Ok(()) => {}
+            }
+            change.here = self.here.begin().get_snapshot(&change.key).await?;
+            here = table.facts(&change.key, change.here.as_ref());
+            baseline.advance(&identity, &change.advanced(&former, &here)).await?;
+        }
+        let names = change.unmerged(&former, &here);
+        if names.is_empty() {
+            return Ok(None);
+        }
+        let object = match merger.describe(&change).await {
+            Err(error) if error.is_temporary() => return Err(error),
+            described => described.unwrap_or_else(|_| Some(format!("record {}", change.key.escape_ascii()))),
+        };
+        let fields = Vec::from_iter(names.iter().copied()).join(", ");
+        let text = match (names.contains(EXISTS), change.is_creation(), self.baseline.is_some()) {
+            (true, true, true) => "created".to_owned(),
+            (true, false, true) => "deleted".to_owned(),
+            (false, _, true) => format!("changed: {fields}"),
+            (true, true, false) => "exists only in the former region".to_owned(),
+            (true, false, false) => "exists only here".to_owned(),
+            (false, _, false) => format!("differs: {fields}"),
+        };
+        Ok(object.map(|object| Unmerged::change(object, text)))
+    }
+}

@@ -1,0 +1,19 @@
+//! What a merge of a former primary region does with records other than mail. Each record is compared in three
+//! states: at the promotion, in the former region, and here (`docs/develop/decisions/0041`).
+//!
+//! Reading order: `facts` (what is compared), `keys`, `pairs`, `baseline` (the state at the promotion), `position`
+//! (which states are merged), `compare`, `unmerged` and `reports` (what the operator sees).
+
+pub mod baseline;
+pub mod compare;
+pub mod facts;
+pub mod former_pairs;
+mod keys;
+mod pairs;
+pub mod position;
+mod reports;
+mod unmerged;
+
+pub use position::{EraVersion, note_promotion};
+pub use reports::{MergeReports, UnfinishedMerge};
+pub use unmerged::Unmerged;

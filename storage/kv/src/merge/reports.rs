@@ -1,0 +1,116 @@
+//! The unfinished merges of the nodes that have returned, and their reports. They are in the database, so that
+//! every node shows them, and one confirmation serves all nodes with the same report.
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_types::Result;
+
+use super::keys;
+use super::unmerged::Unmerged;
+use crate::record::Record;
+use crate::{Database, RangeOptions};
+
+/// Lines in one value. Each has at most two addresses and a name.
+const LINES_PER_VALUE: usize = 25;
+
+/// The merge of a former node's state, until that state is deleted.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct UnfinishedMerge {
+    /// The node that has the state.
+    pub node: u64,
+    /// The number that this node had in the former primary region.
+    pub former_node: u64,
+    /// Id of the report; `None` until all that can be merged is merged.
+    pub report: Option<String>,
+    /// Whether the report names mail.
+    pub loses_mail: bool,
+    /// Why the last attempt has failed.
+    pub problem: Option<String>,
+}
+
+impl Record for UnfinishedMerge {
+    const VERSION: u8 = 1;
+}
+
+#[derive(Serialize, Deserialize)]
+struct Lines {
+    lines: Vec<Unmerged>,
+}
+
+impl Record for Lines {
+    const VERSION: u8 = 1;
+}
+
+/// The unfinished merges of a cluster.
+#[derive(Clone)]
+pub struct MergeReports(Database);
+
+impl MergeReports {
+    /// Creates the store in the directory's database.
+    pub fn new(config: Database) -> Self {
+        Self(config)
+    }
+
+    /// Returns the id of a report. Nodes of the same former region get the same id for the same lines.
+    pub fn id(epoch: u64, lines: &[Unmerged]) -> String {
+        let mut hasher = blake3::Hasher::new();
+        hasher.update(&epoch.to_be_bytes()).update(&Lines { lines: lines.to_vec() }.encode());
+        hasher.finalize().to_hex()[..12].to_owned()
+    }
+
+    /// Stores a merge with the lines of its report, which must fit into a transaction.
+    pub async fn publish(&self, merge: &UnfinishedMerge, lines: &[Unmerged]) -> Result<()> {
+        let values: Vec<_> =
+            lines.chunks(LINES_PER_VALUE).map(|lines| Lines { lines: lines.to_vec() }.encode()).collect();
+        let write = self.0.run_idempotent(async |tx| {
+            tx.set(keys::unfinished(merge.former_node), merge.encode());
+            tx.clear_range(keys::all_lines(merge.former_node));
+            for (number, value) in (0..).zip(&values) {
+                tx.set(keys::lines(merge.former_node, number), value.clone());
+            }
+            Ok(())
+        });
+        write.await
+    }
+
+    /// Deletes a merge that has finished.
+    pub async fn withdraw(&self, former_node: u64) -> Result<()> {
+        let delete = self.0.run_idempotent(async |tx| {
+            tx.clear(keys::unfinished(former_node));
+            tx.clear_range(keys::all_lines(former_node));
+            Ok(())
+        });
+        delete.await
+    }
+
+    /// Lists the merges, including those of nodes that have left the cluster since.
+    pub async fn list(&self) -> Result<Vec<UnfinishedMerge>> {
+        let pairs = self.0.begin().range(keys::all_unfinished(), RangeOptions::SNAPSHOT).collect().await?;
+        pairs.iter().map(|(_, value)| UnfinishedMerge::decode(value)).collect()
+    }
+
+    /// Returns the lines of a merge's report.
+    pub async fn lines(&self, former_node: u64) -> Result<Vec<Unmerged>> {
+        let pairs =
+            self.0.begin().range(keys::all_lines(former_node), RangeOptions::SNAPSHOT).collect().await?;
+        let mut lines = Vec::new();
+        for (_, value) in &pairs {
+            lines.extend(Lines::decode(value)?.lines);
+        }
+        Ok(lines)
+    }
+
+    /// Records that the operator has seen a report.
+    pub async fn confirm(&self, report: &str) -> Result<()> {
+        let key = keys::confirmed(report);
+        let write = self.0.run_idempotent(async |tx| {
+            tx.set(key.clone(), bytes::Bytes::new());
+            Ok(())
+        });
+        write.await
+    }
+
+    /// Returns whether the operator has seen a report.
+    pub async fn is_confirmed(&self, report: &str) -> Result<bool> {
+        Ok(self.0.begin().get_snapshot(&keys::confirmed(report)).await?.is_some())
+    }
+}

@@ -1,0 +1,10 @@
+//! The stores of mail: mailboxes, the queue, submissions, and the index of accounts.
+//! Contains no mail protocol and no listeners.
+
+pub mod account_index;
+pub mod former_changes;
+pub mod mailstore;
+pub mod metrics;
+mod object_keys;
+pub mod queue;
+pub mod submissions;

@@ -1,0 +1,197 @@
+//! Legal holds, shares and push subscriptions in the merge of a former primary region.
+
+use async_trait::async_trait;
+use sterna_storage_directory::DirectoryMerger;
+use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::merge::compare::{Change, Merger};
+use sterna_storage_kv::merge::facts::{Facts, Table};
+use sterna_storage_kv::moving::DatabaseRole;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{Database, KeyReader, Transaction};
+use sterna_storage_types::{AccountId, MailboxKey, Result};
+
+use super::commands::push::PushSubscriptions;
+use super::records::hold::LegalHold;
+use super::records::mailbox::{MailboxRecord, read_account};
+use super::sharing::acl::{Acl, AclChange, AclEntry, AclRecord, Grantee, RightsChange};
+use super::sharing::acl_edit::{effective_acl, own_acl, write_acl};
+use super::sharing::rights::Rights;
+use super::{MailStore, MailboxName, keys};
+
+pub(crate) const ACCOUNT_TABLE: Table =
+    Table { role: DatabaseRole::Mail, prefix: &[subspace::ACCOUNT], read: facts };
+pub(crate) const ACL_TABLE: Table = Table { role: DatabaseRole::Mail, prefix: &[subspace::ACL], read: facts };
+
+const RIGHTS: &str = "rights";
+const SUBSCRIPTION: &str = "subscription";
+
+/// The records that a merge compares.
+enum Kind {
+    Hold(AccountId),
+    Push(AccountId),
+    Acl(MailboxKey),
+}
+
+fn kind_of(key: &[u8]) -> Result<Option<Kind>> {
+    let account = AccountId(KeyReader::new(key, key.first().copied().unwrap_or_default())?.u64()?);
+    Ok(if keys::hold(account) == key {
+        Some(Kind::Hold(account))
+    } else if keys::push_subscriptions(account) == key {
+        Some(Kind::Push(account))
+    } else if keys::acls(account).contains(key) {
+        Some(Kind::Acl(MailboxKey { account, mailbox: keys::acl_mailbox(key)? }))
+    } else {
+        None
+    })
+}
+
+/// One right of an entry: its grantee, whether the entry is negative, and the right's bit.
+type Right = (Grantee, bool, u16);
+
+fn rights_in(acl: &Acl) -> Vec<Right> {
+    let split = |entry: &AclEntry| {
+        let AclEntry { grantee, is_negative, rights } = *entry;
+        let bits = (0..u16::BITS).map(|bit| 1_u16 << bit).filter(move |bit| rights.bits() & bit != 0);
+        bits.map(move |bit| (grantee, is_negative, bit))
+    };
+    acl.entries().iter().flat_map(split).collect()
+}
+
+fn decode_acl(value: &[u8]) -> Result<Acl> {
+    AclRecord::decode(value).map(Acl::from)
+}
+
+fn facts(key: &[u8], value: &[u8]) -> Result<Option<Facts>> {
+    Ok(match kind_of(key)? {
+        Some(Kind::Hold(_)) => Some(Facts::existing().with("reason", LegalHold::decode(value)?.reason)),
+        Some(Kind::Push(_)) => {
+            let ids = PushSubscriptions::decode(value)?.list.into_iter().map(|subscription| subscription.id);
+            Some(Facts::existing().with_each(SUBSCRIPTION, ids).unreported())
+        }
+        Some(Kind::Acl(_)) => Some(Facts::existing().with_each(RIGHTS, rights_in(&decode_acl(value)?))),
+        None => None,
+    })
+}
+
+/// Returns `None` for the whole account, and for a deleted mailbox.
+async fn name_of(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Option<MailboxName>> {
+    let record =
+        tx.get(&keys::mailbox(mailbox)).await?.map(|value| MailboxRecord::decode(&value)).transpose()?;
+    Ok(record.filter(|record| record.deleted.is_none()).map(|record| record.name))
+}
+
+/// Returns the list that a mailbox has without one of its own.
+async fn inherited(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Acl> {
+    let account = mailbox.account;
+    let Some(name) = name_of(tx, mailbox).await? else { return Ok(Acl::default()) };
+    match name.parent() {
+        Some(parent) => Ok(effective_acl(tx, account, &parent).await?.acl),
+        None => {
+            Ok(own_acl(tx, MailboxKey { account, mailbox: keys::WHOLE_ACCOUNT }).await?.unwrap_or_default())
+        }
+    }
+}
+
+/// The part of the mail store in a merge.
+pub(crate) struct RightsMerger<'a> {
+    pub(crate) mail: &'a MailStore,
+    pub(crate) directory: &'a DirectoryMerger<'a>,
+    /// The former region's database of the mail store.
+    pub(crate) former: &'a Database,
+}
+
+impl RightsMerger<'_> {
+    async fn begin_hold(&self, account: AccountId, change: &Change) -> Result<()> {
+        let directory = self.directory.directory;
+        // A deleted account cannot be held. The report names the hold instead.
+        if change.is_creation() && directory.account(account).await?.is_some() {
+            directory.mark_held(account, true).await?;
+            if change.here.is_none() {
+                self.mail.begin_hold(account, &LegalHold::decode(change.value())?.reason).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Removes the rights that the former region has withdrawn, and adds those that it has denied.
+    async fn restrict_acl(&self, mailbox: MailboxKey, change: &Change) -> Result<()> {
+        let former = change.former.as_deref().map(decode_acl).transpose()?.unwrap_or_default();
+        let former = rights_in(&former);
+        // A mailbox's first list of its own begins as a copy of the one that it has inherited.
+        let copied = match change.is_creation() {
+            true => rights_in(&inherited(&mut self.former.begin(), mailbox).await?),
+            false => Vec::new(),
+        };
+        let restrict = self.mail.inner.db.run_idempotent(async |tx| {
+            let before = match own_acl(tx, mailbox).await? {
+                Some(own) => own,
+                None => inherited(tx, mailbox).await?,
+            };
+            let mut acl = before.clone();
+            for right in rights_in(&before) {
+                let (grantee, is_negative, bit) = right;
+                let is_withdrawn =
+                    change.removes(RIGHTS, right) || (copied.contains(&right) && !former.contains(&right));
+                if is_withdrawn && !is_negative {
+                    let rights = RightsChange::Remove(Rights::from_bits(bit));
+                    acl.change(AclChange { grantee, is_negative, rights })?;
+                }
+            }
+            if mailbox.mailbox != keys::WHOLE_ACCOUNT && name_of(tx, mailbox).await?.is_none() {
+                return Ok(());
+            }
+            for &(grantee, is_negative, bit) in &former {
+                if is_negative && change.adds(RIGHTS, (grantee, is_negative, bit)) {
+                    acl.change(AclChange {
+                        grantee,
+                        is_negative,
+                        rights: RightsChange::Add(Rights::from_bits(bit)),
+                    })?;
+                }
+            }
+            if acl == before {
+                return Ok(());
+            }
+            let domain = read_account(tx, mailbox.account).await?.domain;
+            write_acl(tx, domain, mailbox, Some(&acl)).await
+        });
+        restrict.await
+    }
+}
+
+#[async_trait]
+impl Merger for RightsMerger<'_> {
+    async fn apply(&self, change: &Change) -> Result<()> {
+        match kind_of(&change.key)? {
+            Some(Kind::Hold(account)) => self.begin_hold(account, change).await,
+            Some(Kind::Push(account)) if change.here.is_some() => {
+                let remove = |subscriptions: &mut PushSubscriptions| {
+                    subscriptions.list.retain(|one| !change.removes(SUBSCRIPTION, one.id));
+                };
+                self.mail.change_push_subscriptions(account, remove).await
+            }
+            Some(Kind::Acl(mailbox)) => self.restrict_acl(mailbox, change).await,
+            Some(Kind::Push(_)) | None => Ok(()),
+        }
+    }
+
+    async fn describe(&self, change: &Change) -> Result<Option<String>> {
+        Ok(match kind_of(&change.key)? {
+            Some(Kind::Hold(account)) => {
+                Some(format!("legal hold of {}", self.directory.owner(account).await?))
+            }
+            Some(Kind::Acl(mailbox)) => {
+                let owner = self.directory.owner(mailbox.account).await?;
+                let name = match name_of(&mut self.former.begin(), mailbox).await? {
+                    None => name_of(&mut self.mail.inner.db.begin(), mailbox).await?,
+                    name => name,
+                };
+                Some(name.map_or_else(
+                    || format!("shares of {owner}"),
+                    |name| format!("shares of {name} of {owner}"),
+                ))
+            }
+            Some(Kind::Push(_)) | None => None,
+        })
+    }
+}

@@ -1,0 +1,255 @@
+//! Writes, replaces and removes parts of the search index.
+
+use std::ops::RangeInclusive;
+
+use futures::TryStreamExt as _;
+use sterna_storage_bodies::{BodyWriter, Owner};
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{Error, MailboxKey, Result, Uid, UidSet};
+
+use super::records::{self, IndexPart, PartRecord};
+use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
+use crate::mailstore::word_tables::builder::WordTableBuilder;
+use crate::mailstore::{MailStore, keys};
+
+/// Maximum messages in one part of the search index. A part that is open for searching uses about 300 octets
+/// of memory per message.
+pub const INDEX_PART_MESSAGES: u32 = 16 * 1024;
+/// Size at which a part of the search index is closed, in octets of text.
+const INDEX_PART_TEXT_OCTETS: u64 = 64 << 20;
+/// Memory for the words of an index part that is being written, in octets. Once this memory is used up, no
+/// more messages are added to the part.
+const INDEX_WORDS_OCTETS: usize = 32 << 20;
+/// Texts longer than this many octets are tokenized on the blocking pool, since that takes over a
+/// millisecond.
+const INDEX_OFFLOAD_OCTETS: usize = 64 * 1024;
+/// Maximum messages that a background worker handles in one transaction, writing about 400 octets for each.
+pub(crate) const DEFERRED_STEP_MESSAGES: usize = 1_000;
+
+/// Writes one part. If it is dropped before [`IndexPartWriter::commit`], nothing changes.
+pub struct IndexPartWriter {
+    store: MailStore,
+    mailbox: MailboxKey,
+    text_version: u8,
+    pub(super) is_stale: bool,
+    table: WordTableBuilder,
+    // The texts of all messages, then the word table.
+    body: BodyWriter,
+}
+
+impl IndexPartWriter {
+    /// Adds a message: its header text and its body text, both in the same folded form as a `SearchPattern`.
+    /// UIDs must ascend.
+    pub async fn push(&mut self, uid: Uid, mut header: String, mut body: String) -> Result<()> {
+        if header.len() + body.len() <= INDEX_OFFLOAD_OCTETS {
+            self.table.push(uid, &header, &body);
+        } else {
+            let mut table = std::mem::take(&mut self.table);
+            let push = move || {
+                table.push(uid, &header, &body);
+                (table, header, body)
+            };
+            let pushed = tokio::task::spawn_blocking(push).await;
+            (self.table, header, body) = pushed.map_err(std::io::Error::other)?;
+        }
+        self.body.write(header.as_bytes()).await?;
+        self.body.write(body.as_bytes()).await
+    }
+
+    /// Returns whether the part has reached its size limit.
+    pub fn is_full(&self) -> bool {
+        self.table.messages() >= INDEX_PART_MESSAGES
+            || self.table.text_octets() >= INDEX_PART_TEXT_OCTETS
+            || self.table.memory_octets() >= INDEX_WORDS_OCTETS
+    }
+
+    /// Returns the number of messages so far.
+    pub fn messages(&self) -> u32 {
+        self.table.messages()
+    }
+
+    /// Commits the part as the index of `uids`, in place of the `replaced` parts. If one of them reaches beyond
+    /// `uids`, it stays the index of the rest. Fails with `Changed` if another node has changed the mailbox's
+    /// index meanwhile, and with `NotFound` if the mailbox was deleted.
+    pub async fn commit(mut self, uids: RangeInclusive<Uid>, replaced: &[IndexPart]) -> Result<()> {
+        let messages = self.table.messages();
+        let text_octets = self.table.text_octets();
+        let table =
+            tokio::task::spawn_blocking(|| self.table.finish()).await.map_err(std::io::Error::other)?;
+        self.body.write(&table).await?;
+        let body = self.body.finish().await?;
+        let store = self.store;
+        let mailbox = self.mailbox;
+        let text_version = self.text_version;
+        let is_stale = self.is_stale;
+        let commit = store.inner.db.run_idempotent(async |tx| {
+            check_mailbox(tx, mailbox).await?;
+            let record = PartRecord {
+                body: body.id,
+                last_uid: uids.end().get(),
+                messages,
+                octets: body.size,
+                text_octets,
+                text_version,
+                written_at: tx.now().await?,
+                is_stale,
+            };
+            let part = IndexPart { mailbox, first: *uids.start(), record };
+            let mut left = replaced.len();
+            for present in read_parts(tx, records::parts_of_mailbox(mailbox), false).await? {
+                if present.record.body == body.id {
+                    // An earlier run of this closure was committed.
+                    return Ok(());
+                }
+                if replaced.contains(&present) {
+                    left -= 1;
+                } else if present.first <= part.last() && present.last() >= part.first {
+                    return Err(changed());
+                }
+            }
+            if left > 0 {
+                return Err(changed());
+            }
+            for old in replaced {
+                store.replace_part(tx, old, &part);
+            }
+            body.commit_into(tx, part.owner()).await?;
+            tx.set(part.key(), record.encode());
+            Ok(())
+        });
+        commit.await
+    }
+}
+
+fn changed() -> Error {
+    Error::Changed("another node has changed the search index of the mailbox".into())
+}
+
+/// Fails with `NotFound` if the mailbox or its account was deleted. A deletion between this check and the
+/// commit makes the commit fail too.
+async fn check_mailbox(tx: &mut Transaction, mailbox: MailboxKey) -> Result<()> {
+    read_account(tx, mailbox.account).await?;
+    let value = tx.get(&keys::mailbox(mailbox)).await?;
+    match value.map(|value| MailboxRecord::decode(&value)).transpose()? {
+        Some(MailboxRecord { deleted: None, .. }) => Ok(()),
+        _ => Err(Error::NotFound("mailbox".into())),
+    }
+}
+
+pub(super) async fn read_parts(
+    tx: &mut Transaction,
+    range: KeyRange,
+    snapshot: bool,
+) -> Result<Vec<IndexPart>> {
+    let options = RangeOptions { snapshot, ..RangeOptions::default() };
+    let pairs = tx.range(range, options).collect().await?;
+    pairs.iter().map(|(key, value)| IndexPart::decode(key, value)).collect()
+}
+
+impl MailStore {
+    /// Returns the parts of a mailbox's search index, ascending by UID.
+    pub async fn index_parts(&self, mailbox: MailboxKey) -> Result<Vec<IndexPart>> {
+        read_parts(&mut self.inner.db.begin(), records::parts_of_mailbox(mailbox), true).await
+    }
+
+    /// Returns `Unavailable` while any node runs a release that cannot read the index, or while bodies cannot
+    /// be stored.
+    pub fn check_index_writable(&self) -> Result<()> {
+        if !self.inner.db.begin().may_write(DataFormat::SEARCH_INDEX) {
+            return Err(Error::Unavailable("a node runs a release without a search index".into()));
+        }
+        if self.inner.bodies.is_unavailable() {
+            return Err(Error::Unavailable("object store".into()));
+        }
+        Ok(())
+    }
+
+    /// Returns whether all nodes can read parts with simplified text, and parts that are partly replaced.
+    pub fn may_renew_index(&self) -> bool {
+        self.inner.db.begin().may_write(DataFormat::SIMPLIFIED_TEXT)
+    }
+
+    /// Starts writing a part that covers UIDs from `first` on. `text_version` is the version of the function
+    /// that extracts the texts. Fails with the same errors as [`Self::check_index_writable`].
+    pub async fn write_index_part(
+        &self,
+        mailbox: MailboxKey,
+        first: Uid,
+        text_version: u8,
+    ) -> Result<IndexPartWriter> {
+        self.check_index_writable()?;
+        let domain = read_account(&mut self.inner.db.begin(), mailbox.account).await?.domain;
+        let body = self.inner.bodies.writer_for(domain, Owner::SearchIndex { mailbox, uid: first });
+        let table = WordTableBuilder::default();
+        Ok(IndexPartWriter { store: self.clone(), mailbox, text_version, is_stale: false, table, body })
+    }
+
+    /// Removes a part, for example because it is damaged. Its messages are searched directly until the
+    /// mailbox is indexed again. The mailbox becomes due for indexing at once.
+    pub async fn remove_index_part(&self, part: &IndexPart) -> Result<()> {
+        let remove = self.inner.db.run_idempotent(async |tx| {
+            let present = tx.get(&part.key()).await?.map(|value| PartRecord::decode(&value)).transpose()?;
+            if present.is_some_and(|present| present.body == part.record.body) {
+                self.remove_part(tx, part);
+                tx.set(records::due(0, part.mailbox), bytes::Bytes::new());
+            }
+            Ok(())
+        });
+        remove.await
+    }
+
+    /// Removes a part, or lets it begin behind the new one. Its body then has messages outside its range.
+    fn replace_part(&self, tx: &mut Transaction, old: &IndexPart, new: &IndexPart) {
+        let next = new.record.last_uid.checked_add(1).and_then(Uid::new);
+        let Some(first) = next.filter(|next| *next <= old.last()) else { return self.remove_part(tx, old) };
+        let messages = old.messages().saturating_sub(new.messages());
+        let rest = IndexPart { first, record: PartRecord { messages, ..old.record }, ..*old };
+        self.inner.bodies.move_reference(tx, old.record.body, old.owner(), rest.owner());
+        tx.clear(old.key());
+        tx.set(rest.key(), rest.record.encode());
+    }
+
+    /// Marks all parts in a range of keys as stale, in batches.
+    pub(super) async fn mark_index_stale(&self, mut range: KeyRange) -> Result<()> {
+        loop {
+            let mark = async |tx: &mut Transaction| {
+                let options =
+                    RangeOptions { limit: Some(DEFERRED_STEP_MESSAGES), reverse: false, snapshot: false };
+                let mut pairs = tx.range(range.clone(), options).collect().await?;
+                for (key, value) in &pairs {
+                    tx.set(key.clone(), PartRecord { is_stale: true, ..PartRecord::decode(value)? }.encode());
+                }
+                Ok(pairs.pop())
+            };
+            let Some((last, _)) = self.inner.db.run_idempotent(mark).await? else { return Ok(()) };
+            range.begin = KeyRange::key(&last).end;
+        }
+    }
+
+    fn remove_part(&self, tx: &mut Transaction, part: &IndexPart) {
+        self.inner.bodies.drop_reference(tx, part.record.body, part.owner());
+        tx.clear(part.key());
+    }
+
+    /// Removes all parts of the search index in a range of keys, in batches.
+    pub(in crate::mailstore) async fn remove_index(&self, range: KeyRange) -> Result<()> {
+        let remove = async |tx: &mut Transaction| {
+            let options =
+                RangeOptions { limit: Some(DEFERRED_STEP_MESSAGES), reverse: false, snapshot: true };
+            let pairs = tx.range(range.clone(), options).collect().await?;
+            for (key, value) in &pairs {
+                self.remove_part(tx, &IndexPart::decode(key, value)?);
+            }
+            Ok(pairs.len() < DEFERRED_STEP_MESSAGES)
+        };
+        while !self.inner.db.run(remove).await? {}
+        Ok(())
+    }
+
+    /// Returns the UIDs of the messages in the range.
+    pub async fn uids(&self, mailbox: MailboxKey, uids: RangeInclusive<Uid>) -> Result<UidSet> {
+        let MailboxKey { account, mailbox } = mailbox;
+        self.records(account, mailbox, uids).map_ok(|(uid, _)| uid).try_collect().await
+    }
+}

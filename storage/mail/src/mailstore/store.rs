@@ -1,0 +1,201 @@
+//! The mail store's handle and settings.
+
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
+use std::time::Duration;
+
+use moka::sync::Cache;
+use sterna_storage_bodies::BodyStore;
+use sterna_storage_directory::Directory;
+use sterna_storage_kv::{Database, Read, Transaction};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result};
+
+use super::delivery_batches::DeliveryBatches;
+use super::email_records::records::DescribeEmail;
+use super::locks::MailboxLocks;
+use super::quota::{QuotaHeadroom, domain_octets};
+use super::records::mailbox::read_account;
+use super::views::cache::ViewCache;
+use super::views::load;
+use super::views::view::View;
+use super::word_tables::word_table_cache::WordTableCache;
+use super::{Counters, Quota, Usage, keys};
+use crate::submissions::SubmissionStore;
+
+/// The mail store's settings.
+#[derive(Debug, Clone)]
+pub struct MailStoreConfig {
+    /// How long an expunged message is retained for restore.
+    pub restore_window: Duration,
+    /// Maximum number of views. A view is the in-memory state of an open mailbox. At the limit, another
+    /// mailbox can be opened only if an idle view can be evicted.
+    pub max_views: usize,
+    /// Memory limit for all views, in octets. Above the limit, idle views are evicted; views that sessions
+    /// use are never evicted. A view takes 2 KiB plus 16 octets per message.
+    pub view_cache_octets: u64,
+    /// True if only this node commits to the store (engine `local`). Views then need not check the store for
+    /// other commits.
+    pub single_node: bool,
+    /// How often deferred tasks are run.
+    pub task_interval: Duration,
+    /// Memory for opened parts of the search index, in octets.
+    pub index_cache_octets: u64,
+    /// Returns whether a message with this summary has attached documents, which can be searched only through
+    /// the search index.
+    pub has_documents: fn(&[u8]) -> bool,
+    /// Describes messages for the index of Emails. Without it, the store cannot write that index.
+    pub describe_email: Option<DescribeEmail>,
+    /// Whether the search index is switched on.
+    pub has_index: bool,
+    /// Whether rights can be granted to accounts of other domains than the owner's.
+    pub shares_across_domains: bool,
+}
+
+impl Default for MailStoreConfig {
+    fn default() -> Self {
+        Self {
+            restore_window: Duration::from_secs(14 * 24 * 60 * 60),
+            max_views: 100_000,
+            view_cache_octets: 32 << 20,
+            single_node: false,
+            task_interval: Duration::from_secs(10),
+            index_cache_octets: 64 << 20,
+            has_documents: |_| false,
+            describe_email: None,
+            has_index: true,
+            shares_across_domains: false,
+        }
+    }
+}
+
+/// The mail store; cheap to clone.
+#[derive(Clone)]
+pub struct MailStore {
+    pub(super) inner: Arc<Inner>,
+}
+
+pub(super) struct Inner {
+    pub(super) db: Database,
+    pub(super) bodies: BodyStore,
+    pub(super) config: MailStoreConfig,
+    pub(super) directory: OnceLock<Directory>,
+    pub(super) views: ViewCache,
+    pub(super) locks: Arc<MailboxLocks>,
+    // Locks of mailboxes with a bulk insert in progress.
+    pub(super) block_locks: Arc<MailboxLocks>,
+    // Locks of accounts whose index of Emails is being written.
+    pub(super) email_index_locks: Arc<MailboxLocks>,
+    // Distinguishes this process's bulk inserts from those of an earlier process.
+    pub(super) incarnation: u64,
+    pub(super) has_outbox_reader: AtomicBool,
+    pub(super) lanes: DeliveryBatches,
+    pub(super) messages_stored: AtomicU64,
+    // An entry may be out of date, since an account can move. It only says which keys to read ahead.
+    pub(super) domains: Cache<AccountId, DomainId>,
+    // An entry may be out of date, so check it in the transaction that uses it.
+    pub(super) inboxes: Cache<AccountId, MailboxId>,
+    pub(super) word_tables: WordTableCache,
+}
+
+const ACCOUNTS_CACHED: u64 = 100_000;
+
+impl MailStore {
+    /// Creates the mail store over the metadata and body stores.
+    pub fn new(db: Database, bodies: BodyStore, config: MailStoreConfig) -> Self {
+        let views =
+            ViewCache::new(db.clone(), config.max_views, config.view_cache_octets, config.single_node);
+        let word_tables = WordTableCache::new(config.index_cache_octets);
+        let inner = Inner {
+            db,
+            bodies,
+            config,
+            directory: OnceLock::new(),
+            views,
+            locks: Arc::default(),
+            block_locks: Arc::default(),
+            email_index_locks: Arc::default(),
+            incarnation: rand::random::<u64>() | 1,
+            has_outbox_reader: AtomicBool::new(false),
+            lanes: DeliveryBatches::default(),
+            messages_stored: AtomicU64::new(0),
+            domains: Cache::new(ACCOUNTS_CACHED),
+            inboxes: Cache::new(ACCOUNTS_CACHED),
+            word_tables,
+        };
+        Self { inner: Arc::new(inner) }
+    }
+
+    /// Sets the directory that knows the members of groups. Without it, rights of groups apply to no user.
+    pub fn use_groups_of(&self, directory: Directory) {
+        self.inner.directory.get_or_init(|| directory);
+    }
+
+    /// Runs `work` as one command of a client; see [`Database::command`].
+    pub fn command<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
+        self.inner.db.command(work)
+    }
+
+    /// Returns whether bodies are read over the network.
+    pub fn has_remote_bodies(&self) -> bool {
+        self.inner.bodies.bucket().is_shared()
+    }
+
+    /// Returns the number of messages that this process has tried to store, as a measure of its load.
+    pub fn messages_stored(&self) -> u64 {
+        self.inner.messages_stored.load(Ordering::Relaxed)
+    }
+
+    /// Returns the submissions of the accounts.
+    pub fn submissions(&self) -> SubmissionStore {
+        SubmissionStore::new(self.inner.db.clone())
+    }
+
+    /// Returns the node's shared view of the mailbox, current as of this call. Keep it while the mailbox is
+    /// selected. Fails with `NotFound` if the mailbox does not exist, and with `Overloaded` if too many
+    /// mailboxes are open.
+    pub async fn open(&self, account: AccountId, mailbox: MailboxId) -> Result<Arc<View>> {
+        let mailbox = MailboxKey { account, mailbox };
+        self.inner.views.open(mailbox).await
+    }
+
+    /// Reads the mailbox's counters (STATUS, RFC 9051 §6.3.11).
+    pub async fn status(&self, account: AccountId, mailbox: MailboxId) -> Result<Counters> {
+        let mailbox = MailboxKey { account, mailbox };
+        load::read_counters(&mut self.inner.db.begin(), mailbox).await
+    }
+
+    /// Reads the account's usage.
+    pub async fn usage(&self, account: AccountId) -> Result<Usage> {
+        Usage::read(&mut self.inner.db.begin(), account).await
+    }
+
+    /// Reads how many octets all accounts of the domain use.
+    pub async fn domain_usage(&self, domain: DomainId) -> Result<u64> {
+        domain_octets(&mut self.inner.db.begin(), domain).await
+    }
+
+    /// Returns `OverQuota` if adding `octets` would exceed a limit. Used for the check at RCPT.
+    pub async fn check_quota(&self, account: AccountId, octets: u64, limits: Quota) -> Result<()> {
+        let mut tx = self.inner.db.begin();
+        tx.read_ahead(|| limits.account_octets.map(|_| keys::usage_octets(account)));
+        let domain = match self.inner.domains.get(&account) {
+            Some(known) if limits.domain_octets.is_none() => known,
+            known => {
+                tx.read_ahead(|| known.map(|domain| Read::range(keys::domain_usages(domain))));
+                self.domain(&mut tx, account).await?
+            }
+        };
+        QuotaHeadroom::read(&mut tx, account, domain, limits).await?.reserve(octets)
+    }
+
+    /// Returns the account's domain. Fails with `NotFound` if the account is missing or closed. The commit
+    /// conflicts with a change of the domain, which keeps the usage of domains exact.
+    pub(super) async fn domain(&self, tx: &mut Transaction, account: AccountId) -> Result<DomainId> {
+        let domain =
+            read_account(tx, account).await?.open_domain().ok_or(Error::NotFound("account".into()))?;
+        if self.inner.domains.get(&account) != Some(domain) {
+            self.inner.domains.insert(account, domain);
+        }
+        Ok(domain)
+    }
+}

@@ -1,0 +1,76 @@
+//! Updates a view after commits of other nodes. Runs only while sessions of this node wait for changes of the
+//! mailbox; all these sessions share one watch.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+use sterna_storage_types::{Error, Result};
+use tokio::sync::watch;
+
+use super::view::View;
+use crate::mailstore::keys;
+
+/// While sessions wait for changes from other nodes, the store is checked at least this often, in case a
+/// watch does not fire.
+const VIEW_WATCH_LONGEST: Duration = Duration::from_secs(60);
+/// Delay before the next check after the store was unavailable.
+const VIEW_WATCH_BACKOFF: Duration = Duration::from_secs(1);
+
+impl View {
+    /// Returns a receiver that is notified of each new HIGHESTMODSEQ and of the mailbox's deletion. Commits
+    /// of other nodes are watched for as long as the receiver exists. Must be called within a Tokio runtime.
+    pub fn subscribe(self: &Arc<Self>) -> watch::Receiver<u64> {
+        let told = self.modseq_updates.subscribe();
+        if !self.single_node && !self.follows_others.swap(true, Ordering::AcqRel) {
+            tokio::spawn(watch_remote_commits(Arc::clone(self)));
+        }
+        told
+    }
+
+    /// Returns whether the task that watches other nodes may end, now that its last receiver was dropped. The
+    /// task may end if no session has subscribed since then, or if a new task has taken over.
+    fn stop_watching(&self) -> bool {
+        self.follows_others.store(false, Ordering::Release);
+        self.modseq_updates.is_closed() || self.follows_others.swap(true, Ordering::AcqRel)
+    }
+}
+
+/// Runs until all receivers are dropped or the mailbox is deleted.
+async fn watch_remote_commits(view: Arc<View>) {
+    loop {
+        tokio::select! {
+            () = view.modseq_updates.closed() => {
+                if view.stop_watching() {
+                    return;
+                }
+            }
+            outcome = update_and_wait(&view) => match outcome {
+                Ok(()) => {}
+                Err(Error::NotFound(_)) => return,
+                Err(error) => {
+                    tracing::debug!(%error, ?view, "cannot watch for commits of other nodes, will retry");
+                    tokio::time::sleep(VIEW_WATCH_BACKOFF).await;
+                }
+            },
+        }
+    }
+}
+
+/// Updates the view, then waits until the mailbox may have changed again.
+async fn update_and_wait(view: &View) -> Result<()> {
+    let update = async {
+        let watch = view.db.begin().watch(&keys::counters(view.mailbox)).await?;
+        view.catch_up().await.map(|()| watch)
+    };
+    // The future is because the task spends nearly all its time waiting.
+    let watch = view.db.command(Box::pin(update)).await?;
+    if view.db.has_change_feed() {
+        return watch.await;
+    }
+    // A watch may be lost, so check after a timeout anyway.
+    match tokio::time::timeout(VIEW_WATCH_LONGEST, watch).await {
+        Ok(outcome) => outcome,
+        Err(_) => Ok(()),
+    }
+}

@@ -1,0 +1,246 @@
+//! Records which bodies the copies of a received message have, and withholds a copy at its delivery.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_storage_bodies::has_body;
+use sterna_storage_kv::merge::former_pairs::next_missing;
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{BodyId, DomainId, QueueId, Result, Timestamp, Uid};
+
+use super::hidden::Hidden;
+use super::keys;
+use super::listing::{WithheldKind, WithheldMessage};
+use crate::mailstore::records::message::WithheldMark;
+use crate::mailstore::write::mailbox_edit::MailboxEdit;
+use crate::mailstore::{Delivery, MailStore, NewMessage};
+
+/// How long after its arrival a message can be recalled.
+pub const RECALL_WINDOW: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+/// How long after their arrival the bodies of a message are known. It covers a recall at the end of its window
+/// followed by the time to restore, and the longest quarantine.
+const ARRIVAL_RETENTION: Duration = Duration::from_secs(45 * 24 * 60 * 60);
+/// Delay after which an arrival is late. Until then the time in the queue id stands for the arrival.
+const PROMPT_ARRIVAL: Duration = Duration::from_secs(60);
+/// Delay of an arrival up to which a recall follows copies that users make in other domains. It covers the
+/// longest scheduled wait, days in the queue, and the longest quarantine.
+const FOLLOWED_DELAY: Duration = Duration::from_secs(70 * 24 * 60 * 60);
+/// Number of bodies of a message that one transaction reads.
+const BODIES_BATCH: usize = 1_000;
+/// Maximum bodies that copies by users add to a message, so that no user can make a recall endless.
+const COPIED_BODIES: usize = 10_000;
+
+/// A body that copies of a message have in one domain. A message has several bodies in a domain if scripts or
+/// mailing lists have changed it.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct DeliveredBody {
+    /// The domain of the accounts, at the time when they got their copies.
+    pub domain: DomainId,
+    /// The body.
+    pub body: BodyId,
+}
+
+/// Returns whether a copy that arrives now is late: its message was scheduled, held or in quarantine.
+pub fn arrives_late(id: QueueId) -> bool {
+    Timestamp::now().since(id.time()) > PROMPT_ARRIVAL
+}
+
+/// Returns the value of a body's key for a copy that arrives now. Like the queue id, it is by the wall clock.
+fn arrival_value(id: QueueId) -> Bytes {
+    match arrives_late(id) {
+        true => Bytes::copy_from_slice(&Timestamp::now().as_millis().to_be_bytes()),
+        false => Bytes::new(),
+    }
+}
+
+/// Reads the time of a late arrival from the value of a body's key.
+fn late_arrival(value: &[u8]) -> Option<Timestamp> {
+    value.first_chunk().map(|octets| Timestamp::from_millis(i64::from_be_bytes(*octets)))
+}
+
+/// Announces the reads with which deliveries to a domain learn of a recall.
+pub(in crate::mailstore) fn read_recall_ahead(
+    tx: &mut Transaction,
+    domain: Option<DomainId>,
+    deliveries: &[Delivery],
+) {
+    let Some(domain) = domain else { return };
+    let queued = deliveries.iter().filter_map(|one| one.arrival.as_ref()).filter(|one| one.is_queued);
+    tx.read_ahead(|| queued.map(|one| keys::message(domain, WithheldKind::Recalled as u8, one.id)));
+}
+
+/// Why a new copy is withheld, and until when.
+pub(in crate::mailstore) struct Withholding {
+    mark: WithheldMark,
+    expires: Timestamp,
+}
+
+/// Records the body of a delivery. Returns a withholding if the copy goes into quarantine, or if its message is
+/// recalled in the domain.
+pub(in crate::mailstore) async fn record_arrival(
+    tx: &mut Transaction,
+    domain: DomainId,
+    delivery: &Delivery,
+) -> Result<Option<Withholding>> {
+    let Some(arrival) = &delivery.arrival else { return Ok(None) };
+    tx.set(keys::body(arrival.id, domain, delivery.message.body.id()), arrival_value(arrival.id));
+    if let Some(quarantine) = &arrival.quarantine {
+        let record = WithheldMessage::new(tx.now().await?, quarantine.retention, &quarantine.reason);
+        record.write(tx, domain, WithheldKind::Quarantined, arrival.id);
+        return Ok(Some(Withholding { mark: WithheldMark::Quarantined, expires: record.expires }));
+    }
+    if !arrival.is_queued {
+        return Ok(None);
+    }
+    // Either this read sees a recall, or the recall finds the reference that this transaction adds.
+    let recall = WithheldMessage::read(tx, domain, WithheldKind::Recalled, arrival.id).await?;
+    Ok(recall.map(|recall| Withholding { mark: WithheldMark::Recalled, expires: recall.expires }))
+}
+
+/// Records that a merge has given the copies of `old` in a domain the body `new`.
+pub(in crate::mailstore) fn record_new_body(
+    tx: &mut Transaction,
+    old: BodyId,
+    domain: DomainId,
+    new: BodyId,
+) {
+    tx.set(keys::copy(old, domain, new), Bytes::new());
+}
+
+impl MailStore {
+    /// Stores a copy under the next UID that no mailbox shows, and that is purged when it has expired.
+    pub(in crate::mailstore) async fn insert_withheld(
+        &self,
+        tx: &mut Transaction,
+        edit: &mut MailboxEdit,
+        message: &NewMessage,
+        withholding: Withholding,
+    ) -> Result<Uid> {
+        let Withholding { mark, expires } = withholding;
+        let at = expires.minus(self.inner.config.restore_window);
+        self.insert_hidden(tx, edit, message, Hidden { at, mark: Some(mark) }).await
+    }
+
+    /// Records that bodies (old, new) were encrypted again for a copy in `domain`.
+    pub async fn record_resealed(&self, bodies: &[(BodyId, BodyId)], domain: DomainId) -> Result<()> {
+        let oldest = Timestamp::now().minus(RECALL_WINDOW + FOLLOWED_DELAY);
+        let recent = bodies.iter().filter(|(old, _)| old.time() >= oldest);
+        let copies: Vec<Bytes> = recent.map(|(old, new)| keys::copy(*old, domain, *new)).collect();
+        if copies.is_empty() {
+            return Ok(());
+        }
+        let record = async |tx: &mut Transaction| {
+            copies.iter().for_each(|key| tx.set(key.clone(), Bytes::new()));
+            Ok(())
+        };
+        self.inner.db.run_idempotent(record).await
+    }
+
+    /// Returns the bodies with which a message was delivered. There are none if no local account has got the
+    /// message, or if it is too old.
+    pub async fn delivered_bodies(&self, id: QueueId) -> Result<Vec<DeliveredBody>> {
+        Ok(self.arrivals(id).await?.into_iter().map(|(body, _)| body).collect())
+    }
+
+    /// Like [`Self::delivered_bodies`], with the time at which the last copy of each body has arrived.
+    pub async fn arrivals(&self, id: QueueId) -> Result<Vec<(DeliveredBody, Timestamp)>> {
+        let bodies = self.read_bodies(keys::bodies(id), usize::MAX).await?;
+        Ok(bodies.into_iter().map(|(body, late)| (body, late.unwrap_or_else(|| id.time()))).collect())
+    }
+
+    /// Records that a message arrives in a domain only now, because it leaves the quarantine.
+    pub async fn record_late_arrival(&self, id: QueueId, domain: DomainId) -> Result<()> {
+        let mut bodies = self.delivered_bodies(id).await?;
+        bodies.retain(|body| body.domain == domain);
+        let value = arrival_value(id);
+        for batch in bodies.chunks(BODIES_BATCH) {
+            let record = async |tx: &mut Transaction| {
+                batch.iter().for_each(|one| tx.set(keys::body(id, domain, one.body), value.clone()));
+                Ok(())
+            };
+            self.inner.db.run_idempotent(record).await?;
+        }
+        Ok(())
+    }
+
+    /// Adds the bodies that users have made by copying one of these to another domain.
+    pub async fn add_copied_bodies(&self, bodies: &mut Vec<DeliveredBody>) -> Result<()> {
+        let limit = bodies.len() + COPIED_BODIES;
+        let mut next = 0;
+        while next < bodies.len() && bodies.len() < limit {
+            let copied = self.read_bodies(keys::copies(bodies[next].body), limit - bodies.len()).await?;
+            bodies.extend(copied.into_iter().map(|(body, _)| body));
+            next += 1;
+        }
+        Ok(())
+    }
+
+    /// Returns a stored body of the domain that has the same text as `old`, a body of a former primary region.
+    pub async fn merged_body(&self, old: BodyId, domain: DomainId) -> Result<Option<BodyId>> {
+        for (copy, _) in self.read_bodies(keys::copies(old), BODIES_BATCH).await? {
+            if copy.domain == domain && has_body(&mut self.inner.db.begin(), copy.body).await? {
+                return Ok(Some(copy.body));
+            }
+        }
+        Ok(None)
+    }
+
+    /// Copies the records of the bodies that messages have in a former primary region. Together with those of
+    /// the merged copies, they lead from a queue id to these copies. Safe to repeat.
+    pub async fn merge_arrivals(&self, former: &Self) -> Result<()> {
+        for mut left in keys::all_arrivals() {
+            while !left.is_empty() {
+                let pairs = next_missing(&former.inner.db, &self.inner.db, &mut left).await?;
+                let record = async |tx: &mut Transaction| {
+                    pairs.iter().for_each(|(key, value)| tx.set(key.clone(), value.clone()));
+                    Ok(())
+                };
+                self.inner.db.run_idempotent(record).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn read_bodies(
+        &self,
+        mut range: KeyRange,
+        limit: usize,
+    ) -> Result<Vec<(DeliveredBody, Option<Timestamp>)>> {
+        let mut bodies = Vec::new();
+        loop {
+            let options = RangeOptions { limit: Some(BODIES_BATCH), ..RangeOptions::SNAPSHOT };
+            let pairs = self.inner.db.begin().range(range.clone(), options).collect().await?;
+            for (key, value) in &pairs {
+                let (domain, body) = keys::read_body(key)?;
+                bodies.push((DeliveredBody { domain, body }, late_arrival(value)));
+            }
+            match pairs.last().filter(|_| pairs.len() == BODIES_BATCH && bodies.len() < limit) {
+                Some((last, _)) => range.begin = KeyRange::key(last).end,
+                None => return Ok(bodies),
+            }
+        }
+    }
+
+    /// Deletes the records of old arrivals, and of withheld messages that have expired at `now`.
+    pub async fn delete_expired_arrivals(&self, now: Timestamp) -> Result<()> {
+        let oldest = now.minus(ARRIVAL_RETENTION);
+        let mut rest = Some(keys::accepted_before(oldest));
+        while let Some(range) = rest {
+            let delete = async |tx: &mut Transaction| {
+                // The commit conflicts with a late arrival in the range.
+                let options = RangeOptions { limit: Some(BODIES_BATCH), ..RangeOptions::default() };
+                let pairs = tx.range(range.clone(), options).collect().await?;
+                for (key, value) in &pairs {
+                    if late_arrival(value).is_none_or(|at| at < oldest) {
+                        tx.clear(key.clone());
+                    }
+                }
+                let last = pairs.last().filter(|_| pairs.len() == BODIES_BATCH);
+                Ok(last.map(|(last, _)| KeyRange::new(KeyRange::key(last).end, range.end.clone())))
+            };
+            rest = self.inner.db.run_idempotent(delete).await?;
+        }
+        self.inner.db.clear_range_in_batches(keys::copies_before(oldest.minus(FOLLOWED_DELAY))).await?;
+        self.delete_expired_withheld(now).await
+    }
+}

@@ -1,0 +1,266 @@
+//! Claims: a worker takes a due entry and has exclusive access to it until the worker ends the claim, or
+//! until the node's heartbeat stops. Every write by that worker checks that the claim is still valid.
+
+use std::sync::atomic::Ordering;
+
+use bytes::Bytes;
+use sterna_storage_bodies::Owner;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{Error, QueueId, Result, Timestamp};
+use tokio::time::Instant;
+
+use super::due_index::DueIndexCache;
+use super::entry::{self, Entry, EntryHeader, Incarnation, SHARDS};
+use super::heartbeat::{beat, heartbeat_key};
+use super::late_entries::QUEUE_CLAIMED_BATCH;
+use super::store::Queue;
+
+/// An entry claimed by this node. If this value is dropped before the claim is ended, the entry stays claimed
+/// until the node stops.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Claim {
+    /// The entry as it was when claimed.
+    pub entry: Entry,
+    /// Number of times that a node stopped while it had claimed the entry, since the last complete attempt.
+    pub crashes: u8,
+    /// The blame that earlier runs have left ([`Queue::set_blame`]).
+    pub blame: u8,
+    incarnation: Incarnation,
+    epoch: u64,
+}
+
+/// Epoch of an entry that was claimed when it was added.
+const FIRST_EPOCH: u64 = 1;
+
+impl Queue {
+    /// Claims at most `limit` entries that are due at `now`. In addition, returns entries that this node
+    /// tried to claim in an earlier commit with an unknown outcome. These include the entries passed to
+    /// [`Queue::note_unknown_claim`].
+    pub async fn claim_due(&self, now: Timestamp, limit: usize) -> Result<Vec<Claim>> {
+        let mut claims = Vec::new();
+        match self.claim_due_into(now, limit, &mut claims).await {
+            Err(error) if claims.is_empty() => return Err(error),
+            // No other worker will take the entries that were claimed before the error, so they must
+            // still be returned to the caller.
+            Err(error) => {
+                tracing::warn!(
+                    %error,
+                    "cannot claim more queue entries, continuing with the entries already claimed"
+                )
+            }
+            Ok(()) => {}
+        }
+        Ok(claims)
+    }
+
+    async fn claim_due_into(&self, now: Timestamp, limit: usize, claims: &mut Vec<Claim>) -> Result<()> {
+        let first = self.inner.next_shard.fetch_add(1, Ordering::Relaxed);
+        let mut horizon = self.inner.horizon.lock().await;
+        claims.extend(self.claim(&mut horizon, now).await?);
+        self.claim_late_entries(now, claims).await?;
+        horizon.refresh(&mut self.inner.db.begin(), &self.inner.unreadable).await?;
+        let mut shards = (0..SHARDS).map(|step| first.wrapping_add(step) % SHARDS).peekable();
+        while claims.len() < limit && shards.peek().is_some() {
+            let wanted = (limit - claims.len()).min(QUEUE_CLAIMED_BATCH);
+            let mut ids = Vec::with_capacity(wanted);
+            let mut read_shards = Vec::new();
+            let mut tx = self.inner.db.begin();
+            // One transaction claims entries of several shards, since each commit waits for the disk.
+            while ids.len() < wanted
+                && let Some(shard) = shards.peek().copied()
+            {
+                if horizon.is_due(shard, now) {
+                    read_shards.push(shard);
+                    ids.extend(self.due_of_shard(&mut tx, shard, now, wanted - ids.len()).await?);
+                }
+                // A shard that has filled the batch may have more due entries, so stay with that shard.
+                if ids.len() < wanted {
+                    shards.next();
+                }
+            }
+            horizon.unknown_claims = ids;
+            claims.extend(self.claim(&mut horizon, now).await?);
+            let mut tx = self.inner.db.begin();
+            for shard in read_shards {
+                horizon.refresh_shard(&mut tx, shard, &self.inner.unreadable).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn due_of_shard(
+        &self,
+        tx: &mut Transaction,
+        shard: u8,
+        now: Timestamp,
+        limit: usize,
+    ) -> Result<Vec<QueueId>> {
+        let range = entry::shard(shard, Some(now));
+        let unreadable = &self.inner.unreadable;
+        let most = Some(limit + unreadable.count());
+        let options = RangeOptions { limit: most, snapshot: true, ..RangeOptions::default() };
+        let due = tx.range(range, options).collect().await?;
+        let due = due.iter().map(|(key, _)| Ok(entry::due_of(key)?.1)).collect::<Result<Vec<_>>>()?;
+        Ok(due.into_iter().filter(|id| !unreadable.contains(*id)).take(limit).collect())
+    }
+
+    /// Claims the entries in `unknown_claims` and clears that list. If a temporary error occurs (such as an
+    /// unknown commit outcome), or if the caller is cancelled, the list is kept for the next call.
+    async fn claim(&self, horizon: &mut DueIndexCache, now: Timestamp) -> Result<Vec<Claim>> {
+        let ids = &horizon.unknown_claims;
+        if ids.is_empty() {
+            return Ok(Vec::new());
+        }
+        let claims = self.inner.db.run_idempotent(async |tx| self.claim_all(tx, ids, now).await).await;
+        if !claims.as_ref().is_err_and(Error::is_temporary) {
+            horizon.unknown_claims.clear();
+        }
+        // An entry in `late_entries` may have been released by another node and then claimed here in the
+        // normal way. Stop looking for it, or it would be claimed twice.
+        let mut late = self.inner.late_entries.lock();
+        claims.iter().flatten().for_each(|claim| late.found(claim.entry.id));
+        drop(late);
+        claims
+    }
+
+    /// Claims entries that were in fact committed, although [`Queue::put_claimed`] had an unknown outcome.
+    async fn claim_late_entries(&self, now: Timestamp, claims: &mut Vec<Claim>) -> Result<()> {
+        let begun = Instant::now();
+        loop {
+            let ids = self.inner.late_entries.lock().due(begun);
+            if ids.is_empty() {
+                return Ok(());
+            }
+            let found = self.inner.db.run_idempotent(async |tx| self.claim_all(tx, &ids, now).await).await?;
+            let is_found = |id| found.iter().any(|claim| claim.entry.id == id);
+            self.inner.late_entries.lock().looked(&ids, is_found, begun);
+            claims.extend(found);
+        }
+    }
+
+    async fn claim_all(&self, tx: &mut Transaction, ids: &[QueueId], now: Timestamp) -> Result<Vec<Claim>> {
+        let incarnation = self.inner.incarnation;
+        if tx.get(&heartbeat_key(incarnation)).await?.is_none() {
+            // Other nodes assumed that this node had stopped, and deleted its heartbeat. Write the heartbeat
+            // again to show them that this node is still running.
+            beat(tx, incarnation);
+        }
+        let mut claims = Vec::new();
+        for id in ids.iter().copied() {
+            let before = match entry::head(tx, id).await {
+                Err(Error::NotFound(_)) => continue,
+                Err(error @ Error::Corrupt(_)) => {
+                    self.inner.unreadable.add(id, &error);
+                    continue;
+                }
+                head => head?,
+            };
+            let head = match before.claim {
+                // An earlier attempt by this node claimed the entry. The outcome of that attempt was unknown,
+                // so the entry has not been passed to a worker yet.
+                Some(holder) if holder == incarnation => before,
+                None if !before.held && before.due <= now => {
+                    let head =
+                        EntryHeader { claim: Some(incarnation), epoch: before.epoch + 1, ..before.clone() };
+                    head.replace(tx, id, Some(&before));
+                    head
+                }
+                _ => continue,
+            };
+            let payload = entry::payload(tx, id).await?;
+            let EntryHeader { crashes, blame, epoch, .. } = head;
+            claims.push(Claim { entry: head.with(id, payload), crashes, blame, incarnation, epoch });
+        }
+        Ok(claims)
+    }
+
+    /// Adds an entry as [`Queue::put`] does, but claimed by this node, for a caller that will process the
+    /// entry immediately. The transaction may be retried: each attempt writes the same data. After the
+    /// commit, [`Queue::initial_claim`] returns the claim.
+    pub async fn put_claimed(&self, tx: &mut Transaction, entry: &Entry) -> Result<()> {
+        let incarnation = self.inner.incarnation;
+        if tx.get(&heartbeat_key(incarnation)).await?.is_none() {
+            beat(tx, incarnation);
+        }
+        let head = EntryHeader { claim: Some(incarnation), epoch: FIRST_EPOCH, ..EntryHeader::of(entry) };
+        head.replace(tx, entry.id, None);
+        self.inner.bodies.add_reference(tx, entry.body, Owner::Queue(entry.id));
+        entry::set_payload(tx, entry.id, &entry.payload, true)
+    }
+
+    /// Records that the outcome of a [`Queue::put_claimed`] transaction is unknown. If that transaction was
+    /// committed, or is committed within the next few minutes, [`Queue::claim_due`] returns the entry.
+    pub fn note_unknown_claim(&self, id: QueueId) {
+        self.inner.late_entries.lock().add(id, Instant::now());
+    }
+
+    /// Returns the claim that [`Queue::put_claimed`] made.
+    pub fn initial_claim(&self, entry: Entry) -> Claim {
+        Claim { entry, crashes: 0, blame: 0, incarnation: self.inner.incarnation, epoch: FIRST_EPOCH }
+    }
+
+    /// Fails with `NotFound` if the claim is no longer valid: the entry was cancelled, or another node has
+    /// taken it over. Call this before the irreversible step of a delivery (sending the final dot of SMTP
+    /// DATA).
+    pub async fn check_claim(&self, claim: &Claim) -> Result<()> {
+        claimed_header(&mut self.inner.db.begin(), claim).await.map(|_| ())
+    }
+
+    /// Writes a new payload and keeps the claim. Fails with `NotFound` if the claim is no longer valid (see
+    /// [`Queue::check_claim`]).
+    pub async fn update(&self, claim: &Claim, payload: &Bytes) -> Result<()> {
+        self.inner.db.run(async |tx| self.update_in(tx, claim, payload).await).await
+    }
+
+    /// As [`Queue::update`], in the caller's transaction, so that a delivery is committed together with the
+    /// payload update that records it.
+    pub async fn update_in(&self, tx: &mut Transaction, claim: &Claim, payload: &Bytes) -> Result<()> {
+        claimed_header(tx, claim).await?;
+        entry::set_payload(tx, claim.entry.id, payload, false)
+    }
+
+    /// Ends the claim and makes the entry due again at `due`, with this payload. Fails with `NotFound` if the
+    /// claim is no longer valid (see [`Queue::check_claim`]).
+    pub async fn reschedule(&self, claim: &Claim, due: Timestamp, payload: &Bytes) -> Result<()> {
+        self.inner.db.run(async |tx| self.reschedule_in(tx, claim, due, payload).await).await
+    }
+
+    /// As [`Queue::reschedule`], in the caller's transaction.
+    pub async fn reschedule_in(
+        &self,
+        tx: &mut Transaction,
+        claim: &Claim,
+        due: Timestamp,
+        payload: &Bytes,
+    ) -> Result<()> {
+        let before = claimed_header(tx, claim).await?;
+        let head = EntryHeader { claim: None, due, crashes: 0, ..before.without_blame() };
+        head.replace(tx, claim.entry.id, Some(&before));
+        if *payload != claim.entry.payload {
+            entry::set_payload(tx, claim.entry.id, payload, false)?;
+        }
+        Ok(())
+    }
+
+    /// Ends the claim and deletes the completed entry. Fails with `NotFound` if the claim is no longer valid
+    /// (see [`Queue::check_claim`]).
+    pub async fn remove(&self, claim: &Claim) -> Result<()> {
+        self.inner.db.run(async |tx| self.remove_in(tx, claim).await).await
+    }
+
+    /// As [`Queue::remove`], in the caller's transaction.
+    pub async fn remove_in(&self, tx: &mut Transaction, claim: &Claim) -> Result<()> {
+        let head = claimed_header(tx, claim).await?;
+        self.clear(tx, claim.entry.id, &head);
+        Ok(())
+    }
+}
+
+/// Returns the entry's header. Fails with `NotFound` if the claim is no longer valid.
+pub(super) async fn claimed_header(tx: &mut Transaction, claim: &Claim) -> Result<EntryHeader> {
+    let head = entry::head(tx, claim.entry.id).await?;
+    if head.claim == Some(claim.incarnation) && head.epoch == claim.epoch {
+        return Ok(head);
+    }
+    Err(Error::NotFound(format!("claim on queue entry {}", claim.entry.id).into()))
+}
