@@ -6,7 +6,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use sterna_gateway_message::offload;
 use sterna_storage_directory::{Directory, Domain, RuleAction};
-use sterna_storage_types::{Address, DomainName, Error, Result};
+use sterna_storage_types::{Address, DomainName, Error, Result, boxed};
 
 use super::decision::{Judgement, Signal, Subject};
 use super::phishing::{self, Inspector};
@@ -37,6 +37,7 @@ pub struct PassedMessage {
     pub author_domain: Option<DomainName>,
 }
 
+#[boxed]
 impl DomainChecks {
     /// Returns `None` if the settings switch these checks off.
     pub fn new(policy: &PolicyConfig) -> Option<Self> {

@@ -10,7 +10,7 @@ use futures::future::join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Deserializer};
 use sterna_gateway_net::dns::Resolver;
-use sterna_storage_types::DomainName;
+use sterna_storage_types::{DomainName, boxed};
 use tokio::time::{Instant, timeout_at};
 
 use crate::metrics;
@@ -294,6 +294,7 @@ impl Blocklist {
     }
 }
 
+#[boxed]
 impl BlocklistConfig {
     /// Returns the list's name: the configured one, or else the last two labels of its zone.
     pub fn name(&self) -> &str {

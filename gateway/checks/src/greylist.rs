@@ -7,7 +7,7 @@ use std::time::Duration;
 use sterna_gateway_net::ip_network::neighbourhood_key;
 use sterna_gateway_smtp::codec::ReversePath;
 use sterna_storage_kv::{Database, Transaction, idempotency};
-use sterna_storage_types::{OperationId, Result, Timestamp};
+use sterna_storage_types::{OperationId, Result, Timestamp, boxed};
 use tokio::time::timeout;
 
 use super::verdict::Verdict;
@@ -34,6 +34,7 @@ pub fn is_suspicious(verdict: &Verdict) -> bool {
 /// Returns whether the client must send the message again. The greylist records the client's network instead
 /// of its IP address, because large senders retry from another IP address. Returns `false` if the store is
 /// unavailable.
+#[boxed]
 pub async fn must_wait(database: &Database, client: IpAddr, sender: &ReversePath) -> bool {
     let sender = sender.as_ref().map(|sender| sender.to_string().to_lowercase()).unwrap_or_default();
     let network = neighbourhood_key(client).to_string();

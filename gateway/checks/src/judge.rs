@@ -12,7 +12,7 @@ use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
 use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_directory::{Directory, Domain};
 use sterna_storage_kv::Database;
-use sterna_storage_types::{AccountId, DomainId, DomainName};
+use sterna_storage_types::{AccountId, DomainId, DomainName, boxed};
 
 use super::blocklist::Blocklists;
 use super::decision::{
@@ -166,6 +166,7 @@ struct Consulted {
     features_owner: Option<(DomainId, Option<AccountId>)>,
 }
 
+#[boxed]
 impl Judge {
     /// Creates a judge. `names` are the host names of this server. The first one is used in the fields that
     /// the judge adds. An incoming Authentication-Results field with any of these names is forged.

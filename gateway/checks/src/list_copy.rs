@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use sterna_gateway_net::dns::Resolver;
-use sterna_storage_types::{DomainName, Timestamp};
+use sterna_storage_types::{DomainName, Timestamp, boxed};
 use tokio::time::{Instant, timeout};
 
 use crate::dmarc::{self, DmarcOutcome, Identifier};
@@ -11,6 +11,7 @@ use crate::signatures::{Service, SignatureResult, verify_dkim};
 
 /// Returns whether a policy of quarantine or reject hits the copy, once the domain `list` has signed it. A
 /// policy or a key that cannot be looked up counts as absent.
+#[boxed]
 pub async fn fails_dmarc(resolver: &Resolver, copy: Bytes, list: &DomainName, now: Timestamp) -> bool {
     let mut signers = vec![signer(list.as_str().to_owned())];
     let mut protected = Vec::new();

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use sterna_gateway_smtp::codec::{MailDomain, SmtpAddress};
 use sterna_storage_auxiliary::statistics::{Measure, Observation, Resolution, StatisticsStore, Subject};
 use sterna_storage_directory::Directory;
-use sterna_storage_types::{AccountId, DomainId, DomainName, OperationId, Result, Timestamp};
+use sterna_storage_types::{AccountId, DomainId, DomainName, OperationId, Result, Timestamp, boxed};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -41,6 +41,7 @@ pub enum Party {
     NameOr(DomainName, Box<Party>),
 }
 
+#[boxed]
 impl Party {
     /// Returns the party that receives the mail for an address.
     pub fn of_address(address: &SmtpAddress) -> Self {
@@ -99,6 +100,7 @@ struct Batch {
     counts: Vec<Observation>,
 }
 
+#[boxed]
 impl Tally {
     /// Sets the stores. Until then counts wait in memory. Only the first call has an effect.
     pub fn connect(&self, store: StatisticsStore, directory: Directory) {

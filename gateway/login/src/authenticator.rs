@@ -19,7 +19,7 @@ use sterna_gateway_net::TlsError;
 use sterna_gateway_net::budget::{self, Payer};
 use sterna_gateway_net::ip_network::{Network, source_key, source_networks};
 use sterna_storage_directory::{Account, Directory};
-use sterna_storage_types::{Credential, Secret, Timestamp};
+use sterna_storage_types::{Credential, Secret, Timestamp, boxed};
 use tokio::time::timeout;
 
 use super::app_password;
@@ -189,6 +189,7 @@ struct LoginAttempt {
     source: IpAddr,
 }
 
+#[boxed]
 impl Authenticator {
     /// Creates an authenticator for the accounts of `directory`.
     pub fn new(directory: Directory, config: &LoginConfig) -> Result<Self, SetUpError> {

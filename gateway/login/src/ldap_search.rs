@@ -8,6 +8,7 @@ use std::time::Duration;
 use ldap3::controls::{Control, ControlType, PagedResults};
 use ldap3::{Ldap, Scope, SearchEntry};
 use sterna_gateway_net::client_tls as tls;
+use sterna_storage_types::boxed;
 use tokio::time::timeout;
 
 use super::ldap::{
@@ -85,6 +86,7 @@ pub struct LdapSearcher {
     octets: usize,
 }
 
+#[boxed]
 impl LdapSearcher {
     /// Connects to the first server that answers. `reader` is the DN to bind as, and the file with its password.
     pub async fn connect(config: &LdapConfig, reader: Option<&(String, PathBuf)>) -> Result<Self, String> {

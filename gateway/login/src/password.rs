@@ -7,7 +7,7 @@ use argon2::password_hash::{Output, PasswordHash, PasswordHasher, PasswordVerifi
 use argon2::{Algorithm, Argon2, Params, Version};
 use icu_normalizer::ComposingNormalizerBorrowed;
 use sterna_storage_directory::ScramVerifier;
-use sterna_storage_types::Secret;
+use sterna_storage_types::{Secret, boxed};
 use tokio::sync::Semaphore;
 use zeroize::Zeroizing;
 
@@ -133,6 +133,7 @@ pub struct PasswordPool {
     dummy_hash: Arc<Secret<String>>,
 }
 
+#[boxed]
 impl PasswordPool {
     /// Creates a pool of `workers` threads, limited to the number of cores.
     pub fn new(cost: HashCost, workers: usize) -> Result<Self, PasswordError> {

@@ -3,12 +3,13 @@
 use std::io;
 use std::path::Path;
 
-use sterna_storage_types::Secret;
+use sterna_storage_types::{Secret, boxed};
 use tokio::io::AsyncReadExt;
 
 use crate::password::PASSWORD_OCTETS;
 
 /// Returns the password in the file. The file must contain only the password and an optional line ending.
+#[boxed]
 pub async fn read(path: &Path) -> io::Result<Secret<String>> {
     let file = tokio::fs::File::open(path).await?;
     let mut text = String::new();

@@ -10,7 +10,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use sterna_gateway_net::ip_network::source_key;
 use sterna_storage_mail::mailstore::{LoginHistory, MailStore, RECENT_LOGINS, RecentLogin};
-use sterna_storage_types::{AccountId, Credential, Result, Timestamp};
+use sterna_storage_types::{AccountId, Credential, Result, Timestamp, boxed};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -101,6 +101,7 @@ async fn remove_hints(store: &MailStore) {
     }
 }
 
+#[boxed]
 impl RecentLogins {
     pub(super) fn new(keeps_hints: bool) -> Self {
         Self(Arc::new(Mutex::new(State { keeps_hints, ..State::default() })))

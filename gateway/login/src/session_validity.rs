@@ -17,7 +17,7 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use sterna_storage_directory::{Account, Directory, Domain, MaybeStale};
-use sterna_storage_types::{Credential, Login, Timestamp};
+use sterna_storage_types::{Credential, Login, Timestamp, boxed};
 
 use crate::login_networks;
 
@@ -105,6 +105,7 @@ fn is_expired(login: &Login) -> bool {
 ///
 /// While the node has no quorum, the account comes from the local replica, which may be older than `known`.
 /// For that reason a session is never ended on the basis of the local replica.
+#[boxed]
 pub async fn check(directory: &Directory, known: &Arc<Account>) -> SessionValidity {
     const KIND: SessionKind = SessionKind::MailProgram;
     if has_expired(known) {

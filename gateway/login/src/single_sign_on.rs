@@ -15,7 +15,7 @@ use moka::future::Cache;
 use serde::Deserialize;
 use sterna_gateway_net::ip_network::Network;
 use sterna_storage_directory::{Account, AdminRole};
-use sterna_storage_types::{Secret, Timestamp};
+use sterna_storage_types::{Secret, Timestamp, boxed};
 use url::Url;
 
 use super::console_config::{ConsoleConfig, GroupRole};
@@ -126,6 +126,7 @@ pub struct ConsoleProvider {
     limits: SignOnLimits,
 }
 
+#[boxed]
 impl ConsoleProvider {
     /// Returns `None` if the provider has no settings for the console.
     pub(super) fn new(provider: &IdentityProvider) -> Option<Self> {

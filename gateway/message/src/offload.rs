@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use sterna_gateway_net::budget;
+use sterna_storage_types::boxed;
 use tokio::task::JoinError;
 
 use super::Summary;
@@ -23,6 +24,7 @@ pub async fn run<T: Send + 'static>(
 }
 
 /// Returns the stored form of the message's summary ([`Summary::encode`]); empty if it is too large to store.
+#[boxed]
 pub async fn summarize(message: Bytes) -> Result<Bytes, JoinError> {
     run(message, |message| Summary::from_message(message).encode().unwrap_or_default()).await
 }

@@ -10,7 +10,7 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::BytesMut;
-use sterna_storage_types::AccountId;
+use sterna_storage_types::{AccountId, boxed};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
@@ -66,6 +66,7 @@ pub struct Connection {
     busy_reply: &'static [u8],
 }
 
+#[boxed]
 impl Connection {
     /// Wraps a connected socket. `permit` is `None` where connections are not limited (tests).
     pub fn new(socket: TcpStream, peer: SocketAddr, permit: Option<ConnectionPermit>) -> io::Result<Self> {

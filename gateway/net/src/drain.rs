@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use sterna_storage_types::boxed;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -37,6 +38,7 @@ impl ShutdownSlot {
     }
 }
 
+#[boxed]
 impl Drain {
     /// Creates a signal that has not fired.
     pub fn new() -> Self {

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use sterna_storage_types::boxed;
 use tokio::sync::Notify;
 
 /// Tracks whether a connection may be closed to make room for a new connection. Cheap to clone; clones share
@@ -18,6 +19,7 @@ struct Shared {
     evicted: Notify,
 }
 
+#[boxed]
 impl Eviction {
     /// Sets whether the connection is protected from eviction. Connections are protected after a login and
     /// during a mail transaction.

@@ -8,11 +8,13 @@ use hyper::Request;
 use hyper::upgrade::Upgraded;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
+use sterna_storage_types::boxed;
 
 /// Holds the future that takes over a connection after HTTP. Each request carries a clone as an extension.
 #[derive(Clone, Default)]
 pub struct Upgrade(Arc<Mutex<Option<BoxFuture<'static, ()>>>>);
 
+#[boxed]
 impl Upgrade {
     /// Runs `serve` with the connection once the response `101` to this request is sent.
     pub fn serve_with<B, F>(

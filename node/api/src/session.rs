@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_directory::{AdminRole, Directory};
-use sterna_storage_types::{Address, DomainName, Result, Timestamp};
+use sterna_storage_types::{Address, DomainName, Result, Timestamp, boxed};
 
 use super::text_schemas::DomainText;
 
@@ -91,6 +91,7 @@ pub struct RoleView {
     pub mail_access: Option<bool>,
 }
 
+#[boxed]
 impl RoleView {
     /// Like [`Self::new`], but returns `None` for a role that allows nothing.
     pub async fn unless_empty(directory: &Directory, role: &AdminRole) -> Result<Option<Self>> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sterna_storage_raft::cluster::Node;
-use sterna_storage_types::{DomainName, Error, Result};
+use sterna_storage_types::{DomainName, Error, Result, boxed};
 
 use crate::ClusterNode;
 
@@ -25,6 +25,7 @@ pub struct MailHosts {
     pub backup: Vec<DomainName>,
 }
 
+#[boxed]
 impl MailHostSource {
     /// Returns all names. Fails with `Invalid` if no node of the primary region has a name.
     pub async fn hosts(&self) -> Result<MailHosts> {

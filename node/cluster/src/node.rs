@@ -13,7 +13,7 @@ use sterna_storage_kv::{CommonFormat, Database, read_replica};
 use sterna_storage_raft::cluster::{NodeAddress, RegionName, Roster, Site};
 use sterna_storage_raft::{Group, GroupRegistry, Lease, NodeId, Role};
 use sterna_storage_transfer::standby::Standbys;
-use sterna_storage_types::{DomainName, Error, Timestamp};
+use sterna_storage_types::{DomainName, Error, Timestamp, boxed};
 use tokio::sync::watch;
 
 use super::engines::Engines;
@@ -92,6 +92,7 @@ pub struct ClusterNode {
     pub(super) key_follower: Once,
 }
 
+#[boxed]
 impl ClusterNode {
     /// Opens the Raft groups and the cluster port.
     pub(super) async fn open(config: &Config, readiness: Readiness) -> anyhow::Result<Arc<Self>> {

@@ -8,6 +8,7 @@ use parking_lot::Mutex;
 use sterna_storage_kv::DataFormat;
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{Fingerprint, Node, NodeAddress, RegionName};
+use sterna_storage_types::boxed;
 use tokio::sync::watch;
 
 use super::stated_data::StatedData;
@@ -101,6 +102,7 @@ struct AddressChange {
     to: NodeAddress,
 }
 
+#[boxed]
 impl NodeTable {
     /// Creates the table.
     pub fn new(members: NodeList) -> Self {

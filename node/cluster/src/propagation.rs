@@ -9,6 +9,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_raft::{Channel, GroupRegistry, NodeId, RequestHandler, Transport};
+use sterna_storage_types::boxed;
 use tokio::sync::{Semaphore, watch};
 
 use super::holding_calls::HoldingCalls;
@@ -179,6 +180,7 @@ pub struct Propagation {
     pub pending: Vec<(NodeId, String)>,
 }
 
+#[boxed]
 impl Propagation {
     /// Asks all nodes, this one included, and waits for their answers within the timeout.
     pub async fn asked(

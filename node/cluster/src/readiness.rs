@@ -10,6 +10,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use sterna_storage_kv::{CommitActivity, Database};
+use sterna_storage_types::boxed;
 use tokio::sync::watch;
 
 /// How often a node checks whether commits complete, and whether its Raft groups can be read.
@@ -93,6 +94,7 @@ pub struct ClusterHealth {
     pub disk_silence: Duration,
 }
 
+#[boxed]
 impl Readiness {
     /// Records what the starting node is doing or waiting for. `/health/ready` gives this text as its reason
     /// until the node serves.
@@ -225,6 +227,7 @@ pub fn no_quorum(group: &str) -> String {
 }
 
 /// Returns whether the database can be read within `STORES_ANSWER_TIMEOUT`.
+#[boxed]
 pub async fn is_available(database: &Database) -> bool {
     let mut transaction = database.begin();
     let asked = tokio::time::timeout(STORES_ANSWER_TIMEOUT, transaction.read_version()).await;

@@ -12,7 +12,7 @@ use sterna_storage_raft::membership::quorum_loss;
 use sterna_storage_raft::membership::survivor_data::SurvivorData;
 use sterna_storage_raft::{GroupConfig, NodeId, ReplicaFolder};
 use sterna_storage_transfer::standby::{self, MissingBodies};
-use sterna_storage_types::{Result, Timestamp};
+use sterna_storage_types::{Result, Timestamp, boxed};
 use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
@@ -30,6 +30,7 @@ use crate::rpc::reach::CONNECT_TIMEOUT;
 use crate::stores::open_database;
 
 /// Returns this node's state for each Raft group. Used for recovery after the other voters are lost.
+#[boxed]
 pub async fn recovery_state(
     config: &Config,
 ) -> anyhow::Result<Vec<(GroupConfig, quorum_loss::SurvivorState)>> {
@@ -61,6 +62,7 @@ async fn latest_state(group: GroupConfig) -> Result<(GroupConfig, quorum_loss::S
 /// Makes this node the only voter of its cluster. The node's state must still equal `accepted`, an earlier
 /// result of [`recovery_state`]. At its next start, the node skips the ids that the lost nodes may have
 /// assigned.
+#[boxed]
 pub async fn force_single_voter(
     config: &Config,
     accepted: &[(GroupConfig, quorum_loss::SurvivorState)],
@@ -102,6 +104,7 @@ async fn keep_alone(
 /// Raises the generation that the bucket records for each other known node. If such a node starts again, its
 /// data has a lower generation, so the data counts as an old copy and is not served. Must be called before
 /// [`force_single_voter`], which deletes these nodes from the saved node list.
+#[boxed]
 pub async fn give_up_others(config: &Config) -> anyhow::Result<()> {
     let (folder, credentials) = folder_of_node(config)?;
     let Identity { cluster, node } = credentials.facts.identity;
@@ -115,6 +118,7 @@ pub async fn give_up_others(config: &Config) -> anyhow::Result<()> {
 /// Returns the messages whose bodies are missing from this standby's own copy of the body store. Returns
 /// `None` if the standby has no such copy, or already uses the copy as its body store. `remains` is the
 /// result of [`recovery_state`].
+#[boxed]
 pub async fn missing_bodies(
     config: &Config,
     remains: &[(GroupConfig, quorum_loss::SurvivorState)],
@@ -142,6 +146,7 @@ async fn compare_bodies(config: &Config, metadata: Result<Transaction>) -> anyho
 
 /// Removes all other nodes of a cluster on FoundationDB. The next start skips the ids that FoundationDB may have
 /// lost in its own failover.
+#[boxed]
 pub async fn remove_other_nodes(config: &Config) -> anyhow::Result<()> {
     let node = folder_of_node(config)?.1.facts.identity.node;
     let database = open_database(config).await?;
@@ -181,6 +186,7 @@ pub fn other_voters(
 
 /// Tries the last known address of each other node, and returns the addresses at which a server is still
 /// running.
+#[boxed]
 pub async fn reachable_nodes(config: &Config) -> anyhow::Result<Vec<String>> {
     let (folder, credentials) = folder_of_node(config)?;
     let mut others = folder.members()?.addresses;

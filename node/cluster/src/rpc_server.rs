@@ -13,7 +13,7 @@ use rustls::ServerConfig;
 use rustls::server::Acceptor;
 use sterna_gateway_net::{Connection, ConnectionLimits, Drain, Listener, Stream, TlsMode};
 use sterna_storage_raft::{NodeId, RequestHandler};
-use sterna_storage_types::Timestamp;
+use sterna_storage_types::{Timestamp, boxed};
 use tokio::sync::mpsc;
 use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
@@ -68,6 +68,7 @@ pub struct RpcServer {
     drain: Drain,
 }
 
+#[boxed]
 impl RpcServer {
     /// Creates the server, without a listener. `drain` closes its connections. Requires a tokio runtime.
     pub fn new(parts: ExchangeParts, drain: Drain) -> Result<Arc<Self>, rustls::Error> {

@@ -14,7 +14,7 @@ use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_mail::queue::{Queue, QueueConfig};
 use sterna_storage_transfer::migrate::online::OnlineMove;
 use sterna_storage_transfer::migrate::{MigrationState, identity, standing};
-use sterna_storage_types::{ClusterKey, Error};
+use sterna_storage_types::{ClusterKey, Error, boxed};
 
 use crate::engines::Engines;
 use crate::{ClusterFolder, ClusterNode, Identity};
@@ -48,6 +48,7 @@ pub struct Stores {
     pub moving: Option<OnlineMove>,
 }
 
+#[boxed]
 impl Stores {
     /// Opens all stores, and recovers the state that the previous run left behind.
     pub async fn open(config: &Config, metadata: Metadata) -> anyhow::Result<Self> {
@@ -140,6 +141,7 @@ pub struct Metadata {
     moving: Option<OnlineMove>,
 }
 
+#[boxed]
 impl Metadata {
     /// Opens the databases of the configured engine. In a Raft cluster, waits for a quorum first.
     pub async fn open(config: &Config, cluster: Option<&Arc<ClusterNode>>) -> anyhow::Result<Self> {
@@ -188,6 +190,7 @@ impl Metadata {
 }
 
 /// Opens the FoundationDB database or the local one in the data folder. Not used with the engine `raft`.
+#[boxed]
 pub async fn open_database(config: &Config) -> sterna_storage_types::Result<Database> {
     let engine = Engines::open_one(&config.metadata, &config.server.data, None).await?.mail;
     engine.read_version().await?;

@@ -3,18 +3,20 @@
 use std::path::Path;
 
 use sterna_storage_bodies::{BodyStore, Bucket};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use crate::{BodiesSection, Config};
 
 /// Opens the configured storage without sending a request to the bucket. `is_alone` means that no other node
 /// uses the metadata.
+#[boxed]
 pub async fn open(config: &Config, is_alone: bool) -> Result<Bucket> {
     open_section(&config.bodies, &config.server.data, is_alone).await
 }
 
 /// Opens the second bucket or folder: of `[bodies]` and `standby.bodies`, the one that is not the body store
 /// now. Returns `None` if only one is configured.
+#[boxed]
 pub async fn open_other(config: &Config) -> Result<Option<Bucket>> {
     match config.standby.former_bodies.as_ref().or(config.standby.bodies.as_ref()) {
         Some(other) => open_section(other, &config.server.data, false).await.map(Some),
@@ -24,6 +26,7 @@ pub async fn open_other(config: &Config) -> Result<Option<Bucket>> {
 
 /// Opens the bucket or folder of the former primary region. `data` is the data folder of one of that region's
 /// nodes, and `owner` is the id that its metadata expects in the bucket's marker.
+#[boxed]
 pub async fn open_former(config: &Config, data: &Path, owner: Option<[u8; 16]>) -> Result<Bucket> {
     let home = open_section(&config.bodies, data, false).await?;
     let Some(other) = config.standby.former_bodies.as_ref().or(config.standby.bodies.as_ref()) else {

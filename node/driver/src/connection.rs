@@ -11,6 +11,7 @@ use sterna_gateway_login::{LoginError, Protocol};
 use sterna_gateway_net::Connection;
 use sterna_gateway_net::budget;
 use sterna_storage_directory::Account;
+use sterna_storage_types::boxed;
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
@@ -54,6 +55,7 @@ struct ActiveLogin {
     changes: watch::Receiver<()>,
 }
 
+#[boxed]
 impl<'c> Driver<'c> {
     /// Takes over a connection, and starts its login timeout.
     pub fn new(connection: Connection, context: &'c DriverContext) -> Self {

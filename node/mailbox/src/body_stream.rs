@@ -9,10 +9,11 @@ use futures::stream::BoxStream;
 use sterna_gateway_net::budget::Budget;
 use sterna_storage_bodies::{BODY_LOADED_OCTETS, BODY_READ_AHEAD_OCTETS};
 use sterna_storage_mail::mailstore::MessageReader;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 /// Starts a stream of the given range. A range that extends beyond the end of the message is shortened.
 /// Returns once the first octets are loaded. Dropping the stream releases its part of the budget.
+#[boxed]
 pub async fn begin(
     message: &MessageReader,
     range: Range<u64>,

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use sterna_gateway_net::budget::{Budget, Reservation};
+use sterna_storage_types::boxed;
 
 use crate::error::MailboxResult;
 
@@ -14,6 +15,7 @@ pub const MAILBOX_MEMORY_TIMEOUT: Duration = Duration::from_secs(20);
 pub const UNRESERVED_OCTETS: usize = 128 * 1024;
 
 /// Reserves `octets`, an upper estimate.
+#[boxed]
 pub async fn hold(budget: &Budget, octets: usize) -> MailboxResult<Reservation> {
     let mut held = budget.empty_reservation();
     grow(&mut held, octets.min(budget.max_reservation_octets())).await?;
@@ -21,6 +23,7 @@ pub async fn hold(budget: &Budget, octets: usize) -> MailboxResult<Reservation> 
 }
 
 /// Enlarges a reservation.
+#[boxed]
 pub async fn grow(held: &mut Reservation, octets: usize) -> MailboxResult<()> {
     if octets > UNRESERVED_OCTETS {
         held.grow_to(octets, MAILBOX_MEMORY_TIMEOUT).await?;

@@ -11,7 +11,7 @@ use sterna_gateway_message::offload::OFFLOAD_FROM_OCTETS;
 use sterna_gateway_message::{Section, Summary, references};
 use sterna_gateway_net::budget::{Budget, Reservation};
 use sterna_storage_mail::mailstore::{MailStore, MessageMetadata, MessageReader, Snapshot};
-use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Uid, UidSet};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Uid, UidSet, boxed};
 
 use crate::context::MailboxContext;
 use crate::error::MailboxResult;
@@ -103,6 +103,7 @@ impl UidBatch {
     }
 }
 
+#[boxed]
 impl MessageLoader<'_> {
     /// Loads the data of each message of the batch, in order. Summaries for which no memory is free are left
     /// out, and [`Self::summary`] reads them one by one.
@@ -230,6 +231,7 @@ impl MessageLoader<'_> {
 /// Reads the message identifiers in a message's References (or In-Reply-To) field. Returns `None` without
 /// reading if the summary already has the references. Only summaries written by older releases lack them. If
 /// a budget is given, the header is charged to it.
+#[boxed]
 pub async fn read_references(
     store: &MailStore,
     budget: Option<&Budget>,

@@ -4,6 +4,7 @@
 use std::time::{Duration, Instant};
 
 use sterna_gateway_net::budget;
+use sterna_storage_types::boxed;
 
 /// How long a loop runs before it yields. The budget charges polls of this length to the account.
 const SLICE: Duration = Duration::from_millis(2);
@@ -22,6 +23,7 @@ impl Default for Pacer {
     }
 }
 
+#[boxed]
 impl Pacer {
     /// Starts the first slice.
     pub fn new() -> Self {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use sterna_gateway_net::budget::Reservation;
 use sterna_storage_mail::mailstore::Snapshot;
-use sterna_storage_types::{Uid, UidSet};
+use sterna_storage_types::{Uid, UidSet, boxed};
 
 use crate::column_loader::{ColumnLoader, Coverage, OFFLOAD_MESSAGES};
 use crate::columns::{Column, ColumnKind, SortKey};
@@ -33,6 +33,7 @@ pub struct SortCriterion {
 
 /// Returns the messages of `found` that still exist, in order, and the reservation for that list. The most
 /// significant criterion comes first.
+#[boxed]
 pub async fn sorted(
     loader: MessageLoader<'_>,
     known: &Snapshot,

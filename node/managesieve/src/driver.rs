@@ -10,6 +10,7 @@ use sterna_gateway_login::session_validity::SessionValidity;
 use sterna_gateway_net::Connection;
 use sterna_node_driver::{CloseReason, Driver, DriverContext, Flow, Handler, run};
 use sterna_storage_directory::Directory;
+use sterna_storage_types::boxed;
 
 use super::codec::{Argument, CommandDecoder, DecodeError, bye};
 use super::requests;
@@ -22,6 +23,7 @@ pub const ALPN: &[&str] = &["managesieve"];
 pub const BUSY_REPLY: &[u8] = b"BYE (TRYLATER) \"Too many connections, try again later\"\r\n";
 
 /// Serves one connection until it closes. The scripts are stored in the context's directory.
+#[boxed]
 pub async fn serve(connection: Connection, context: Arc<DriverContext>) {
     let peer = connection.peer;
     let mut driver = Driver::new(connection, &context);

@@ -14,9 +14,9 @@ use sterna_node_driver::{CloseReason, Driver, DriverContext, Flow, Handler, Logi
 use sterna_storage_directory::Account;
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_mail::queue::Incarnation;
-use sterna_storage_types::Error;
 use sterna_storage_types::UidSet;
 use sterna_storage_types::spans::span;
+use sterna_storage_types::{Error, boxed};
 use tokio::time::Instant;
 use tracing::Instrument;
 
@@ -62,6 +62,7 @@ impl Pop3Context {
 }
 
 /// Serves one connection until it closes.
+#[boxed]
 pub async fn serve(connection: Connection, context: Arc<Pop3Context>) {
     let peer = connection.peer;
     tracing::debug!(%peer, "pop3 session begins");

@@ -10,7 +10,7 @@ use sterna_storage_directory::{
     interim_address,
 };
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{AccountId, Address, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
 
 use crate::changes::{Change, Fate, Member, Plan};
 use crate::plan::Step;
@@ -45,6 +45,7 @@ pub struct Provisioner {
     audit: Option<Arc<dyn AuditLog>>,
 }
 
+#[boxed]
 impl Provisioner {
     /// Creates a provisioner for these stores.
     pub fn new(directory: Directory, mail: MailStore, audit: Option<Arc<dyn AuditLog>>) -> Self {

@@ -12,7 +12,7 @@ use sterna_node_config::LdapSource;
 use sterna_storage_auxiliary::sync_status::{SourceStatus, SyncRun, SyncStore, WaitingPlan};
 use sterna_storage_directory::{LinkKind, Linked};
 use sterna_storage_kv::shards::{Duty, Shard, Shards};
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
@@ -63,6 +63,7 @@ struct Inner {
     previewing: Mutex<()>,
 }
 
+#[boxed]
 impl SyncService {
     /// Creates the service for the LDAP directories in this node's configuration.
     pub fn new(provisioner: Provisioner, store: SyncStore, sources: Vec<LdapSource>) -> Self {

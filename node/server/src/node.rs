@@ -35,7 +35,7 @@ use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_auxiliary::statistics::StatisticsStore;
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_kv::shards::{Duty, WorkSharing};
-use sterna_storage_types::Error;
+use sterna_storage_types::{Error, boxed};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -94,6 +94,7 @@ struct Workers {
     stop: CancellationToken,
 }
 
+#[boxed]
 impl Node {
     /// Opens the monitoring port and then the stores, binds all other ports and starts to serve. Returns
     /// `None` if a signal ends the process before the stores are open.

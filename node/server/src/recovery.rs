@@ -11,12 +11,13 @@ use sterna_node_config::{Config, MetadataEngine};
 use sterna_storage_directory::Account;
 use sterna_storage_kv::record_data_loss;
 use sterna_storage_mail::mailstore::AccountAfterLoss;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use crate::backup_region;
 use crate::migrate::Installation;
 
 /// Marks the metadata as restored from a backup. No server may be running.
+#[boxed]
 pub async fn mark_restored(config: &Config) -> anyhow::Result<()> {
     if config.metadata.engine == MetadataEngine::Raft {
         bail!("with metadata.engine = \"raft\", run `sterna cluster recover --accept-loss` instead");

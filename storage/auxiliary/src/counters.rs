@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{Database, KeyRange, KeyWriter, Transaction};
-use sterna_storage_types::{Error, OperationId, Result, Timestamp};
+use sterna_storage_types::{Error, OperationId, Result, Timestamp, boxed};
 
 /// Length of a window. A total covers the current and the previous window.
 const WINDOW_MS: i64 = 60 * 60 * 1000;
@@ -17,6 +17,7 @@ pub struct SharedCounters {
     database: Database,
 }
 
+#[boxed]
 impl SharedCounters {
     /// Creates a handle on the counters in this database.
     pub fn new(database: Database) -> Self {

@@ -14,7 +14,7 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, KeyWriter, Lease, RangeOptions, Transaction, VALUE_OCTETS};
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 /// Maximum number of accepted findings of `sterna doctor`. One transaction reads all of them.
 const ACCEPTED_FINDINGS: usize = 5_000;
@@ -125,6 +125,7 @@ pub struct DoctorStore {
     database: Database,
 }
 
+#[boxed]
 impl DoctorStore {
     /// Creates a handle on the results in this database.
     pub fn new(database: Database) -> Self {

@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
-use sterna_storage_types::{OperationId, Result};
+use sterna_storage_types::{OperationId, Result, boxed};
 
 /// Days after which the data collected for reports to other domains is deleted if no report could be sent.
 const OBSERVATION_DAYS: u32 = 2;
@@ -36,6 +36,7 @@ pub struct ObservationStore {
     database: Database,
 }
 
+#[boxed]
 impl ObservationStore {
     /// Creates a store that uses this database.
     pub fn new(database: Database) -> Self {

@@ -8,7 +8,7 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, KeyWriter, RangeOptions, Transaction};
-use sterna_storage_types::{DomainName, Result, Timestamp};
+use sterna_storage_types::{DomainName, Result, Timestamp, boxed};
 
 /// A cached policy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -33,6 +33,7 @@ pub struct PolicyCache {
     database: Database,
 }
 
+#[boxed]
 impl PolicyCache {
     /// Creates a cache that uses this database.
     pub fn new(database: Database) -> Self {

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
-use sterna_storage_types::{DomainId, Error, OperationId, Result};
+use sterna_storage_types::{DomainId, Error, OperationId, Result, boxed};
 
 /// Maximum reports from other mail systems that are read at once.
 const REPORTS_LISTED: usize = 100;
@@ -41,6 +41,7 @@ pub struct ReportStore {
     database: Database,
 }
 
+#[boxed]
 impl ReportStore {
     /// Creates a store that uses this database.
     pub fn new(database: Database) -> Self {

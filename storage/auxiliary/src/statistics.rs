@@ -10,7 +10,7 @@ use bytes::Bytes;
 use sterna_storage_kv::atomic::number;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
-use sterna_storage_types::{DomainId, OperationId, Result, Timestamp};
+use sterna_storage_types::{DomainId, OperationId, Result, Timestamp, boxed};
 
 /// What a number describes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -122,6 +122,7 @@ impl Row {
     }
 }
 
+#[boxed]
 impl StatisticsStore {
     /// Creates a handle on the statistics in this database.
     pub fn new(database: Database) -> Self {

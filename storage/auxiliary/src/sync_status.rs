@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, KeyWriter, RangeOptions, Transaction, Watch};
-use sterna_storage_types::{OperationId, Result, Timestamp};
+use sterna_storage_types::{OperationId, Result, Timestamp, boxed};
 
 /// Checks of this module's decoders.
 #[cfg(any(test, fuzzing, feature = "testing"))]
@@ -100,6 +100,7 @@ pub struct SyncStore {
     database: Database,
 }
 
+#[boxed]
 impl SyncStore {
     /// Creates a handle on the status in this database.
     pub fn new(database: Database) -> Self {

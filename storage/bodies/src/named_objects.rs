@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
-use sterna_storage_types::{BodyId, Result};
+use sterna_storage_types::{BodyId, Result, boxed};
 
 use super::records::body::{BodyLocation, BodyRecord, Owner, SegmentId, SegmentRecord};
 use super::records::keys;
@@ -60,6 +60,7 @@ pub fn naming_key(name: ObjectName) -> Bytes {
 /// Returns whether an object is known to the metadata. An object is known if a record refers to it, if it is
 /// being uploaded, or if it is scheduled for deletion. Names are never reused, so an object that was known
 /// earlier and is unknown now has been deleted.
+#[boxed]
 pub async fn is_known(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
     let record = naming_key(name);
     if let Some(value) = tx.get_snapshot(&record).await?
@@ -77,6 +78,7 @@ pub(super) async fn is_pending(tx: &mut Transaction, name: ObjectName) -> Result
 }
 
 /// Returns the bodies that are in this object now.
+#[boxed]
 pub async fn bodies_in(tx: &mut Transaction, name: ObjectName) -> Result<Vec<BodyId>> {
     let segment = match name {
         ObjectName::Segment(segment) => segment,
@@ -89,17 +91,20 @@ pub async fn bodies_in(tx: &mut Transaction, name: ObjectName) -> Result<Vec<Bod
 }
 
 /// Returns whether the metadata has a record of a body.
+#[boxed]
 pub async fn has_body(tx: &mut Transaction, id: BodyId) -> Result<bool> {
     Ok(tx.get_snapshot(&keys::body(id)).await?.is_some())
 }
 
 /// Returns whether a queue entry has this body.
+#[boxed]
 pub async fn is_queued(tx: &mut Transaction, id: BodyId) -> Result<bool> {
     let options = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
     Ok(tx.range(keys::references_of_kind(id, Owner::QUEUE), options).next().await?.is_some())
 }
 
 /// Returns at most `limit` owners of a body.
+#[boxed]
 pub async fn owners_of(tx: &mut Transaction, id: BodyId, limit: Option<usize>) -> Result<Vec<Owner>> {
     let options = RangeOptions { limit, snapshot: true, ..RangeOptions::default() };
     let pairs = tx.range(keys::references(id), options).collect().await?;
@@ -107,6 +112,7 @@ pub async fn owners_of(tx: &mut Transaction, id: BodyId, limit: Option<usize>) -
 }
 
 /// Returns the highest id of a body, or `None` if there are no bodies.
+#[boxed]
 pub async fn last_body(tx: &mut Transaction) -> Result<Option<BodyId>> {
     let options = RangeOptions { limit: Some(1), reverse: true, ..RangeOptions::SNAPSHOT };
     let last = tx.range(keys::bodies(), options).next().await?;
@@ -115,6 +121,7 @@ pub async fn last_body(tx: &mut Transaction) -> Result<Option<BodyId>> {
 
 /// Returns the first body with an id of at least `id`, or `None` if there is no such body. If the body is
 /// stored in an object, that object is returned too.
+#[boxed]
 pub async fn body_after(tx: &mut Transaction, id: BodyId) -> Result<Option<(BodyId, Option<ObjectName>)>> {
     let range = KeyRange::new(keys::body(id), keys::bodies().end);
     let options = RangeOptions { limit: Some(1), snapshot: true, ..RangeOptions::default() };

@@ -2,12 +2,13 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, BodyId, Error, MailboxKey, Result, Uid};
+use sterna_storage_types::{AccountId, BodyId, Error, MailboxKey, Result, Uid, boxed};
 
 use super::BodyStore;
 use super::records::body::Owner;
 use super::records::keys;
 
+#[boxed]
 impl BodyStore {
     /// Announces that the transaction will read the records of these bodies, as it does to commit one.
     pub fn read_records_ahead(tx: &mut Transaction, ids: impl IntoIterator<Item = BodyId>) {

@@ -3,7 +3,7 @@
 
 use futures::TryStreamExt;
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
 
 use super::records::object_name::ObjectName;
 use super::write::object_upload::ObjectUpload;
@@ -16,6 +16,7 @@ use crate::records::pending_object::is_uploading;
 use crate::records::segment_format::{MAGIC, SINGLE_BODY_OFFSET, SegmentEntry, encode_footer};
 use crate::store::BodyStore;
 
+#[boxed]
 impl BodyStore {
     /// Reads a body, and returns whether its octets are missing or damaged. A deleted body is not damaged.
     pub async fn is_damaged(&self, id: BodyId) -> Result<bool> {

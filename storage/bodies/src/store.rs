@@ -7,7 +7,7 @@ use std::sync::{Arc, OnceLock};
 use object_store::ObjectStore;
 use sterna_storage_kv::Database;
 use sterna_storage_kv::shards::{Duty, ShardSet, WorkSharing};
-use sterna_storage_types::{ClusterKey, DomainId, Error, Result};
+use sterna_storage_types::{ClusterKey, DomainId, Error, Result, boxed};
 use tokio::sync::Semaphore;
 
 use super::config::BodyStoreConfig;
@@ -49,6 +49,7 @@ pub(super) struct Inner {
     pub(super) sharing: OnceLock<WorkSharing>,
 }
 
+#[boxed]
 impl BodyStore {
     /// Opens the body store, without sending a request to the bucket. Fails with `Invalid` if the store was
     /// created with another cluster key, or if a setting is out of range.

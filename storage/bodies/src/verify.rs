@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use sterna_storage_kv::{KeyRange, RangeOptions};
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
 
 use super::named_objects::is_pending;
 use super::read::reader::BODY_READ_AHEAD_OCTETS;
@@ -103,6 +103,7 @@ pub enum Problem {
 /// Cached length of each segment's object. `None` if the object is missing.
 type Sizes = HashMap<SegmentId, Option<u64>>;
 
+#[boxed]
 impl BodyStore {
     /// Compares metadata and object store, and calls `progress` from time to time with the findings so far.
     /// Reading all bodies takes as long as reading the whole store.

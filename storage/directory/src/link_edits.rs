@@ -6,7 +6,7 @@ use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Address, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
 
 use super::change_log::{self, CacheKey};
 use super::keys;
@@ -88,6 +88,7 @@ pub fn interim_address(account: AccountId, present: &Address) -> Address {
         .expect("a short local part of letters and digits")
 }
 
+#[boxed]
 impl Directory {
     /// Makes all edits, or none. Fails with `Changed` if a link is not as expected. After edits that rename
     /// accounts, call [`Directory::finish_renames`], and after a change of domain `MailStore::settle_account`.

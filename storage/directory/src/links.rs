@@ -5,7 +5,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, KeyRange, Transaction};
-use sterna_storage_types::{AccountId, Address, DomainId, Error, OperationId, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, OperationId, Result, boxed};
 
 use super::keys;
 use super::linked::{LinkKind, Linked};
@@ -54,6 +54,7 @@ impl Link {
     }
 }
 
+#[boxed]
 impl Directory {
     /// Fails with `Invalid` while a node runs a release that would leave links behind.
     pub fn check_links_allowed(&self) -> Result<()> {

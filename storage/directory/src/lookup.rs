@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, boxed};
 
 use super::change_log::CacheKey;
 use super::keys;
@@ -28,6 +28,7 @@ pub(super) struct Lookup<'d> {
 /// While the directory database is unavailable, these methods read the local replica. Because the replica may
 /// be out of date, a method that finds nothing in the replica fails with `Unavailable` instead of returning
 /// `None`. The exceptions return [`MaybeStale`].
+#[boxed]
 impl Directory {
     /// Returns the domain that has this name, either as its own name or as an alias domain. The domain may be
     /// disabled.

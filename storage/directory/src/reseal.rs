@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, Transaction};
-use sterna_storage_types::{ClusterKey, Result};
+use sterna_storage_types::{ClusterKey, Result, boxed};
 
 use super::keys;
 use super::records::{AccountRecord, DomainRecord};
@@ -26,6 +26,7 @@ enum Kind {
     SecondFactor,
 }
 
+#[boxed]
 impl Directory {
     /// Encrypts all DKIM keys, SCRAM keys and second factor secrets with the newest cluster key. Safe to
     /// repeat. Returns the number of changed records.

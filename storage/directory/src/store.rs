@@ -10,7 +10,7 @@ use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
 use sterna_storage_kv::database::TransactionFn;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, ClusterKey, Error, OperationId, Result};
+use sterna_storage_types::{AccountId, ClusterKey, Error, OperationId, Result, boxed};
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -78,6 +78,7 @@ pub(super) struct Shared {
     _stop: DropGuard,
 }
 
+#[boxed]
 impl Directory {
     /// Opens the directory with default settings. A background task reads the change log until the last
     /// handle is dropped.

@@ -17,7 +17,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -129,6 +129,7 @@ impl LazyClock {
     }
 }
 
+#[boxed]
 impl Transaction {
     /// Returns the time of the store clock, which is the clock used for the expiry of stored data. The call
     /// adds no read conflict to this transaction.
@@ -137,6 +138,7 @@ impl Transaction {
     }
 }
 
+#[boxed]
 impl Database {
     /// Returns the time of the store clock. The call does not read from the store as long as the clock is
     /// synced regularly.
@@ -180,6 +182,7 @@ fn key() -> Bytes {
 }
 
 /// Returns the stored time; `None` before the clock is created.
+#[boxed]
 pub async fn read(tx: &mut Transaction) -> Result<Option<Timestamp>> {
     let value = tx.get(&key()).await?;
     Ok(value.map(|value| ClockRecord::decode(&value)).transpose()?.map(|reading| reading.at))

@@ -12,7 +12,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::database::Database;
 use super::engine::Mutation;
@@ -41,6 +41,7 @@ pub fn data_loss_mutation() -> Mutation {
 
 /// Records that the latest acknowledged commits may be lost, for example after restoring a backup. No other
 /// process may have the database open.
+#[boxed]
 pub async fn record_data_loss(database: &Database) -> Result<()> {
     let note = async |tx: &mut Transaction| {
         tx.add(COUNT, 1);
@@ -72,11 +73,13 @@ pub struct PendingSkip {
 }
 
 /// Returns the number of data losses.
+#[boxed]
 pub async fn count(tx: &mut Transaction) -> Result<u64> {
     let count = tx.get(COUNT).await?;
     Ok(count.and_then(|value| value.first_chunk().map(|octets| u64::from_le_bytes(*octets))).unwrap_or(0))
 }
 
+#[boxed]
 impl PendingSkip {
     /// Returns the allocator's pending work, or `None` if it has handled all losses.
     pub async fn of(tx: &mut Transaction, who: IdAllocator) -> Result<Option<Self>> {

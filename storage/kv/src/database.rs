@@ -9,7 +9,7 @@ use bytes::Bytes;
 use futures::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use sterna_storage_types::{OperationId, Result, Timestamp};
+use sterna_storage_types::{OperationId, Result, Timestamp, boxed};
 
 use super::clock::reading::LazyClock;
 use super::command_version::{self, NewestVersion};
@@ -63,6 +63,23 @@ where
     }
 }
 
+/// A transaction closure without its type, so that the code that runs it is not compiled again for each closure.
+trait ErasedBody<T>: Send + Sync {
+    fn start<'t>(&'t self, transaction: &'t mut Transaction) -> BoxFuture<'t, Result<T>>
+    where
+        T: 't;
+}
+
+impl<T, F: for<'t> TransactionFn<'t, T>> ErasedBody<T> for F {
+    fn start<'t>(&'t self, transaction: &'t mut Transaction) -> BoxFuture<'t, Result<T>>
+    where
+        T: 't,
+    {
+        Box::pin(self.call(transaction))
+    }
+}
+
+#[boxed]
 impl Database {
     /// Creates a handle of an engine that no other process uses.
     pub fn new(engine: Arc<dyn Engine>) -> Self {
@@ -164,8 +181,7 @@ impl Database {
         T: Send + 'a,
         F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T> + 'a,
     {
-        let run = self.run_with_version(body);
-        Box::pin(async move { Ok(run.await?.0) })
+        self.run_erased(RetryPolicy::default(), Box::new(body), |value, _| value)
     }
 
     /// Like [`Database::run`], but also returns version and versionstamp of the commit. The versionstamp is
@@ -175,7 +191,7 @@ impl Database {
         T: Send + 'a,
         F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T> + 'a,
     {
-        self.run_with_retry(RetryPolicy::default(), body)
+        self.run_erased(RetryPolicy::default(), Box::new(body), |value, committed| (value, committed))
     }
 
     /// Like [`Database::run`], but also retries `CommitUnknown` until the result is known. Use this only for
@@ -188,28 +204,26 @@ impl Database {
         T: Send + 'a,
         F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T> + 'a,
     {
-        let run = self.run_with_retry(RetryPolicy::idempotent(self.commit_unknown_timeout), body);
-        Box::pin(async move { Ok(run.await?.0) })
+        self.run_erased(RetryPolicy::idempotent(self.commit_unknown_timeout), Box::new(body), |value, _| {
+            value
+        })
     }
 
-    fn run_with_retry<'a, T, F>(
+    fn run_erased<'a, T: Send + 'a, R: 'a>(
         &'a self,
         mut reruns: RetryPolicy,
-        body: F,
-    ) -> BoxFuture<'a, Result<(T, Committed)>>
-    where
-        T: Send + 'a,
-        F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T> + 'a,
-    {
+        body: Box<dyn ErasedBody<T> + 'a>,
+        result: fn(T, Committed) -> R,
+    ) -> BoxFuture<'a, Result<R>> {
         Box::pin(async move {
             loop {
                 let mut transaction = self.begin();
-                let outcome = match body.call(&mut transaction).await {
+                let outcome = match body.start(&mut transaction).await {
                     Ok(value) => transaction.commit().await.map(|committed| (value, committed)),
                     Err(error) => Err(error),
                 };
                 match outcome {
-                    Ok(done) => return Ok(done),
+                    Ok((value, committed)) => return Ok(result(value, committed)),
                     Err(error) => reruns.wait_or_fail(error).await?,
                 }
                 command_version::renew();
@@ -241,13 +255,22 @@ impl Database {
         T: Serialize + DeserializeOwned + Send + 'a,
         F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T> + 'a,
     {
+        self.run_once_erased(operation, kept, Box::new(body))
+    }
+
+    fn run_once_erased<'a, T: Serialize + DeserializeOwned + Send + 'a>(
+        &'a self,
+        operation: OperationId,
+        kept: Duration,
+        body: Box<dyn ErasedBody<T> + 'a>,
+    ) -> BoxFuture<'a, Result<T>> {
         Box::pin(async move {
             let once = async |tx: &mut Transaction| -> Result<T> {
                 let until = tx.now().await?.plus(kept);
                 if let Some(result) = idempotency::load_result(tx, operation).await? {
                     return Ok(result);
                 }
-                let value = body.call(tx).await?;
+                let value = body.start(tx).await?;
                 idempotency::store_result(tx, operation, until, &value)?;
                 Ok(value)
             };
@@ -261,6 +284,10 @@ impl Database {
     where
         F: AsyncFn(&mut Transaction) -> Result<()> + for<'t> TransactionFn<'t, ()> + 'a,
     {
+        self.run_marked_erased(Box::new(body))
+    }
+
+    fn run_marked_erased<'a>(&'a self, body: Box<dyn ErasedBody<()> + 'a>) -> BoxFuture<'a, Result<()>> {
         Box::pin(async move {
             let operation = OperationId::random();
             let has_run = AtomicBool::new(false);
@@ -269,7 +296,7 @@ impl Database {
                 if has_run.swap(true, Ordering::Relaxed) && idempotency::is_done(tx, operation).await? {
                     return Ok(());
                 }
-                body.call(tx).await?;
+                body.start(tx).await?;
                 // A run whose commit is delayed must conflict with a later run.
                 tx.read_version().await?;
                 tx.add_read_conflict(KeyRange::key(&idempotency::key(operation)));

@@ -14,7 +14,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use sterna_storage_types::{Error, OperationId, Result, Timestamp};
+use sterna_storage_types::{Error, OperationId, Result, Timestamp, boxed};
 
 use super::key::{KeyReader, KeyWriter, subspace};
 use super::range::{KeyRange, RangeOptions};
@@ -55,6 +55,7 @@ pub async fn load_result<T: DeserializeOwned>(
 }
 
 /// Returns whether a result is stored under the id.
+#[boxed]
 pub async fn is_done(tx: &mut Transaction, operation: OperationId) -> Result<bool> {
     Ok(tx.get_snapshot(&key(operation)).await?.is_some())
 }
@@ -80,6 +81,7 @@ pub fn store_result<T: Serialize>(
 /// The marker's value is its expiry time, which is needed to find its entry in the expiry index. A result
 /// that [`store_result`] stored as `()` does not contain that time, so this function leaves its expiry
 /// unchanged.
+#[boxed]
 pub async fn renew_marker(tx: &mut Transaction, operation: OperationId, until: Timestamp) -> Result<()> {
     if let Some(value) = tx.get(&key(operation)).await? {
         let stored = StoredResult::decode(&value)?;

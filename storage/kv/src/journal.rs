@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use crate::engine::{ChunkLimit, CommitRequest, Engine, Mutation, Version};
 use crate::key::{KeyWriter, subspace};
@@ -72,6 +72,7 @@ pub struct Journal {
     subspace: u8,
 }
 
+#[boxed]
 impl Journal {
     /// Returns the journal that an engine keeps by itself.
     pub(crate) fn of_engine(engine: Arc<dyn Engine>) -> Self {

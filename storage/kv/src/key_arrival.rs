@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_types::{ClusterKey, Error, Result};
+use sterna_storage_types::{ClusterKey, Error, Result, boxed};
 use tokio::time::{Instant, sleep};
 
 use crate::KeyWriter;
@@ -25,6 +25,7 @@ pub fn mail_announcement_key() -> Bytes {
 }
 
 /// Waits until `cluster_key` has been rotated so often. Fails with `Unavailable` after a few seconds.
+#[boxed]
 pub async fn wait_for_rotation(cluster_key: &ClusterKey, rotations: u16) -> Result<()> {
     let mut deadline = None;
     while cluster_key.rotations() < rotations {

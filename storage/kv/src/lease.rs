@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 use tokio::time::Instant;
 
 use super::liveness::LastSeen;
@@ -34,6 +34,7 @@ pub struct Lease {
     seen: Option<LastSeen<Bytes>>,
 }
 
+#[boxed]
 impl Lease {
     /// Creates a handle to the lease stored under `key`. With a `node_id`, a restarted node still owns the
     /// lease of its earlier process. `single_node` means that no other process uses the database.

@@ -4,7 +4,7 @@ use std::cmp::Ordering;
 use std::ops::Bound;
 
 use bytes::Bytes;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::engine::ChunkLimit;
 use super::range::{KeyRange, RangeOptions, key_after};
@@ -36,6 +36,7 @@ pub struct RangeReader<'t> {
     chunk: Vec<(Bytes, Bytes)>,
 }
 
+#[boxed]
 impl<'t> RangeReader<'t> {
     fn new(transaction: &'t mut Transaction, range: KeyRange, options: RangeOptions) -> Self {
         let unfetched = (!range.is_empty()).then(|| range.clone());

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use sterna_storage_types::{Backoff, Error, Result};
+use sterna_storage_types::{Backoff, Error, Result, boxed};
 use tokio::time::Instant;
 
 /// Maximum runs of one transaction closure, the first included. After that many conflicts the caller gets
@@ -37,6 +37,7 @@ impl RetryPolicy {
 
     /// Returns `Ok` after a backoff if the closure should run again. Otherwise returns the error for the
     /// caller.
+    #[boxed]
     pub(super) async fn wait_or_fail(&mut self, error: Error) -> Result<()> {
         self.runs += 1;
         if !self.unknown_timeout.is_zero() && matches!(error, Error::CommitUnknown) {

@@ -7,7 +7,7 @@ use std::time::Instant;
 use bytes::Bytes;
 use futures::future::BoxFuture;
 use sterna_storage_types::spans::span;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 use tracing::Instrument;
 
 use super::clock::reading::LazyClock;
@@ -42,6 +42,7 @@ pub struct Transaction {
     first_error: Option<Error>,
 }
 
+#[boxed]
 impl Transaction {
     pub(super) fn new(
         engine: Arc<dyn Engine>,
@@ -279,7 +280,7 @@ impl Transaction {
         }
     }
 
-    // The future is so that it does not enlarge that of each read.
+    // The future is boxed, so that it does not enlarge that of each read.
     fn read_with_announced(&mut self, read: Read) -> BoxFuture<'_, Result<Option<Answer>>> {
         Box::pin(async move {
             let at = self.known_version()?;

@@ -12,12 +12,13 @@ use sterna_storage_kv::merge::position::Treatment;
 use sterna_storage_kv::merge::{EraVersion, Unmerged};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::{Database, data_loss};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use crate::mailstore::{ACCOUNT_TABLE, ACL_TABLE, MailStore, RightsMerger};
 
 /// Records the state that later merges compare with, if the stores have yet to recover from a data loss. Must be
 /// called before that recovery.
+#[boxed]
 pub async fn record_baseline(config: &Database, mail: &Database) -> Result<()> {
     baseline::record(config, mail, &[DIRECTORY_TABLE, ACCOUNT_TABLE, ACL_TABLE, WEBHOOK_TABLE]).await
 }
@@ -48,6 +49,7 @@ pub struct FormerChanges<'a> {
     pub is_dry_run: bool,
 }
 
+#[boxed]
 impl FormerChanges<'_> {
     /// Returns the changes that stay unmerged. Safe to repeat: what was changed here after a change was applied
     /// is not undone.

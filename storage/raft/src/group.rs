@@ -9,7 +9,7 @@ use openraft::Raft;
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use sterna_storage_kv::lsm::workers::{join, spawn};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle as Task;
 
@@ -75,6 +75,7 @@ pub struct Group {
     pub(super) ending: Mutex<Option<OpenFolder>>,
 }
 
+#[boxed]
 impl Group {
     /// Returns the group's name.
     pub fn name(&self) -> &str {

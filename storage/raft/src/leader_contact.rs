@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use sterna_storage_types::boxed;
 use tokio::time::{Instant, timeout_at};
 
 use super::group::Group;
@@ -10,6 +11,7 @@ use super::group::Group;
 /// The leader does not reach a member that has received nothing for this long. Heartbeats are 150 ms apart.
 const SILENCE_LIMIT: Duration = Duration::from_secs(5);
 
+#[boxed]
 impl Group {
     /// Returns the time since a leader's last request arrived, or since the group was opened. Returns zero on
     /// the leader.

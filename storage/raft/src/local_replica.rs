@@ -10,7 +10,7 @@ use sterna_storage_kv::engine::{Chunk, ChunkLimit, LocalReplica, Version};
 use sterna_storage_kv::lsm::store::LsmStore;
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_kv::replica_observer::ReplicaObserver;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::group::Group;
 use super::type_config::Types;
@@ -19,6 +19,7 @@ use crate::remote::READ_TIMEOUT;
 /// Interval at which a member checks whether a flush has finished.
 const FLUSH_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
+#[boxed]
 impl Group {
     /// Fails unless this member's state may be read.
     pub(super) fn check_readable(&self) -> Result<()> {

@@ -7,7 +7,7 @@ use openraft::async_runtime::WatchReceiver;
 use sterna_storage_kv::local::REOPEN_FREE_SEGMENTS;
 use sterna_storage_kv::lsm::commit_queue::Maintenance;
 use sterna_storage_kv::{Version, durable_fs};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::group::Group;
 use super::storage::state_machine;
@@ -71,6 +71,7 @@ pub enum Role {
     Stopped,
 }
 
+#[boxed]
 impl Group {
     /// Returns true if the group stopped because the disk was full, and there is now enough free space to
     /// reopen it. A stopped group does not resume by itself.

@@ -25,5 +25,6 @@ pub use ids::{
     AccountId, BodyId, DomainId, ImportId, MailboxId, MailboxKey, ModSeq, OperationId, QueueId, Uid,
 };
 pub use secret::Secret;
+pub use sterna_storage_boxed::boxed;
 pub use time::Timestamp;
 pub use uid_set::UidSet;

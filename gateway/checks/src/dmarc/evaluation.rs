@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use sterna_gateway_net::dns::{LookupError, Resolver};
-use sterna_storage_types::DomainName;
+use sterna_storage_types::{DomainName, boxed};
 
 use super::discovery::{self, AppliedPolicy};
 use super::record::Policy;
@@ -62,6 +62,7 @@ pub struct Identifier {
 
 /// Evaluates the policy of the author's domain. The identifier of SPF must be the first. The caller must apply
 /// a timeout.
+#[boxed]
 pub async fn evaluate(resolver: &Resolver, author: &DomainName, identifiers: &[Identifier]) -> DmarcOutcome {
     let domain = author.as_str();
     let outcome = DmarcOutcome { domain: domain.to_owned(), ..DmarcOutcome::default() };

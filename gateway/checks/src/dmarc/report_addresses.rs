@@ -4,6 +4,7 @@ use mail_auth::common::parse::TxtRecordParser;
 use mail_auth::dmarc::Dmarc;
 use sterna_gateway_net::dns::{LookupError, Resolver};
 use sterna_gateway_smtp::codec::{MailDomain, SmtpAddress};
+use sterna_storage_types::boxed;
 
 use super::discovery;
 use super::record::{Record, is_dmarc};
@@ -24,6 +25,7 @@ pub struct ReportTarget {
 /// Looks up the addresses for reports about `domain`, which must publish its own DMARC record. Anyone can put
 /// any address into a record. An address in another organization is therefore omitted unless that
 /// organization has agreed to receive the reports.
+#[boxed]
 pub async fn report_target(resolver: &Resolver, domain: &str) -> Result<Option<ReportTarget>, LookupError> {
     let mut records = resolver.txt(&format!("_dmarc.{domain}")).await?;
     records.retain(|text| is_dmarc(text));

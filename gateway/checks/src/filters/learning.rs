@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_mail::mailstore::{MailStore, SpecialUse};
-use sterna_storage_types::{AccountId, MailboxId, Result, Uid};
+use sterna_storage_types::{AccountId, MailboxId, Result, Uid, boxed};
 use tokio::sync::mpsc;
 use tokio::time::timeout;
 
@@ -88,6 +88,7 @@ impl FilterTrainer {
     }
 }
 
+#[boxed]
 impl Lessons {
     /// Trains the filters until every [`FilterTrainer`] is dropped.
     pub async fn run(mut self) {

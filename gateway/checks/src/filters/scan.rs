@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use futures::future::join_all;
+use sterna_storage_types::boxed;
 use sterna_storage_types::spans::span;
 use tokio::time::timeout;
 use tracing::Instrument;
@@ -36,6 +37,7 @@ struct Filter {
     breaker: CircuitBreaker,
 }
 
+#[boxed]
 impl Filters {
     /// Creates the filters without connecting to them.
     pub fn new(config: &FiltersConfig) -> Self {

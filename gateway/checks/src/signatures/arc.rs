@@ -7,7 +7,7 @@ use mail_auth::common::crypto::Algorithm;
 use mail_auth::dkim::Canonicalization;
 use sterna_gateway_message::{header, offload};
 use sterna_gateway_net::dns::Resolver;
-use sterna_storage_types::Timestamp;
+use sterna_storage_types::{Timestamp, boxed};
 use tokio::time::Instant;
 
 use super::message::{RawField, SignedMessage, without_signature};
@@ -64,6 +64,7 @@ struct Seal {
 
 /// Verifies the chain of a message. The expiry time of the last signature is compared with `now`. The result
 /// is `temperror` if a key lookup has not finished by the deadline.
+#[boxed]
 pub async fn verify(resolver: &Resolver, message: &Bytes, now: Timestamp, deadline: Instant) -> ArcChain {
     if !has_chain(message) {
         return ArcChain::default();

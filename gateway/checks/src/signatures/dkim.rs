@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures::future::join_all;
 use sterna_gateway_message::{header, offload};
 use sterna_gateway_net::dns::Resolver;
-use sterna_storage_types::Timestamp;
+use sterna_storage_types::{Timestamp, boxed};
 use tokio::time::Instant;
 
 use super::message::{SignedMessage, split};
@@ -27,6 +27,7 @@ pub struct DkimSignature {
 
 /// Verifies the topmost signatures, at most `SIGNATURES`. Their expiry times are compared with
 /// `now`. A signature gets the result `temperror` if its key lookup has not finished by the deadline.
+#[boxed]
 pub async fn verify(
     resolver: &Resolver,
     message: &Bytes,

@@ -9,7 +9,7 @@ use sterna_gateway_classifier::{CLASSIFIED_OCTETS, Committee, Content, Features,
 use sterna_gateway_message::header;
 use sterna_gateway_net::budget;
 use sterna_storage_auxiliary::spam::{Knowledge, Learner, Owner, SpamStore};
-use sterna_storage_types::{AccountId, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout_at};
 
@@ -88,6 +88,7 @@ pub struct Explanation {
     pub features: Vec<(String, f32)>,
 }
 
+#[boxed]
 impl Advisor {
     /// Creates an advisor with an empty cache.
     pub fn new(store: SpamStore, is_learning: bool) -> Self {
@@ -165,6 +166,7 @@ pub struct Consultation<'c> {
     junk_opinion: OnceCell<(Opinion, (DomainId, Option<AccountId>))>,
 }
 
+#[boxed]
 impl Consultation<'_> {
     /// Returns the advice for each recipient: an account in a domain, or the domain's other addresses.
     pub async fn advise(&self, recipients: &[(DomainId, Option<AccountId>)]) -> Vec<Advice> {

@@ -13,7 +13,7 @@ use sterna_storage_auxiliary::spam::{
 };
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::{MailStore, SpecialUse};
-use sterna_storage_types::{AccountId, Address, Error, MailboxId, Result, Timestamp, Uid};
+use sterna_storage_types::{AccountId, Address, Error, MailboxId, Result, Timestamp, Uid, boxed};
 use tokio_util::sync::CancellationToken;
 
 use super::example::{LIMITS, Label, example, seconds};
@@ -86,6 +86,7 @@ struct Shared {
     recent_senders: moka::sync::Cache<AccountId, ()>,
 }
 
+#[boxed]
 impl Intake {
     /// Creates the intake. [`Self::run`] stores what it takes.
     pub fn new(store: SpamStore, mail: MailStore, directory: Directory) -> Self {

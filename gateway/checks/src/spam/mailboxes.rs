@@ -11,7 +11,7 @@ use sterna_gateway_net::budget::{self, Budget, Exhausted};
 use sterna_storage_auxiliary::spam::{ExampleClass, Learner, Mark, NewExample, SpamStore};
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::{MailStore, Mailbox, MailboxName, MessageMetadata, SpecialUse};
-use sterna_storage_types::{AccountId, Error, MailboxKey, Result, SystemFlag, Uid};
+use sterna_storage_types::{AccountId, Error, MailboxKey, Result, SystemFlag, Uid, boxed};
 
 use super::example::{LIMITS, Label, example};
 use super::sender::contact_marks;
@@ -58,6 +58,7 @@ struct Lesson {
     contacts: Vec<Mark>,
 }
 
+#[boxed]
 impl Teacher {
     /// Learns the newest `sample` messages of Junk as junk, of INBOX and Archive as good, and of Sent with their
     /// recipients. Moves keep their precedence. Returns the number of messages.

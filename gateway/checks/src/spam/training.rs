@@ -7,7 +7,7 @@ use sterna_gateway_net::budget;
 use sterna_storage_auxiliary::spam::{
     Contributors, ExampleClass, ExampleEntry, ExampleIndex, Learner, Owner,
 };
-use sterna_storage_types::{AccountId, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 
 use super::example::LIMITS;
 use super::mailboxes::{LEARNING_MEMORY_TIMEOUT, Teacher, out_of_memory};
@@ -37,6 +37,7 @@ fn choose(accounts: &[&(AccountId, ExampleIndex)], class: ExampleClass) -> Vec<(
     (0..limit).flat_map(at).filter(|(_, entry)| seen.insert(entry.id)).take(limit).collect()
 }
 
+#[boxed]
 impl Teacher {
     /// Publishes an account's reputation of senders, and its model if it has enough examples.
     pub async fn train_account(&self, learner: Learner) -> Result<()> {

@@ -7,7 +7,7 @@ use futures::{StreamExt, stream};
 use sterna_gateway_net::budget::Payer;
 use sterna_storage_auxiliary::spam::{Learner, Owner, Task, TaskKind};
 use sterna_storage_kv::shards::{Duty, Shards};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 use tokio::time::Instant;
 
 use super::mailboxes::Teacher;
@@ -31,6 +31,7 @@ fn job(task: &Task) -> Job {
     }
 }
 
+#[boxed]
 impl Teacher {
     /// Does the tasks in `shards`, and never returns.
     pub async fn run(self, shards: Shards) {

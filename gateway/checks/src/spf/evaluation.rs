@@ -5,6 +5,7 @@ use std::net::IpAddr;
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use sterna_gateway_net::dns::{LookupError, Resolver};
+use sterna_storage_types::boxed;
 
 use super::macros::{MacroString, Values};
 use super::record::{Directive, Mechanism, PrefixLengths, Qualifier, Record, is_in_network, is_spf};
@@ -66,6 +67,7 @@ pub struct SpfRequest<'a> {
 }
 
 /// Evaluates the domain's SPF record for the client. The caller must apply a timeout.
+#[boxed]
 pub async fn check_host(resolver: &Resolver, request: SpfRequest<'_>) -> SpfResult {
     let domain = request.domain.strip_suffix('.').unwrap_or(request.domain);
     let is_name = domain.contains('.')
@@ -91,6 +93,7 @@ pub async fn check_host(resolver: &Resolver, request: SpfRequest<'_>) -> SpfResu
 }
 
 /// Returns whether a domain has an SPF record; `false` if the lookup fails.
+#[boxed]
 pub async fn has_record(resolver: &Resolver, domain: &str) -> bool {
     resolver.txt(domain).await.is_ok_and(|records| records.iter().any(|text| is_spf(text)))
 }

@@ -11,7 +11,7 @@ use parking_lot::Mutex;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::{Budget, Reservation};
 use sterna_storage_mail::queue::Entry;
-use sterna_storage_types::{Error, QueueId, Result, Timestamp};
+use sterna_storage_types::{Error, QueueId, Result, Timestamp, boxed};
 use tokio::sync::{Notify, oneshot};
 
 use super::holding_store::HoldingStore;
@@ -56,6 +56,7 @@ pub(super) struct Inner {
     pub(super) orphans: Mutex<Orphans>,
 }
 
+#[boxed]
 impl BackupMx {
     /// Creates a backup MX. Hand-overs that continue after the SMTP reply run as tasks of `drain`.
     pub fn new(

@@ -1,12 +1,13 @@
 //! Answers the calls of the other nodes of a backup region.
 
 use bytes::Bytes;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::accept::{BackupMx, Inner};
 use super::holding_store::HOLDING_KEY;
 use super::peers::{self, COPY_PART_OCTETS, Original, PEER_CALL_TIMEOUT, Request, Response};
 
+#[boxed]
 impl BackupMx {
     /// Returns the response to a request that the node `from` has sent through [`super::Peers::call`].
     pub async fn answer(&self, from: u64, request: &Bytes) -> Bytes {

@@ -13,7 +13,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, KeyWriter, RangeOptions, idempotency};
 use sterna_storage_mail::queue::{Entry, Queue};
 use sterna_storage_transfer::standby::Receipt;
-use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result};
+use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result, boxed};
 
 use super::hand_over::HAND_OVER_BATCH;
 use super::holding_store::HoldingStore;
@@ -48,6 +48,7 @@ fn withdrawal(body: BodyId) -> OperationId {
     OperationId::derived(&[b"withdraw", &body.0])
 }
 
+#[boxed]
 impl HoldingStore {
     /// Stores a copy durably, unless there is one already.
     pub(super) async fn put_copy(&self, node: u64, original: Original, staged: &StagedBody) -> Result<()> {

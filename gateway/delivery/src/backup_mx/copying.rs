@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt, TryStreamExt, future, stream};
 use sterna_storage_mail::queue::Entry;
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::accept::BackupMx;
@@ -64,6 +64,7 @@ async fn ping(peers: &dyn Peers, node: u64) -> Result<(), PeerError> {
     peers::ask::<Vec<BodyId>>(peers, node, Request::Missing(Vec::new())).await.map(drop)
 }
 
+#[boxed]
 impl BackupMx {
     /// Returns the number of nodes in this region, including this one.
     pub async fn region_nodes(&self) -> Result<usize> {

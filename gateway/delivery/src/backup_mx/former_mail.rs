@@ -6,7 +6,7 @@ use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_kv::merge::Unmerged;
 use sterna_storage_mail::mailstore::OpenRecalls;
 use sterna_storage_transfer::standby::{AccountMerge, FormerPrimary, MergedAccounts, MergedMailbox};
-use sterna_storage_types::{Address, Result};
+use sterna_storage_types::{Address, Result, boxed};
 
 use super::former_progress::{Stage, follow_queue};
 use super::former_queue::{MergedQueue, merge_queue};
@@ -28,6 +28,7 @@ pub struct MergedMail {
 
 /// Merges mailboxes, recalls, quarantine, queue and message trace of `former` into `here`. Safe to repeat. With
 /// `is_dry_run` it only counts. `progress` receives the number of messages compared.
+#[boxed]
 pub async fn merge_mail(
     former: &FormerPrimary,
     here: &PrimaryStores,

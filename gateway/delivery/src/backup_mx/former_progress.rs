@@ -7,7 +7,7 @@ use bytes::Bytes;
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_mail::queue::{FormerEntry, Queue, entry_ids};
 use sterna_storage_transfer::standby::FormerPrimary;
-use sterna_storage_types::{Error, QueueId, Result, Timestamp};
+use sterna_storage_types::{Error, QueueId, Result, Timestamp, boxed};
 
 use super::primary::PrimaryStores;
 use crate::deliver::envelope::{DeliveryTarget, RecipientState, local_operation};
@@ -29,6 +29,7 @@ pub(super) enum Stage {
 
 /// Puts the scheduled messages on hold whose time has come, after a promotion and before the queue worker starts.
 /// The former primary region may have sent them. A merge of that region then removes or releases them.
+#[boxed]
 pub async fn hold_overdue(queue: &Queue) -> Result<()> {
     let now = Timestamp::now();
     let mut after = None;

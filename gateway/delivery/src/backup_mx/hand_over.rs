@@ -10,7 +10,7 @@ use sterna_gateway_net::Drain;
 use sterna_storage_kv::record::Record;
 use sterna_storage_mail::queue::Entry;
 use sterna_storage_transfer::standby::Receipt;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::accept::{BackupMx, Inner};
 use crate::deliver::{Envelope, metrics};
@@ -28,6 +28,7 @@ pub(super) const PRIMARY_PROBE_INTERVAL: Duration = Duration::from_secs(10);
 /// Interval at which a backup region looks for held mail that was postponed.
 pub(super) const HELD_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 
+#[boxed]
 impl BackupMx {
     /// Hands over held messages until shutdown starts. While the primary region is unavailable, the task only
     /// probes that region.

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_kv::Database;
 use sterna_storage_mail::queue::{Entry, Queue};
-use sterna_storage_types::{BodyId, DomainId, Error, OperationId, QueueId, Result};
+use sterna_storage_types::{BodyId, DomainId, Error, OperationId, QueueId, Result, boxed};
 
 use crate::deliver::Envelope;
 
@@ -36,6 +36,7 @@ pub struct HeldCounts {
     pub oldest: Duration,
 }
 
+#[boxed]
 impl HoldingStore {
     /// Creates the store from a dedicated database and that database's body store and queue.
     pub fn new(database: Database, bodies: BodyStore, queue: Queue) -> Self {

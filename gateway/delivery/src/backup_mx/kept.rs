@@ -13,7 +13,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, KeyWriter, RangeOptions};
 use sterna_storage_mail::queue::Entry;
 use sterna_storage_transfer::standby::Receipt;
-use sterna_storage_types::{BodyId, QueueId, Result};
+use sterna_storage_types::{BodyId, QueueId, Result, boxed};
 
 use super::hand_over::HAND_OVER_BATCH;
 use super::holding_store::HoldingStore;
@@ -46,6 +46,7 @@ pub(super) fn owner(body: BodyId) -> Owner {
     Owner::Queue(QueueId(random))
 }
 
+#[boxed]
 impl HoldingStore {
     /// Records that a message was handed over. Fails with `Invalid` if its body was deleted meanwhile.
     pub(super) async fn keep(&self, entry: &Entry, receipt: Receipt) -> Result<()> {

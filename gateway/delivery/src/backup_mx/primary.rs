@@ -14,7 +14,7 @@ use sterna_storage_kv::{Database, Transaction, idempotency};
 use sterna_storage_mail::mailstore::{MailStore, Quota};
 use sterna_storage_mail::queue::{Entry, Queue};
 use sterna_storage_transfer::standby::{Protection, Receipt, Standbys};
-use sterna_storage_types::{AccountId, BodyId, Error, OperationId, QueueId, Result, Timestamp};
+use sterna_storage_types::{AccountId, BodyId, Error, OperationId, QueueId, Result, Timestamp, boxed};
 use tokio::sync::watch;
 use tokio::time::timeout;
 
@@ -82,6 +82,7 @@ pub struct PrimaryStores {
     pub directory: Directory,
 }
 
+#[boxed]
 impl Primary {
     /// Creates the state of a primary region that has not answered yet. [`Self::opened`] later connects
     /// `trace` to that region's database. Each hand-over asks `standbys` to confirm the message.

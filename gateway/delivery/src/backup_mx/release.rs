@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use sterna_storage_transfer::standby::{Derivation, DerivedBody, Protection};
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::accept::{BackupMx, Inner};
@@ -17,6 +17,7 @@ use super::primary::PrimaryStores;
 /// Shortest interval at which a backup node reads the standbys' answers about its kept messages.
 const KEPT_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
+#[boxed]
 impl BackupMx {
     /// Checks the kept messages at intervals, and never returns.
     pub(super) async fn release_forever(&self) {

@@ -17,7 +17,7 @@ use sterna_storage_kv::Database;
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_mail::queue::{Entry, Queue, SentRecipients};
 use sterna_storage_mail::submissions::NewSubmission;
-use sterna_storage_types::{AccountId, Error, QueueId, Result, Timestamp};
+use sterna_storage_types::{AccountId, Error, QueueId, Result, Timestamp, boxed};
 use tokio::sync::oneshot;
 
 use super::envelope::{DeliveryTarget, Envelope, Recipient};
@@ -91,6 +91,7 @@ struct Inner {
     limits: SendingLimits,
 }
 
+#[boxed]
 impl Deliverer {
     /// Creates a deliverer without daily limits for scripts and groups.
     pub fn new(parts: DelivererParts) -> Self {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use sterna_gateway_smtp::codec::parameter::Notify;
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
 use sterna_storage_directory::{Directory, Resolution};
-use sterna_storage_types::{DomainId, QueueId, Result, Timestamp};
+use sterna_storage_types::{DomainId, QueueId, Result, Timestamp, boxed};
 
 use super::accept::{Deliverer, PreparedMessage};
 use super::envelope::{Envelope, Origin};
@@ -29,6 +29,7 @@ pub struct AutomaticMail {
     pub written: Timestamp,
 }
 
+#[boxed]
 impl AutomaticMail {
     /// Queues the message. Sieve scripts do not run on it. Returns `None` if the recipient is an unknown
     /// address in a domain of this system, or if the route's daily limit is reached.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use sterna_storage_types::{Backoff, Error, QueueId, Result};
+use sterna_storage_types::{Backoff, Error, QueueId, Result, boxed};
 
 /// Maximum backoff between retries.
 const MAX_BACKOFF: Duration = Duration::from_secs(30);
@@ -14,6 +14,7 @@ pub struct EndBackoff {
     backoff: Backoff,
 }
 
+#[boxed]
 impl EndBackoff {
     /// Creates a backoff that starts at `first` and doubles with each retry, up to 30 seconds.
     pub fn new(id: QueueId, first: Duration) -> Self {

@@ -2,7 +2,7 @@
 //! can refuse or keep the message; the queue worker asks before it distributes any message.
 
 use sterna_storage_directory::{Account, AddressGroup, Directory, GroupSenders};
-use sterna_storage_types::{Address, Result};
+use sterna_storage_types::{Address, Result, boxed};
 
 /// Who writes to a group.
 #[derive(Debug, Clone, Copy)]
@@ -13,6 +13,7 @@ pub struct Poster<'a> {
     pub authors: &'a [Address],
 }
 
+#[boxed]
 impl Poster<'_> {
     /// Returns whether the group accepts mail from the account, or from each of the authors.
     pub async fn may_write_to(&self, directory: &Directory, group: &AddressGroup) -> Result<bool> {

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Directory, Resolution};
 use sterna_storage_mail::queue::Entry;
-use sterna_storage_types::{Address, DomainId, QueueId, Result, Timestamp};
+use sterna_storage_types::{Address, DomainId, QueueId, Result, Timestamp, boxed};
 
 use super::envelope::{Envelope, Journal, Recipient};
 use super::expand::{self, ResolvedRecipient};
@@ -72,6 +72,7 @@ impl Journal {
 
 /// Takes the journal out of a message's envelope. Returns one copy of the message for each archive. An
 /// archive gets several copies if one copy cannot list all recipients.
+#[boxed]
 pub async fn take_copies(
     directory: &Directory,
     message: &mut Envelope,

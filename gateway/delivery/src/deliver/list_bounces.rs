@@ -1,12 +1,13 @@
 //! Counts bounces for the members of mailing lists.
 
 use sterna_storage_directory::{AddressGroup, Directory, MemberToken};
-use sterna_storage_types::Address;
+use sterna_storage_types::{Address, boxed};
 
 use super::envelope::{Envelope, RecipientState};
 use crate::bounces::is_dead_address;
 
 /// Records that the list's mail to this member has failed permanently. This may suspend the member.
+#[boxed]
 pub async fn record(directory: &Directory, list: &AddressGroup, member: &Address) {
     let list_address = &list.address;
     match directory.record_member_bounce(list, member).await {
@@ -20,6 +21,7 @@ pub async fn record(directory: &Directory, list: &AddressGroup, member: &Address
 
 /// Records the dead addresses of a mailing list message as bounces, before the failures are reported to
 /// the list's owners.
+#[boxed]
 pub async fn record_failures(directory: &Directory, envelope: &Envelope) {
     for (position, recipient) in envelope.recipients.iter().enumerate() {
         if recipient.state != RecipientState::Failed || recipient.reported {

@@ -24,7 +24,7 @@ use sterna_storage_mail::mailstore::{
 use sterna_storage_mail::queue::Entry;
 use sterna_storage_transfer::standby::{BodyText, record_derived};
 use sterna_storage_types::{
-    AccountId, BodyId, DomainId, Error, Flags, Keyword, MailboxKey, OperationId, QueueId, Result,
+    AccountId, BodyId, DomainId, Error, Flags, Keyword, MailboxKey, OperationId, QueueId, Result, boxed,
 };
 use tokio::sync::OnceCell;
 
@@ -69,6 +69,7 @@ struct Place {
     reason: &'static str,
 }
 
+#[boxed]
 impl LocalMessage {
     /// Wraps the message and computes its summary. `entry` is its queue entry, if it has one.
     pub async fn new(octets: Bytes, entry: Option<&Entry>, memory: Option<Reservation>) -> Result<Self> {

@@ -6,7 +6,7 @@
 use sterna_storage_kv::database::OPERATION_RETENTION;
 use sterna_storage_kv::{Transaction, idempotency};
 use sterna_storage_mail::queue::Entry;
-use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result};
+use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result, boxed};
 
 /// Returns the id of the operation that queues a message under this queue id. The operation's stored result
 /// is the message's body id.
@@ -17,6 +17,7 @@ pub(crate) fn reservation(id: QueueId) -> OperationId {
 
 /// Reserves the queue id of `entry`, which the caller adds in the same transaction. Fails with `Exists` if a
 /// message was already queued under this id; the caller must then create the entry again with another id.
+#[boxed]
 pub async fn reserve(tx: &mut Transaction, entry: &Entry) -> Result<()> {
     let operation = reservation(entry.id);
     if idempotency::load_result::<BodyId>(tx, operation).await?.is_some() {

@@ -3,7 +3,7 @@
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Transaction;
 use sterna_storage_mail::queue::{DailyLimit, RecipientCounter};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::routes::Route;
 
@@ -30,6 +30,7 @@ impl Default for SendingLimits {
     }
 }
 
+#[boxed]
 impl SendingLimits {
     /// Returns the limits that apply to a route's recipients.
     pub async fn of(&self, directory: &Directory, route: &Route) -> Result<Vec<DailyLimit>> {
@@ -57,6 +58,7 @@ impl SendingLimits {
 }
 
 /// Returns how many of `wanted` further recipients all these limits allow.
+#[boxed]
 pub async fn allowed(tx: &mut Transaction, limits: &[DailyLimit], wanted: usize) -> Result<usize> {
     let mut allowed = wanted as u64;
     for limit in limits {

@@ -5,13 +5,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use sterna_gateway_message::offload;
 use sterna_storage_directory::{Directory, Domain};
-use sterna_storage_types::DomainName;
+use sterna_storage_types::{DomainName, boxed};
 
 use crate::dkim;
 
 /// Returns the DKIM-Signature fields for a message from the domain or domain alias `name`. The result is
 /// empty if this server has no keys for that domain. If a key is not usable, the error is logged and the
 /// result is also empty. In both cases the message is sent unsigned.
+#[boxed]
 pub async fn sign(
     directory: &Directory,
     signers: &dkim::SignerCache,
@@ -22,6 +23,7 @@ pub async fn sign(
 }
 
 /// Works like [`sign`], for a message that is preceded by the header fields in `front`, each with its CRLF.
+#[boxed]
 pub async fn sign_with_fields(
     directory: &Directory,
     signers: &dkim::SignerCache,

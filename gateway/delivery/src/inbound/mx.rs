@@ -15,7 +15,7 @@ use sterna_gateway_smtp::driver::{self, ServerContext};
 use sterna_gateway_smtp::session::{RcptCommand, ReceivedMessage, RefusedMessage, Role, Transaction};
 use sterna_gateway_smtp::{Peer, Policy};
 use sterna_storage_directory::is_role;
-use sterna_storage_types::{AccountId, DomainId, QueueId};
+use sterna_storage_types::{AccountId, DomainId, QueueId, boxed};
 
 use super::acceptor::Acceptor;
 use super::group_rules::{self, Submitted};
@@ -59,6 +59,7 @@ pub struct Mx {
 }
 
 /// Serves one connection on port 25 ([`Role::Mx`]) or LMTP ([`Role::Lmtp`]).
+#[boxed]
 pub async fn serve(service: ServerContext, mx: Arc<Mx>, connection: Connection) {
     let role = service.config.role;
     // Milters are not used for LMTP, because the sending program has already checked the mail.

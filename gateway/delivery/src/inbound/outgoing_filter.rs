@@ -11,7 +11,7 @@ use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_directory::Account;
 use sterna_storage_kv::record::Record;
 use sterna_storage_mail::queue::{Entry, Queue};
-use sterna_storage_types::{AccountId, DomainName, OperationId};
+use sterna_storage_types::{AccountId, DomainName, OperationId, boxed};
 
 use super::acceptor::Acceptor;
 use super::receive::PendingMessage;
@@ -129,6 +129,7 @@ impl OutgoingFilter {
 
 /// Lets an account that is blocked for spam send again. Nothing that the account can do itself may call this,
 /// because the thief of a password can do it too.
+#[boxed]
 pub async fn lift_block(queue: &Queue, account: AccountId) -> sterna_storage_types::Result<()> {
     queue.shared_counters().reset(counter(account)).await
 }

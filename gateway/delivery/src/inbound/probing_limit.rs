@@ -6,7 +6,7 @@ use std::net::IpAddr;
 
 use sterna_gateway_net::source_key;
 use sterna_storage_auxiliary::counters::{COUNTER_LIFE, SharedCounters};
-use sterna_storage_types::OperationId;
+use sterna_storage_types::{OperationId, boxed};
 use tokio_util::sync::CancellationToken;
 
 use super::shared_counts::SharedCounts;
@@ -20,6 +20,7 @@ pub struct ProbingLimit {
     sources: SharedCounts<IpAddr>,
 }
 
+#[boxed]
 impl ProbingLimit {
     /// Creates a limit with all counts at zero.
     pub fn new(limit: u32) -> Self {

@@ -9,7 +9,7 @@ use sterna_gateway_message::date;
 use sterna_gateway_net::ip_network::{network_key, source_key};
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply, ReversePath};
 use sterna_storage_auxiliary::counters::SharedCounters;
-use sterna_storage_types::{OperationId, Timestamp};
+use sterna_storage_types::{OperationId, Timestamp, boxed};
 use tokio_util::sync::CancellationToken;
 
 use super::shared_counts::SharedCounts;
@@ -85,6 +85,7 @@ impl Scope {
     }
 }
 
+#[boxed]
 impl RateLimits {
     /// Creates the limits with all counts at zero.
     pub fn new(config: &MessagesPerHour) -> Self {

@@ -17,7 +17,7 @@ use sterna_gateway_smtp::codec::{EnhancedCode, Reply, ReversePath, SmtpAddress};
 use sterna_gateway_smtp::session::{ReceivedMessage, Transaction};
 use sterna_storage_directory::Account;
 use sterna_storage_mail::queue::SentRecipients;
-use sterna_storage_types::{AccountId, Address, DomainId, Error, QueueId, Timestamp, spans};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, QueueId, Timestamp, boxed, spans};
 
 use super::acceptor::Acceptor;
 use super::recipients::{Admission, RecipientResolver, recipient_domains};
@@ -85,6 +85,7 @@ pub struct PendingMessage {
     pub(super) options: Box<SubmissionOptions>,
 }
 
+#[boxed]
 impl PendingMessage {
     /// Assigns queue id and time of arrival to a message that was just received.
     ///

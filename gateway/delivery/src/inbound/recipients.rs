@@ -6,7 +6,7 @@ use sterna_gateway_smtp::codec::{EnhancedCode, ForwardPath, MailDomain, Reply, S
 use sterna_gateway_smtp::session::{AcceptedRcpt, RcptCommand, Transaction};
 use sterna_storage_directory::{Account, Directory, Resolution, is_role};
 use sterna_storage_mail::mailstore::{MailStore, Quota};
-use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error};
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, boxed};
 
 use super::acceptor::Acceptor;
 use crate::backup_mx::Primary;
@@ -73,6 +73,7 @@ pub struct Admission {
     pub domain: Option<DomainId>,
 }
 
+#[boxed]
 impl RecipientResolver {
     /// Creates a resolver that uses this node's directory. `host` is the name in this server's greeting.
     pub fn new(directory: Directory, quotas: impl Into<QuotaSource>, host: DomainName) -> Self {

@@ -10,7 +10,7 @@ use sterna_gateway_message::{authors, header};
 use sterna_gateway_smtp::codec::{EnhancedCode as E, Reply, ReversePath};
 use sterna_storage_directory::{Account, Directory, Resolution};
 use sterna_storage_mail::mailstore::{MailStore, MailboxName, Rights};
-use sterna_storage_types::{Address, DomainName, Error, Result as StorageResult};
+use sterna_storage_types::{Address, DomainName, Error, Result as StorageResult, boxed};
 
 use super::{group_rules, resent};
 use crate::deliver::storage_reply::TRY_AGAIN;
@@ -102,6 +102,7 @@ impl Sender<'_> {
 }
 
 /// Returns whether the account may send from this address.
+#[boxed]
 pub async fn may_send_as(
     directory: &Directory,
     mail: &MailStore,
@@ -122,6 +123,7 @@ pub struct SendingAddress {
 
 /// Returns at most `limit` addresses from which the account may send: its own first, then those of the shared mailboxes
 /// and of its domain's groups. Spellings with a `+detail` are left out.
+#[boxed]
 pub async fn sending_addresses(
     directory: &Directory,
     mail: &MailStore,

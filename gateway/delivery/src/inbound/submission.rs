@@ -23,7 +23,7 @@ use sterna_gateway_smtp::session::{
 use sterna_gateway_smtp::{Peer, Policy};
 use sterna_storage_directory::{Account, Tenure};
 use sterna_storage_mail::submissions::NewSubmission;
-use sterna_storage_types::{AccountId, DomainName, QueueId, Result as StorageResult};
+use sterna_storage_types::{AccountId, DomainName, QueueId, Result as StorageResult, boxed};
 
 use super::acceptor::Acceptor;
 use super::blocked_senders;
@@ -82,6 +82,7 @@ pub struct Submission {
 }
 
 /// Serves one connection to port 587 or 465.
+#[boxed]
 pub async fn serve(service: ServerContext, submission: Arc<Submission>, connection: Connection) {
     let host = service.config.host_name.clone();
     let milters = submission.milters.session();
@@ -120,6 +121,7 @@ pub enum SendError {
     Message(Reply),
 }
 
+#[boxed]
 impl Submission {
     /// Sends a message for an authenticated account, with the same checks and limits as at port 587. If a
     /// recipient is refused, nothing is sent. Returns the queue id.

@@ -10,7 +10,7 @@ use moka::sync::Cache;
 use sterna_gateway_net::VerifiedTls;
 use sterna_gateway_net::dns::Resolver;
 use sterna_storage_auxiliary::policy_cache::PolicyCache;
-use sterna_storage_types::DomainName;
+use sterna_storage_types::{DomainName, boxed};
 
 use super::fetch::fetch;
 use super::policy::{Policy, announced_id};
@@ -58,6 +58,7 @@ pub struct StsPolicies {
     fetched: Cache<DomainName, Option<&'static str>>,
 }
 
+#[boxed]
 impl StsPolicies {
     /// Creates the policy lookup. `tls` is used for connections to both policy hosts and mail hosts. `port`
     /// is 443 except in tests.

@@ -11,7 +11,7 @@ use sterna_gateway_message::{header, offload, seven_bit};
 use sterna_gateway_net::budget::{Budget, Reservation};
 use sterna_gateway_sieve::{HeaderEdit, apply_edits};
 use sterna_storage_bodies::BodyReader;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 use tokio::sync::OnceCell;
 
 /// Time that a queue entry may wait for memory before it is postponed.
@@ -43,6 +43,7 @@ struct SevenBit {
     _memory: Option<Reservation>,
 }
 
+#[boxed]
 impl Content {
     /// Creates the content from a stored body, preceded by the header lines in `head`. `budget` limits the
     /// memory of messages that must be converted.

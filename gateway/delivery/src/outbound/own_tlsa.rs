@@ -8,6 +8,7 @@ use rustls::client::danger::ServerCertVerifier as _;
 use rustls::server::ParsedCertificate;
 use rustls_pki_types::{CertificateDer, ServerName, UnixTime};
 use sterna_gateway_net::dns::{LookupError, Resolver};
+use sterna_storage_types::boxed;
 
 use super::dane_verifier::{DaneVerifier, is_usable};
 
@@ -24,6 +25,7 @@ pub struct TlsaComparison {
 
 /// Looks up the TLSA records for a port of the host, and compares them with the certificate chain. The
 /// records need not be signed. Returns `None` if the host has no usable records, or if the chain is empty.
+#[boxed]
 pub async fn compare_tlsa(
     resolver: &Resolver,
     host: &str,

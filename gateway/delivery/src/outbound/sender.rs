@@ -6,6 +6,7 @@ use std::time::Duration;
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_net::{Drain, TlsError};
 use sterna_gateway_smtp::codec::parameter::SenderTls;
+use sterna_storage_types::boxed;
 
 use super::bulk::{BulkMail, SenderPermit};
 use super::concurrency::{Busy, Concurrency, ConcurrencyLimits, DeliveryPermit};
@@ -59,6 +60,7 @@ struct Inner {
     required_tls: RequiredTls,
 }
 
+#[boxed]
 impl Outbound {
     /// Creates the sender. Fails if a CA certificate of a route cannot be read.
     pub fn new(resolver: Resolver, config: OutboundConfig) -> Result<Self, TlsError> {

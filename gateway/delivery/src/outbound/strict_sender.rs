@@ -6,6 +6,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use sterna_gateway_net::{TlsError, VerifiedTls, client_tls as tls};
+use sterna_storage_types::boxed;
 
 use super::connection::{ClientConnection, ConnectOptions};
 use super::route_config::{AddressFamily, DomainPattern, RouteConfig, TlsPolicy};
@@ -24,6 +25,7 @@ pub struct StrictSender {
     helo_name: String,
 }
 
+#[boxed]
 impl StrictSender {
     /// Creates a client that trusts the system's CAs and the CAs in the PEM file `authority`.
     pub fn new(helo_name: String, authority: Option<PathBuf>) -> Result<Self, TlsError> {

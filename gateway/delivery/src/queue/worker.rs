@@ -11,7 +11,7 @@ use sterna_storage_bodies::BodyStore;
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Database;
 use sterna_storage_mail::queue::{Claim, Queue};
-use sterna_storage_types::Timestamp;
+use sterna_storage_types::{Timestamp, boxed};
 use tokio::sync::mpsc::Receiver;
 use tokio::sync::{Mutex, Semaphore};
 use tokio::time::Instant;
@@ -126,6 +126,7 @@ pub(super) struct Inner {
     pub(super) waiting_suspects: AtomicUsize,
 }
 
+#[boxed]
 impl Worker {
     /// Creates a worker. It processes nothing until [`Self::run`] is called.
     pub fn new(parts: WorkerParts, config: &WorkerConfig) -> Self {

@@ -6,7 +6,7 @@ use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_auxiliary::reports::{ReportKind, ReportStore};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Database;
-use sterna_storage_types::{DomainId, OperationId};
+use sterna_storage_types::{DomainId, OperationId, boxed};
 
 use super::parse::parse;
 use super::records::{Content, Report, Subject};
@@ -36,6 +36,7 @@ impl From<sterna_storage_types::Error> for ReceiveError {
 }
 
 /// Reads the reports in a message to the domain `recipient`, and stores each for the domain that it is about.
+#[boxed]
 pub async fn receive(
     database: &Database,
     directory: &Directory,

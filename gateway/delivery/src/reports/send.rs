@@ -14,7 +14,7 @@ use sterna_storage_auxiliary::observations::{DueReport, ObservationStore, Observ
 use sterna_storage_directory::{Directory, Domain};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use super::address::{ADDRESS, is_report_address};
 use super::compose::{self, ReportContext};
@@ -58,6 +58,7 @@ enum SendError {
     Compose(#[from] std::io::Error),
 }
 
+#[boxed]
 impl ReportSender {
     /// Stores observations and sends reports until the shutdown starts. Then stores the remaining
     /// observations.

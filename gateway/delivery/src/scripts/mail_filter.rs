@@ -10,7 +10,7 @@ use sterna_gateway_smtp::codec::{MailDomain, Reply, SmtpAddress};
 use sterna_storage_directory::{Account, Directory};
 use sterna_storage_kv::idempotency;
 use sterna_storage_mail::mailstore::{MailStore, SpecialUse};
-use sterna_storage_types::{DomainId, DomainName, Error, QueueId, Result, Timestamp};
+use sterna_storage_types::{DomainId, DomainName, Error, QueueId, Result, Timestamp, boxed};
 
 use super::chain::{ActiveScript, ActiveScripts, Lookups, ScriptChain};
 use super::compiling::ScriptCache;
@@ -46,6 +46,7 @@ pub struct MailFilter {
     cache: ScriptCache,
 }
 
+#[boxed]
 impl MailFilter {
     /// Creates a filter. `host` is this server's name.
     pub fn new(directory: Directory, mail: MailStore, deliverer: Deliverer, host: DomainName) -> Self {

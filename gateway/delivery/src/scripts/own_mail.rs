@@ -8,7 +8,7 @@ use sterna_gateway_sieve::{Notification, Reply};
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_kv::idempotency;
-use sterna_storage_types::{Address, OperationId, QueueId, Result, Timestamp};
+use sterna_storage_types::{Address, OperationId, QueueId, Result, Timestamp, boxed};
 
 use super::chain::duplicate;
 use super::compose::AutomaticMessage;
@@ -27,6 +27,7 @@ pub(super) const DAY_SECONDS: u64 = 24 * 60 * 60;
 /// period.
 const REPLY_SECONDS: u64 = 7 * DAY_SECONDS;
 
+#[boxed]
 impl MailFilter {
     /// Carries out all tasks. Waits until the message is remembered for `duplicate` tests, since a duplicate
     /// may follow at once. The other tasks continue in the background. A failed task is only logged, since

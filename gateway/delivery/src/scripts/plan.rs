@@ -10,7 +10,7 @@ use sterna_gateway_sieve::{Action, Destination, HeaderEdit, Outcome, SIEVE_HEADE
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Account, AddressGroup, Directory, Resolution};
 use sterna_storage_mail::mailstore::{MailStore, Mailbox, MailboxName, Quota, SpecialUse};
-use sterna_storage_types::{Address, DomainId, Error, MailboxId, Result};
+use sterna_storage_types::{Address, DomainId, Error, MailboxId, Result, boxed};
 
 use super::edited_header;
 use super::rejection::Rejection;
@@ -38,6 +38,7 @@ pub fn forwarding_refusal(account: &Account) -> &'static str {
 
 /// Returns whether an account's scripts may redirect mail to a target. A group that the account owns counts as
 /// another domain, because the account can add any address to it.
+#[boxed]
 pub async fn may_redirect(
     directory: &Directory,
     account: &Account,

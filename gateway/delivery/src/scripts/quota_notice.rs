@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::Account;
-use sterna_storage_types::{OperationId, Result, Timestamp};
+use sterna_storage_types::{OperationId, Result, Timestamp, boxed};
 
 use super::compose::AutomaticMessage;
 use super::follow_up::Received;
@@ -16,6 +16,7 @@ use crate::deliver::paths::DeliveryPath;
 /// days before that warning is repeated.
 const LEVELS: [(u64, u64); 2] = [(95, 7), (80, 30)];
 
+#[boxed]
 impl MailFilter {
     /// Warns the owner of a mailbox if `used`, in octets, reaches 80 or 95 % of the quota. After a warning,
     /// no node repeats it for the number of days that `LEVELS` gives for that level.

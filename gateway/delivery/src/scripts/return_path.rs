@@ -15,7 +15,7 @@ use std::time::Duration;
 use sterna_gateway_smtp::codec::{MailDomain, SmtpAddress};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::{Database, idempotency};
-use sterna_storage_types::{DomainName, OperationId, Result, Secret, Timestamp};
+use sterna_storage_types::{DomainName, OperationId, Result, Secret, Timestamp, boxed};
 
 use crate::deliver::envelope::Envelope;
 
@@ -50,6 +50,7 @@ pub enum ReturnPath {
 /// Gives a message an SRS return path in this installation's domain, if the message comes from another system
 /// and is being forwarded. Does nothing if `envelope.return_path` is already set. The path is valid for
 /// `RETURN_PATH_DAYS` from `now`, a time of the wall clock.
+#[boxed]
 pub async fn rewrite(
     directory: &Directory,
     database: &Database,

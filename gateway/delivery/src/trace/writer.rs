@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use sterna_storage_auxiliary::trace::{TraceStore, TracedSteps};
-use sterna_storage_types::Backoff;
+use sterna_storage_types::{Backoff, boxed};
 use tokio_util::sync::CancellationToken;
 
 use super::recorder::{Inner, TRACE_BATCH_OCTETS, Trace};
@@ -15,6 +15,7 @@ const TRACE_MAX_BACKOFF: Duration = Duration::from_secs(30);
 /// Timeout for storing the last steps at shutdown.
 const TRACE_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
+#[boxed]
 impl Trace {
     /// Stores steps until `stop` is cancelled. Then stores the remaining steps, within a timeout.
     pub async fn run(self, stop: CancellationToken) {

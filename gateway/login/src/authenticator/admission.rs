@@ -5,13 +5,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 
 use sterna_storage_directory::{Account, AppPassword};
-use sterna_storage_types::{Credential, Login, Timestamp};
+use sterna_storage_types::{Credential, Login, Timestamp, boxed};
 
 use super::{Authenticator, LoginError, unavailable};
 use crate::protocol::Protocol;
 use crate::session_validity::{SessionKind, needs_second_factor, with_login};
 use crate::{app_password, login_networks};
 
+#[boxed]
 impl Authenticator {
     /// Returns the account for a login name. Outside its login networks an account counts as unknown, so that
     /// its credentials are not checked, and neither the reply nor its delay depends on them.

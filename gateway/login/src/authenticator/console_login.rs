@@ -5,7 +5,7 @@ use std::net::IpAddr;
 
 use sterna_gateway_net::ip_network::source_networks;
 use sterna_storage_directory::{AdminRole, RoleParts};
-use sterna_storage_types::Timestamp;
+use sterna_storage_types::{Timestamp, boxed};
 
 use super::{Authenticator, LoginError};
 use crate::console_config::GroupRole;
@@ -13,6 +13,7 @@ use crate::single_sign_on::{
     AuthorizationResponse, ConsoleProvider, ProviderUser, SignOnError, SignOnFlow, SignedOn,
 };
 
+#[boxed]
 impl Authenticator {
     /// Returns the providers at which users of the console can log in.
     pub fn console_providers(&self) -> &[ConsoleProvider] {

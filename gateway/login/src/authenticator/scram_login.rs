@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sterna_gateway_net::Drain;
 use sterna_storage_directory::{Account, ScramKeys};
-use sterna_storage_types::{AccountId, Address, Credential, Secret};
+use sterna_storage_types::{AccountId, Address, Credential, Secret, boxed};
 use tokio::time::timeout;
 
 use super::{
@@ -29,6 +29,7 @@ const SCRAM_CHECK_INTERVAL: Duration = Duration::from_secs(5);
 /// as long as the check took, but at least [`SCRAM_CHECK_INTERVAL`].
 const SCRAM_CHECK_SHARE: u32 = 50;
 
+#[boxed]
 impl Authenticator {
     /// Hashes a new password for the account at `address`.
     pub async fn store(&self, address: &Address, password: &str) -> Result<StoredPassword, PasswordError> {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt as _};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::process::{ChildStdin, ChildStdout, Command};
 use tokio::time::Instant;
@@ -45,6 +45,7 @@ pub struct DocumentConverter {
     arguments: Vec<OsString>,
 }
 
+#[boxed]
 impl DocumentConverter {
     /// Creates a converter that starts `program` for each document. That program must call [`super::run`].
     pub fn new(program: &str, arguments: &[&str]) -> Self {

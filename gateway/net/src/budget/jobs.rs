@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use sterna_storage_types::boxed;
 use tokio::sync::OwnedSemaphorePermit;
 
 use super::payer::Payer;
@@ -14,6 +15,7 @@ pub struct JobSlot {
     _permit: OwnedSemaphorePermit,
 }
 
+#[boxed]
 impl Budget {
     /// Takes one of the payer's slots, in FIFO order. Returns `None` if none becomes free within `timeout`.
     pub async fn job_slot(&self, payer: Payer, timeout: Duration) -> Option<JobSlot> {

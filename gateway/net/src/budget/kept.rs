@@ -7,6 +7,7 @@ use std::collections::HashMap;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
+use sterna_storage_types::boxed;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 /// Parts that a payer may load at once. The size of a part is known only when it is in memory.
@@ -63,6 +64,7 @@ fn release(ids: &mut Vec<usize>, parts: &mut HashMap<usize, (usize, usize)>) {
     }
 }
 
+#[boxed]
 impl Kept {
     pub(super) fn new(share: Arc<KeptShare>) -> Self {
         Self { share, ids: Vec::new() }

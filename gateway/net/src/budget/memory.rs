@@ -7,6 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use sterna_storage_types::boxed;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::memory_share::Charge;
@@ -28,6 +29,7 @@ pub struct Reservation {
     charges: Option<[Charge; 2]>,
 }
 
+#[boxed]
 impl Budget {
     /// Returns a reservation of 0 octets, to be grown later.
     pub fn empty_reservation(&self) -> Reservation {
@@ -95,6 +97,7 @@ fn parts(units: usize) -> [usize; 2] {
     [units.min(SMALL_UNITS), units.saturating_sub(SMALL_UNITS)]
 }
 
+#[boxed]
 impl Reservation {
     /// Returns the reserved octets.
     pub fn octets(&self) -> usize {

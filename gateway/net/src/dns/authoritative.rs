@@ -7,6 +7,7 @@ use futures::future::{join_all, try_join_all};
 use hickory_resolver::proto::op::{Message, Query, ResponseCode};
 use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
 use hickory_resolver::proto::serialize::binary::BinEncodable as _;
+use sterna_storage_types::boxed;
 
 use super::Resolver;
 use super::records::{dns_name, host_name};
@@ -68,6 +69,7 @@ struct Answer {
     negative_seconds: u32,
 }
 
+#[boxed]
 impl Resolver {
     /// Returns the TXT records of a name as its name servers serve them. Each server must answer at one
     /// of its addresses at least, since this machine may lack a route to the others.

@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use hickory_resolver::proto::rr::rdata::TLSA;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
+use sterna_storage_types::boxed;
 
 use super::Resolver;
 use super::name_servers::is_silence;
@@ -32,6 +33,7 @@ pub struct CaaRecord {
     pub value: String,
 }
 
+#[boxed]
 impl Resolver {
     /// Returns the TXT records of a name, each with its strings joined.
     pub async fn txt(&self, name: &str) -> Records<Vec<u8>> {

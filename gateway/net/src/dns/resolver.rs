@@ -8,7 +8,7 @@ use futures::stream::{self, StreamExt};
 use hickory_resolver::config::{LookupIpStrategy, ResolveHosts, ResolverOpts};
 use hickory_resolver::net::NetError;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
-use sterna_storage_types::DomainName;
+use sterna_storage_types::{DomainName, boxed};
 
 use super::mx::{HostOrder, MxRecord, RouteError, order_hosts};
 use super::name_servers::{NameServers, ServerSource};
@@ -81,6 +81,7 @@ pub struct Resolver {
     loopback: bool,
 }
 
+#[boxed]
 impl Resolver {
     /// Creates a resolver without sending queries. It uses `/etc/resolv.conf` if no servers are configured.
     pub fn new(config: &DnsConfig) -> Result<Self, DnsError> {

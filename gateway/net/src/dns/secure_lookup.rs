@@ -8,6 +8,7 @@ use std::time::Duration;
 use hickory_resolver::proto::op::{Message, Query, ResponseCode};
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use hickory_resolver::proto::serialize::binary::BinEncodable;
+use sterna_storage_types::boxed;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -30,6 +31,7 @@ impl ValidatedAnswer {
     }
 }
 
+#[boxed]
 impl Resolver {
     /// Looks up records with their validation status, or returns a cached answer that has not expired.
     /// Queries the name servers in order until one answers.

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 use hickory_resolver::proto::op::{Message, ResponseCode};
 use hickory_resolver::proto::rr::rdata::{A, AAAA, CNAME, MX, PTR, TXT};
 use hickory_resolver::proto::rr::{Name, RData, Record, RecordType};
+use sterna_storage_types::boxed;
 use tokio::net::UdpSocket;
 
 use super::{DnsConfig, Resolver};
@@ -18,6 +19,7 @@ type TestRecord = Option<(RecordType, Option<RData>)>;
 #[derive(Default)]
 pub struct TestNames(HashMap<String, Vec<TestRecord>>);
 
+#[boxed]
 impl TestNames {
     /// Creates a resolver for names with one TXT record each.
     pub async fn with_texts(texts: &[(&str, &str)]) -> Resolver {

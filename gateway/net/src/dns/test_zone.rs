@@ -9,6 +9,7 @@ use hickory_resolver::proto::rr::{LowerName, Name, RData, Record};
 use hickory_server::Server;
 use hickory_server::store::in_memory::InMemoryZoneHandler;
 use hickory_server::zone_handler::{AxfrPolicy, Catalog, ZoneHandler, ZoneType};
+use sterna_storage_types::boxed;
 use tokio::net::{TcpListener, UdpSocket};
 
 /// Answers queries for `test.` until it is dropped.
@@ -18,6 +19,7 @@ pub struct TestZone {
     _server: Server<Catalog>,
 }
 
+#[boxed]
 impl TestZone {
     /// Starts with records such as `name MX 10 host`, `name A 127.0.0.1`, `name AAAA ::1` and `name CNAME
     /// other`. Names are relative to `test.`; `.` is the root.

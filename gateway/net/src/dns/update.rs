@@ -8,6 +8,7 @@ use hickory_resolver::proto::op::{Message, Query, ResponseCode, update_message};
 use hickory_resolver::proto::rr::rdata::TXT;
 use hickory_resolver::proto::rr::{Name, RData, RecordSet, RecordType};
 use hickory_resolver::proto::serialize::binary::{BinEncodable, DecodeError};
+use sterna_storage_types::boxed;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 
@@ -58,6 +59,7 @@ pub enum UpdateError {
     Outdated,
 }
 
+#[boxed]
 impl DnsUpdater {
     /// Creates a client for `server`, which must accept updates that are signed with `key`.
     pub fn new(server: SocketAddr, key: TsigKey) -> Self {

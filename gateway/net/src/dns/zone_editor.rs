@@ -3,6 +3,7 @@
 use hickory_resolver::proto::op::{Message, OpCode, Query, ResponseCode, UpdateMessage as _};
 use hickory_resolver::proto::rr::rdata::TXT;
 use hickory_resolver::proto::rr::{DNSClass, Name, RData, Record, RecordType};
+use sterna_storage_types::boxed;
 
 use super::records::{dns_name, host_name};
 use super::update::{DnsUpdater, UpdateError};
@@ -109,6 +110,7 @@ pub struct ZoneEditor {
     zone: Name,
 }
 
+#[boxed]
 impl ZoneEditor {
     /// Asks the server for the zone that contains the domain.
     pub async fn open(updater: DnsUpdater, domain: &str) -> Result<Self, UpdateError> {

@@ -9,6 +9,7 @@ use reqwest::dns::{Addrs, Name, Resolve, Resolving};
 use reqwest::header::RETRY_AFTER;
 use reqwest::{RequestBuilder, StatusCode, redirect};
 use rustls::ClientConfig;
+use sterna_storage_types::boxed;
 use url::Url;
 
 use super::destination::{Destinations, NO_ADDRESS};
@@ -62,6 +63,7 @@ pub struct GuardedResolver {
     destinations: Arc<Destinations>,
 }
 
+#[boxed]
 impl GuardedResolver {
     /// Creates a resolver that allows public addresses and addresses in `private_networks`.
     pub fn new(dns: Resolver, private_networks: Vec<Network>) -> Self {
@@ -87,6 +89,7 @@ impl Resolve for GuardedResolver {
     }
 }
 
+#[boxed]
 impl GuardedClient {
     /// Creates a client that may connect to public addresses and to addresses in `private_networks`.
     pub fn new(dns: Resolver, tls: &ClientConfig, private_networks: Vec<Network>) -> reqwest::Result<Self> {

@@ -8,7 +8,7 @@ use sterna_node_operations::dkim::{KeyChange, KeyManager};
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_kv::in_background;
 use sterna_storage_kv::shards::{Duty, Shard, ShardSet, Shards};
-use sterna_storage_types::{DomainId, Result};
+use sterna_storage_types::{DomainId, Result, boxed};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
@@ -24,6 +24,7 @@ const DKIM_PARALLEL_DOMAINS: usize = 32;
 const ACTOR: &str = "server";
 
 /// Runs the tasks. Never returns.
+#[boxed]
 pub async fn run_dkim_tasks(manager: KeyManager, audit: Option<TraceStore>, shards: Shards) {
     let mut changes = manager.directory().subscribe();
     let mut are_settings_applied = false;

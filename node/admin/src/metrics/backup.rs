@@ -7,6 +7,7 @@ use metrics::{describe_gauge, gauge};
 use sterna_gateway_delivery::backup_mx::BackupMx;
 use sterna_node_cluster::ClusterNode;
 use sterna_storage_directory::Directory;
+use sterna_storage_types::boxed;
 use tokio::time::Instant;
 
 /// Age of held mail at which a backup region logs a warning. This is longer than a restart of the primary
@@ -61,6 +62,7 @@ pub(super) fn describe() {
 
 /// Updates the metrics periodically and never returns. Logs a daily warning if mail has been held for a long
 /// time.
+#[boxed]
 pub async fn watch(mx: BackupMx, directory: Directory, cluster: Arc<ClusterNode>) {
     let began = Instant::now();
     let mut warned = None;

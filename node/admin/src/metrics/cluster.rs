@@ -6,6 +6,7 @@ use std::time::Duration;
 use metrics::{describe_gauge, gauge};
 use sterna_node_cluster::ClusterNode;
 use sterna_storage_raft::{Group, Role};
+use sterna_storage_types::boxed;
 
 /// Interval at which the unfinished merges are counted.
 const MERGES_INTERVAL: Duration = Duration::from_secs(5);
@@ -43,6 +44,7 @@ pub(super) fn describe() {
 }
 
 /// Counts the unfinished merges periodically, and never returns.
+#[boxed]
 pub async fn watch_merges(cluster: Arc<ClusterNode>) {
     loop {
         let merges = cluster.unfinished_merges().await.len();

@@ -8,6 +8,7 @@ use metrics::{describe_gauge, gauge};
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle};
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_operations::{backups, doctor};
+use sterna_storage_types::boxed;
 
 use super::stores::{self, MeasuredNode};
 use super::{backup, cluster, process, queue};
@@ -24,6 +25,7 @@ pub struct MetricsExporter {
     node: Arc<OnceLock<MeasuredNode>>,
 }
 
+#[boxed]
 impl MetricsExporter {
     /// Installs the global recorder of the `metrics` crate. Call this once, before the stores open, because
     /// the stores create their counters when they open.

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use metrics::{describe_gauge, gauge};
 use sterna_storage_mail::queue::Queue;
+use sterna_storage_types::boxed;
 use tokio::time::Instant;
 
 /// Interval at which the queue is counted for the metrics.
@@ -24,6 +25,7 @@ pub(super) fn describe() {
 }
 
 /// Counts the queue's entries periodically and never returns.
+#[boxed]
 pub async fn watch(queue: Queue) {
     loop {
         let began = Instant::now();

@@ -14,7 +14,7 @@ use hyper_util::client::legacy::Client as Pool;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
 use serde_json::Value;
-use sterna_storage_types::Secret;
+use sterna_storage_types::{Secret, boxed};
 
 use super::failure::{Refusal, Temporary};
 use super::reply::Reply;
@@ -33,6 +33,7 @@ pub struct Client {
     pool: Pool<HttpConnector, Full<Bytes>>,
 }
 
+#[boxed]
 impl Client {
     /// Creates a client. `base` is a URL such as `http://127.0.0.1:8425`, without a slash at its end.
     pub fn new(base: String, token: Secret<String>) -> Self {

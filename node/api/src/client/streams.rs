@@ -6,6 +6,7 @@ use anyhow::{Context as _, bail};
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
+use sterna_storage_types::boxed;
 
 use super::reply::Reply;
 use crate::{ExportedMessageView, ProgressLine};
@@ -79,6 +80,7 @@ pub struct MessageStream {
     left: u64,
 }
 
+#[boxed]
 impl MessageStream {
     pub(super) fn new(body: Incoming) -> Self {
         Self { body: Buffered::new(body), left: 0 }

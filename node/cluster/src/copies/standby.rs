@@ -17,7 +17,7 @@ use sterna_storage_raft::{Group, NodeId, Role};
 use sterna_storage_transfer::standby::{
     self, BodyCopy, BodyCopyConfig, Confirmer, Rehearsal, RehearsedData, copy_owner,
 };
-use sterna_storage_types::{ClusterKey, Error, Result};
+use sterna_storage_types::{ClusterKey, Error, Result, boxed};
 use tokio::task::JoinHandle;
 
 use crate::copies::old_copies::WAITING_LOG_INTERVAL;
@@ -106,6 +106,7 @@ pub(crate) fn delete_records(data: &Path) {
     }
 }
 
+#[boxed]
 impl Standby {
     /// Prepares the standby, without a request to any bucket.
     pub(crate) async fn open(

@@ -10,6 +10,7 @@ use sterna_gateway_net::{ConnectionLimits, Drain, Listener, TlsMode};
 use sterna_node_config::{Config, MetadataEngine, body_storage};
 use sterna_storage_kv::Database;
 use sterna_storage_raft::cluster::NodeAddress;
+use sterna_storage_types::boxed;
 
 use super::client::{self, AskError};
 use super::decision::{Facts, Step};
@@ -40,6 +41,7 @@ const FORMATION_GRACE: Duration = Duration::from_millis(500);
 
 /// Waits until this machine is a node of a cluster, and reports in `readiness` what it is waiting for. If
 /// the node cannot join by itself, it does not wait, and only checks that the node was not removed.
+#[boxed]
 pub async fn ensure_member(config: &Config, readiness: &Readiness) -> anyhow::Result<()> {
     let data = &config.server.data;
     let folder = ClusterFolder::below(data);

@@ -11,7 +11,7 @@ use sterna_storage_kv::DataFormat;
 use sterna_storage_kv::key_arrival::wait_for_rotation;
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{Fingerprint, JoinSecret, NewNode, NodeAddress, Roster, TrustedNode};
-use sterna_storage_types::{ClusterKey, Error, Timestamp};
+use sterna_storage_types::{ClusterKey, Error, Timestamp, boxed};
 use zeroize::Zeroize;
 
 use crate::key_announcement::announced_rotations;
@@ -95,6 +95,7 @@ pub struct JoinToken {
     pub authority: Fingerprint,
 }
 
+#[boxed]
 impl Registrar {
     /// Creates the registrar. New nodes receive `cluster_key`.
     pub fn new(roster: Roster, cluster_key: impl Into<ClusterKey>) -> Self {

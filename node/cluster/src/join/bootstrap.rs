@@ -10,7 +10,7 @@ use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{
     ClusterBootstrap, ClusterId, ClusterIdentity, Node, NodeAddress, Roster, Site,
 };
-use sterna_storage_types::{Secret, Timestamp};
+use sterna_storage_types::{Secret, Timestamp, boxed};
 
 use super::unused_folder::{check_no_node, check_unused};
 use crate::files::ClusterFolder;
@@ -90,6 +90,7 @@ pub(crate) fn bootstrap_secrets(
 
 /// Stores the new cluster with its CA in the database, then deletes the local CA key. Does nothing except at
 /// the first start of the cluster's first node.
+#[boxed]
 pub async fn bootstrap(roster: &Roster, folder: &ClusterFolder, address: &NodeAddress) -> anyhow::Result<()> {
     let Some((authority_key, credentials)) = bootstrap_secrets(folder)? else { return Ok(()) };
     let CertificateInfo { identity, from, until, key } = credentials.facts;

@@ -5,6 +5,7 @@ use std::path::Path;
 use anyhow::{Context, bail};
 use hyper::StatusCode;
 use sterna_storage_raft::cluster::{Fingerprint, JoinSecret, NodeAddress};
+use sterna_storage_types::boxed;
 use zeroize::Zeroizing;
 
 use super::admission::{JoinRequest, JoinResponse, NewMember};
@@ -33,6 +34,7 @@ pub struct JoinOptions<'a> {
 }
 
 /// Joins a cluster and creates the node's files. Can be repeated after a failure.
+#[boxed]
 pub async fn join(data: &Path, joining: &JoinOptions<'_>) -> anyhow::Result<NodeCertificate> {
     let candidate = Candidate::prepare(data)?;
     let granted = request_join(joining, candidate.describe(joining.address)?).await?;

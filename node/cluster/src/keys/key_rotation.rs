@@ -11,7 +11,7 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{Roster, key_holders};
-use sterna_storage_types::{ClusterKey, Error, Result};
+use sterna_storage_types::{ClusterKey, Error, Result, boxed};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
@@ -52,6 +52,7 @@ pub struct RotationReport {
     pub pending_nodes: Vec<NodeId>,
 }
 
+#[boxed]
 impl KeyRotation {
     /// Creates the service for these stores. `cluster` is `None` on a single server.
     pub fn new(config: &Config, stores: Stores, cluster: Option<Arc<ClusterNode>>) -> Self {

@@ -1,11 +1,13 @@
 //! Creates the Raft groups for a move from FoundationDB.
 
 use sterna_storage_raft::{Group, Role};
+use sterna_storage_types::boxed;
 
 use crate::groups::{bootstrap_group, is_available};
 use crate::node::ClusterNode;
 use crate::readiness::STORES_CHECK_INTERVAL;
 
+#[boxed]
 impl ClusterNode {
     /// Returns when this node has its place in the groups that the metadata will move to, and they have all their
     /// voters. Only then may the node count as prepared.

@@ -11,7 +11,7 @@ use sterna_node_config::Config;
 use sterna_storage_kv::Database;
 use sterna_storage_raft::membership::quorum_loss;
 use sterna_storage_raft::{CallError, CallTimeouts, Channel, Group, GroupConfig, NodeId, Transport};
-use sterna_storage_types::Error;
+use sterna_storage_types::{Error, boxed};
 use tokio::time::Instant;
 
 use crate::copies::old_copies::GROUP_RETRY_INTERVAL;
@@ -39,6 +39,7 @@ impl Transport for NoTransport {
     }
 }
 
+#[boxed]
 impl OfflineGroups {
     /// Opens the groups. On the first node of a new cluster, creates them as the server's first start would.
     /// Fails if a server has the groups open, if this node has joined but has no data yet, or if there are

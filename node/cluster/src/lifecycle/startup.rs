@@ -6,7 +6,7 @@ use anyhow::{Context, bail};
 use sterna_gateway_net::log_rate_limit::LogRateLimit;
 use sterna_node_config::Config;
 use sterna_storage_kv::Database;
-use sterna_storage_types::{Error, Timestamp};
+use sterna_storage_types::{Error, Timestamp, boxed};
 use tokio::time::{Instant, sleep};
 
 use crate::copies::old_copies;
@@ -20,6 +20,7 @@ use crate::node::ClusterNode;
 use crate::readiness::{ClusterHealth, Readiness, is_available, no_quorum};
 use crate::regions::continue_promotion;
 
+#[boxed]
 impl ClusterNode {
     /// Opens the Raft groups and the cluster port. Fails if this machine is not a node yet. Reports in
     /// `readiness` what the node is waiting for.

@@ -4,10 +4,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use sterna_storage_raft::{Channel, NodeId, Transport};
+use sterna_storage_types::boxed;
 
 use crate::node::ClusterNode;
 use crate::propagation::STOPPED_GROUPS_CALL;
 
+#[boxed]
 impl ClusterNode {
     /// Returns for each node that answers in time its stopped groups, with the reasons. An earlier release names none.
     pub async fn stopped_groups(&self, timeout: Duration) -> BTreeMap<NodeId, BTreeMap<String, String>> {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use sterna_storage_kv::{CommonFormat, DataFormat};
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{Node, NodeAddress, RegionName, Roster, Site};
-use sterna_storage_types::Error;
+use sterna_storage_types::{Error, boxed};
 use tokio_util::sync::CancellationToken;
 
 use crate::files::ClusterFolder;
@@ -45,6 +45,7 @@ struct Done {
     written: Option<NodeList>,
 }
 
+#[boxed]
 impl NodeSync {
     /// Stores this node's address in the node list, then applies every change of the list until `stop` is
     /// cancelled.

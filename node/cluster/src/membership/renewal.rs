@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use anyhow::Context;
 use sterna_storage_raft::cluster::Roster;
-use sterna_storage_types::Timestamp;
+use sterna_storage_types::{Timestamp, boxed};
 use tokio_util::sync::CancellationToken;
 
 use crate::files::ClusterFolder;
@@ -31,6 +31,7 @@ pub struct Renewal {
     pub lifetime: Duration,
 }
 
+#[boxed]
 impl Renewal {
     /// Checks the certificate at intervals, and renews it when due, until `stop` is cancelled.
     pub async fn run(self, stop: CancellationToken) {

@@ -13,7 +13,7 @@ use sterna_storage_mail::former_changes;
 use sterna_storage_mail::former_changes::{DatabasePair, FormerChanges};
 use sterna_storage_raft::ReplicaFolder;
 use sterna_storage_raft::membership::quorum_loss::era_of_version;
-use sterna_storage_types::{ClusterKey, Result};
+use sterna_storage_types::{ClusterKey, Result, boxed};
 
 use crate::groups::{CONFIG_GROUP, MAIL_GROUP, group_config};
 use crate::keys::key_rotation::KeyRotation;
@@ -29,6 +29,7 @@ fn in_era(version: u64) -> EraVersion {
 
 /// Records what later merges need to know of a promotion. Must be called at each start, before the stores recover
 /// from a data loss. Fails only if another attempt may succeed, since a region must start even without that record.
+#[boxed]
 pub async fn prepare_merges(config: &Config, cluster: &ClusterNode, stores: &Stores) -> Result<()> {
     match record_promotion(config, cluster, stores).await {
         Err(error) if !error.is_temporary() => {

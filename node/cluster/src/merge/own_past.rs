@@ -10,7 +10,7 @@ use sterna_node_config::Config;
 use sterna_storage_kv::merge::{MergeReports, UnfinishedMerge, Unmerged};
 use sterna_storage_kv::read_replica;
 use sterna_storage_raft::NodeId;
-use sterna_storage_types::{Address, Result};
+use sterna_storage_types::{Address, Result, boxed};
 use tokio::time::{Instant, sleep};
 
 use crate::formation::returning::unmerged;
@@ -30,6 +30,7 @@ const PUBLISHED_LINES: usize = 2000;
 /// File in the folder of the former state.
 const REPORT_FILE: &str = "unmerged.txt";
 
+#[boxed]
 impl ClusterNode {
     /// Returns the unfinished merges of the cluster's nodes, as far as this node's replica of the directory has
     /// them. A node without a replica knows of none.
@@ -64,6 +65,7 @@ pub struct OwnPast {
     reports: MergeReports,
 }
 
+#[boxed]
 impl OwnPast {
     /// Creates the task.
     pub fn new(config: &Config, stores: Stores, cluster: Arc<ClusterNode>, merge: RegionMerge) -> Self {

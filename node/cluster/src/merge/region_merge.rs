@@ -9,7 +9,7 @@ use sterna_node_config::{Config, body_storage};
 use sterna_storage_bodies::objects::ExpectedOwner;
 use sterna_storage_kv::merge::Unmerged;
 use sterna_storage_transfer::standby::{FormerPrimary, MergedMailbox, Refill, refill};
-use sterna_storage_types::{Address, Error, Result};
+use sterna_storage_types::{Address, Error, Result, boxed};
 use tokio::sync::Mutex;
 
 use crate::merge::merge_changes::ChangesMerge;
@@ -72,6 +72,7 @@ impl MergeReport {
     }
 }
 
+#[boxed]
 impl RegionMerge {
     /// Creates the service that merges mail into these stores.
     pub fn new(config: &Config, stores: Stores, cluster: Arc<ClusterNode>) -> Self {

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::Topology;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use crate::node::ClusterNode;
 use crate::witness::protocol::{LEASE, Wish};
@@ -20,6 +20,7 @@ pub(super) fn has_majorities(lists: &[BTreeSet<u64>], nodes: &BTreeSet<u64>) -> 
     lists.iter().all(|list| 2 * list.intersection(nodes).count() > list.len())
 }
 
+#[boxed]
 impl ClusterNode {
     /// Until a promotion is recorded, the topology still lists its nodes as standbys.
     fn is_ahead_of(&self, topology: &Topology) -> bool {

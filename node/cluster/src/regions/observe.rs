@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use sterna_storage_kv::read_replica;
 use sterna_storage_raft::cluster::{Abilities, Regions, Topology};
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
 use tokio::time::{sleep, timeout};
 
 use crate::copies::standby::delete_records;
@@ -24,6 +24,7 @@ const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(4);
 /// How long a node tries to select its bucket before it restarts after a switch.
 const HOME_TIMEOUT: Duration = Duration::from_secs(8);
 
+#[boxed]
 impl ClusterNode {
     /// Reads the topology at intervals, and never returns.
     pub(super) async fn keep_observing(&self) {

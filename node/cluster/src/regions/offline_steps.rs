@@ -5,6 +5,7 @@ use sterna_node_config::Config;
 use sterna_storage_raft::ReplicaFolder;
 use sterna_storage_raft::cluster::{NodeAddress, RegionName, Succession};
 use sterna_storage_raft::membership::promotion::log_end;
+use sterna_storage_types::boxed;
 
 use crate::copies::standby::{copy_bucket_owner, has_unused_copy};
 use crate::files::ClusterFolder;
@@ -15,6 +16,7 @@ use crate::region_files::{Plan, Promotion, Stage};
 
 /// Takes the next step of a promotion, if one is under way. Must be called before the cluster node starts. Fails
 /// with [`Restart`] if the configuration must be read again.
+#[boxed]
 pub async fn continue_promotion(config: &Config) -> anyhow::Result<()> {
     let Some(mut promotion) = ClusterFolder::below(&config.server.data).promotion()? else { return Ok(()) };
     let (folder, credentials) = folder_of_node(config)?;

@@ -9,7 +9,7 @@ use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{Succession, Topology};
 use sterna_storage_raft::membership::promotion::{GroupPromotion, Participant};
 use sterna_storage_transfer::standby;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::{sleep, timeout};
 
 use super::calls::{Call, Report};
@@ -36,6 +36,7 @@ pub(super) fn blocking_minority(standbys: usize) -> usize {
     standbys.div_ceil(2)
 }
 
+#[boxed]
 impl ClusterNode {
     /// Begins to promote this standby's region, at an operator's request. Does nothing if that is done or under
     /// way. Fails with `Invalid` if the primary region still runs.

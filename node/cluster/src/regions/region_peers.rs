@@ -10,7 +10,7 @@ use sterna_gateway_delivery::backup_mx::{BackupMx, PeerError, Peers};
 use sterna_storage_kv::read_replica;
 use sterna_storage_raft::cluster::Roster;
 use sterna_storage_raft::{CallError, Channel, NodeId, Transport};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use crate::holding_calls::Answering;
 use crate::node::ClusterNode;
@@ -24,6 +24,7 @@ struct RegionPeers {
     known: Mutex<Option<Vec<u64>>>,
 }
 
+#[boxed]
 impl ClusterNode {
     /// Returns the other nodes of this backup region.
     pub fn region_peers(self: &Arc<Self>) -> Arc<dyn Peers> {

@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context, bail};
 use sterna_node_config::Config;
 use sterna_storage_raft::cluster::NodeAddress;
+use sterna_storage_types::boxed;
 
 use crate::files::ClusterFolder;
 use crate::formation::returning::{set_aside, unmerged};
@@ -21,6 +22,7 @@ const CONFIRMATION_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Prepares this stopped node to join again through `successor`. Fails unless it was removed from its cluster.
 /// May be repeated until the node has joined.
+#[boxed]
 pub async fn prepare_return(config: &Config, successor: &NodeAddress) -> anyhow::Result<()> {
     let data = &config.server.data;
     let folder = ClusterFolder::below(data);

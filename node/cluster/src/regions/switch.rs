@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{Node, NodeAddress, RegionName, Succession, Switch, Topology};
 use sterna_storage_transfer::standby;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::calls::{Call, Report};
 use crate::formation::voters::Voters;
@@ -86,6 +86,7 @@ fn check_nodes(
     Ok(bucket)
 }
 
+#[boxed]
 impl ClusterNode {
     /// Begins to make `region` the primary one, by default the only one with standbys, and returns its name. Does
     /// nothing if that is done or under way.

@@ -16,7 +16,7 @@ use crate::session::selected::Expunges;
 
 /// Runs the command. Anything that affects the connection is handled by the connection's driver instead:
 /// logins, STARTTLS, IDLE, the literal of APPEND, and LOGOUT.
-// The future is so that an idle connection needs no memory for it.
+// The future is boxed, so that an idle connection needs no memory for it.
 pub(crate) fn run<'a>(context: &'a mut CommandContext<'_>, command: Command) -> BoxFuture<'a, CommandResult> {
     Box::pin(context.imap.store.command(run_with_updates(context, command)))
 }

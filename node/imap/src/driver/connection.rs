@@ -13,6 +13,7 @@ use sterna_gateway_login::sasl::Mechanisms;
 use sterna_gateway_net::budget::Reservation;
 use sterna_gateway_net::{Connection, ShutdownSlot, metrics};
 use sterna_node_mailbox::memory;
+use sterna_storage_types::boxed;
 use sterna_storage_types::spans::span;
 use tokio::sync::Notify;
 use tokio::time::Instant;
@@ -105,6 +106,7 @@ pub(super) struct ImapConnection {
 }
 
 /// Serves one client until it disconnects, the server closes the connection, or the node shuts down.
+#[boxed]
 pub async fn serve(connection: Connection, imap: Arc<ImapContext>) {
     let now = Instant::now();
     let close = Arc::new(Notify::new());

@@ -134,7 +134,7 @@ async fn rights_changed(watch: &mut Option<Watch>) {
             let is_lost = changed.await.is_err();
             *watch = None;
             if is_lost {
-                // The timer is as in `until`. Otherwise the task of each waiting connection would
+                // The timer is boxed, as in `until`. Otherwise the task of each waiting connection would
                 // include space for the timer.
                 Box::pin(tokio::time::sleep(RETRY)).await;
             }

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use parking_lot::Mutex;
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{MailboxKey, Result};
+use sterna_storage_types::{MailboxKey, Result, boxed};
 
 /// Maximum number of mailboxes for which the `\Recent` state is cached. Each entry takes about 30 octets.
 const IMAP_RECENT_MARKS: usize = 100_000;
@@ -15,6 +15,7 @@ const IMAP_RECENT_MARKS: usize = 100_000;
 #[derive(Debug, Default)]
 pub struct RecentMarks(Mutex<HashMap<MailboxKey, u32>>);
 
+#[boxed]
 impl RecentMarks {
     /// Returns the first UID that has not been reported as recent yet. The result is at most `uid_next`, the
     /// mailbox's UIDNEXT. If `claims` is set, all UIDs below `uid_next` are marked as reported.

@@ -6,7 +6,7 @@ use std::fmt::Write as _;
 use anyhow::Context as _;
 use async_trait::async_trait;
 use sterna_gateway_message::date;
-use sterna_storage_types::Timestamp;
+use sterna_storage_types::{Timestamp, boxed};
 
 use super::connection::{Connection, ImapError, ImapServer};
 use super::folders::{self, Listing};
@@ -43,6 +43,7 @@ pub struct ImapSource {
     unlisted: u64,
 }
 
+#[boxed]
 impl ImapSource {
     /// Connects and logs in. Messages of more than `limit_octets` are listed, but not read.
     pub async fn connect(server: ImapServer, limit_octets: u64) -> anyhow::Result<Self> {

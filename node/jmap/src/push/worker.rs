@@ -11,7 +11,7 @@ use sterna_storage_directory::Directory;
 use sterna_storage_kv::Watch;
 use sterna_storage_kv::shards::{ShardSet, Shards};
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{AccountId, Result};
+use sterna_storage_types::{AccountId, Result, boxed};
 use tokio::sync::Semaphore;
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
@@ -41,6 +41,7 @@ pub struct PushWorker {
     started: Option<(Option<Bytes>, ShardSet)>,
 }
 
+#[boxed]
 impl PushWorker {
     /// Creates the worker of a node.
     pub fn new(

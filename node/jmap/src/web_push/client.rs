@@ -6,6 +6,7 @@ use std::time::Duration;
 use reqwest::StatusCode;
 use reqwest::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
 use sterna_gateway_net::guarded_http::{GuardedClient, PostError};
+use sterna_storage_types::boxed;
 use tokio::sync::Semaphore;
 
 use super::encryption::{Keys, encrypt};
@@ -38,6 +39,7 @@ pub enum PushError {
     },
 }
 
+#[boxed]
 impl PushClient {
     /// Creates a client that signs its requests with `key`.
     pub fn new(client: GuardedClient, key: VapidKey) -> Self {

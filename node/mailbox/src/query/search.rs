@@ -6,7 +6,7 @@ use sterna_gateway_message::search::{RawCharset, RegionKind, SEARCHED_FILE_OCTET
 use sterna_gateway_message::{Section, Summary};
 use sterna_storage_bodies::BODY_READ_AHEAD_OCTETS;
 use sterna_storage_mail::mailstore::{MessageEntry, MessageMetadata, MessageReader, Snapshot};
-use sterna_storage_types::UidSet;
+use sterna_storage_types::{UidSet, boxed};
 
 use super::compiled::{CompiledQuery, KnownData, is_in_envelope};
 use super::indexed_texts::IndexedTexts;
@@ -29,6 +29,7 @@ pub struct MailboxSearch<'s> {
     pub query: &'s CompiledQuery,
 }
 
+#[boxed]
 impl MailboxSearch<'_> {
     /// Returns all messages that match. The caller reserves the memory for the lists of UIDs.
     pub async fn all(&self, progress: &mut Progress<'_>) -> MailboxResult<UidSet> {

@@ -14,7 +14,7 @@ use sterna_storage_mail::mailstore::{
     DueMailbox, INDEX_DUE_MESSAGES, INDEX_PART_MESSAGES, IndexPart, IndexPartWriter, IndexReason, MailStore,
     MessageMetadata, MessageReader,
 };
-use sterna_storage_types::{Error, MailboxKey, Result, Uid};
+use sterna_storage_types::{Error, MailboxKey, Result, Uid, boxed};
 
 use super::document_text::{has_documents, push_documents};
 use super::message_text::{MessageText, TextSection, simplified};
@@ -67,6 +67,7 @@ pub struct Indexer {
     documents: Option<DocumentConverter>,
 }
 
+#[boxed]
 impl Indexer {
     /// Creates an indexer of this store's mailboxes. Without a converter it leaves out the text of PDF files
     /// and office documents.

@@ -3,7 +3,7 @@
 
 use sterna_gateway_net::budget::Reservation;
 use sterna_storage_mail::mailstore::Snapshot;
-use sterna_storage_types::{Uid, UidSet};
+use sterna_storage_types::{Uid, UidSet, boxed};
 
 use super::tree::{ThreadAlgorithm, ThreadStep, ThreadTree, ThreadWalk};
 use crate::column_loader::{ColumnLoader, Coverage, OFFLOAD_MESSAGES};
@@ -21,6 +21,7 @@ pub struct Threads {
     _held: Reservation,
 }
 
+#[boxed]
 impl Threads {
     /// Arranges the messages of `found` that still exist.
     pub async fn build(

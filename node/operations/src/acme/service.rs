@@ -6,6 +6,7 @@ use std::sync::Arc;
 use sterna_gateway_net::ServerTls;
 use sterna_node_config::{ChallengeKind, Config};
 use sterna_storage_auxiliary::certificates::{CertificateId, CertificateStore};
+use sterna_storage_types::boxed;
 use tokio::sync::Notify;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -22,6 +23,7 @@ pub struct Acme {
     renewal: Renewal,
 }
 
+#[boxed]
 impl Acme {
     /// Loads the stored certificates into `tls`, and starts answering challenges. Returns `None` if the
     /// configuration does not enable ACME.

@@ -12,7 +12,7 @@ use sterna_storage_transfer::backup::{
     BackupSummary, BackupTarget, BackupVerification, RestoreSelection, RestoreTotals,
 };
 use sterna_storage_transfer::migrate::InstallationDatabases;
-use sterna_storage_types::{ClusterKey, Error, Result, Timestamp};
+use sterna_storage_types::{ClusterKey, Error, Result, Timestamp, boxed};
 use tokio::sync::{Mutex, OnceCell, watch};
 
 use super::target::{open_target, with_cause};
@@ -34,6 +34,7 @@ struct Inner {
     restoring: Mutex<()>,
 }
 
+#[boxed]
 impl BackupService {
     /// Creates the service. `node_id` is the number of this node in its cluster. `single_node` means that no
     /// other process uses the metadata.

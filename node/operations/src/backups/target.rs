@@ -2,12 +2,13 @@
 
 use sterna_node_config::{BackupLocation, BackupSection};
 use sterna_storage_transfer::backup::BackupTarget;
-use sterna_storage_types::{ClusterKey, Error, Result};
+use sterna_storage_types::{ClusterKey, Error, Result, boxed};
 
 use crate::folder_access::SystemUser;
 
 /// Opens the backup target, without sending a request to a bucket. Fails with `Invalid` if no target is
 /// configured.
+#[boxed]
 pub async fn open_target(config: &BackupSection, cluster_key: ClusterKey) -> Result<BackupTarget> {
     let target = match config.location() {
         None => Err(Error::Invalid("no place for backups is configured: set backup.store".into())),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{Text, text};
-use sterna_storage_types::Timestamp;
+use sterna_storage_types::{Timestamp, boxed};
 
 use crate::backups::BackupService;
 
@@ -18,6 +18,7 @@ fn finding(state: State, text: Text) -> Finding {
 }
 
 /// Checks the state of backups that all nodes share.
+#[boxed]
 pub async fn check_backups(backups: &BackupService) -> Finding {
     if !backups.is_configured() {
         return finding(State::Optional, text!("no backup is set up"))

@@ -5,10 +5,12 @@ use std::time::Duration;
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{Text, text};
 use sterna_storage_bodies::{BodyStore, Problem};
+use sterna_storage_types::boxed;
 
 const SAMPLE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Reports whether stored bodies can be read.
+#[boxed]
 pub async fn check_bodies(bodies: &BodyStore) -> Finding {
     let store = bodies.bucket().name();
     let finding = |state, text: Text| Finding::new(SERVER, &text!("bodies"), state, text);

@@ -12,7 +12,7 @@ use sterna_gateway_net::ip_network::Network;
 use sterna_node_api::finding::{ADDRESS, Finding, SERVER, State};
 use sterna_node_api::{DnsRecord, RelayTarget, Text, text};
 use sterna_node_config::Config;
-use sterna_storage_types::{DomainName, Timestamp};
+use sterna_storage_types::{DomainName, Timestamp, boxed};
 
 use super::blocklists::{check_listings, check_networks};
 use super::caa::Orders;
@@ -83,6 +83,7 @@ pub struct Checker {
     settings: CheckSettings,
 }
 
+#[boxed]
 impl Checker {
     /// Creates the checker, without sending any queries.
     pub fn new(settings: &CheckSettings) -> Result<Self, DnsError> {

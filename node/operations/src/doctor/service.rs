@@ -10,7 +10,7 @@ use sterna_node_api::finding::Finding;
 use sterna_storage_auxiliary::doctor::{Acceptance, DoctorStore, LastRun, SubjectFindings};
 use sterna_storage_kv::Lease;
 use sterna_storage_kv::lease::RENEW_INTERVAL;
-use sterna_storage_types::{DomainName, Error, Result, Timestamp};
+use sterna_storage_types::{DomainName, Error, Result, Timestamp, boxed};
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -46,6 +46,7 @@ pub struct Doctor {
     tally: parking_lot::Mutex<(Option<Bytes>, Tally)>,
 }
 
+#[boxed]
 impl Doctor {
     /// Creates the doctor. `node` is the number of this node in its cluster. `is_alone` means that no other
     /// process uses the store.

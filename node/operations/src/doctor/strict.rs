@@ -10,10 +10,12 @@ use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_net::presented_for;
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{Text, text};
+use sterna_storage_types::boxed;
 
 use super::lookup::{mail_host_addresses, unknown};
 
 /// Connects to each address of a mail host. `port` is 25, except in tests.
+#[boxed]
 pub async fn check_tls(resolver: &Resolver, host: &str, port: u16, sender: &StrictSender) -> Vec<Finding> {
     let found = match mail_host_addresses(resolver, host).await {
         Ok(found) => found,

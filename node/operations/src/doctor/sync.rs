@@ -3,7 +3,7 @@
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{SyncSourceView, Text, text};
 use sterna_node_provision::SyncService;
-use sterna_storage_types::Timestamp;
+use sterna_storage_types::{Timestamp, boxed};
 
 /// A sync is reported if its next run is late by more than this time, in seconds.
 const SYNC_LATE_SECONDS: u64 = 60 * 60;
@@ -13,6 +13,7 @@ fn finding(state: State, text: Text) -> Finding {
 }
 
 /// Returns one finding for each source that has run.
+#[boxed]
 pub async fn check_sync(sync: &SyncService) -> Vec<Finding> {
     match sync.sources().await {
         Ok(sources) => sources.iter().filter_map(judge).collect(),

@@ -10,7 +10,7 @@ use sterna_gateway_net::guarded_http::PostError;
 use sterna_node_api::shown_id;
 use sterna_storage_auxiliary::webhooks::{Attempt, DeliveryState, Webhook, WebhookId};
 use sterna_storage_kv::shards::{Duty, Shards};
-use sterna_storage_types::{Backoff, Result, Timestamp};
+use sterna_storage_types::{Backoff, Result, Timestamp, boxed};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, timeout};
 
@@ -39,6 +39,7 @@ struct Tasks {
     running: HashMap<WebhookId, (AbortHandle, bool)>,
 }
 
+#[boxed]
 impl Webhooks {
     /// Sends the events that are due, until the future is dropped.
     pub async fn run(self, owners: Owners, shards: Shards) {

@@ -2,6 +2,7 @@
 
 use sterna_gateway_net::dns::{RecordKind, SetChange, UpdateError, ZoneContent, ZoneEditor};
 use sterna_node_api::{DnsRecord, RecordAction, RecordChangeView, Text, text};
+use sterna_storage_types::boxed;
 
 use super::plan::{SetPlan, plan};
 
@@ -14,6 +15,7 @@ pub struct Diff {
     pub changes: Vec<SetChange>,
 }
 
+#[boxed]
 impl Diff {
     /// Reads the zone, and compares it with `wanted`.
     pub async fn read(editor: &ZoneEditor, wanted: &[DnsRecord]) -> Result<Self, UpdateError> {

@@ -2,7 +2,7 @@
 
 use sterna_gateway_net::dns::{DnsUpdater, TsigKey, UpdateError, ZoneEditor};
 use sterna_node_config::ZoneSection;
-use sterna_storage_types::DomainName;
+use sterna_storage_types::{DomainName, boxed};
 
 /// The configured zones.
 #[derive(Debug, Clone, Default)]
@@ -22,6 +22,7 @@ pub enum ZoneError {
     Update(#[from] UpdateError),
 }
 
+#[boxed]
 impl Zones {
     /// Returns the section with the nearest name at or above a domain.
     pub fn of(&self, domain: &DomainName) -> Option<&ZoneSection> {

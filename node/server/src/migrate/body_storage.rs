@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use anyhow::bail;
 use sterna_node_config::{Config, MetadataEngine};
 use sterna_storage_bodies::{BodyStore, Bucket, BucketConfig};
+use sterna_storage_types::boxed;
 
 /// Where message bodies are stored.
 pub(super) enum BodyStorage {
@@ -65,6 +66,7 @@ impl BodyStorage {
 }
 
 /// Opens the body storage of the installation that `config` describes.
+#[boxed]
 pub async fn stored_bodies(config: &Config) -> anyhow::Result<Bucket> {
     BodyStorage::of(config).source(config).await
 }

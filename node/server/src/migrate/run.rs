@@ -15,7 +15,7 @@ use sterna_storage_transfer::migrate::{
     InstallationDatabases, MetadataMigration, ObjectMigration, ObjectProgress, ObjectTotals, PassProgress,
     PassResult, ResumePoint, Side, SubspaceChecksum, identity, reactivate_source,
 };
-use sterna_storage_types::{ClusterKey, Error};
+use sterna_storage_types::{ClusterKey, Error, boxed};
 
 use super::body_storage::BodyStorage;
 use super::installation::{self, Installation, Name};
@@ -295,6 +295,7 @@ impl MigrationRun<'_> {
 }
 
 /// Reactivates the old installation.
+#[boxed]
 pub async fn undo(old: &Config) -> anyhow::Result<()> {
     let data = &old.server.data;
     let is_node = ClusterFolder::below(data).credentials()?.is_some();

@@ -31,6 +31,7 @@ const OTLP_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Exports spans until it is stopped.
 pub struct SpanExport(SdkTracerProvider);
 
+#[boxed]
 impl SpanExport {
     /// Starts the thread that sends spans. `host_name` names this node in traces. Must be called inside the
     /// Tokio runtime.

@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, Lease, RangeOptions, Transaction, Watch};
-use sterna_storage_types::{ClusterKey, Result, Secret, Timestamp};
+use sterna_storage_types::{ClusterKey, Result, Secret, Timestamp, boxed};
 
 use super::model::{CertificateId, Challenge, ChallengeAnswer, FailedOrder, IssuedCertificate};
 use super::records::{self, AccountRecord, CertificateRecord, ChallengeRecord, FailedOrderRecord};
@@ -26,6 +26,7 @@ pub struct CertificateStore {
     single_node: bool,
 }
 
+#[boxed]
 impl CertificateStore {
     /// Creates a handle. For `node_id` and `single_node` see [`Lease::new`].
     pub fn new(

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, DomainId, Result, Secret};
+use sterna_storage_types::{AccountId, DomainId, Result, Secret, boxed};
 
 use super::keys;
 use super::records::{Contributors, ExampleClass, ExampleEntry, IndexRecord, Learner, Mark, Owner};
@@ -46,6 +46,7 @@ impl ExampleIndex {
     }
 }
 
+#[boxed]
 impl SpamStore {
     /// Returns the examples of an account.
     pub async fn index(&self, account: AccountId) -> Result<ExampleIndex> {

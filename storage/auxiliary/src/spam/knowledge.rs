@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Error, Result, Secret};
+use sterna_storage_types::{AccountId, DomainId, Error, Result, Secret, boxed};
 
 use super::keys::{self, CONTACTS, LISTS, MODEL, REPUTATION};
 use super::records::{ContactsRecord, Learner, Mark, Owner, Reputation, SenderLists};
@@ -45,6 +45,7 @@ impl Knowledge {
     }
 }
 
+#[boxed]
 impl SpamStore {
     /// Reads an owner's knowledge from this node's replica, if it has one. That needs no other node.
     pub async fn knowledge(&self, owner: Owner) -> Result<Knowledge> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sterna_storage_kv::{DataFormat, Database};
-use sterna_storage_types::{ClusterKey, Result, Timestamp};
+use sterna_storage_types::{ClusterKey, Result, Timestamp, boxed};
 
 use super::sealing::Sealer;
 
@@ -15,6 +15,7 @@ pub struct SpamStore {
     pub(super) sealer: Arc<Sealer>,
 }
 
+#[boxed]
 impl SpamStore {
     /// Creates the store in the mail database and the directory's database. [`Self::knowledge`] uses only the
     /// latter.

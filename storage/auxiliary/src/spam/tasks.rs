@@ -6,7 +6,7 @@ use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::Shard;
 use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Result};
+use sterna_storage_types::{AccountId, DomainId, Result, boxed};
 
 use super::keys;
 use super::records::{Learner, MovedMessage, MovesRecord};
@@ -78,6 +78,7 @@ async fn read_moves(tx: &mut Transaction, account: AccountId) -> Result<MovesRec
     Ok(value.map(|value| decode(&value)).transpose()?.flatten().unwrap_or_default())
 }
 
+#[boxed]
 impl SpamStore {
     /// Returns the next page of tasks, by kind and then by domain. It is empty at the end.
     pub async fn tasks(&self, after: Option<&Task>) -> Result<Vec<Task>> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sterna_storage_kv::atomic::number;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{Result, Timestamp};
+use sterna_storage_types::{Result, Timestamp, boxed};
 
 use super::keys::{self, Period};
 use super::store::TraceStore;
@@ -35,6 +35,7 @@ struct Stored {
     octets: u64,
 }
 
+#[boxed]
 impl TraceStore {
     /// Deletes the periods that exceed the age limit or the size limit of `retention`. The newest period is
     /// exempt from the size limit, but not from the age limit.

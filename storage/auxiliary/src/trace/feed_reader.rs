@@ -4,7 +4,7 @@ use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::{Shard, ShardSet};
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{OperationId, QueueId, Result};
+use sterna_storage_types::{OperationId, QueueId, Result, boxed};
 
 use super::keys;
 use super::step::{Step, StoredSteps};
@@ -48,6 +48,7 @@ pub struct FeedPage {
     pub next: Option<QueueId>,
 }
 
+#[boxed]
 impl TraceStore {
     /// Returns the entries of these shards that follow `after`.
     pub async fn feed(&self, shards: ShardSet, after: Option<QueueId>) -> Result<FeedPage> {

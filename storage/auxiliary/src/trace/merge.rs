@@ -2,11 +2,12 @@
 
 use sterna_storage_kv::merge::former_pairs::next_missing;
 use sterna_storage_kv::{KeyRange, Transaction};
-use sterna_storage_types::{Result, Timestamp};
+use sterna_storage_types::{Result, Timestamp, boxed};
 
 use super::keys::{self, Period};
 use super::store::TraceStore;
 
+#[boxed]
 impl TraceStore {
     /// Adds the steps and search terms that only `former` has. Skips the periods to which `former` has added
     /// nothing since `since`, by the store clock. Safe to repeat.

@@ -2,7 +2,7 @@
 //! and not that of the terms that the caller asks for, so its work does not depend on the entries of others.
 
 use sterna_storage_kv::RangeOptions;
-use sterna_storage_types::{QueueId, Result};
+use sterna_storage_types::{QueueId, Result, boxed};
 
 use super::keys::{self, Period};
 use super::search::{Search, TRACE_SEARCH_BATCH, TRACE_SEARCH_KEYS};
@@ -33,6 +33,7 @@ pub struct ScopedSearch {
     ready: Vec<QueueId>,
 }
 
+#[boxed]
 impl TraceStore {
     /// Starts to list the entries of a scope that match the times of `search`.
     pub async fn search_within(&self, scope: Scope, search: Search) -> Result<ScopedSearch> {
@@ -45,6 +46,7 @@ impl TraceStore {
     }
 }
 
+#[boxed]
 impl ScopedSearch {
     /// Returns the next entry of the scope, whether or not it has the terms of the search.
     pub async fn next_entry(&mut self) -> Result<Option<QueueId>> {

@@ -1,7 +1,7 @@
 //! Finds messages by address, Message-ID and time, the newest first.
 
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{QueueId, Result, Timestamp};
+use sterna_storage_types::{QueueId, Result, Timestamp, boxed};
 
 use super::keys::{self, Period};
 use super::step::{Term, TermHash};
@@ -34,6 +34,7 @@ pub struct Found {
     pub next: Option<QueueId>,
 }
 
+#[boxed]
 impl TraceStore {
     /// Returns at most `limit` messages. Reads at most `TRACE_SEARCH_KEYS` keys for one page.
     pub async fn search(&self, search: &Search, limit: usize) -> Result<Found> {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Database, RangeOptions, VALUE_OCTETS};
-use sterna_storage_types::{Error, QueueId, Result, Timestamp};
+use sterna_storage_types::{Error, QueueId, Result, Timestamp, boxed};
 
 use super::step::{Step, StoredSteps, Term, TracedSteps};
 use super::{feed, keys};
@@ -34,6 +34,7 @@ struct Write {
     value: Bytes,
 }
 
+#[boxed]
 impl TraceStore {
     /// Creates a store for the message trace in this database.
     pub fn new(database: Database) -> Self {

@@ -10,7 +10,7 @@ use sterna_storage_kv::atomic::number;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::{Shard, ShardSet};
 use sterna_storage_kv::{RangeOptions, Transaction, VALUE_OCTETS};
-use sterna_storage_types::{Result, Timestamp};
+use sterna_storage_types::{Result, Timestamp, boxed};
 
 use super::keys::{self, Counter};
 use super::records::{DeliveryState, EventRecord, WebhookId};
@@ -113,6 +113,7 @@ impl Tally {
     }
 }
 
+#[boxed]
 impl WebhookStore {
     /// Replaces entries of the feed by their events, in one transaction. Returns the number of events that
     /// did not fit into a backlog.

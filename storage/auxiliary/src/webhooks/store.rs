@@ -7,7 +7,7 @@ use sterna_storage_directory::Precondition;
 use sterna_storage_kv::atomic::number;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Database, RangeOptions, Transaction};
-use sterna_storage_types::{ClusterKey, DomainId, Error, Result, Secret, Timestamp};
+use sterna_storage_types::{ClusterKey, DomainId, Error, Result, Secret, Timestamp, boxed};
 
 use super::keys::{self, Counter};
 use super::records::{DeliveryState, Webhook, WebhookId};
@@ -55,6 +55,7 @@ fn set_due(tx: &mut Transaction, id: WebhookId) {
     tx.set(keys::due(id), 0u64.to_le_bytes().to_vec());
 }
 
+#[boxed]
 impl WebhookStore {
     /// Creates the store in the database of the trace.
     pub fn new(database: Database, cluster_key: ClusterKey) -> Self {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use sterna_storage_kv::shards::Duty;
 use sterna_storage_kv::{RangeOptions, Read, Transaction};
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::deletion::DeletionPass;
@@ -18,6 +18,7 @@ use crate::records::keys;
 use crate::records::object_name::ObjectName;
 use crate::store::BodyStore;
 
+#[boxed]
 impl BodyStore {
     /// Collects the garbage of this node's shards once. Concurrent calls run one after another.
     pub async fn run_gc(&self) -> Result<GcTotals> {

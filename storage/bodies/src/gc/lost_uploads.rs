@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use sterna_storage_kv::{KeyRange, Transaction};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use crate::records::object_name::ObjectName;
 use crate::records::pending_object::PendingObject;
@@ -13,6 +13,7 @@ use crate::store::BodyStore;
 /// How long such an object waits for the merge before its upload times out.
 const LOST_UPLOAD_RETENTION: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 
+#[boxed]
 impl BodyStore {
     /// Postpones the timeout of all uploads in progress by `LOST_UPLOAD_RETENTION`. Safe to repeat.
     pub async fn keep_lost_uploads(&self) -> Result<()> {

@@ -8,7 +8,7 @@ use futures::TryStreamExt;
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use object_store::{Error as E, ObjectStoreExt, PutMode, PutOptions};
-use sterna_storage_types::{BodyId, Error, Result, Timestamp};
+use sterna_storage_types::{BodyId, Error, Result, Timestamp, boxed};
 
 use super::client::ObjectClient;
 use super::completion::Completion;
@@ -59,6 +59,7 @@ fn must(holds: bool, what: &str) -> Result<(), Failure> {
     if holds { Ok(()) } else { Err(Failure::Lacks(what.to_owned())) }
 }
 
+#[boxed]
 impl ObjectClient {
     /// Checks the bucket's owner and features. Fails with `Invalid` for a problem that only an operator can
     /// fix, and with `Unavailable` if the check must be retried later. Returns `None` for a folder, because a

@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt, PutPayload, coalesce_ranges};
-use sterna_storage_types::{Backoff, Error, Result};
+use sterna_storage_types::{Backoff, Error, Result, boxed};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
@@ -38,6 +38,7 @@ pub struct ObjectClient {
     permits: Semaphore,
 }
 
+#[boxed]
 impl ObjectClient {
     /// Creates a client. `claim` describes the expected ownership marker of a shared bucket. The client
     /// checks the marker before it sends any other request. If `claim` is `None`, the check is skipped.

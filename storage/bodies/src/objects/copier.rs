@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use object_store::PutPayload;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::client::ObjectClient;
 use super::transfer_rate::TransferRate;
@@ -41,6 +41,7 @@ pub struct ObjectCopier {
     pub rate: TransferRate,
 }
 
+#[boxed]
 impl ObjectCopier {
     /// Copies an object of length `octets` and reads the copy back. Returns the hash of its content. Fails
     /// with `NotFound` on the source side if the object was deleted after it was listed. Fails with `Corrupt`

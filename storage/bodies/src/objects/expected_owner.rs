@@ -8,7 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_kv::{Database, RangeOptions, Transaction};
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
 use tokio::time::Instant;
 
 use crate::records::keys;
@@ -46,6 +46,7 @@ pub struct ExpectedOwner {
     pub is_used: bool,
 }
 
+#[boxed]
 impl ExpectedOwner {
     /// Reads the expected owner. Returns `None` if the metadata has no id yet.
     pub async fn known(tx: &mut Transaction) -> Result<Option<Self>> {
@@ -89,6 +90,7 @@ pub(crate) async fn record_marked(db: &Database) -> Result<()> {
 
 /// Records that the bodies are now in a bucket with the owner `cluster`. Does nothing if that owner is
 /// already recorded.
+#[boxed]
 pub async fn set_owner(db: &Database, cluster: BucketOwnerId) -> Result<()> {
     let run = db.run_idempotent(async |tx| {
         if tx.get(&keys::cluster_id()).await?.is_none_or(|known| known != cluster.0[..]) {

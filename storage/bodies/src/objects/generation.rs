@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use object_store::ObjectStoreExt;
 use object_store::path::Path;
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
 
 use super::bucket::Bucket;
 use super::client::ObjectClient;
@@ -18,6 +18,7 @@ const RETRY_TIMEOUT: Duration = Duration::from_secs(3);
 /// Start of the object's content. The generation follows.
 const START: &str = "sterna generation ";
 
+#[boxed]
 impl Bucket {
     /// Returns the generation of a node's data, or `None` if the bucket has none.
     pub async fn generation(&self, cluster: [u8; 16], node: u64) -> Result<Option<u64>> {

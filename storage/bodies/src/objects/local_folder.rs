@@ -20,6 +20,7 @@ use object_store::{
     PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
 use sterna_storage_kv::durable_fs;
+use sterna_storage_types::boxed;
 
 use super::capabilities::ABANDONED_OBJECT_CLEANUP;
 use crate::records::object_name::ObjectName;
@@ -31,6 +32,7 @@ struct LocalFolder {
 }
 
 /// Opens a folder, and creates it if necessary.
+#[boxed]
 pub async fn open(path: &FilePath) -> sterna_storage_types::Result<Arc<dyn ObjectStore>> {
     let path = path.to_owned();
     let made = tokio::task::spawn_blocking(move || {
@@ -50,6 +52,7 @@ pub async fn open(path: &FilePath) -> sterna_storage_types::Result<Arc<dyn Objec
 }
 
 /// Opens a folder without creating or removing anything in it. Fails if it does not exist.
+#[boxed]
 pub async fn open_existing(path: &FilePath) -> sterna_storage_types::Result<Arc<dyn ObjectStore>> {
     let path = path.to_owned();
     let opened = tokio::task::spawn_blocking(move || {

@@ -8,7 +8,7 @@ use futures::future::BoxFuture;
 use object_store::multipart::{MultipartStore, PartId};
 use object_store::path::Path;
 use object_store::{MultipartUpload, ObjectStoreExt, PutPayload};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::client::ObjectClient;
 use super::completion::Completion;
@@ -35,6 +35,7 @@ enum Handle {
     Local(Box<dyn MultipartUpload>),
 }
 
+#[boxed]
 impl ObjectClient {
     /// Starts a multipart upload.
     pub(crate) async fn begin_parts(self: &Arc<Self>, name: ObjectName) -> Result<MultipartWrite> {

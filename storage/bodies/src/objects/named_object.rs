@@ -3,11 +3,12 @@
 use bytes::Bytes;
 use object_store::ObjectStoreExt;
 use object_store::path::Path;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::client::ObjectClient;
 use super::error::into_storage_error;
 
+#[boxed]
 impl ObjectClient {
     /// Writes an object. It is durable when this returns.
     pub async fn put_named(&self, name: &Path, content: Bytes) -> Result<()> {

@@ -11,7 +11,7 @@ use bytes::Bytes;
 use futures::StreamExt as _;
 use object_store::path::Path;
 use object_store::{Error as E, ObjectStoreExt};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::client::ObjectClient;
@@ -26,6 +26,7 @@ const START: &str = "sterna cluster ";
 /// check, and there can be many such attempts in a row.
 const SEEN_FOR: Duration = Duration::from_secs(1);
 
+#[boxed]
 impl ObjectClient {
     /// Fails with `Unavailable` unless the bucket belongs to this cluster. Reads the marker if the owner is
     /// not known yet.

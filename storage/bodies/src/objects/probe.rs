@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use object_store::path::Path;
 use object_store::{Error as E, ObjectStoreExt};
-use sterna_storage_types::{BodyId, Result};
+use sterna_storage_types::{BodyId, Result, boxed};
 use tokio::time::sleep;
 
 use super::bucket::Bucket;
@@ -28,6 +28,7 @@ const NAME_CHARACTERS: usize = 300;
 const PROBE: &str = "probe";
 const ANSWER: &str = "probe-answer";
 
+#[boxed]
 impl Bucket {
     /// Returns the name of a running node that writes to this bucket, or `None` if no node answers. Also returns
     /// `None` if the caller may not write to the bucket, and therefore cannot disturb such a node.

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::bucket::Bucket;
 use super::client::ObjectClient;
@@ -13,6 +13,7 @@ use super::ownership::{NAME, owner_in};
 /// How long requests are retried. This can be short, because the caller tries again after a failure.
 const RETRY_TIMEOUT: Duration = Duration::from_secs(2);
 
+#[boxed]
 impl Bucket {
     /// Returns the id in the ownership marker, or `None` if the bucket has no marker. Fails with `Invalid` if
     /// the marker object has unexpected content, or if the bucket is unreadable for a reason that an operator

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use sterna_storage_types::boxed;
 use tokio::time::Instant;
 
 /// A limit in octets per second for a group of transfers. Clones share the limit.
@@ -14,6 +15,7 @@ pub struct TransferRate {
     paid: Arc<Mutex<Option<Instant>>>,
 }
 
+#[boxed]
 impl TransferRate {
     /// Creates a limit. `None` means unlimited.
     pub fn new(octets_per_second: Option<u64>) -> Self {

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_kv::shards::Duty;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
 
 use super::pack::{PackableBody, owners, read_owners_ahead};
 use crate::records::body::BodyLocation;
@@ -25,6 +25,7 @@ pub struct PackBacklog {
     pub octets: u64,
 }
 
+#[boxed]
 impl BodyStore {
     /// Counts all staged bodies. This reads the whole index of staged bodies.
     pub async fn pack_backlog(&self) -> Result<PackBacklog> {

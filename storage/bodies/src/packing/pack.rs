@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use sterna_storage_kv::shards::Duty;
 use sterna_storage_kv::{Read, Transaction};
-use sterna_storage_types::{BodyId, DomainId, Error, Result};
+use sterna_storage_types::{BodyId, DomainId, Error, Result, boxed};
 use tokio::time::Instant;
 
 use crate::config::BODIES_BATCH;
@@ -94,6 +94,7 @@ pub(crate) struct PackableBody {
     pub(crate) parts: Vec<Bytes>,
 }
 
+#[boxed]
 impl BodyStore {
     /// Packs the staged bodies of this node's shards. Concurrent calls run one after another.
     ///

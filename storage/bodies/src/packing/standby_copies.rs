@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_kv::{Database, RangeOptions, Transaction};
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
 use tokio::time::Instant;
 
 use crate::records::body::SegmentId;
@@ -117,6 +117,7 @@ pub fn withdraw_standby(tx: &mut Transaction, node: u64) {
 }
 
 /// Records that the standby `node` is running and copies segments.
+#[boxed]
 pub async fn announce_standby(db: &Database, node: u64) -> Result<()> {
     let run = db.run_idempotent(async |tx| {
         let now = tx.now().await?.as_millis().to_be_bytes();
@@ -128,6 +129,7 @@ pub async fn announce_standby(db: &Database, node: u64) -> Result<()> {
 
 /// Confirms that a standby has copied a segment. Does nothing if the segment is no longer recorded as being
 /// uploaded.
+#[boxed]
 pub async fn confirm_copy(db: &Database, segment: SegmentId, node: u64) -> Result<()> {
     let run = db.run_idempotent(async |tx| {
         if is_uploading(tx, ObjectName::Segment(segment)).await? {

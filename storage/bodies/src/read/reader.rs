@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
 
 use crate::disk_cache::DiskCache;
 use crate::encryption::frame;
@@ -49,6 +49,7 @@ pub(crate) struct BodyDecoder {
     disk_cache: Option<Arc<DiskCache>>,
 }
 
+#[boxed]
 impl BodyStore {
     /// Opens a body. Fails with `NotFound` if it was deleted, or its domain's key was erased.
     pub async fn open_body(&self, id: BodyId) -> Result<BodyReader> {
@@ -184,6 +185,7 @@ impl BodyDecoder {
     }
 }
 
+#[boxed]
 impl BodyReader {
     pub(crate) fn loaded_with(bodies: BodyStore, id: BodyId, octets: Bytes) -> Self {
         Self { bodies, id, content: Content::Loaded(octets) }
@@ -255,6 +257,7 @@ impl BodyReader {
 }
 
 /// Concatenates the chunks of a stream. A single chunk is not copied.
+#[boxed]
 pub async fn concat(mut chunks: BoxStream<'static, Result<Bytes>>) -> Result<Bytes> {
     let Some(first) = chunks.try_next().await? else { return Ok(Bytes::new()) };
     let Some(second) = chunks.try_next().await? else { return Ok(first) };

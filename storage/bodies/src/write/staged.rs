@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
 
 use super::intent::UploadIntent;
 use crate::gathered_bodies::SharedPlace;
@@ -42,6 +42,7 @@ impl std::fmt::Debug for StagedBody {
     }
 }
 
+#[boxed]
 impl StagedBody {
     /// Writes the body's record, its staged octets and a reference for `owner` in `tx`. May be called again
     /// for another owner, or when the transaction is retried. Fails with `Invalid` if the upload was

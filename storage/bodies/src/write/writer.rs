@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use smallvec::SmallVec;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{BodyId, DomainId, Error, Result};
+use sterna_storage_types::{BodyId, DomainId, Error, Result, boxed};
 
 use super::intent::UploadIntent;
 use super::object_upload::ObjectUpload;
@@ -26,6 +26,7 @@ use crate::store::BodyStore;
 /// Maximum pieces of a long body written in one transaction, to keep it below 1 MB.
 pub(crate) const BODY_PIECES_BATCH: usize = 10;
 
+#[boxed]
 impl BodyStore {
     /// Starts writing a body, encrypted with the domain's key.
     pub fn writer(&self, domain: DomainId) -> BodyWriter {
@@ -86,6 +87,7 @@ enum Sink {
     Pieces(u32),
 }
 
+#[boxed]
 impl BodyWriter {
     fn new(bodies: BodyStore, domain: DomainId) -> Self {
         Self {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::RangeOptions;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, DomainId, Result, Timestamp};
+use sterna_storage_types::{AccountId, DomainId, Result, Timestamp, boxed};
 
 use crate::keys;
 use crate::revision;
@@ -242,6 +242,7 @@ pub(crate) fn decode_parts(value: Option<&[u8]>) -> Result<RoleParts> {
     Ok(RoleParts { manual, providers, confirmed, grants })
 }
 
+#[boxed]
 impl Directory {
     /// Returns the role of an account. While the directory database is unavailable, the role is read from the
     /// local replica, which may be out of date.

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::RangeOptions;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, DomainId, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, DomainId, Error, Result, Timestamp, boxed};
 
 use super::admin_role::{AdminRole, StoredRole};
 use super::app_password::check_name;
@@ -67,6 +67,7 @@ impl ApiToken {
     }
 }
 
+#[boxed]
 impl Directory {
     /// Stores a token, and removes the account's expired tokens. Fails with `Invalid` if the name is not
     /// allowed, and with `TooLarge` if the account has too many tokens.

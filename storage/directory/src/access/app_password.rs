@@ -5,7 +5,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
 use crate::accounts::account::{ACCOUNT_NAME_OCTETS, check_exists};
 use crate::change_log;
@@ -138,6 +138,7 @@ pub(crate) fn check_name(name: &str, owner: &str) -> Result<()> {
     Ok(())
 }
 
+#[boxed]
 impl Directory {
     /// Stores a new app password. Fails with `Invalid` if the name is not allowed, and with `TooLarge` if the
     /// account has too many app passwords.

@@ -3,13 +3,14 @@
 
 use std::time::Duration;
 
-use sterna_storage_types::{AccountId, Result, Secret};
+use sterna_storage_types::{AccountId, Result, Secret, boxed};
 
 use super::password_link::check_link_at;
 use crate::keys;
 use crate::model::Account;
 use crate::store::Directory;
 
+#[boxed]
 impl Directory {
     /// Replaces the login link of an account, and returns the new link's secret.
     pub async fn create_login_link(&self, account: &Account, lifetime: Duration) -> Result<Secret<[u8; 32]>> {

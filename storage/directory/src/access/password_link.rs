@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Error, Result, Secret, Timestamp};
+use sterna_storage_types::{AccountId, Error, Result, Secret, Timestamp, boxed};
 
 use crate::accounts::revocation::change_and_end_sessions;
 use crate::keys;
@@ -35,6 +35,7 @@ fn fingerprint(account: &Account, secret: &[u8; 32]) -> blake3::Hash {
     hasher.finalize()
 }
 
+#[boxed]
 impl Directory {
     /// Replaces the link of an account, and returns the new link's secret.
     pub async fn create_password_link(

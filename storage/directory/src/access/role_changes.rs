@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Error, Result};
+use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use super::admin_role::{AdminRole, AdminRoleRecord, RoleParts, StoredRole, decode_parts};
 use super::api_token::ApiToken;
@@ -16,6 +16,7 @@ use crate::store::{Directory, encode_bounded};
 /// administrator of the whole server.
 const ROLE_DOMAINS: usize = 1000;
 
+#[boxed]
 impl Directory {
     /// Replaces the manual part of an account's role. The new role applies from the next request on, on every
     /// node. Can fail with `NotFound` or `TooLarge`.

@@ -3,7 +3,7 @@
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Address, ClusterKey, Result, Secret};
+use sterna_storage_types::{AccountId, Address, ClusterKey, Result, Secret, boxed};
 
 use crate::keys;
 use crate::model::{Account, ScramKeys, ScramVerifier};
@@ -56,6 +56,7 @@ impl Account {
     }
 }
 
+#[boxed]
 impl Directory {
     /// Returns the salt of a login name. The salt is the same for all passwords of an account, and does not
     /// depend on whether the account exists. Returns `None` if no cluster key is set.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Transaction};
-use sterna_storage_types::{AccountId, ClusterKey, Error, OperationId, Result, Secret, Timestamp};
+use sterna_storage_types::{AccountId, ClusterKey, Error, OperationId, Result, Secret, Timestamp, boxed};
 
 use crate::accounts::revocation::change_and_end_sessions;
 use crate::keys;
@@ -140,6 +140,7 @@ impl Shared {
     }
 }
 
+#[boxed]
 impl Directory {
     /// Returns the second factor of an account, which may not be confirmed yet.
     pub async fn second_factor(&self, account: AccountId) -> Result<Option<SecondFactor>> {

@@ -1,11 +1,12 @@
 //! A secret that all nodes share. Outgoing mail carries tokens that are computed from it, for example in
 //! return paths. The installation verifies these tokens when they come back.
 
-use sterna_storage_types::{Result, Secret};
+use sterna_storage_types::{Result, Secret, boxed};
 
 use crate::keys;
 use crate::store::Directory;
 
+#[boxed]
 impl Directory {
     /// Returns the secret; creates it on first use.
     pub async fn mail_secret(&self) -> Result<Secret<Vec<u8>>> {

@@ -7,7 +7,7 @@ use std::net::IpAddr;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::RangeOptions;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Login, Result, Timestamp};
+use sterna_storage_types::{AccountId, Login, Result, Timestamp, boxed};
 
 use crate::accounts::account::check_exists;
 use crate::keys;
@@ -92,6 +92,7 @@ impl From<WebSessionRecord> for WebSession {
     }
 }
 
+#[boxed]
 impl Directory {
     /// Stores a browser session. Removes the account's expired sessions, and its oldest session if there are
     /// too many.

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Secret, Timestamp};
+use sterna_storage_types::{
+    AccountId, Address, DomainId, DomainName, Error, Result, Secret, Timestamp, boxed,
+};
 
 use super::revocation;
 use crate::change_log;
@@ -94,6 +96,7 @@ impl NewAccount {
     }
 }
 
+#[boxed]
 impl Directory {
     /// Creates an account. Fails with `Exists` if the address is already an account, alias or group.
     ///

@@ -4,13 +4,14 @@
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, data_loss};
-use sterna_storage_types::{AccountId, Result};
+use sterna_storage_types::{AccountId, Result, boxed};
 
 use crate::keys;
 use crate::model::Account;
 use crate::records::AccountRecord;
 use crate::store::Directory;
 
+#[boxed]
 impl Directory {
     /// Returns the next marked accounts with ids after `after`, each with its mark.
     pub async fn changed_accounts(

@@ -3,7 +3,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Error, Result};
+use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use super::tenure;
 use crate::change_log;
@@ -60,6 +60,7 @@ pub(crate) fn withdraw(account: &mut Account) {
     account.drop_old_scram_keys();
 }
 
+#[boxed]
 impl Directory {
     /// Ends all mail client sessions of the account, and all its browser sessions except `kept`. Fails with
     /// `NotFound` if there is no such account.

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, DomainId, Result};
+use sterna_storage_types::{AccountId, DomainId, Result, boxed};
 
 use crate::keys;
 use crate::model::Account;
@@ -16,6 +16,7 @@ pub(crate) fn mark(tx: &mut Transaction, account: AccountId) {
     tx.set(keys::unsettled(account), rand::random::<[u8; 16]>().to_vec());
 }
 
+#[boxed]
 impl Directory {
     /// Returns the next marked accounts with ids after `after`.
     pub async fn unsettled_accounts(&self, after: Option<AccountId>) -> Result<Vec<AccountId>> {

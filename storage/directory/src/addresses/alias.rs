@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{Address, DomainId, DomainName, Error, Result};
+use sterna_storage_types::{Address, DomainId, DomainName, Error, Result, boxed};
 
 use super::alias_index::retarget;
 use super::personal_alias::disown;
@@ -16,6 +16,7 @@ use crate::records::AddressRecord;
 use crate::revision::Precondition;
 use crate::store::{Directory, encode_bounded};
 
+#[boxed]
 impl Directory {
     /// Creates an alias. Fails with `Exists` if the address is already an account, alias or group.
     pub async fn create_alias(&self, alias: &Alias) -> Result<()> {

@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Read, Transaction};
-use sterna_storage_types::{AccountId, Address, DomainId, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, Result, boxed};
 
 use crate::change_log::CacheKey;
 use crate::keys;
@@ -55,6 +55,7 @@ async fn account_at(tx: &mut Transaction, address: &Address) -> Result<Option<Ac
     })
 }
 
+#[boxed]
 impl Directory {
     /// Indexes the aliases that earlier releases have stored, once all nodes keep the index current. Costs one read
     /// when that is done.

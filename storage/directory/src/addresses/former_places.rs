@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp, boxed};
 
 use super::personal_alias::PersonalAlias;
 use super::resolve::is_role;
@@ -65,6 +65,7 @@ impl FormerGroup {
     }
 }
 
+#[boxed]
 impl Directory {
     /// Stores these places and the account's personal aliases.
     pub(crate) async fn remember_places(&self, account: AccountId, groups: &[GroupPlaces]) -> Result<()> {

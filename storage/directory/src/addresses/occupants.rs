@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Address, DomainId, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, Result, boxed};
 
 use crate::groups::group::{AddressGroup, GroupRecord};
 use crate::keys;
@@ -53,6 +53,7 @@ pub struct Holder {
     pub has_left: bool,
 }
 
+#[boxed]
 impl Directory {
     /// Returns those of the accounts and groups that exist.
     pub async fn holders(&self, objects: &[Linked]) -> Result<Vec<Holder>> {

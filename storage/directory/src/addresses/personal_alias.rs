@@ -6,7 +6,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp, boxed};
 
 use super::alias_index::retarget;
 use crate::accounts::account::claim_address;
@@ -79,6 +79,7 @@ impl PersonalAliasRecord {
     }
 }
 
+#[boxed]
 impl Directory {
     /// Creates an alias that delivers to an account. The caller must choose an address at which no other
     /// account expects mail. Fails with `Denied` if the domain allows no personal aliases, with `TooLarge` if

@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Read};
-use sterna_storage_types::{Address, DomainId, DomainName, Result};
+use sterna_storage_types::{Address, DomainId, DomainName, Result, boxed};
 
 use crate::keys;
 use crate::model::Account;
@@ -34,6 +34,7 @@ pub struct FoundAddresses {
     pub has_more: bool,
 }
 
+#[boxed]
 impl Directory {
     /// Returns the first names of domains and domain aliases that begin with `start`, each with its domain.
     pub async fn names_starting(&self, start: &str, limit: usize) -> Result<Vec<(DomainName, DomainId)>> {

@@ -3,7 +3,7 @@
 
 use sterna_storage_kv::KeyRange;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{Address, DomainId, Result};
+use sterna_storage_types::{Address, DomainId, Result, boxed};
 
 use crate::groups::group_references::{GroupPlaces, Spellings};
 use crate::keys;
@@ -56,6 +56,7 @@ struct Search<'d> {
     found: Vec<Reference>,
 }
 
+#[boxed]
 impl Directory {
     /// Returns what refers to an address of `domain`. In a large directory, aliases and forwards may be
     /// missing.

@@ -4,7 +4,7 @@
 use std::collections::{BTreeSet, HashMap, HashSet, VecDeque};
 use std::sync::Arc;
 
-use sterna_storage_types::{AccountId, Address, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
 
 use crate::groups::group::AddressGroup;
 use crate::keys;
@@ -87,6 +87,7 @@ pub fn is_role(local_part: &str) -> bool {
     local_part.eq_ignore_ascii_case("postmaster") || local_part.eq_ignore_ascii_case("abuse")
 }
 
+#[boxed]
 impl Directory {
     /// Resolves an address. Follows nested aliases, alias domains and forwards. Also handles subaddresses
     /// (`user+detail`), catch-alls, the owner addresses of groups, and the role addresses `postmaster` and

@@ -4,7 +4,7 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{Address, DomainId, Result};
+use sterna_storage_types::{Address, DomainId, Result, boxed};
 
 use crate::groups::group::{AddressGroup, GroupRecord, SendAs};
 use crate::groups::group_references::Spellings;
@@ -18,6 +18,7 @@ const ALIAS_LEVELS: usize = 4;
 /// Number of aliases that are read at once. Each may have a thousand targets.
 const ALIASES_BATCH: usize = 32;
 
+#[boxed]
 impl Directory {
     /// Returns at most `limit` addresses that deliver to the account: its own, also in the alias domains of its
     /// domain, and then its aliases in any domain.

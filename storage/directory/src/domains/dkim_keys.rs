@@ -5,7 +5,7 @@
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Transaction};
-use sterna_storage_types::{ClusterKey, DomainId, Error, Result, Secret, sealed};
+use sterna_storage_types::{ClusterKey, DomainId, Error, Result, Secret, boxed, sealed};
 use zeroize::Zeroizing;
 
 use super::relay_recipients::not_yet;
@@ -136,6 +136,7 @@ impl Shared {
     }
 }
 
+#[boxed]
 impl Directory {
     /// Sets the key that encrypts DKIM keys, SCRAM keys and second factor secrets. Call this before the first
     /// lookup. Later calls have no effect.

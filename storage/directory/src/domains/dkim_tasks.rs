@@ -8,7 +8,7 @@ use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::{Shard, ShardSet};
 use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
-use sterna_storage_types::{DomainId, Result, Timestamp};
+use sterna_storage_types::{DomainId, Result, Timestamp, boxed};
 
 use crate::keys;
 use crate::model::Domain;
@@ -99,6 +99,7 @@ pub(crate) fn is_affected(before: &Domain, after: &Domain) -> bool {
     states(before) != states(after) || before.relay.is_some() != after.relay.is_some()
 }
 
+#[boxed]
 impl Directory {
     /// Returns whether all nodes know pending and retired DKIM keys.
     pub fn has_dkim_states(&self) -> bool {

@@ -7,7 +7,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{Address, DomainId, DomainName, Error, Result, Timestamp};
+use sterna_storage_types::{Address, DomainId, DomainName, Error, Result, Timestamp, boxed};
 
 use super::dkim_tasks;
 use crate::age_limit::{AGE_LIMITS, TRASH_DAYS};
@@ -74,6 +74,7 @@ impl NewDomain {
     }
 }
 
+#[boxed]
 impl Directory {
     /// Creates a domain. The first domain becomes the default domain for login names without `@`. Fails with
     /// `Exists` if the name is a domain or alias domain already.

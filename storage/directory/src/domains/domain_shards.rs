@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use sterna_storage_kv::shards::{Shard, ShardSet};
 use sterna_storage_kv::{DataFormat, KeyRange, Transaction};
-use sterna_storage_types::{DomainId, Result};
+use sterna_storage_types::{DomainId, Result, boxed};
 
 use crate::keys;
 use crate::store::{Directory, next_batch};
@@ -28,6 +28,7 @@ fn ranges(shards: ShardSet) -> Vec<KeyRange> {
     series.map(|series| keys::domains_in_shards(series[0], series[series.len() - 1])).collect()
 }
 
+#[boxed]
 impl Directory {
     /// Returns the domains of these shards, or `None` while a node runs an earlier release. The first call builds
     /// the index.

@@ -4,7 +4,7 @@
 use parking_lot::Mutex;
 use sterna_storage_kv::DataFormat;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{Address, DomainName, Error, Result};
+use sterna_storage_types::{Address, DomainName, Error, Result, boxed};
 
 use super::domain::domain_in;
 use crate::change_log;
@@ -25,6 +25,7 @@ enum Change {
     Remove,
 }
 
+#[boxed]
 impl Directory {
     /// Adds recipients to a domain that relays its mail, at most `RELAY_RECIPIENTS_BATCH` at once.
     /// Addresses that exist already stay as they are. Returns the number of new recipients. Fails with

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use sterna_storage_types::{DomainId, DomainName, Result};
+use sterna_storage_types::{DomainId, DomainName, Result, boxed};
 
 use crate::lookup::{Lookup, cut_off};
 use crate::model::Domain;
@@ -11,6 +11,7 @@ use crate::store::Directory;
 /// Most labels in the name of a subdomain. Each costs a lookup, and senders choose the name.
 const SUBDOMAIN_LABELS: usize = 10;
 
+#[boxed]
 impl Directory {
     /// Like [`Directory::domain`]. For any other name, returns the nearest domain above it if that domain has
     /// [`Domain::subdomains`]. A domain therefore never gets mail for a name at or below another domain.

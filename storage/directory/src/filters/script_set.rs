@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Read, Transaction};
-use sterna_storage_types::{AccountId, Error, Result};
+use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use super::scripts::{ACCOUNT_SCRIPTS, ActiveScriptRecord, ScriptRecord, check_script_name};
 use crate::accounts::account::check_exists;
@@ -47,6 +47,7 @@ impl Revised for ScriptSet {
     }
 }
 
+#[boxed]
 impl Directory {
     /// Returns all scripts of an account.
     pub async fn script_set(&self, account: AccountId) -> Result<ScriptSet> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Address, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
 
 use crate::accounts::account::check_exists;
 use crate::caching::cache::CachedValue;
@@ -51,6 +51,7 @@ impl Record for ActiveScriptRecord {
     const VERSION: u8 = 1;
 }
 
+#[boxed]
 impl Directory {
     /// Returns the script that filters the account's mail. While the directory database is unavailable, the
     /// script is read from the local replica, which may be out of date.

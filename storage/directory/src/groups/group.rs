@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Transaction};
-use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Timestamp, boxed};
 
 use crate::accounts::account::{check_display_name, claim_address};
 use crate::change_log;
@@ -242,6 +242,7 @@ pub(crate) fn contains(list: &[Address], address: &Address) -> bool {
     list.iter().any(|one| one.lookup_key() == key)
 }
 
+#[boxed]
 impl Directory {
     /// Creates a group without members. Initially a mailing list accepts mail only from its members and
     /// owners, and any other group accepts mail from all senders. Fails with `Exists` if the address is in

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Address, Error, Result, Secret, Timestamp};
+use sterna_storage_types::{AccountId, Address, Error, Result, Secret, Timestamp, boxed};
 
 use super::group::{AddressGroup, account_at, contains, group_in, set_members};
 use crate::change_log;
@@ -135,6 +135,7 @@ async fn announce_memberships(tx: &mut Transaction, accounts: Vec<u64>) -> Resul
     change_log::append(tx, touched).await.map(drop)
 }
 
+#[boxed]
 impl Directory {
     /// Adds members, at most `GROUP_MEMBERS_BATCH` at once. Existing members are unchanged, except
     /// that a suspension is lifted. Returns the number of new members. Fails with `NotFound` if there is no

@@ -7,7 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Timestamp, boxed};
 
 use super::last_access::{self, Fate};
 use crate::accounts::account::{held_error, insert_account};
@@ -65,6 +65,7 @@ fn key_of_cursor(domain: DomainId, cursor: &str) -> Option<Bytes> {
     Some(keys::restorable_account(domain, &parts.next()?.parse().ok()?, due, id))
 }
 
+#[boxed]
 impl Directory {
     /// Deletes an account for good: it no longer accepts mail or logins, and its address is free. Until its
     /// mail is removed, [`Directory::deleted_accounts`] lists the account. Fails with `Invalid` if the account

@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
-use sterna_storage_types::{DomainId, Error, Result};
+use sterna_storage_types::{DomainId, Error, Result, boxed};
 
 use crate::accounts::unsettled;
 use crate::change_log::CacheKey;
@@ -31,6 +31,7 @@ pub(crate) fn change_domain(
     Ok([CacheKey::Members(from), CacheKey::Members(to)])
 }
 
+#[boxed]
 impl Directory {
     /// Records that accounts of `user` may have bodies that are encrypted with the key of `domain`.
     pub async fn add_key_user(&self, domain: DomainId, user: DomainId) -> Result<()> {

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Address, Result, Timestamp};
+use sterna_storage_types::{AccountId, Address, Result, Timestamp, boxed};
 
 use crate::access::second_factor::{SecondFactor, SecondFactorRecord};
 use crate::filters::scripts::{ActiveScriptRecord, ScriptRecord};
@@ -64,6 +64,7 @@ impl Record for LastAccess {
     const VERSION: u8 = 1;
 }
 
+#[boxed]
 impl LastAccess {
     /// Reads the access of an account that is not purged yet, except for its aliases.
     pub(crate) async fn of(tx: &mut Transaction, account: &Account, fate: Fate) -> Result<Self> {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Result};
+use sterna_storage_types::{AccountId, DomainId, Result, boxed};
 
 use super::last_access::{self, Fate, LastAccess};
 use crate::access::second_factor::SecondFactor;
@@ -29,6 +29,7 @@ struct Predecessor {
     closed: Option<Bytes>,
 }
 
+#[boxed]
 impl Directory {
     /// Like [`Directory::create_account`], with the password, settings and second factor of the deleted
     /// account `old` from a backup, except for what it has lost since. One transaction writes them all, so an

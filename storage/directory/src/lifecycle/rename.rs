@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp, boxed};
 
 use super::domain_moves::change_domain;
 use crate::access::app_password::AppPasswordRecord;
@@ -23,6 +23,7 @@ use crate::store::{Directory, encode_bounded};
 /// Value stored under [`keys::former_address`] until the old address has been replaced in all groups.
 pub(crate) const UNFINISHED: Bytes = Bytes::from_static(&[1]);
 
+#[boxed]
 impl Directory {
     /// Renames an account, ends its sessions, and replaces its old address in all groups. The new address may
     /// be an alias that has this account as its only target. Fails with `Exists` if the new address is in use

@@ -6,7 +6,7 @@ use sterna_storage_kv::merge::baseline::{earlier_forms, note_new_form};
 use sterna_storage_kv::merge::compare::Change;
 use sterna_storage_kv::merge::facts::digest;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Error, OperationId, Result, Secret};
+use sterna_storage_types::{AccountId, Error, OperationId, Result, Secret, boxed};
 
 use super::facts::{
     ENABLED, FORWARD, FORWARD_PAUSED, HAS_LEFT, IDENTITY, NEEDS_SECOND_FACTOR, NETWORKS, PASSWORD,
@@ -32,6 +32,7 @@ fn password_digest(hash: Option<&String>) -> u64 {
     digest(PASSWORD, &hash)
 }
 
+#[boxed]
 impl Directory {
     /// Records that two hashes are of the same password, so that a merge does not take the replacement for a change
     /// of the password. Must be called before `new` is stored.

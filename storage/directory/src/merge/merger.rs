@@ -5,7 +5,7 @@ use bytes::Bytes;
 use sterna_storage_kv::Database;
 use sterna_storage_kv::merge::compare::{Change, Merger};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, DomainId, Result};
+use sterna_storage_types::{AccountId, DomainId, Result, boxed};
 
 use super::accounts::{apply_account, apply_domain, apply_link};
 use super::addresses::{Addresses, address_in};
@@ -30,6 +30,7 @@ pub struct DirectoryMerger<'a> {
     pub former: &'a Database,
 }
 
+#[boxed]
 impl DirectoryMerger<'_> {
     fn addresses(&self) -> Addresses<'_> {
         Addresses { directory: self.directory, former: self.former }

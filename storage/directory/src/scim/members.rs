@@ -1,13 +1,14 @@
 //! The members of SCIM groups. Each has its own keys, so a change does not read the others.
 
 use bytes::Bytes;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::layout::with_id;
 use super::model::{ScimId, ScimKind};
 use super::store::{ScimStore, check_writable, ids};
 use crate::groups::group_members::{GROUP_MEMBERS, GROUP_MEMBERS_BATCH};
 
+#[boxed]
 impl ScimStore {
     /// Returns the members of a group. Fails with `TooLarge` if a mail group could not have so many.
     pub async fn members(&self, group: ScimId) -> Result<Vec<ScimId>> {

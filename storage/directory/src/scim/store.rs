@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Database, KeyRange, KeyWriter, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Error, OperationId, Result};
+use sterna_storage_types::{AccountId, DomainId, Error, OperationId, Result, boxed};
 
 use super::layout::{Layout, last_id, number, with_id};
 use super::model::{Endpoint, ScimId, ScimKind, ScimResource};
@@ -23,6 +23,7 @@ impl Directory {
     }
 }
 
+#[boxed]
 impl ScimStore {
     /// Returns the resources that exist among `ids`, in that order.
     pub async fn get(&self, kind: ScimKind, ids: &[ScimId]) -> Result<Vec<ScimResource>> {

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, DomainId, OperationId, Result, Timestamp};
+use sterna_storage_types::{AccountId, DomainId, OperationId, Result, Timestamp, boxed};
 
 use super::layout::{Layout, number};
 use super::model::Endpoint;
@@ -62,6 +62,7 @@ struct Held {
     suspension: Suspension,
 }
 
+#[boxed]
 impl ScimStore {
     /// Returns whether an account may be suspended now. If not, the suspension joins [`Self::held_suspensions`].
     /// `approved` is the serial number that an administrator has approved last. `allows` decides on the number
@@ -189,6 +190,7 @@ impl ScimStore {
     }
 }
 
+#[boxed]
 impl Directory {
     /// Returns whether a provider has lately asked for the suspension of an account, and has been held back.
     pub async fn is_suspension_held(&self, account: AccountId) -> Result<bool> {

@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -45,6 +45,7 @@ pub struct FoundationDbEngine {
     stop: CancellationToken,
 }
 
+#[boxed]
 impl FoundationDbEngine {
     /// Loads the client library and connects. Fails with `Unavailable` if the library is missing or the
     /// cluster does not respond, and with `Invalid` if the configuration is wrong.

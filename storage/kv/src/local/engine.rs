@@ -9,7 +9,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::pipeline::{AppendResult, CommitPipeline};
 use crate::durable_fs;
@@ -75,6 +75,7 @@ struct Inner {
     pipeline: Arc<Mutex<Option<JoinHandle<()>>>>,
 }
 
+#[boxed]
 impl LocalEngine {
     /// Opens the folder and recovers: reads the tree, then replays the log entries that the tree lacks.
     /// Fails with `Unavailable` if another process has the folder open, and with `Corrupt` if acknowledged

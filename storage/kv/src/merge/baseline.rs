@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::facts::Table;
 use super::keys;
@@ -64,6 +64,7 @@ async fn form_keys(tx: &mut Transaction, digest: u64) -> Result<Vec<Bytes>> {
 }
 
 /// Returns the digests that a fact had before [`note_new_form`].
+#[boxed]
 pub async fn earlier_forms(tx: &mut Transaction, digest: u64) -> Result<BTreeSet<u64>> {
     let mut forms = BTreeSet::new();
     for key in form_keys(tx, digest).await? {
@@ -73,6 +74,7 @@ pub async fn earlier_forms(tx: &mut Transaction, digest: u64) -> Result<BTreeSet
 }
 
 /// Records that a fact gets another digest but keeps its meaning. The record is deleted with the latest baseline.
+#[boxed]
 pub async fn note_new_form(tx: &mut Transaction, old: u64, new: u64) -> Result<()> {
     let Some(key) = form_keys(tx, new).await?.pop() else { return Ok(()) };
     let mut forms = earlier_forms(tx, old).await?;
@@ -83,6 +85,7 @@ pub async fn note_new_form(tx: &mut Transaction, old: u64, new: u64) -> Result<(
 
 /// Records the baseline of a pending data loss. Several nodes may do so at once, and a later call continues an
 /// interrupted one.
+#[boxed]
 pub async fn record(config: &Database, mail: &Database, tables: &[Table]) -> Result<()> {
     let Some(loss) = pending_loss(mail).await? else { return Ok(()) };
     for range in keys::baselines_before((loss + 1).saturating_sub(KEPT_BASELINES)) {
@@ -137,6 +140,7 @@ pub struct Baseline {
     loss: u64,
 }
 
+#[boxed]
 impl Baseline {
     /// Returns `None` if this release has recorded none for the loss.
     pub async fn open(config: &Database, loss: u64) -> Result<Option<Self>> {

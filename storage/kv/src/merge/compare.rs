@@ -6,7 +6,7 @@ use std::fmt::Debug;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::baseline::Baseline;
 use super::facts::{EXISTS, Fact, Facts, Table, digest};
@@ -97,6 +97,7 @@ pub struct Comparison<'a> {
     pub applies: bool,
 }
 
+#[boxed]
 impl Comparison<'_> {
     /// Merges a table, and returns what stays unmerged.
     pub async fn run(&self, table: Table, merger: &dyn Merger) -> Result<Vec<Unmerged>> {

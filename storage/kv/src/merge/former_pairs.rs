@@ -1,7 +1,7 @@
 //! Finds the keys that only the database of a former primary region has.
 
 use bytes::Bytes;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use crate::{Database, KeyRange, RangeOptions};
 
@@ -12,6 +12,7 @@ const COMPARED_OCTETS: usize = 512 << 10;
 
 /// Reads the next pairs of `former` in `left`, and advances the start of `left` past them. Returns those
 /// whose keys `here` lacks. The result may be empty although `left` is not.
+#[boxed]
 pub async fn next_missing(
     former: &Database,
     here: &Database,

@@ -2,7 +2,7 @@
 //! an older state than the promoted region, and its records must not be mistaken for changes.
 
 use serde::{Deserialize, Serialize};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::keys;
 use crate::moving::DatabaseRole;
@@ -47,6 +47,7 @@ async fn position_in(tx: &mut Transaction, key: &[u8]) -> Result<Option<Position
 }
 
 /// Records the last version that a promoted node had received of a database. May be repeated.
+#[boxed]
 pub async fn note_promotion(config: &Database, role: DatabaseRole, last: EraVersion) -> Result<()> {
     let key = keys::position(role, last.era);
     let note = config.run_idempotent(async |tx| {
@@ -61,6 +62,7 @@ pub async fn note_promotion(config: &Database, role: DatabaseRole, last: EraVers
 
 /// Decides what to do with a former state. If `may_apply` is set and the state is the latest so far, records that
 /// its merge has begun.
+#[boxed]
 pub async fn begin(
     config: &Database,
     role: DatabaseRole,
@@ -84,6 +86,7 @@ pub async fn begin(
 }
 
 /// Records that all changes of a former state are applied.
+#[boxed]
 pub async fn finish(config: &Database, role: DatabaseRole, former: EraVersion) -> Result<()> {
     let key = keys::position(role, former.era);
     let finish = config.run_idempotent(async |tx| {

@@ -2,7 +2,7 @@
 //! every node shows them, and one confirmation serves all nodes with the same report.
 
 use serde::{Deserialize, Serialize};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::keys;
 use super::unmerged::Unmerged;
@@ -44,6 +44,7 @@ impl Record for Lines {
 #[derive(Clone)]
 pub struct MergeReports(Database);
 
+#[boxed]
 impl MergeReports {
     /// Creates the store in the directory's database.
     pub fn new(config: Database) -> Self {

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -36,6 +36,7 @@ pub struct MovingEngine {
     moved: CancellationToken,
 }
 
+#[boxed]
 impl MovingEngine {
     /// Creates the engine, without a call to either database.
     pub fn new(role: DatabaseRole, old: Arc<dyn Engine>, new: Arc<dyn Engine>) -> Arc<Self> {

@@ -7,7 +7,7 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use crate::key::{KeyWriter, subspace};
 use crate::record::Record;
@@ -62,6 +62,7 @@ impl Record for MoveRecord {
     const VERSION: u8 = 1;
 }
 
+#[boxed]
 impl MoveRecord {
     /// Reads the record, with a read conflict.
     pub async fn read(tx: &mut Transaction, role: DatabaseRole) -> Result<Option<Self>> {

@@ -5,6 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use metrics::{counter, describe_counter, describe_gauge, gauge};
 use parking_lot::Mutex;
+use sterna_storage_types::boxed;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
@@ -119,6 +120,7 @@ pub struct Shards {
     is_offered: Arc<AtomicBool>,
 }
 
+#[boxed]
 impl Shards {
     pub(super) fn new(duty: Duty, owned: ShardSet) -> Self {
         Self {

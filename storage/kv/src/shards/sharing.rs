@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
 
@@ -41,6 +41,7 @@ pub struct WorkSharing {
 /// The leases of all nodes, by node id.
 type Sightings = BTreeMap<u64, LastSeen<Bytes>>;
 
+#[boxed]
 impl WorkSharing {
     /// Gives all shards of these duties to this process, which is the only one that uses its database.
     pub fn alone(duties: &[Duty]) -> Self {

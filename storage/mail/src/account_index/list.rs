@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use sterna_storage_kv::{KeyRange, RangeOptions, Read, Transaction};
-use sterna_storage_types::{DomainId, Error, Result};
+use sterna_storage_types::{DomainId, Error, Result, boxed};
 
 use super::entry::IndexedAccount;
 use super::merge::{Merge, beyond};
@@ -70,6 +70,7 @@ struct PageRead<'a> {
     limit: usize,
 }
 
+#[boxed]
 impl AccountIndex {
     /// Counts the accounts of some domains, or of all. Returns `None` until the index is built.
     pub async fn counts(&self, domains: Option<&[DomainId]>) -> Result<Option<AccountCounts>> {

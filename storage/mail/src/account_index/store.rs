@@ -3,7 +3,7 @@
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 
 use super::entry::IndexedAccount;
 use super::keys;
@@ -24,6 +24,7 @@ impl MailStore {
     }
 }
 
+#[boxed]
 impl AccountIndex {
     pub(super) fn directory(&self) -> Result<&Directory> {
         self.directory.as_ref().ok_or_else(|| Error::Unavailable("the mail store has no directory".into()))

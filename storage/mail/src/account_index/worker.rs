@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use sterna_storage_kv::DataFormat;
 use sterna_storage_kv::shards::{Shard, ShardSet, Shards};
-use sterna_storage_types::{AccountId, DomainId, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, DomainId, Error, Result, Timestamp, boxed};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::keys::Mark;
@@ -21,6 +21,7 @@ const LEAST_PAUSE: Duration = Duration::from_millis(500);
 /// How long a read waits for the refresh of marked accounts.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
+#[boxed]
 impl AccountIndex {
     /// Keeps the accounts of this node's shards current. Runs until it is dropped.
     pub async fn run(self, shards: Shards) {

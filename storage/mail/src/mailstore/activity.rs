@@ -4,7 +4,7 @@ use bytes::Bytes;
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, Transaction};
-use sterna_storage_types::{AccountId, Result, Timestamp};
+use sterna_storage_types::{AccountId, Result, Timestamp, boxed};
 
 use super::records::mailbox::read_account;
 use super::{LoginHistory, MailStore, keys};
@@ -34,6 +34,7 @@ impl Activity {
     }
 }
 
+#[boxed]
 impl MailStore {
     /// Records the time of a login in a browser, by the wall clock. Fails with `NotFound` for a deleted account.
     pub async fn record_browser_login(&self, account: AccountId, at: Timestamp) -> Result<()> {

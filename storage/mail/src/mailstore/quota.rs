@@ -2,7 +2,7 @@
 
 use sterna_storage_directory::{Account, Directory};
 use sterna_storage_kv::{RangeOptions, Read, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 
 use super::keys;
 
@@ -34,6 +34,7 @@ pub struct Quota {
     pub domain_octets: Option<u64>,
 }
 
+#[boxed]
 impl Quota {
     /// Returns the limits for a copy into the Trash of the same account, which is how programs without MOVE
     /// delete. They are twice as high, so that all mail can be deleted at once. Such a copy shares its body.

@@ -7,7 +7,7 @@ use sterna_storage_kv::data_loss::{self, IdAllocator, PendingSkip};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Timestamp, Uid};
+use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Timestamp, Uid, boxed};
 
 use super::commands::mailboxes::pass_over_mailboxes;
 use super::records::at_loss;
@@ -35,6 +35,7 @@ pub enum AccountAfterLoss {
     Missing,
 }
 
+#[boxed]
 impl MailStore {
     /// Returns whether a data loss has been recorded and the possibly lost ids have not been skipped yet. No
     /// client may be served until they have been skipped.

@@ -8,7 +8,7 @@ use moka::sync::Cache;
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::{Database, Read, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result, boxed};
 
 use super::delivery_batches::DeliveryBatches;
 use super::email_records::records::DescribeEmail;
@@ -99,6 +99,7 @@ pub(super) struct Inner {
 
 const ACCOUNTS_CACHED: u64 = 100_000;
 
+#[boxed]
 impl MailStore {
     /// Creates the mail store over the metadata and body stores.
     pub fn new(db: Database, bodies: BodyStore, config: MailStoreConfig) -> Self {

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use bytes::Bytes;
 use sterna_storage_bodies::Owner;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{Error, QueueId, Result, Timestamp};
+use sterna_storage_types::{Error, QueueId, Result, Timestamp, boxed};
 use tokio::time::Instant;
 
 use super::due_index::DueIndexCache;
@@ -32,6 +32,7 @@ pub struct Claim {
 /// Epoch of an entry that was claimed when it was added.
 const FIRST_EPOCH: u64 = 1;
 
+#[boxed]
 impl Queue {
     /// Claims at most `limit` entries that are due at `now`. In addition, returns entries that this node
     /// tried to claim in an earlier commit with an unknown outcome. These include the entries passed to

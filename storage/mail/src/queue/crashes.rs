@@ -3,12 +3,13 @@
 //! the node survives. Blame that a later claim finds therefore belongs to a run that ended in a crash.
 
 use bytes::Bytes;
-use sterna_storage_types::{Error, QueueId, Result};
+use sterna_storage_types::{Error, QueueId, Result, boxed};
 
 use super::claim::{Claim, claimed_header};
 use super::entry::{self, EntryHeader};
 use super::store::Queue;
 
+#[boxed]
 impl Queue {
     /// Sets the blame that the entry keeps if this node crashes before [`Queue::clear_blame`]. Fails with
     /// `NotFound` if the claim is no longer valid.

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_kv::{Database, Transaction};
-use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result};
+use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result, boxed};
 
 use super::entry::{self, Entry, EntryHeader};
 use super::known_ids::KnownId;
@@ -25,6 +25,7 @@ pub struct FormerEntry {
 
 /// Returns the next ids of entries after `after`, oldest first, including those of unreadable entries. An empty
 /// result means that there are no more.
+#[boxed]
 pub async fn entry_ids(database: &Database, after: Option<QueueId>) -> Result<Vec<QueueId>> {
     let mut ids = Vec::new();
     let mut tx = database.begin();
@@ -34,6 +35,7 @@ pub async fn entry_ids(database: &Database, after: Option<QueueId>) -> Result<Ve
     Ok(ids)
 }
 
+#[boxed]
 impl FormerEntry {
     /// Reads an entry without opening a [`Queue`]. Returns `None` if there is none.
     pub async fn read(former: &Database, id: QueueId) -> Result<Option<Self>> {
@@ -63,6 +65,7 @@ impl FormerEntry {
     }
 }
 
+#[boxed]
 impl Queue {
     /// Like [`Self::put`], for `entry`, which is the copy of `former` with a body of this installation. It keeps
     /// the schedule, the submission and the expiry of held junk. No limit applies. `shift` is how far the store

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{Error, OperationId, QueueId, Result, Timestamp};
+use sterna_storage_types::{Error, OperationId, QueueId, Result, Timestamp, boxed};
 
 use super::claim::{Claim, claimed_header};
 use super::entry::{self, EntryHeader};
@@ -11,6 +11,7 @@ use super::store::Queue;
 /// Number of entries that one transaction deletes.
 const HELD_JUNK_BATCH: usize = 100;
 
+#[boxed]
 impl Queue {
     /// Ends the claim and puts the entry on hold as junk, with this payload. If an administrator has put the
     /// entry on hold meanwhile, it does not expire. Fails with `NotFound` if the claim is no longer valid.

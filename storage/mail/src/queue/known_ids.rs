@@ -9,7 +9,7 @@
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{KeyWriter, Transaction, data_loss};
-use sterna_storage_types::{Error, QueueId, Result};
+use sterna_storage_types::{Error, QueueId, Result, boxed};
 
 use super::entry;
 use super::store::{QUEUE_LISTED_BATCH, Queue};
@@ -47,6 +47,7 @@ impl KnownId {
     }
 }
 
+#[boxed]
 impl Queue {
     /// Records the ids of all entries. The call is idempotent.
     pub async fn record_known_ids(&self) -> Result<()> {

@@ -16,7 +16,7 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::key::{KeyWriter, subspace};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, Transaction};
-use sterna_storage_types::{AccountId, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
 use super::Queue;
 
@@ -99,6 +99,7 @@ fn count_of(value: &[u8]) -> Result<u64> {
     Ok(u64::from_le_bytes(octets))
 }
 
+#[boxed]
 impl SentRecipients {
     /// Adds the recipients to the account's count. Fails with `OverQuota` if the daily limit would be
     /// exceeded.
@@ -108,6 +109,7 @@ impl SentRecipients {
     }
 }
 
+#[boxed]
 impl DailyLimit {
     /// Returns how many more recipients the limit allows in the current period.
     pub async fn left(&self, tx: &mut Transaction) -> Result<u64> {
@@ -157,6 +159,7 @@ impl DailyLimit {
     }
 }
 
+#[boxed]
 impl Queue {
     /// Returns the time until the account's counting period ends and its count is reset.
     pub async fn time_until_sending(&self, account: AccountId) -> Result<Duration> {

@@ -10,7 +10,7 @@ use parking_lot::Mutex;
 use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_kv::{Clock, Database, Transaction, Watch};
-use sterna_storage_types::{Error, OperationId, QueueId, Result, Timestamp};
+use sterna_storage_types::{Error, OperationId, QueueId, Result, Timestamp, boxed};
 
 use super::due_index::DueIndexCache;
 use super::entry::{self, Entry, EntryHeader, Incarnation, ListedEntry};
@@ -88,6 +88,7 @@ pub struct Counts {
     pub oldest: Option<Timestamp>,
 }
 
+#[boxed]
 impl Queue {
     /// Opens the queue as a new incarnation (one run of this node), and writes the incarnation's first
     /// heartbeat.

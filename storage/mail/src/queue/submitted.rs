@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result};
+use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result, boxed};
 
 use super::claim::{Claim, claimed_header};
 use super::entry::{self, EntryHeader};
@@ -12,6 +12,7 @@ use super::sent::SentRecipients;
 use super::store::Queue;
 use crate::submissions::{Scheduled, UndoStatus, scheduled, write};
 
+#[boxed]
 impl Queue {
     /// Links an entry that this transaction has added to the account's submission.
     pub async fn set_submitter(&self, tx: &mut Transaction, id: QueueId, account: AccountId) -> Result<()> {

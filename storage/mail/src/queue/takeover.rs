@@ -8,7 +8,7 @@ use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::liveness::LastSeen;
 use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
-use sterna_storage_types::{Error, QueueId, Result};
+use sterna_storage_types::{Error, QueueId, Result, boxed};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -18,6 +18,7 @@ use super::heartbeat::{self, heartbeat_key};
 use super::late_entries::QUEUE_CLAIMED_BATCH;
 use super::store::Queue;
 
+#[boxed]
 impl Queue {
     /// Returns the id under which this process writes its heartbeat.
     pub fn incarnation(&self) -> Incarnation {

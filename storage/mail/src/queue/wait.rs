@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::FutureExt as _;
 use futures::future::select_all;
-use sterna_storage_types::{Result, Timestamp};
+use sterna_storage_types::{Result, Timestamp, boxed};
 
 use super::entry::{self, SIGNALS};
 use super::store::Queue;
@@ -13,6 +13,7 @@ use super::store::Queue;
 /// Longest time that a queue worker sleeps before it checks the queue, even if no watch fired.
 const QUEUE_WAIT_MAX: Duration = Duration::from_secs(30);
 
+#[boxed]
 impl Queue {
     /// Waits until an entry that was not due at `now` may have become due. That happens when the next due
     /// time is reached, or when an entry is added, rescheduled or released. Returns after `QUEUE_WAIT_MAX`

@@ -1,6 +1,6 @@
 //! Reads the waiting entries in parts, with work for each part that does not grow with the queue.
 
-use sterna_storage_types::{QueueId, Result};
+use sterna_storage_types::{QueueId, Result, boxed};
 
 use super::entry::{self, Entry};
 use super::store::Queue;
@@ -12,6 +12,7 @@ const SAMPLED_OCTETS: usize = 16 << 20;
 /// Entries that are read in one transaction, because some engines abort long transactions.
 const ENTRIES_PER_TRANSACTION: usize = 100;
 
+#[boxed]
 impl Queue {
     /// Returns the oldest entries that follow `after`, except held junk and scheduled mail. Also returns `after`
     /// for the next part, or `None` at the end of the queue.

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, RangeOptions, Read};
-use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result};
+use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result, boxed};
 
 use super::records::{
     DeliveryStatus, LogPosition, Statuses, SubmissionChange, SubmissionRecord, change_key, key, read_pieces,
@@ -35,6 +35,7 @@ impl SubmissionRecord {
     }
 }
 
+#[boxed]
 impl SubmissionStore {
     pub(crate) fn new(db: Database) -> Self {
         Self { db }

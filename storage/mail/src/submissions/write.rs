@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, QueueId, Result};
+use sterna_storage_types::{AccountId, QueueId, Result, boxed};
 
 use super::records::{
     ChangeKind, DeliveryOutcome, DeliveryStatus, LogPosition, NewSubmission, Statuses, SubmissionChange,
@@ -23,6 +23,7 @@ pub const STATUS_TEXTS_OCTETS: usize = 256 << 10;
 const STATUS_OCTETS: usize = 1024;
 
 /// Adds a submission.
+#[boxed]
 pub async fn add(
     tx: &mut Transaction,
     account: AccountId,
@@ -68,6 +69,7 @@ async fn evicted(
 }
 
 /// Replaces the statuses of a submission. Does nothing if they are unchanged, or if it was deleted.
+#[boxed]
 pub async fn set_statuses(
     tx: &mut Transaction,
     account: AccountId,

@@ -3,7 +3,7 @@
 
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::model::Fingerprint;
 use super::records::{self, KeyHolderRecord};
@@ -21,6 +21,7 @@ pub struct KeyHolder {
 
 /// Returns the nodes that were not removed, each with what it has published. A public key counts only if it
 /// matches the fingerprint in the node list.
+#[boxed]
 pub async fn key_holders(tx: &mut Transaction) -> Result<Vec<(NodeId, Option<KeyHolder>)>> {
     let mut nodes = all(tx).await?;
     nodes.retain(|node| node.removed.is_none());
@@ -36,6 +37,7 @@ pub async fn key_holders(tx: &mut Transaction) -> Result<Vec<(NodeId, Option<Key
     Ok(holders)
 }
 
+#[boxed]
 impl Roster {
     /// Stores what a node publishes. Returns `false`, and stores nothing, unless the node list has that node
     /// with that key.

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, RangeOptions, Transaction};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::model::{Node, NodeAddress, RegionName};
 use super::records::{self, PrimaryRegionRecord};
@@ -149,6 +149,7 @@ impl Topology {
     }
 }
 
+#[boxed]
 impl Roster {
     /// Returns a handle on another copy of the database, such as the local replica.
     pub fn within(&self, database: Database) -> Self {

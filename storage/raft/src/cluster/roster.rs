@@ -3,7 +3,7 @@
 use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Database, RangeOptions, Transaction, Watch, idempotency};
-use sterna_storage_types::{ClusterKey, Error, OperationId, Result, Timestamp};
+use sterna_storage_types::{ClusterKey, Error, OperationId, Result, Timestamp, boxed};
 
 use super::ca_key;
 use super::model::{ClusterIdentity, Fingerprint, JoinSecret, Node, NodeAddress, RegionName, Site};
@@ -62,6 +62,7 @@ pub struct TrustedNode {
     pub is_frontend: bool,
 }
 
+#[boxed]
 impl Roster {
     /// Creates a handle on the database that all nodes share. `cluster_key` encrypts the CA key.
     pub fn new(database: Database, cluster_key: impl Into<ClusterKey>) -> Self {

@@ -7,7 +7,7 @@ use openraft::async_runtime::WatchReceiver;
 use openraft::errors::{ChangeMembershipError, ClientWriteError, InitializeError, RaftError};
 use openraft::raft::ClientWriteResponse;
 use openraft::{ChangeMembers, Instant as _, Raft};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use crate::group::Group;
 use crate::rpc::client::Target;
@@ -31,6 +31,7 @@ const STEP: Duration = Duration::from_millis(20);
 
 pub(crate) type Changed = Result<ClientWriteResponse<Types>, RaftError<Types, ClientWriteError<Types>>>;
 
+#[boxed]
 impl Group {
     /// Creates the group with these nodes as voters. All of them must have opened the group with empty
     /// folders, and this node must be among them. Call this once per group, on one node. Fails with `Exists`

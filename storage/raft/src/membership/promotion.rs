@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use openraft::storage::{RaftLogReader, RaftLogStorage};
 use serde::{Deserialize, Serialize};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::offline_group::OfflineGroup;
 use super::quorum_loss::Recovery;
@@ -52,6 +52,7 @@ pub struct GroupPromotion {
 }
 
 /// Returns the end of this node's log. The group must be closed on this node.
+#[boxed]
 pub async fn log_end(config: &GroupConfig) -> Result<LogEnd> {
     let mut closed = OfflineGroup::open(config).await?;
     let end = closed.log_end().await;
@@ -59,6 +60,7 @@ pub async fn log_end(config: &GroupConfig) -> Result<LogEnd> {
     end
 }
 
+#[boxed]
 impl GroupPromotion {
     /// Keeps the best log among the standbys. Returns `None` if none of them has an entry.
     pub fn plan(participants: &[Participant]) -> Option<Self> {

@@ -8,7 +8,7 @@ use openraft::EntryPayload;
 use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt, StorageHelper};
 use sterna_storage_kv::lsm::write_batch::{WriteBatch, WriteBatchBuilder};
 use sterna_storage_kv::{Version, data_loss};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::offline_group::OfflineGroup;
 use crate::config::GroupConfig;
@@ -52,6 +52,7 @@ pub(super) struct Recovery {
 }
 
 /// Returns the state that this node holds. The group must be closed on this node.
+#[boxed]
 pub async fn inspect(config: &GroupConfig) -> Result<SurvivorState> {
     let mut closed = OfflineGroup::open(config).await?;
     let remains = closed.remains().await;
@@ -63,6 +64,7 @@ pub async fn inspect(config: &GroupConfig) -> Result<SurvivorState> {
 /// caller has seen what may be lost. The other voters must never start again with their existing folders,
 /// since they would form a second group. All other voters and learners are removed; they can rejoin only with
 /// an empty folder under a new id. The group must be closed on this node.
+#[boxed]
 pub async fn force_single_voter(config: &GroupConfig, accepted: &SurvivorState) -> Result<()> {
     let mut closed = OfflineGroup::open(config).await?;
     let kept = closed.force_single_voter(config.node, accepted).await;

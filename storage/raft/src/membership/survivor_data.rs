@@ -12,7 +12,7 @@ use sterna_storage_kv::lsm::write_batch::{WriteBatch, WriteOp};
 use sterna_storage_kv::{
     Database, KeyRange, Transaction, VALUE_SEPARATION_OCTETS, WRITE_BATCH_OCTETS, read_replica,
 };
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use super::offline_group::OfflineGroup;
 use crate::config::GroupConfig;
@@ -24,6 +24,7 @@ pub struct SurvivorData(OfflineGroup);
 /// The group's LSM tree. It does not contain the writes of log entries that have not been applied yet.
 struct PersistedTree(Arc<LsmStore>);
 
+#[boxed]
 impl SurvivorData {
     /// Opens the group's folder.
     pub async fn open(config: &GroupConfig) -> Result<Self> {

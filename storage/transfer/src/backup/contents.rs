@@ -4,7 +4,7 @@ use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::{DataFormat, Database};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use super::engine::BackupEngine;
 use super::records::BackupSummary;
@@ -32,6 +32,7 @@ pub struct BackupContents {
     pub(super) objects: BlobId,
 }
 
+#[boxed]
 impl BackupTarget {
     /// Returns the summaries of all complete backups, oldest first. A backup that cannot be read is listed
     /// with an error instead of a summary.

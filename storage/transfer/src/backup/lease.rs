@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::Database;
 use sterna_storage_kv::lease::{Lease, RENEW_INTERVAL};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::state;
@@ -14,6 +14,7 @@ const ATTEMPTS: u32 = 5;
 /// The right to make a backup.
 pub struct BackupLease(Lease);
 
+#[boxed]
 impl BackupLease {
     /// Acquires the lease. Fails with `Overloaded` if another node holds it. For `node_id` and `single_node`,
     /// see [`Lease::new`].

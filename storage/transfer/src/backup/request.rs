@@ -8,7 +8,7 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::engine::ChunkLimit;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, Transaction};
-use sterna_storage_types::{Error, OperationId, Result};
+use sterna_storage_types::{Error, OperationId, Result, boxed};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
@@ -53,6 +53,7 @@ pub struct BackupRequest {
     pub is_new_target: bool,
 }
 
+#[boxed]
 impl BackupRequest {
     /// Asks for a backup and waits for it. Returns `None` if no voter takes the request.
     pub async fn submit(

@@ -11,7 +11,9 @@ use sterna_storage_mail::mailstore::{
     BodyRef, CopyFilter, DeliveredBody, MailStore, Mailbox, MailboxName, MessageMetadata, NewMessage, Quota,
     SpecialUse,
 };
-use sterna_storage_types::{AccountId, Address, BodyId, DomainId, Error, MailboxId, MailboxKey, Result, Uid};
+use sterna_storage_types::{
+    AccountId, Address, BodyId, DomainId, Error, MailboxId, MailboxKey, Result, Uid, boxed,
+};
 
 use super::contents::BackupContents;
 use super::foreign_message::{self, CopiedBody, MessageBatch, ensure_mailbox, has_text, hash, is_damage};
@@ -119,6 +121,7 @@ struct Messages<'a> {
     listed_recalls: HashSet<BodyId>,
 }
 
+#[boxed]
 impl AccountRestore<'_> {
     /// Restores what is missing. Can be repeated after an interruption. Fails with `NotFound` if the backup
     /// does not have the account or the mailbox. Two restores of the same account must not run at the same

@@ -8,7 +8,7 @@ use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::{
     BucketOwnerId, CopySide, ExpectedOwner, ObjectClient, ObjectCopier, TransferRate,
 };
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::contents::BackupContents;
 use super::recorded_copier::{BACKUP_TARGET, at_target};
@@ -16,6 +16,7 @@ use super::records::CopiedObject;
 use super::target::BACKUP_CONCURRENCY;
 use crate::migrate::retry::MIGRATION_TIMEOUT;
 
+#[boxed]
 impl BackupContents {
     /// Returns the id in the marker of the bucket that had the bodies when the backup was made.
     pub async fn bucket_owner(&self) -> Result<Option<BucketOwnerId>> {

@@ -10,7 +10,7 @@ use sterna_storage_bodies::Bucket;
 use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::{ObjectClient, TransferRate};
 use sterna_storage_kv::DataFormat;
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use super::copied_objects::CopiedObjects;
 use super::expiry::expire;
@@ -73,6 +73,7 @@ struct CopiedMetadata {
     is_exact: bool,
 }
 
+#[boxed]
 impl BackupRun<'_> {
     /// Makes the backup, then deletes the old backups that the keep rule does not select. Only one backup may
     /// run at a time: see [`super::BackupLease`]. Fails with `Invalid` if the target contains anything other

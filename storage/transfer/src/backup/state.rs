@@ -14,7 +14,7 @@ use sterna_storage_bodies::ObjectName;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, Transaction};
-use sterna_storage_types::{Result, Timestamp};
+use sterna_storage_types::{Result, Timestamp, boxed};
 
 use super::records::BackupSummary;
 
@@ -83,6 +83,7 @@ impl Record for BackupState {
     const VERSION: u8 = 1;
 }
 
+#[boxed]
 impl BackupState {
     /// Reads the state.
     pub async fn load(db: &Database) -> Result<Self> {

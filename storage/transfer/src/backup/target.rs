@@ -25,7 +25,7 @@ use sterna_storage_kv::Database;
 use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::write_tracker::WriteTracker;
-use sterna_storage_types::{BodyId, ClusterKey, Error, Result, Timestamp};
+use sterna_storage_types::{BodyId, ClusterKey, Error, Result, Timestamp, boxed};
 
 use super::inventory::Inventory;
 use super::records::{ChunkEntry, Manifest, TableIndex};
@@ -88,6 +88,7 @@ pub(super) struct WrittenBlobs {
     pub(super) rate: TransferRate,
 }
 
+#[boxed]
 impl BackupTarget {
     /// Creates a target for a bucket. Sends no request.
     pub fn bucket(config: &BucketConfig, cluster_key: impl Into<ClusterKey>) -> Result<Self> {

@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, HashSet};
 use futures::{StreamExt, stream};
 use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::{CopySide, ObjectCopier, TransferRate};
-use sterna_storage_types::{Error, Result, Timestamp};
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use super::recorded_copier::BACKUP_WHOLE_OCTETS;
 use super::records::CopiedObject;
@@ -47,6 +47,7 @@ struct Verification {
     seen: HashSet<BlobId>,
 }
 
+#[boxed]
 impl BackupTarget {
     /// Verifies all backups. Reads all metadata and all objects with message bodies. With `is_quick`, checks
     /// only the existence and length of the body objects. Calls `progress` with the number of objects

@@ -14,7 +14,7 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::moving::{DatabaseRole, MoveRecord, Phase};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, KeyWriter, Transaction};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 const SOURCE: u8 = b's';
 const TARGET: u8 = b't';
@@ -69,6 +69,7 @@ impl Record for TargetMarker {
 /// Returns whether the installation may serve, according to its mail database. A server calls this twice:
 /// before it starts serving, and after its first heartbeat in that database. The two checks ensure that it
 /// never serves during a migration.
+#[boxed]
 pub async fn standing(db: &Database) -> Result<MigrationState> {
     db.run(async |tx| {
         match MoveRecord::read(tx, DatabaseRole::Mail).await?.map(|record| record.phase) {
@@ -88,6 +89,7 @@ pub async fn standing(db: &Database) -> Result<MigrationState> {
 /// Lets a retired installation serve again. Fails with `Invalid` if it was not retired. The caller must know
 /// that the new installation has never served clients, or must accept the loss of all data that the new
 /// installation has received.
+#[boxed]
 pub async fn reactivate_source(db: &Database) -> Result<()> {
     db.run_idempotent(async |tx| {
         if left(tx).await?.is_none() {

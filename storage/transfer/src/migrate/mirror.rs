@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use sterna_storage_kv::Database;
 use sterna_storage_kv::moving::DatabaseRole;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::live_copy::{CopyProgress, LiveCopy};
 
@@ -20,6 +20,7 @@ pub struct DirectoryMirror {
     pub copy: Database,
 }
 
+#[boxed]
 impl DirectoryMirror {
     /// Returns whether the copy has ever been complete.
     pub async fn is_usable(&self) -> Result<bool> {

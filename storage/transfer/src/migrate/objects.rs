@@ -14,7 +14,7 @@ use sterna_storage_bodies::objects::{
 };
 use sterna_storage_bodies::records::keys;
 use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::page::MIGRATION_PAGE_PAIRS;
 use super::retry::MIGRATION_TIMEOUT;
@@ -36,6 +36,7 @@ impl Identity {
 }
 
 /// Returns the bucket owner recorded in `db`, or `None` if no server has used `db` yet.
+#[boxed]
 pub async fn identity(db: &Database) -> Result<Option<Identity>> {
     db.run(async |tx| Ok(ExpectedOwner::known(tx).await?.map(Identity))).await
 }

@@ -15,7 +15,7 @@ use sterna_storage_bodies::{
 };
 use sterna_storage_kv::{Database, KeyRange, RangeOptions, read_replica};
 use sterna_storage_raft::Group;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::copy_queue::{CopyQueue, Origin, Wanted};
@@ -87,6 +87,7 @@ pub struct BodyCopyStatus {
     pub problem: Option<String>,
 }
 
+#[boxed]
 impl BodyCopy {
     /// Starts following the local replica of `group`, which holds the metadata of all mail. `metadata` is the
     /// same data, read through the primary region. Without a group, the journal of `metadata` is followed.

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
 
 use super::hand_over_keys::{
     derivations_before, derived_body_of, derived_from, derived_key, origin_key, request_key,
@@ -66,6 +66,7 @@ pub(super) fn track(tx: &mut Transaction, held: BodyId, original: BodyId, nodes:
 
 /// Records that `body` is made from the queued body `source`, if a backup node keeps that message. Must be called
 /// before `body` is committed.
+#[boxed]
 pub async fn record_derived(metadata: &Database, source: BodyText<'_>, body: BodyText<'_>) -> Result<()> {
     let key = origin_key(source.id);
     let origin = metadata.run(async |tx| tx.get_snapshot(&key).await).await?;
@@ -109,6 +110,7 @@ pub struct DerivedBody {
     key: Bytes,
 }
 
+#[boxed]
 impl DerivedBody {
     /// Returns the bodies that were made from `original`, and that some standby has not confirmed.
     pub async fn all(metadata: &Database, original: BodyId) -> Result<Vec<Self>> {
@@ -146,6 +148,7 @@ impl DerivedBody {
 }
 
 /// Deletes the records of old messages.
+#[boxed]
 pub async fn delete_expired_derivations(metadata: &Database) -> Result<()> {
     for range in derivations_before(BodyId::new(metadata.now().await?.minus(DERIVED_RETENTION))) {
         metadata.clear_range_in_batches(range).await?;

@@ -9,7 +9,9 @@ use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, StagedBody};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::{Database, data_loss, idempotency};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig, Separation, WithheldMessage};
-use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, OperationId, QueueId, Result, Timestamp};
+use sterna_storage_types::{
+    BodyId, ClusterKey, DomainId, Error, OperationId, QueueId, Result, Timestamp, boxed,
+};
 
 use crate::migrate::InstallationDatabases;
 
@@ -37,6 +39,7 @@ pub struct FormerPrimary {
     pub(super) quarantine: HashMap<BodyId, (QueueId, WithheldMessage)>,
 }
 
+#[boxed]
 impl FormerPrimary {
     /// Opens the databases of a stopped node of the former primary region, and that region's bucket. `now` is
     /// the mail store of this installation. Fails with `Invalid` if this installation has recorded no data

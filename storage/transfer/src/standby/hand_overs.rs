@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_bodies::{body_after, has_body, is_queued, withdraw_standby};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction, data_loss};
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, Error, Result, boxed};
 
 use super::body_copy::{is_copied, next_page};
 use super::derived::{self, DerivedBody};
@@ -33,6 +33,7 @@ pub struct Receipt {
     losses: u64,
 }
 
+#[boxed]
 impl Receipt {
     /// Returns whether the message's body is still recorded in the database.
     pub async fn has_body(&self, tx: &mut Transaction) -> Result<bool> {
@@ -63,6 +64,7 @@ pub struct Standbys {
     is_member: Option<Arc<dyn Fn(u64) -> bool + Send + Sync>>,
 }
 
+#[boxed]
 impl Standbys {
     /// Selects all registered standbys that are still nodes of the cluster, as `is_member` decides. `own` is
     /// this node if it is a standby: it counts even before it has registered.
@@ -132,6 +134,7 @@ impl Standbys {
 }
 
 /// Records whether a node is a standby, so that all backup nodes keep their mail for it or stop doing so.
+#[boxed]
 pub async fn register(metadata: &Database, node: u64, is_standby: bool) -> Result<()> {
     let key = KeyWriter::new(subspace::HAND_OVER).u8(STANDBY).u64(node).finish();
     let change = metadata.run_idempotent(async |tx| {
@@ -160,6 +163,7 @@ pub struct Confirmer<'a> {
     pub records: Option<&'a Database>,
 }
 
+#[boxed]
 impl Confirmer<'_> {
     /// Answers the requests that the replica has now.
     pub async fn answer_requests(&self) -> Result<()> {

@@ -14,7 +14,7 @@ use sterna_storage_mail::mailstore::{
     NewMessage, Quota, RetainedCopy, RetainedMailbox, WithheldMessage,
 };
 use sterna_storage_types::{
-    AccountId, BodyId, DomainId, Error, ImportId, MailboxId, MailboxKey, Result, Uid,
+    AccountId, BodyId, DomainId, Error, ImportId, MailboxId, MailboxKey, Result, Uid, boxed,
 };
 
 use super::former::FormerPrimary;
@@ -72,6 +72,7 @@ struct MailboxMerge {
     merged: MergedMailbox,
 }
 
+#[boxed]
 impl AccountMerge<'_> {
     /// Counts the messages that an account received only in the former primary region.
     pub(super) async fn count(&self, old: AccountId) -> Result<u64> {

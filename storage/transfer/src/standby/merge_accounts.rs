@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::merge::Unmerged;
-use sterna_storage_types::{AccountId, Address, DomainId, Result};
+use sterna_storage_types::{AccountId, Address, DomainId, Result, boxed};
 
 use super::merge::{AccountMerge, MergedMailbox};
 
@@ -24,6 +24,7 @@ pub struct MergedAccounts {
     pub unmerged: Vec<Unmerged>,
 }
 
+#[boxed]
 impl AccountMerge<'_> {
     /// Returns the accounts that are in another domain here, each with its domain in the former primary region.
     pub async fn moved_accounts(&self) -> Result<HashMap<AccountId, DomainId>> {

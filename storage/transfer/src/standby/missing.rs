@@ -4,7 +4,7 @@ use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::{Owner, bodies_in, naming_ranges, object_named_by, owners_of};
 use sterna_storage_kv::{Database, RangeOptions, Transaction};
 use sterna_storage_mail::mailstore::internal_date;
-use sterna_storage_types::{Result, Timestamp};
+use sterna_storage_types::{Result, Timestamp, boxed};
 
 use super::body_copy::is_copied;
 
@@ -26,6 +26,7 @@ pub struct MissingBodies {
 }
 
 /// Compares the metadata with the records of what a standby has copied.
+#[boxed]
 pub async fn missing_bodies(metadata: &mut Transaction, records: &Database) -> Result<MissingBodies> {
     let mut found = MissingBodies::default();
     let mut missing = Vec::new();

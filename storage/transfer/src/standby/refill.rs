@@ -7,7 +7,7 @@ use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_bodies::objects::{ExpectedOwner, ObjectClient, ObjectCopier, TransferRate};
 use sterna_storage_bodies::{BodyStore, ObjectName, is_known, naming_ranges, object_named_by};
 use sterna_storage_kv::Database;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::body_copy::next_page;
 use super::former::FormerPrimary;
@@ -28,6 +28,7 @@ pub struct Refill {
 }
 
 /// Copies the objects that both histories refer to, and that `bodies` lacks. Safe to repeat.
+#[boxed]
 pub async fn refill(former: &FormerPrimary, database: &Database, bodies: &BodyStore) -> Result<Refill> {
     let mut counts = Refill::default();
     let owner = database.run(async |tx| ExpectedOwner::known(tx).await).await?;

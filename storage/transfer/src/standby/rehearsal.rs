@@ -8,7 +8,7 @@ use futures::TryStreamExt;
 use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, body_after, last_body};
 use sterna_storage_kv::{Database, LocalReplica, Transaction, read_replica};
-use sterna_storage_types::{BodyId, ClusterKey, Error, Result};
+use sterna_storage_types::{BodyId, ClusterKey, Error, Result, boxed};
 
 use super::body_copy::is_copied;
 use super::former::REHEARSED_CACHE_OCTETS;
@@ -44,6 +44,7 @@ pub struct Rehearsal {
 
 /// Compares metadata and bodies, and reads some bodies. Fails with `Unavailable` if the bucket does not
 /// answer.
+#[boxed]
 pub async fn rehearse(data: RehearsedData<'_>) -> Result<Rehearsal> {
     let RehearsedData { metadata, bucket, records, cluster_key } = data;
     let database = read_replica(metadata);

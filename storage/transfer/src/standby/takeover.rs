@@ -4,7 +4,7 @@ use bytes::Bytes;
 use sterna_storage_bodies as bodies;
 use sterna_storage_bodies::objects::{BucketOwnerId, ExpectedOwner};
 use sterna_storage_kv::Database;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 use crate::backup::state;
 
@@ -21,6 +21,7 @@ pub fn copy_owner(cluster: [u8; 16], region: &str) -> [u8; 16] {
 
 /// Records that all bodies are now in the bucket with this owner. Does nothing if that is already recorded.
 /// Must be called before the body store is opened.
+#[boxed]
 pub async fn take_over(metadata: &Database, owner: [u8; 16]) -> Result<()> {
     // The marker of the backup target still has the old id.
     let remember = metadata.run_idempotent(async |tx| {

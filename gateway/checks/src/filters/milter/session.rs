@@ -12,6 +12,7 @@ use sterna_gateway_net::budget::Reservation;
 use sterna_gateway_smtp::codec::parameter::{BodyKind, MailParameters};
 use sterna_gateway_smtp::codec::{ForwardPath, Reply, ReversePath};
 use sterna_gateway_smtp::driver::MEMORY_TIMEOUT;
+use sterna_storage_types::boxed;
 use tokio::time::timeout;
 
 use super::connection::Connection;
@@ -122,6 +123,7 @@ impl Milters {
     }
 }
 
+#[boxed]
 impl MilterSession {
     /// Returns whether there are no milters.
     pub fn is_empty(&self) -> bool {

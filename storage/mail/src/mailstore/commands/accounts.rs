@@ -4,7 +4,7 @@ use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, OperationId, Result};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, OperationId, Result, boxed};
 
 use super::mailboxes::insert_mailbox;
 use super::push::set_indexed;
@@ -14,6 +14,7 @@ use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::mailbox::{MailAccountRecord, read_account};
 use crate::mailstore::{MailStore, MailboxName, SpecialUse, keys};
 
+#[boxed]
 impl MailStore {
     /// Creates INBOX and the standard mailboxes of a new account, all subscribed, in the caller's
     /// transaction. The account id must never have been used before.

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Read, Transaction, Watch};
-use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result, boxed};
 
 use crate::mailstore::records::mailbox::{MailboxRecord, all_mailboxes, find, find_id, read_account};
 use crate::mailstore::sharing::acl::{Acl, AclChange, Grantee, User};
@@ -32,6 +32,7 @@ pub(super) struct AclEdit<'a> {
     pub(super) changes: &'a [AclChange],
 }
 
+#[boxed]
 impl MailStore {
     /// Returns the user's rights on the mailbox with that name. The owner has all rights. If the mailbox does
     /// not exist, returns the rights that it would inherit.

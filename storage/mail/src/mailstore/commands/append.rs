@@ -2,7 +2,7 @@
 
 use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, Timestamp, Uid};
+use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
 
 use super::copy_move::BATCH_OCTETS;
 use crate::mailstore::quota::QuotaHeadroom;
@@ -20,6 +20,7 @@ pub struct AppendUid {
     pub uids: Vec<Uid>,
 }
 
+#[boxed]
 impl MailStore {
     /// Stores all messages or none. Fails with `NotFound` if the mailbox does not exist, and with
     /// `OverQuota` or `TooLarge` if a limit would be exceeded.

@@ -1,7 +1,7 @@
 //! Lists what has changed in a mailbox, in the order of the commits. Used for clients that synchronize
 //! incrementally.
 
-use sterna_storage_types::{AccountId, MailboxId, MailboxKey, ModSeq, Result};
+use sterna_storage_types::{AccountId, MailboxId, MailboxKey, ModSeq, Result, boxed};
 
 use crate::mailstore::MailStore;
 use crate::mailstore::records::loss_epoch::reliable_since;
@@ -20,6 +20,7 @@ pub struct ChangedRange {
     pub is_expunged: bool,
 }
 
+#[boxed]
 impl MailStore {
     /// Returns what has changed after `since`, sorted by MODSEQ and then by UID. Returns `None` if the change
     /// log does not reach back that far, or if data was lost after `since`. Fails with `NotFound` if the

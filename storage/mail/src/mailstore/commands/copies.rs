@@ -1,6 +1,6 @@
 //! Finds the messages of an account that have the same body.
 
-use sterna_storage_types::{AccountId, BodyId, MailboxId, Result, Uid};
+use sterna_storage_types::{AccountId, BodyId, MailboxId, Result, Uid, boxed};
 
 use crate::mailstore::MailStore;
 
@@ -8,6 +8,7 @@ use crate::mailstore::MailStore;
 /// body.
 const COPIES_LISTED: usize = 1_000;
 
+#[boxed]
 impl MailStore {
     /// Returns the mailbox and UID of up to `COPIES_LISTED` messages that have this body. Some of these
     /// messages may be in a deleted mailbox or not visible yet, so the caller must look each one up in its

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use sterna_storage_bodies::Owner;
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{
-    AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, Result, Timestamp, Uid, UidSet,
+    AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, Result, Timestamp, Uid, UidSet, boxed,
 };
 
 use crate::mailstore::quota::QuotaHeadroom;
@@ -64,6 +64,7 @@ pub(super) struct SharedCopy<'a> {
     pub(super) save_date: Timestamp,
 }
 
+#[boxed]
 impl MailStore {
     /// Copies the messages in `uids` atomically, and skips UIDs that do not exist. May fail with `NotFound`,
     /// `OverQuota` or `TooLarge` (too many keywords).

@@ -8,7 +8,7 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{
-    AccountId, Error, MailboxId, MailboxKey, Result, SystemFlag, SystemFlags, Timestamp, Uid, UidSet,
+    AccountId, Error, MailboxId, MailboxKey, Result, SystemFlag, SystemFlags, Timestamp, Uid, UidSet, boxed,
 };
 
 use super::copy_move::{BATCH_OCTETS, TRANSFER_STEP_MESSAGES};
@@ -58,6 +58,7 @@ struct RestoreTarget {
     limits: Quota,
 }
 
+#[boxed]
 impl MailStore {
     /// Returns the mailboxes with restorable or withheld messages, sorted by name. A deleted mailbox is listed
     /// once a deferred task has expunged its messages. Fails with `NotFound` if there is no such account.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_kv::{Transaction, idempotency};
-use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
 use tokio::sync::oneshot;
 
 use crate::mailstore::delivery_batches::{DELIVERY_BATCH_OCTETS, LaneKey, PendingDelivery};
@@ -63,6 +63,7 @@ impl DeliveryWorker {
     }
 }
 
+#[boxed]
 impl MailStore {
     /// Stores one message. When this returns, the body, the record and the counters are durable, so the
     /// server may reply `250`. May fail with `NotFound` (account or mailbox), `OverQuota` or `TooLarge`

@@ -3,7 +3,7 @@
 
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, boxed};
 
 use super::acl::AclEdit;
 use super::mailboxes::{Mailbox, Rename, create_in};
@@ -28,6 +28,7 @@ pub struct MailboxChange {
     pub acl: Vec<AclChange>,
 }
 
+#[boxed]
 impl MailStore {
     /// Creates a mailbox at `change.place`, with all its properties or not at all. Fails like
     /// [`Self::create_mailbox`] and [`Self::change_acl`]. The caller checks the rights of `user`.

@@ -7,7 +7,7 @@ use sterna_storage_bodies::BodyStore;
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{
     AccountId, DomainId, Error, FlagMask, Flags, MailboxId, MailboxKey, Result, SystemFlag, Timestamp, Uid,
-    UidSet,
+    UidSet, boxed,
 };
 
 use super::copy_move::{SINGLE_COMMIT_OCTETS, SharedCopy, TRANSFER_STEP_MESSAGES};
@@ -95,6 +95,7 @@ struct Edits {
 /// The records of the present copies, each with its new flags.
 type Records = BTreeMap<(MailboxId, Uid), (StoredMessage, Flags)>;
 
+#[boxed]
 impl MailStore {
     /// Applies each edit wholly or not at all, and many of them in one transaction. Returns for each the UIDs
     /// of its new copies. An edit fails with `Changed` if one of its copies is gone or has `\Deleted`, with

@@ -3,7 +3,9 @@
 
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, SystemFlag, Timestamp, Uid, UidSet};
+use sterna_storage_types::{
+    AccountId, MailboxId, MailboxKey, Result, SystemFlag, Timestamp, Uid, UidSet, boxed,
+};
 
 use super::copy_move::BATCH_OCTETS;
 use crate::mailstore::records::message::StoredMessage;
@@ -25,6 +27,7 @@ enum ExpungeFilter {
     SavedBefore(Timestamp),
 }
 
+#[boxed]
 impl MailStore {
     /// Removes the messages that were added to a mailbox before `time`, by the wall clock. Returns how many
     /// were removed.

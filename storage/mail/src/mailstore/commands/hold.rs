@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_kv::{DataFormat, Transaction};
-use sterna_storage_types::{AccountId, Error, Result};
+use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use crate::mailstore::records::hold::{LegalHold, read_hold};
 use crate::mailstore::records::mailbox::read_account;
@@ -11,6 +11,7 @@ use crate::mailstore::{MailStore, keys};
 /// Maximum length of the reason of a legal hold, in octets.
 const HOLD_REASON_OCTETS: usize = 500;
 
+#[boxed]
 impl MailStore {
     /// Returns the hold of an account, if it has one.
     pub async fn hold(&self, account: AccountId) -> Result<Option<LegalHold>> {

@@ -5,7 +5,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Error, Result};
+use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use crate::mailstore::MailStore;
 use crate::mailstore::records::mailbox::read_account;
@@ -58,6 +58,7 @@ fn revision_key(account: AccountId) -> Bytes {
     object_keys::key(account, Kind::IdentityRevision).finish()
 }
 
+#[boxed]
 impl MailStore {
     /// Returns the stored identities of an account, sorted by id.
     pub async fn identities(&self, account: AccountId) -> Result<Vec<(IdentityId, StoredIdentity)>> {

@@ -4,7 +4,7 @@
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Error, ImportId, MailboxId, MailboxKey, Result, Timestamp};
+use sterna_storage_types::{AccountId, Error, ImportId, MailboxId, MailboxKey, Result, Timestamp, boxed};
 
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::import::ImportRecord;
@@ -26,6 +26,7 @@ struct ImportBatch {
     now: Timestamp,
 }
 
+#[boxed]
 impl MailStore {
     /// For each id, returns the content hash of the message with that id, or `None` if the account has not
     /// imported that message. Accepts at most [`IMPORT_LOOKUPS`] ids at once.

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Result};
+use sterna_storage_types::{AccountId, Result, boxed};
 
 use crate::mailstore::MailStore;
 use crate::mailstore::records::mailbox::read_account;
@@ -49,6 +49,7 @@ async fn read(tx: &mut Transaction, account: AccountId, list: ObjectList) -> Res
     Ok(value.map(|value| KnownStates::decode(&value)).transpose()?.unwrap_or_default().states)
 }
 
+#[boxed]
 impl MailStore {
     /// Returns the remembered states of a list, newest first.
     pub async fn known_states(&self, account: AccountId, list: ObjectList) -> Result<Vec<ListState>> {

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures::{Stream, TryStreamExt, stream};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{RangeOptions, Read, Transaction};
-use sterna_storage_types::{AccountId, Error, Flags, MailboxId, MailboxKey, Result, Uid};
+use sterna_storage_types::{AccountId, Error, Flags, MailboxId, MailboxKey, Result, Uid, boxed};
 
 use crate::mailstore::records::flag_ranges::FlagRanges;
 use crate::mailstore::records::keywords::KeywordTable;
@@ -24,6 +24,7 @@ pub(super) const LISTING_STEP_RECORDS: usize = 512;
 /// Size at which one step of a listing ends, in octets.
 const LISTING_STEP_OCTETS: usize = 512 * 1024;
 
+#[boxed]
 impl MailStore {
     /// Returns the metadata of a message that is in the mailbox. Fails with `NotFound` if there is none.
     pub async fn record(&self, account: AccountId, mailbox: MailboxId, uid: Uid) -> Result<MessageMetadata> {

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Credential, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, Credential, Error, Result, Timestamp, boxed};
 
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::{MailStore, keys};
@@ -70,6 +70,7 @@ impl RecentLogin {
     }
 }
 
+#[boxed]
 impl MailStore {
     /// Adds logins of several accounts in one transaction. A new password hint replaces the stored one. Skips
     /// deleted accounts.

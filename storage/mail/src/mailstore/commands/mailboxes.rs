@@ -6,7 +6,7 @@ use std::collections::HashSet;
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Read, Transaction};
-use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, ModSeq, Result, Timestamp};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, ModSeq, Result, Timestamp, boxed};
 
 use super::metadata::copy_metadata;
 use super::notifications::names_changed;
@@ -83,6 +83,7 @@ fn not_found() -> Error {
     Error::NotFound("mailbox".into())
 }
 
+#[boxed]
 impl MailStore {
     /// Returns all mailboxes, sorted by name. Fails with `NotFound` if there is no such account.
     pub async fn mailboxes(&self, account: AccountId) -> Result<Vec<Mailbox>> {

@@ -4,12 +4,13 @@
 //! because heartbeats are not copied.
 
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{AccountId, Result};
+use sterna_storage_types::{AccountId, Result, boxed};
 
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::{MailStore, keys};
 use crate::queue::{Incarnation, heartbeat_key};
 
+#[boxed]
 impl MailStore {
     /// Locks the maildrop for `holder`. Returns false if another running process has the lock. The lock does
     /// not exclude sessions of the same process from each other; the caller must do that. A server that is

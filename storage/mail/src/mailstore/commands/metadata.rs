@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, boxed};
 
 use super::notifications::names_changed;
 use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
@@ -40,6 +40,7 @@ pub struct MetadataChange {
     pub value: Option<Vec<u8>>,
 }
 
+#[boxed]
 impl MailStore {
     /// Returns the annotations that a user sees: its own and the shared ones. If `mailbox` is `None`, returns
     /// the annotations of the account.

@@ -3,11 +3,12 @@
 use bytes::Bytes;
 use futures::future::select_all;
 use sterna_storage_kv::{DataFormat, Transaction, Watch};
-use sterna_storage_types::{AccountId, DomainId, MailboxKey, Result};
+use sterna_storage_types::{AccountId, DomainId, MailboxKey, Result, boxed};
 
 use crate::mailstore::{MailStore, keys};
 use crate::object_keys::{self, Kind, account_changed};
 
+#[boxed]
 impl MailStore {
     /// Returns a future that completes when anything of the account changes: messages or flags in any mailbox,
     /// names, access control lists, identities, submissions, or the lists that name the account. It may complete

@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Error, MailboxKey, ModSeq, Result, SystemFlag, Uid};
+use sterna_storage_types::{AccountId, Error, MailboxKey, ModSeq, Result, SystemFlag, Uid, boxed};
 
 use crate::mailstore::records::mailbox::CountersRecord;
 use crate::mailstore::records::own_seen::{self, OwnSeenState};
@@ -15,6 +15,7 @@ use crate::mailstore::{MailStore, Rights, UserView, keys};
 /// Maximum number of attempts to copy the `\Seen` flags of a mailbox that keeps changing.
 const ATTEMPTS: usize = 5;
 
+#[boxed]
 impl MailStore {
     /// Opens a mailbox with per-user `\Seen` flags. On the user's first open, these flags are copied from the
     /// common `\Seen` flags that are stored with the messages, so that old mail does not appear as new.

@@ -7,7 +7,7 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::lease::Lease;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction, Watch};
-use sterna_storage_types::{AccountId, Credential, Result, Timestamp};
+use sterna_storage_types::{AccountId, Credential, Result, Timestamp, boxed};
 
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::{MailStore, keys};
@@ -65,6 +65,7 @@ fn index_key(account: AccountId) -> Bytes {
     key(INDEX).u64(account.0).finish()
 }
 
+#[boxed]
 impl MailStore {
     /// Returns the subscriptions of an account, including expired ones. Fails with `NotFound` if the account
     /// is deleted.

@@ -9,7 +9,7 @@ use sterna_storage_bodies::BODY_READ_AHEAD_OCTETS;
 use sterna_storage_bodies::{BodyReader, concat};
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::key::subspace;
-use sterna_storage_types::{Error, MailboxKey, Result, Uid};
+use sterna_storage_types::{Error, MailboxKey, Result, Uid, boxed};
 
 use super::list_messages::read_step;
 use crate::mailstore::records::message::decode_summary;
@@ -19,6 +19,7 @@ use crate::mailstore::{MailStore, MessageMetadata, keys};
 /// `PREFIX_OCTETS`.
 const PREFIXES_BATCH: usize = 64;
 
+#[boxed]
 impl MailStore {
     /// Opens a message for reading: local header, then body. Also works for an expunged message that is
     /// retained.
@@ -143,6 +144,7 @@ pub struct MessageReader {
     body: BodyReader,
 }
 
+#[boxed]
 impl MessageReader {
     /// Size of the whole message in octets.
     pub fn len(&self) -> u64 {

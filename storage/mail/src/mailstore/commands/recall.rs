@@ -3,7 +3,7 @@
 use futures::FutureExt as _;
 use sterna_storage_bodies::Owner;
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{DomainId, Error, MailboxKey, QueueId, Result, Uid, UidSet};
+use sterna_storage_types::{DomainId, Error, MailboxKey, QueueId, Result, Uid, UidSet, boxed};
 
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::records::message::{ExpungedMessage, WithheldMark, decode_summary};
@@ -19,6 +19,7 @@ use crate::mailstore::{MailStore, keys};
 /// Maximum passes over the copies of a body. A copy that a user moves during one pass is found by the next.
 const RECALL_PASSES: usize = 5;
 
+#[boxed]
 impl MailStore {
     /// Lists a message as recalled in a domain. Copies that the queue delivers from now on are withheld at once.
     /// Fails with `Invalid` while some nodes run an earlier release.

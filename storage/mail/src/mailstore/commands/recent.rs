@@ -3,11 +3,12 @@
 
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, boxed};
 
 use crate::mailstore::records::mailbox::MailboxRecord;
 use crate::mailstore::{MailStore, keys, varint};
 
+#[boxed]
 impl MailStore {
     /// Returns the first UID that was not reported as recent to any session.
     pub async fn first_recent(&self, account: AccountId, mailbox: MailboxId) -> Result<u32> {

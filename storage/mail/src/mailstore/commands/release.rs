@@ -5,7 +5,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use futures::FutureExt as _;
 use sterna_storage_bodies::Owner;
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{Error, MailboxKey, Result, Timestamp, Uid};
+use sterna_storage_types::{Error, MailboxKey, Result, Timestamp, Uid, boxed};
 
 use super::copy_move::SharedCopy;
 use crate::mailstore::quota::QuotaHeadroom;
@@ -37,6 +37,7 @@ struct Released {
     taken_over: Vec<Uid>,
 }
 
+#[boxed]
 impl MailStore {
     /// Adds the withheld copies of a body to their mailboxes, with their flags and dates but new UIDs. A copy
     /// whose mailbox was deleted goes to INBOX, and one that exceeds the quota stays withheld. No copy is released

@@ -1,7 +1,7 @@
 //! REPLACE (RFC 8508): stores a message and removes another one in the same commit.
 
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
 
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::flag_ranges::FlagRanges;
@@ -28,6 +28,7 @@ impl Replacement {
     }
 }
 
+#[boxed]
 impl MailStore {
     /// Stores the new message and removes the old one. Only the difference in size between the two messages
     /// counts towards the quota. Fails with `NotFound` if either mailbox or the old message does not exist.

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use sterna_storage_bodies::Owner;
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
 
 use crate::mailstore::records::message::{ExpungedMessage, StoredMessage, encode_summary};
 use crate::mailstore::write::expunged::schedule_purge;
@@ -19,6 +19,7 @@ pub(crate) const UPLOAD_OCTETS_PER_DAY: u64 = if cfg!(test) { 1000 } else { 4 <<
 /// Minimum retention of an uploaded file that is not part of any message (RFC 8620 §6 asks for an hour).
 const UPLOAD_RETENTION: Duration = Duration::from_secs(2 * 60 * 60);
 
+#[boxed]
 impl MailStore {
     /// Stores a message that no mailbox shows. [`Self::record_with_expunged`] finds it. It is
     /// kept for `UPLOAD_RETENTION`, plus up to two days, because purges work on whole days. It does not

@@ -4,7 +4,7 @@
 use sterna_storage_directory::{Account, Directory};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Error, Result};
+use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 
 use super::push::set_indexed;
 use crate::mailstore::quota::move_domain_usage;
@@ -22,6 +22,7 @@ enum Progress {
     AfterUpgrade,
 }
 
+#[boxed]
 impl MailStore {
     /// Applies the directory's state of an account. Several nodes may do so at the same time.
     pub async fn settle_account(&self, directory: &Directory, account: AccountId) -> Result<()> {

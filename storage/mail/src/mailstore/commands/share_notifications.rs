@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Error, MailboxKey, Result, Timestamp};
+use sterna_storage_types::{AccountId, Error, MailboxKey, Result, Timestamp, boxed};
 
 use super::notifications::names_changed;
 use crate::mailstore::records::mailbox::MailboxRecord;
@@ -12,6 +12,7 @@ use crate::mailstore::{Acl, Grantee, MailStore, Rights, keys};
 /// Maximum users that one change of a list notifies. Each takes a few reads.
 const NOTIFIED_USERS: usize = 100;
 
+#[boxed]
 impl MailStore {
     /// Returns the user's notifications with their numbers, oldest first. A number is never used again.
     pub async fn share_notifications(&self, user: AccountId) -> Result<Vec<(u64, ShareNotification)>> {

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 
 use bytes::Bytes;
 use sterna_storage_kv::{KeyRange, RangeOptions, Read, Transaction};
-use sterna_storage_types::{AccountId, Error, MailboxKey, Result};
+use sterna_storage_types::{AccountId, Error, MailboxKey, Result, boxed};
 
 use super::mailboxes::Mailbox;
 use super::notifications::names_changed;
@@ -25,6 +25,7 @@ pub struct SharedMailbox {
     pub rights: Rights,
 }
 
+#[boxed]
 impl MailStore {
     /// Returns the other accounts that grant rights to the user. An access control list may grant them to the
     /// user directly, to one of its groups, or to everyone in the user's domain.

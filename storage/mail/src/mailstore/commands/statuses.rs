@@ -1,11 +1,12 @@
 //! Reads the counters of several mailboxes.
 
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{MailboxKey, Result};
+use sterna_storage_types::{MailboxKey, Result, boxed};
 
 use crate::mailstore::records::mailbox::CountersRecord;
 use crate::mailstore::{Counters, MailStore, keys};
 
+#[boxed]
 impl MailStore {
     /// Reads the counters of several mailboxes at one version. A deleted mailbox has none.
     pub async fn statuses(&self, mailboxes: &[MailboxKey]) -> Result<Vec<Option<Counters>>> {

@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::{DataFormat, Transaction};
 use sterna_storage_types::{
-    AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, ModSeq, Result, SystemFlag, Uid, UidSet,
+    AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, ModSeq, Result, SystemFlag, Uid, UidSet, boxed,
 };
 
 use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
@@ -113,6 +113,7 @@ impl StoredFlagChange {
     }
 }
 
+#[boxed]
 impl MailStore {
     /// Changes the flags of the messages in `uids` that exist. If `unchanged_since` is given, skips messages
     /// with a later MODSEQ. Large sets take several commits; all changes to one message are made in the same

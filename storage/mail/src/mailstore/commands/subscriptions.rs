@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Result};
+use sterna_storage_types::{AccountId, Result, boxed};
 
 use super::notifications::names_changed;
 use crate::mailstore::records::mailbox::{check_key_count, read_account};
@@ -11,6 +11,7 @@ use crate::mailstore::{MailStore, MailboxName, keys};
 /// Maximum subscriptions of an account, including names without a mailbox.
 pub(crate) const SUBSCRIPTIONS_PER_ACCOUNT: usize = 10_000;
 
+#[boxed]
 impl MailStore {
     /// Returns all subscribed names, sorted. A subscribed mailbox need not exist (RFC 9051 §6.3.7).
     pub async fn subscriptions(&self, account: AccountId) -> Result<Vec<MailboxName>> {

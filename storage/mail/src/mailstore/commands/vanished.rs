@@ -1,13 +1,14 @@
 //! Returns the UIDs of expunged messages.
 
 use sterna_storage_kv::RangeOptions;
-use sterna_storage_types::{AccountId, MailboxId, MailboxKey, ModSeq, Result, Uid, UidSet};
+use sterna_storage_types::{AccountId, MailboxId, MailboxKey, ModSeq, Result, Uid, UidSet, boxed};
 
 use crate::mailstore::records::change_log;
 use crate::mailstore::records::loss_epoch::reliable_since;
 use crate::mailstore::views::load::{read_counters, read_low_water};
 use crate::mailstore::{MailStore, keys};
 
+#[boxed]
 impl MailStore {
     /// Returns the UIDs expunged after `since` (VANISHED, RFC 7162 §3.2.6), and whether the list is complete.
     /// The list is incomplete if the change log does not reach back to `since`, or if data was lost after

@@ -8,7 +8,7 @@ use futures::{StreamExt as _, stream};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::shards::{Duty, Shard, Shards, WorkSharing};
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction, in_background};
-use sterna_storage_types::{Error, MailboxKey, ModSeq, Result, Timestamp};
+use sterna_storage_types::{Error, MailboxKey, ModSeq, Result, Timestamp, boxed};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
@@ -33,6 +33,7 @@ struct TaskCounts {
     failed: usize,
 }
 
+#[boxed]
 impl MailStore {
     /// Starts the background workers, which end soon after `stop` is cancelled. All purges of a day become
     /// due at midnight. Purges therefore have a separate worker, so that they do not delay other work.

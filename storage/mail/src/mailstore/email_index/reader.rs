@@ -9,7 +9,7 @@ use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction, data_loss};
 use sterna_storage_types::{
-    Error, Flags, MailboxId, MailboxKey, Result, SystemFlag, SystemFlags, Uid, UidSet,
+    Error, Flags, MailboxId, MailboxKey, Result, SystemFlag, SystemFlags, Uid, UidSet, boxed,
 };
 
 use super::log::{EmailChange, LogRecord};
@@ -65,6 +65,7 @@ pub struct EmailIndex {
     seen: HashMap<(MailboxId, u32), Option<SeenBlock>>,
 }
 
+#[boxed]
 impl MailStore {
     /// Opens the index with all commits that were acknowledged before the call. Fails with `NotFound` if the
     /// account is deleted or closed, and with `Overloaded` if too many changes are missing. The worker then
@@ -121,6 +122,7 @@ impl MailStore {
     }
 }
 
+#[boxed]
 impl EmailIndex {
     /// Returns whose Emails are read.
     pub fn view(&self) -> &EmailView {

@@ -3,7 +3,7 @@
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_types::{
-    AccountId, BodyId, DomainId, Error, ImportId, MailboxKey, QueueId, Result, Timestamp,
+    AccountId, BodyId, DomainId, Error, ImportId, MailboxKey, QueueId, Result, Timestamp, boxed,
 };
 
 use crate::mailstore::records::import::ImportRecord;
@@ -30,6 +30,7 @@ pub struct MergedCopy {
     pub quarantine: Option<(QueueId, WithheldMessage)>,
 }
 
+#[boxed]
 impl MailStore {
     /// Stores the copies that were not stored before. No quota applies. Returns a result for each copy.
     pub async fn add_merged(

@@ -3,7 +3,7 @@
 use std::ops::RangeInclusive;
 
 use sterna_storage_bodies::{BodyStore, Owner};
-use sterna_storage_types::{AccountId, BodyId, MailboxId, MailboxKey, Result, Timestamp, Uid};
+use sterna_storage_types::{AccountId, BodyId, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
 
 use crate::mailstore::records::message::ExpungedMessage;
 use crate::mailstore::{MailStore, MessageMetadata, keys};
@@ -54,6 +54,7 @@ impl OwnedCopy {
     }
 }
 
+#[boxed]
 impl MailStore {
     /// Returns the origin of `record`, a copy in `former` that belongs into `account`.
     pub async fn origin_of(

@@ -7,7 +7,7 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions};
-use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, Result, Timestamp, Uid};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, Result, Timestamp, Uid, boxed};
 
 use crate::mailstore::commands::subscriptions::read_subscriptions;
 use crate::mailstore::records::flag_ranges::FlagRanges;
@@ -47,6 +47,7 @@ pub struct RetainedCopy {
     pub hidden: Option<Hidden>,
 }
 
+#[boxed]
 impl MailStore {
     /// Returns all accounts that have mail, closed ones too, each with its domain.
     pub async fn retained_accounts(&self) -> Result<Vec<(AccountId, DomainId)>> {

@@ -5,7 +5,7 @@ use std::collections::{HashMap, HashSet};
 use futures::future::BoxFuture;
 use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{AccountId, BodyId, DomainId, MailboxKey, QueueId, Result, Timestamp, Uid};
+use sterna_storage_types::{AccountId, BodyId, DomainId, MailboxKey, QueueId, Result, Timestamp, Uid, boxed};
 
 use crate::mailstore::records::at_loss;
 use crate::mailstore::records::message::ExpungedMessage;
@@ -45,6 +45,7 @@ impl Releaser for PlainRelease {
     }
 }
 
+#[boxed]
 impl MailStore {
     /// Returns the messages that are in quarantine at `now`, by each of their bodies.
     pub async fn quarantine_by_body(

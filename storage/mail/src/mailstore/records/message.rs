@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use smallvec::SmallVec;
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{BodyId, Flags, MailboxKey, ModSeq, Result, SystemFlags, Timestamp, Uid};
+use sterna_storage_types::{BodyId, Flags, MailboxKey, ModSeq, Result, SystemFlags, Timestamp, Uid, boxed};
 
 use super::keywords::StoredFlags;
 use crate::mailstore::varint::{self, Reader};
@@ -118,6 +118,7 @@ impl StoredMessage {
 }
 
 /// Returns a message's INTERNALDATE, or `None` if there is no such message.
+#[boxed]
 pub async fn internal_date(tx: &mut Transaction, mailbox: MailboxKey, uid: Uid) -> Result<Option<Timestamp>> {
     let value = tx.get_snapshot(&keys::message(mailbox, uid.get())).await?;
     value.map(|value| Ok(StoredMessage::decode(&value)?.internal_date)).transpose()

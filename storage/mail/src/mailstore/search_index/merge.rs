@@ -1,7 +1,7 @@
 //! Merges parts of the search index into one part that contains only the messages that still exist.
 
 use futures::StreamExt as _;
-use sterna_storage_types::{Error, Result, UidSet};
+use sterna_storage_types::{Error, Result, UidSet, boxed};
 
 use super::records::IndexPart;
 use super::write::IndexPartWriter;
@@ -11,6 +11,7 @@ use crate::mailstore::word_tables::word_table::IndexedMessage;
 /// A purged message's text must be removed from the search index within this many days.
 pub(super) const INDEX_EXPUNGED_DAYS: u32 = 30;
 
+#[boxed]
 impl MailStore {
     /// Rewrites neighbouring parts of a mailbox as a single part, without the messages that were expunged.
     /// The parts must have the same text version.

@@ -8,7 +8,7 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::lease::Lease;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result};
+use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, boxed};
 
 use super::merge::INDEX_EXPUNGED_DAYS;
 use super::records::{self, ScheduledRecord};
@@ -84,6 +84,7 @@ pub(in crate::mailstore) async fn schedule_after_purge(
     Ok(())
 }
 
+#[boxed]
 impl MailStore {
     /// Returns the lease under which earlier releases write the search index.
     pub fn former_index_lease(&self) -> Lease {

@@ -9,7 +9,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use memchr::memmem;
 use sterna_storage_bodies::BODY_READ_AHEAD_OCTETS;
 use sterna_storage_bodies::BodyReader;
-use sterna_storage_types::{BodyId, Error, MailboxKey, Result, Uid, UidSet};
+use sterna_storage_types::{BodyId, Error, MailboxKey, Result, Uid, UidSet, boxed};
 
 use super::origins::read_origins;
 use super::records::{self, IndexPart};
@@ -51,6 +51,7 @@ pub struct IndexAnswer {
     pub copies: HashMap<BodyId, Vec<bool>>,
 }
 
+#[boxed]
 impl MailStore {
     /// Looks up texts in the `wanted` messages of a mailbox. If a part of the index cannot be read, its
     /// messages are left out of [`IndexAnswer::covered`]. A damaged or missing part is also removed, so that

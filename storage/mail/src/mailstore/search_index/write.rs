@@ -6,7 +6,7 @@ use futures::TryStreamExt as _;
 use sterna_storage_bodies::{BodyWriter, Owner};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{Error, MailboxKey, Result, Uid, UidSet};
+use sterna_storage_types::{Error, MailboxKey, Result, Uid, UidSet, boxed};
 
 use super::records::{self, IndexPart, PartRecord};
 use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
@@ -38,6 +38,7 @@ pub struct IndexPartWriter {
     body: BodyWriter,
 }
 
+#[boxed]
 impl IndexPartWriter {
     /// Adds a message: its header text and its body text, both in the same folded form as a `SearchPattern`.
     /// UIDs must ascend.
@@ -147,6 +148,7 @@ pub(super) async fn read_parts(
     pairs.iter().map(|(key, value)| IndexPart::decode(key, value)).collect()
 }
 
+#[boxed]
 impl MailStore {
     /// Returns the parts of a mailbox's search index, ascending by UID.
     pub async fn index_parts(&self, mailbox: MailboxKey) -> Result<Vec<IndexPart>> {

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use futures::future::try_join_all;
 use sterna_storage_directory::{Account, Directory};
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Address, Error, Result};
+use sterna_storage_types::{AccountId, Address, Error, Result, boxed};
 
 use super::acl::{ACL_ENTRIES, Grantee};
 use crate::mailstore::keys;
@@ -13,6 +13,7 @@ use crate::mailstore::keys;
 /// Number of memberships that are read at the same time.
 const MEMBERSHIP_BATCH: usize = 64;
 
+#[boxed]
 impl Grantee {
     /// Returns the group at an address, or the accounts and groups to which an alias leads. Stays within the
     /// owner's domain, and leaves out the owner. Does not follow personal aliases, whose purpose is to hide

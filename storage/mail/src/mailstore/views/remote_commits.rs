@@ -63,7 +63,7 @@ async fn update_and_wait(view: &View) -> Result<()> {
         let watch = view.db.begin().watch(&keys::counters(view.mailbox)).await?;
         view.catch_up().await.map(|()| watch)
     };
-    // The future is because the task spends nearly all its time waiting.
+    // The future is boxed, because the task spends nearly all its time waiting.
     let watch = view.db.command(Box::pin(update)).await?;
     if view.db.has_change_feed() {
         return watch.await;

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use sterna_storage_types::{AccountId, Error, ModSeq, Result};
+use sterna_storage_types::{AccountId, Error, ModSeq, Result, boxed};
 use tokio::sync::watch;
 
 use super::own_seen::OwnSeen;
@@ -20,6 +20,7 @@ pub struct UserView {
     own: Option<Arc<OwnSeen>>,
 }
 
+#[boxed]
 impl UserView {
     /// Returns the view of a user that sees the common flags.
     pub fn common(view: Arc<View>) -> Self {

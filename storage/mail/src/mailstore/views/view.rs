@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 use sterna_storage_kv::Database;
-use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, ModSeq, Result};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, ModSeq, Result, boxed};
 use tokio::sync::watch;
 
 use super::load::{VIEW_CATCH_UP_COMMITS, load, read_changes, read_counters, read_keywords};
@@ -51,6 +51,7 @@ impl std::fmt::Debug for View {
     }
 }
 
+#[boxed]
 impl View {
     /// Creates an empty view. Deltas are queued until [`Self::catch_up`] has read the mailbox.
     pub(in crate::mailstore) fn new(db: Database, mailbox: MailboxKey, single_node: bool) -> Self {

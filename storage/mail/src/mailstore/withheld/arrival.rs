@@ -6,7 +6,7 @@ use bytes::Bytes;
 use sterna_storage_bodies::has_body;
 use sterna_storage_kv::merge::former_pairs::next_missing;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{BodyId, DomainId, QueueId, Result, Timestamp, Uid};
+use sterna_storage_types::{BodyId, DomainId, QueueId, Result, Timestamp, Uid, boxed};
 
 use super::hidden::Hidden;
 use super::keys;
@@ -107,6 +107,7 @@ pub(in crate::mailstore) fn record_new_body(
     tx.set(keys::copy(old, domain, new), Bytes::new());
 }
 
+#[boxed]
 impl MailStore {
     /// Stores a copy under the next UID that no mailbox shows, and that is purged when it has expired.
     pub(in crate::mailstore) async fn insert_withheld(

@@ -7,7 +7,7 @@ use futures::future::BoxFuture;
 use futures::{StreamExt as _, stream};
 use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, Result, Uid};
+use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, Result, Uid, boxed};
 
 use super::arrival::DeliveredBody;
 use super::listing::WithheldKind;
@@ -82,6 +82,7 @@ impl CopyBatch {
     }
 }
 
+#[boxed]
 impl MailStore {
     /// Calls `change` for the owners of one kind, in the open or closed accounts that `filter` selects. `change`
     /// returns the number of changed copies. A failure in one mailbox is counted, and does not hold up the others.

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{DomainId, QueueId, Result, Timestamp};
+use sterna_storage_types::{DomainId, QueueId, Result, Timestamp, boxed};
 
 use super::keys;
 use crate::mailstore::MailStore;
@@ -88,6 +88,7 @@ impl WithheldMessage {
     }
 }
 
+#[boxed]
 impl MailStore {
     /// Returns whether all nodes run a release that keeps withheld mail under a legal hold.
     pub fn can_withhold(&self) -> bool {

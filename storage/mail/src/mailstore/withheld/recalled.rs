@@ -5,7 +5,7 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{BodyId, DomainId, Result};
+use sterna_storage_types::{BodyId, DomainId, Result, boxed};
 
 use super::keys;
 use super::listing::WithheldKind;
@@ -14,6 +14,7 @@ use crate::mailstore::MailStore;
 /// Number of listed recalls that are read at once.
 const RECALLS_PAGE: usize = 500;
 
+#[boxed]
 impl MailStore {
     /// Marks a body as recalled, or removes the mark.
     pub(in crate::mailstore) async fn mark_recalled(&self, body: BodyId, is_recalled: bool) -> Result<()> {

@@ -5,7 +5,7 @@ use sterna_storage_kv::journal::entries_before;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::moving::{DatabaseRole, MoveRecord, Phase};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::phases::{HELD, LAST_ID, OnlineMove, PROBLEM};
 use crate::migrate::live_copy::CopyProgress;
@@ -37,6 +37,7 @@ pub struct MoveStatus {
     pub problem: Option<String>,
 }
 
+#[boxed]
 impl OnlineMove {
     /// Starts the move, or changes whether a running one is held before its switch. `nodes` are the numbers in the
     /// node list. Fails with `Invalid` if a node or the new database is not prepared.

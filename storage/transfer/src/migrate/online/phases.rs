@@ -15,7 +15,7 @@ use sterna_storage_kv::Engine;
 use sterna_storage_kv::key::subspace::MIGRATION;
 use sterna_storage_kv::moving::{MoveRecord, MovingEngine, Phase};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
 pub(super) const LAST_ID: Bytes = Bytes::from_static(&[MIGRATION, b'c']);
 pub(super) const HELD: Bytes = Bytes::from_static(&[MIGRATION, b'h']);
@@ -34,6 +34,7 @@ pub struct OnlineMove {
     pub destination: String,
 }
 
+#[boxed]
 impl OnlineMove {
     /// Returns whether this node uses only the new engine.
     pub fn has_moved(&self) -> bool {

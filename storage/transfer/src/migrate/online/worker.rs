@@ -8,7 +8,7 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::liveness::LastSeen;
 use sterna_storage_kv::moving::{MoveRecord, MovingEngine, Phase};
 use sterna_storage_kv::{Lease, clock_sync, in_background};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::control::reason;
@@ -22,6 +22,7 @@ const FREEZE_TIMEOUT: Duration = Duration::from_millis(if cfg!(test) { 500 } els
 /// Pause after a failure, in which clients catch up.
 const MOVE_RETRY_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 5 } else { 5000 });
 
+#[boxed]
 impl OnlineMove {
     /// Takes part in the move until it is complete. `heartbeat` is the key of this process's heartbeat, and `node`
     /// its number in a cluster. A node that is far from the databases should not copy.

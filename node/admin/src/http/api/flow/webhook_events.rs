@@ -15,7 +15,7 @@ use sterna_storage_directory::Directory;
 use sterna_storage_kv::Database;
 use sterna_storage_kv::shards::{ShardSet, Shards};
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{DomainId, DomainName, Error, OperationId};
+use sterna_storage_types::{DomainId, DomainName, Error, OperationId, boxed};
 use tokio::time::Instant;
 
 use super::trace::FolderNames;
@@ -61,6 +61,7 @@ struct Event {
     body: String,
 }
 
+#[boxed]
 impl WebhookEvents {
     /// Works through the feed of this node's shards, until the future is dropped.
     pub async fn run(self, shards: Shards) {

@@ -1,0 +1,133 @@
+//! The attribute `#[boxed]`, which `sterna_storage_types` exports.
+//!
+//! Rust compiles an async function again in each crate that awaits it, with everything that it awaits in turn.
+//! A function that returns a boxed future is compiled once, in its own crate. Each call then costs an allocation.
+
+use proc_macro::TokenStream;
+use quote::{ToTokens, quote};
+use syn::visit_mut::{self, VisitMut};
+use syn::{
+    Attribute, Block, FnArg, ImplItem, Item, Lifetime, Pat, ReturnType, Signature, Type, Visibility,
+    parse_macro_input, parse_quote,
+};
+
+/// Makes an async function return a boxed future that is `Send`. On an `impl` block, it does so for each `pub`
+/// async function without type parameters; generic functions are compiled by their callers in any case.
+#[proc_macro_attribute]
+pub fn boxed(_: TokenStream, item: TokenStream) -> TokenStream {
+    let mut item = parse_macro_input!(item as Item);
+    match &mut item {
+        Item::Fn(function) if function.sig.asyncness.is_some() => {
+            box_future(&mut function.attrs, &mut function.sig, &mut function.block);
+        }
+        Item::Impl(block) => {
+            for member in &mut block.items {
+                if let ImplItem::Fn(function) = member
+                    && matches!(function.vis, Visibility::Public(_))
+                    && function.sig.asyncness.is_some()
+                    && !is_generic(&function.sig)
+                {
+                    box_future(&mut function.attrs, &mut function.sig, &mut function.block);
+                }
+            }
+        }
+        other => {
+            let error = syn::Error::new_spanned(other, "expected an async function or an `impl` block");
+            return error.into_compile_error().into();
+        }
+    }
+    item.into_token_stream().into()
+}
+
+fn is_generic(signature: &Signature) -> bool {
+    struct HasImplTrait(bool);
+    impl VisitMut for HasImplTrait {
+        fn visit_type_impl_trait_mut(&mut self, _: &mut syn::TypeImplTrait) {
+            self.0 = true;
+        }
+    }
+    let mut found = HasImplTrait(false);
+    found.visit_signature_mut(&mut signature.clone());
+    found.0 || signature.generics.lifetimes().count() < signature.generics.params.len()
+}
+
+/// Gives the future's lifetime to the elided lifetimes of an argument. Those behind a reference are left alone,
+/// because they outlive the reference.
+struct Borrows<'a>(&'a Lifetime);
+
+impl VisitMut for Borrows<'_> {
+    fn visit_type_mut(&mut self, argument: &mut Type) {
+        match argument {
+            Type::Reference(reference) => drop(reference.lifetime.get_or_insert_with(|| self.0.clone())),
+            Type::BareFn(_) => {}
+            _ => visit_mut::visit_type_mut(self, argument),
+        }
+    }
+
+    fn visit_parenthesized_generic_arguments_mut(&mut self, _: &mut syn::ParenthesizedGenericArguments) {}
+
+    fn visit_lifetime_mut(&mut self, lifetime: &mut Lifetime) {
+        if lifetime.ident == "_" {
+            *lifetime = self.0.clone();
+        }
+    }
+}
+
+fn box_future(attributes: &mut Vec<Attribute>, signature: &mut Signature, body: &mut Block) {
+    let call: Lifetime = parse_quote!('call);
+    signature.asyncness = None;
+    signature.generics.lifetimes_mut().for_each(|named| named.bounds.push(call.clone()));
+    signature.generics.params.insert(0, parse_quote!(#call));
+
+    // As in an async function, the future owns each argument whole, and drops them in reverse order.
+    let mut moves = Vec::new();
+    for (position, argument) in signature.inputs.iter_mut().enumerate() {
+        match argument {
+            FnArg::Receiver(receiver) => {
+                if let Some((_, lifetime)) = &mut receiver.reference {
+                    lifetime.get_or_insert_with(|| call.clone());
+                } else {
+                    signature.generics.make_where_clause().predicates.push(parse_quote!(Self: #call));
+                }
+                Borrows(&call).visit_type_mut(&mut receiver.ty);
+                let this = receiver.self_token;
+                moves.push(quote!(let _ = &#this;));
+            }
+            FnArg::Typed(typed) => {
+                Borrows(&call).visit_type_mut(&mut typed.ty);
+                let name = match &*typed.pat {
+                    Pat::Ident(plain) => plain.ident.clone(),
+                    _ => quote::format_ident!("argument{position}"),
+                };
+                let pattern = std::mem::replace(&mut *typed.pat, parse_quote!(#name));
+                if !matches!(pattern, Pat::Ident(_)) {
+                    moves.push(quote!(let mut #name = #name;));
+                }
+                moves.push(quote!(let #pattern = #name;));
+            }
+        }
+    }
+
+    let mut output: Type = match &signature.output {
+        ReturnType::Default => parse_quote!(()),
+        ReturnType::Type(_, output) => (**output).clone(),
+    };
+    Borrows(&call).visit_type_mut(&mut output);
+    signature.output = parse_quote! {
+        -> ::std::pin::Pin<::std::boxed::Box<dyn ::std::future::Future<Output = #output> + Send + #call>>
+    };
+    let statements = std::mem::take(&mut body.stmts);
+    let future = parse_quote! {
+        ::std::boxed::Box::pin(async move {
+            // Never taken. It tells the compiler the type that `return` and `?` convert to.
+            if let Some(never) = None::<#output> {
+                return never;
+            }
+            #(#moves)*
+            #(#statements)*
+        })
+    };
+    body.stmts.push(syn::Stmt::Expr(future, None));
+    attributes.push(parse_quote!(#[inline(never)]));
+    attributes.push(parse_quote!(#[allow(clippy::redundant_locals, clippy::type_complexity)]));
+}
