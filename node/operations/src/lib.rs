@@ -1,13 +1,16 @@
 //! Services that keep an installation in order: certificates, DKIM keys and other DNS records, checks, scheduled
-//! backups, webhooks, and the documents by which mail programs and other servers find their settings.
+//! backups, webhooks, the audit log, and the documents by which mail programs and other servers find their
+//! settings.
 
 pub mod acme;
+pub mod audit_log;
 pub mod backups;
 pub mod client_setup;
 pub mod dkim;
 pub mod doctor;
 pub mod folder_access;
 pub mod host_records;
+pub mod log_views;
 pub mod tls_policy;
 pub mod webhooks;
 pub mod zone;

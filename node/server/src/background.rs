@@ -1,13 +1,11 @@
 //! The background work that a node takes part in.
 
 use sterna_gateway_checks::spam::Teacher;
-use sterna_node_admin::http::WebhookEvents;
 use sterna_node_admin::http::provisioner;
-use sterna_node_admin::http::run_dkim_tasks;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, LdapSection, MetadataEngine};
-use sterna_node_operations::dkim::KeyManager;
-use sterna_node_operations::webhooks::{Owners, Webhooks};
+use sterna_node_operations::dkim::{KeyManager, run_dkim_tasks};
+use sterna_node_operations::webhooks::{Owners, WebhookEvents, Webhooks};
 use sterna_node_provision::SyncService;
 use sterna_storage_auxiliary::sync_status::SyncStore;
 use sterna_storage_auxiliary::trace::TraceStore;

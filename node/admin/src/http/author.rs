@@ -3,9 +3,9 @@
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use sterna_gateway_net::http_client::Client;
+use sterna_node_operations::audit_log::{AUDIT_VALUES, RecordedChange, TOKEN_ACTOR, store};
 
 use super::audit::client_name;
-use super::audit_log::{AUDIT_VALUES, RecordedChange, TOKEN_ACTOR, store};
 use super::caller::Caller;
 use super::describe::{Argument, BodyKind};
 use super::error::ApiError;

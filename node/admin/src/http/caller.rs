@@ -7,7 +7,8 @@ use std::sync::Arc;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use sterna_gateway_net::budget::Payer;
-use sterna_storage_directory::{Account, AdminRole, WebSession};
+use sterna_node_operations::log_views::scope::CallerScope;
+use sterna_storage_directory::{Account, AdminRole, Directory, WebSession};
 use sterna_storage_types::{Address, DomainId, DomainName, Timestamp};
 
 use super::error::{ApiError, ApiResult};
@@ -95,6 +96,12 @@ impl Caller {
             .map(|signed_in| &signed_in.role)
             .filter(|role| !role.server)
             .map(|role| &role.domains)
+    }
+
+    /// Returns the caller's scope in the logs, or `None` if the caller may see everything.
+    pub(in crate::http) fn scope<'a>(&'a self, directory: &'a Directory) -> Option<CallerScope<'a>> {
+        let account = self.signed_in().map(|signed_in| &*signed_in.account);
+        self.domains().map(|domains| CallerScope::new(directory, domains, account))
     }
 
     /// Returns whether the caller has every right of `role`.

@@ -1,19 +1,18 @@
 //! The HTTP port serves the admin API, the console, JMAP and the health checks. The command line sends all
 //! its requests to this API. The monitoring port serves the health checks and the metrics.
 //!
-//! Reading order: `state`, `caller` and `scope` (rights of the caller), `session` (logins of accounts),
+//! Reading order: `state`, `caller` (rights of the caller), `session` (logins of accounts),
 //! `confirmation` (who may create credentials), `auth`, `documented_json`, `extract`, `entity_tag`, `error`,
 //! `problem`, `reply` and `progress` (requests and replies), `describe` (what a handler's types say about its
 //! route), `api` (handlers, one file per resource), `routes` (the table of all routes), `access`, `cost`,
 //! `metering`, `views` and `mail_access` (the layers that enforce the table and the budget), `openapi` (the description
-//! of all routes), `health`, `metrics`, `router`, `audit` and `audit_log` (these two log each change with its
+//! of all routes), `health`, `metrics`, `router`, `audit` (logs each change with its
 //! author), `recorded_changes` (values before and after a change), `server` (connections).
 
 mod access;
 mod api;
 mod api_token;
 mod audit;
-mod audit_log;
 pub mod auth;
 mod author;
 mod boxed_handler;
@@ -21,7 +20,6 @@ mod caller;
 mod confirmation;
 mod cost;
 mod describe;
-mod dkim_tasks;
 mod documented_json;
 mod entity_tag;
 mod error;
@@ -41,7 +39,6 @@ mod reply;
 mod router;
 mod routes;
 mod scim;
-mod scope;
 mod second_factor;
 mod server;
 mod session;
@@ -51,9 +48,7 @@ mod tests;
 mod views;
 mod write_timeout;
 
-pub use api::flow::webhook_events::WebhookEvents;
 pub use api::installation::checks::CheckedInstallation;
-pub use dkim_tasks::run_dkim_tasks;
 pub use metering::ADMIN_REQUEST_OCTETS;
 pub use provisioning::provisioner;
 pub use router::{jmap_routes, password_routes, public_routes, scim_routes};

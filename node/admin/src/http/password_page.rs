@@ -11,6 +11,8 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use serde::Deserialize;
 use sterna_gateway_net::http_client::Client;
+use sterna_node_operations::audit_log;
+use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_directory::Account;
 use sterna_storage_types::Secret;
 
@@ -18,7 +20,6 @@ use super::api::access::password_link;
 use super::api::access::session::check_encryption;
 use super::api::account;
 use super::audit::client_name;
-use super::audit_log::{self, RecordedChange};
 use super::error::{ApiError, ApiResult};
 use super::session::enabled_account;
 use super::state::{ApiState, Context, Entrance};

@@ -5,13 +5,13 @@ use std::sync::Arc;
 use async_trait::async_trait;
 use futures::future::join_all;
 use serde_json::Value;
+use sterna_node_operations::audit_log::{RecordedChange, store};
 use sterna_node_provision::plan::{Action, Step};
 use sterna_node_provision::{AuditLog, Provisioner};
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::MailStore;
 
-use super::audit_log::{RecordedChange, store};
 use super::state::ApiState;
 
 /// Entries of the audit log that a sync writes at the same time.

@@ -10,11 +10,11 @@ use axum::middleware::Next;
 use axum::response::Response;
 use serde_json::{Map, Value};
 use sterna_gateway_net::http_client::Client;
+use sterna_node_operations::audit_log::{AUDIT_VALUES, RecordedChange, TOKEN_ACTOR, store};
 use sterna_storage_types::Address;
 
 use super::access::OwnObject;
 use super::audit::client_name;
-use super::audit_log::{AUDIT_VALUES, RecordedChange, TOKEN_ACTOR, store};
 use super::caller::Caller;
 use super::mail_access::UsesMailAccess;
 use super::metering::JsonBody;

@@ -99,6 +99,7 @@ impl KeyManager {
         !self.settings.first_keys_wait
     }
 
+    /// Returns the directory that stores the keys.
     pub fn directory(&self) -> &Directory {
         &self.directory
     }

@@ -9,7 +9,7 @@ use sterna_storage_types::calendar::{DateTime, Day};
 use sterna_storage_types::{Secret, Timestamp};
 
 /// Returns the JSON of an event.
-pub fn body(kind: &str, at: Timestamp, data: &impl Serialize) -> String {
+pub(super) fn body(kind: &str, at: Timestamp, data: &impl Serialize) -> String {
     let DateTime { day: Day { year, month, day }, hour, minute, second } = DateTime::from_timestamp(at);
     let millis = at.as_millis().rem_euclid(1000);
     let timestamp = format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{millis:03}Z");

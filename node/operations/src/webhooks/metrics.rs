@@ -16,7 +16,7 @@ pub fn describe_metrics() {
 }
 
 /// Counts events with one of the results that [`describe_metrics`] lists.
-pub fn count_events(result: &'static str, events: u64) {
+pub(super) fn count_events(result: &'static str, events: u64) {
     counter!(EVENTS, "result" => result).increment(events);
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use sterna_node_operations::audit_log::RecordedChange;
 use sterna_node_provision::plan::{Action, Kind, Step};
 use sterna_node_provision::{AuditLog, Plan, Problem, ProblemKind, Provisioner, Source, Wanted};
 use sterna_node_scim::error::ScimError;
@@ -11,7 +12,6 @@ use sterna_storage_types::{Address, DomainName};
 
 use super::endpoint::Endpoint;
 use super::failure::{Failure, Outcome};
-use crate::http::audit_log::RecordedChange;
 use crate::http::author::Author;
 use crate::http::mail_access::is_in_use;
 use crate::http::provisioning::recorded;

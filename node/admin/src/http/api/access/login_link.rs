@@ -10,13 +10,13 @@ use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sterna_gateway_login::metrics;
 use sterna_gateway_net::http_client::Client;
 use sterna_node_api::{LinkLogin, LoginLinkView};
+use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_directory::SingleSignOn;
 use sterna_storage_types::{Address, Error, Timestamp};
 
 use super::password_link;
 use super::session::{Browser, Opened, check_encryption};
 use crate::http::api::account::load_or_404;
-use crate::http::audit_log::RecordedChange;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath};

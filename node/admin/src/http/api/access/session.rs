@@ -10,11 +10,11 @@ use sterna_gateway_login::sasl::{Accepted, logged_login};
 use sterna_gateway_login::{LoginError, metrics};
 use sterna_gateway_net::http_client::Client;
 use sterna_node_api::{ConfirmationView, Empty, LoginView, RoleView, SessionView};
+use sterna_node_operations::audit_log::{RecordedChange, store};
 use sterna_storage_directory::{Account, CodeResult};
 use sterna_storage_types::Secret;
 
 use crate::http::audit::client_name;
-use crate::http::audit_log::{RecordedChange, store};
 use crate::http::caller::{Caller, Proof, SignedIn};
 use crate::http::confirmation::Confirmation;
 use crate::http::error::{ApiError, ApiResult};

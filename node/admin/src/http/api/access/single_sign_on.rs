@@ -13,10 +13,10 @@ use sterna_gateway_net::http_client::Client;
 use sterna_node_api::{
     LoginOptionsView, LoginProviderView, RoleView, SignOnResponse, SignOnStart, SignOnStarted,
 };
+use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_directory::{Account, AdminRole, SingleSignOn};
 
 use super::session::{Browser, Opened, check_encryption, is_secure};
-use crate::http::audit_log::RecordedChange;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiJson;
 use crate::http::session::{Entry, cookie, read_cookie};

@@ -7,10 +7,10 @@ use serde_json::json;
 use sterna_node_api::{AccountView, AliasView, ImportEntryView};
 use sterna_node_import::directory_files::aliases::AliasLine;
 use sterna_node_import::directory_files::forwarding;
+use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_directory::{Account, Alias};
 
 use super::job::{Job, shown};
-use crate::http::audit_log::RecordedChange;
 use crate::http::error::{ApiError, ApiResult};
 
 /// Lines between two reports of progress.

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use sterna_node_api::{FileImportView, ImportEntryView, RefusedLineView, TypedAddress};
+use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_directory::check_targets;
 use sterna_storage_types::Address;
 
-use crate::http::audit_log::RecordedChange;
 use crate::http::author::Author;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::progress::Progress;

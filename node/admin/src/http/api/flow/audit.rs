@@ -1,16 +1,16 @@
 //! Handler for the audit log.
 
 use axum::Json;
-use sterna_node_api::{AuditKind, AuditQuery, AuditValueView, AuditView, Page};
+use sterna_node_api::{AuditKind, AuditQuery, AuditView, Page};
+use sterna_node_operations::log_views::audit_entry::{restrict, view};
+use sterna_node_operations::log_views::trace_scope::detail;
 use sterna_storage_auxiliary::trace::{Scope, Search, Step, Term};
 use sterna_storage_types::QueueId;
 
-use super::trace_scope::detail;
 use crate::http::api::log_page::LogPage;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiQuery;
-use crate::http::scope::CallerScope;
 use crate::http::state::Context;
 
 /// Lists changes, the newest first. Administrators of domains see the changes that affect their domains.
@@ -25,7 +25,7 @@ pub(in crate::http) async fn search(
         return Err(ApiError::invalid("the audit log is off: audit.days is 0"));
     };
     let AuditQuery { actor, object, kind, since, until, after, limit } = query.0;
-    let mut scope = CallerScope::of(&state.directory, &caller);
+    let mut scope = caller.scope(&state.directory);
     let mut start = None;
     if let Some(scope) = &mut scope {
         let names = match &object {
@@ -71,22 +71,6 @@ fn is_of_kind(step: &Step, kind: AuditKind) -> bool {
     }
 }
 
-/// Removes the objects outside the caller's scope from an entry. Returns whether the entry is visible.
-pub(in crate::http::api) async fn restrict(scope: &mut CallerScope<'_>, step: &mut Step) -> ApiResult<bool> {
-    // The reason for a legal hold is confidential, so even administrators of the domain do not see the entry.
-    if step.name.ends_with(" /accounts/{address}/hold") {
-        return Ok(false);
-    }
-    let mut kept = Vec::new();
-    for (name, value) in std::mem::take(&mut step.details) {
-        if name != "object" || scope.included(&value, step.at).await? {
-            kept.push((name, value));
-        }
-    }
-    step.details = kept;
-    Ok(step.details.iter().any(|(name, _)| name == "object"))
-}
-
 /// Returns whether an entry names this address or domain, or an address in this domain.
 fn shows_object(step: &Step, wanted: &str) -> bool {
     let wanted = wanted.to_lowercase();
@@ -94,45 +78,4 @@ fn shows_object(step: &Step, wanted: &str) -> bool {
         step.details.iter().filter(|(name, _)| name == "object").map(|(_, object)| object.to_lowercase());
     objects
         .any(|object| object == wanted || object.rsplit_once('@').is_some_and(|(_, domain)| domain == wanted))
-}
-
-pub(in crate::http::api) fn view(id: QueueId, step: Step) -> AuditView {
-    let mut entry = AuditView {
-        id: id.to_string(),
-        at: step.at,
-        actor: String::new(),
-        client: String::new(),
-        program: String::new(),
-        summary: String::new(),
-        action: step.name,
-        objects: Vec::new(),
-        changes: Vec::new(),
-        mail_access: false,
-    };
-    for (name, value) in step.details {
-        let (field, is_old) = match name.split_once(' ') {
-            Some(("old", field)) => (field, true),
-            Some(("new", field)) => (field, false),
-            _ => {
-                match name.as_str() {
-                    "actor" => entry.actor = value,
-                    "client" => entry.client = value,
-                    "program" => entry.program = value,
-                    "summary" => entry.summary = value,
-                    "mail_access" => entry.mail_access = true,
-                    "object" => entry.objects.push(value),
-                    _ => {}
-                }
-                continue;
-            }
-        };
-        let known = entry.changes.iter().position(|change| change.field == field);
-        let at = known.unwrap_or_else(|| {
-            entry.changes.push(AuditValueView { field: field.to_owned(), old: None, new: None });
-            entry.changes.len() - 1
-        });
-        let change = &mut entry.changes[at];
-        *(if is_old { &mut change.old } else { &mut change.new }) = Some(value);
-    }
-    entry
 }

@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use futures::{StreamExt as _, stream};
 use sterna_gateway_delivery::trace::steps::ACCOUNT_ID;
+use sterna_node_operations::audit_log::RecordedChange;
+use sterna_node_operations::log_views::trace_scope::addresses;
 use sterna_storage_auxiliary::trace::Step;
 use sterna_storage_types::{AccountId, Address, OperationId, Result};
 
-use super::trace_scope::addresses;
-use crate::http::audit_log::RecordedChange;
 use crate::http::author::Author;
 use crate::http::caller::Caller;
 use crate::http::state::ApiState;

@@ -3,11 +3,11 @@
 use axum::Json;
 use futures::FutureExt as _;
 use sterna_node_api::{Empty, Page, PageQuery, QuarantinedView, RecallView, ReleaseRequest, WithheldView};
+use sterna_node_operations::log_views::trace_content::{HIDDEN, is_plain};
 use sterna_storage_mail::mailstore::WithheldKind::{Quarantined, Recalled};
 use sterna_storage_types::{AccountId, DomainName, QueueId};
 
 use super::mail_owners::MailOwners;
-use super::trace_content::{HIDDEN, is_plain};
 use super::withheld::{self, Reach, Selected};
 use crate::http::api::domain::load_or_404;
 use crate::http::caller::Caller;

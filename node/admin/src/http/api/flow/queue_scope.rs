@@ -6,12 +6,12 @@ use std::collections::HashSet;
 
 use sterna_gateway_delivery::deliver::Envelope;
 use sterna_gateway_delivery::deliver::envelope::DeliveryTarget;
+use sterna_node_operations::log_views::trace_content::{HIDDEN, may_be_rejection};
 use sterna_storage_directory::{AddressGroup, Directory};
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_mail::queue::ListedEntry;
 use sterna_storage_types::{Address, Result};
 
-use super::trace_content::{HIDDEN, may_be_rejection};
 use crate::http::caller::Caller;
 
 /// Returns an entry with the recipients that the caller may see, or `None` if none of those is left in it.

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use sterna_node_api::RecallRequest;
+use sterna_node_operations::log_views::scope::CallerScope;
 use sterna_storage_auxiliary::trace::{Scope, Search, Term};
 use sterna_storage_mail::mailstore::WithheldKind;
 use sterna_storage_types::{DomainId, Error, QueueId, Result, Timestamp};
 
 use super::withheld::{MESSAGES_CONCURRENCY, Reach, Selected};
 use crate::http::error::{ApiError, ApiResult, InField as _};
-use crate::http::scope::CallerScope;
 use crate::http::state::ApiState;
 
 /// Maximum messages that one request recalls or restores.

@@ -1,22 +1,21 @@
 //! Handlers for the message trace.
 
-use std::collections::HashMap;
-
 use axum::Json;
-use sterna_gateway_delivery::trace::steps::{ACCOUNT_ID, MAILBOX_ID, SUBJECT};
-use sterna_node_api::{Page, TraceQuery, TraceStepView, TraceView};
+use sterna_gateway_delivery::trace::steps::SUBJECT;
+use sterna_node_api::{Page, TraceQuery, TraceView};
+use sterna_node_operations::log_views::scope::CallerScope;
+use sterna_node_operations::log_views::trace_view::{FolderNames, view};
+use sterna_node_operations::log_views::{trace_content, trace_outcome, trace_scope};
 use sterna_storage_auxiliary::trace::{Scope, Search, Step, Term};
-use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{AccountId, Error, MailboxId, QueueId};
+use sterna_storage_types::{Error, QueueId};
 
 use super::mail_owners::MailOwners;
-use super::{trace_content, trace_outcome, trace_scope, trace_subject};
+use super::trace_subject;
 use crate::http::api::log_page::LogPage;
 use crate::http::author::Author;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiPath, ApiQuery};
-use crate::http::scope::CallerScope;
 use crate::http::state::{ApiState, Context};
 
 pub(in crate::http) async fn search(
@@ -54,7 +53,7 @@ pub(in crate::http::api) async fn find(
         sender.map(|text| Term::Sender(address(text))),
     ];
     let terms: Vec<Term> = terms.into_iter().flatten().collect();
-    let mut scope = CallerScope::of(&state.directory, caller);
+    let mut scope = caller.scope(&state.directory);
     let mut start = None;
     let mut to_show = None;
     if let Some(scope) = &mut scope {
@@ -118,11 +117,11 @@ pub(in crate::http::api) async fn read(
 ) -> ApiResult<TraceView> {
     let steps = match state.trace.steps(id).await {
         Err(Error::NotFound(_)) => None,
-        steps => visible(state, caller, &mut CallerScope::of(&state.directory, caller), id, steps?).await?,
+        steps => visible(state, caller, &mut caller.scope(&state.directory), id, steps?).await?,
     };
     let steps = steps.ok_or_else(|| ApiError::not_found(format!("trace of message {id}")))?;
     note_subject(caller, &steps, owners);
-    view(id, steps, &mut FolderNames::new(&state.mail)).await
+    Ok(view(id, steps, &mut FolderNames::new(&state.mail)).await?)
 }
 
 fn note_subject(caller: &Caller, steps: &[Step], owners: &mut MailOwners) {
@@ -162,51 +161,4 @@ async fn visible(
         }
     }
     Ok(Some(steps))
-}
-
-pub(in crate::http::api) async fn view(
-    id: QueueId,
-    steps: Vec<Step>,
-    names: &mut FolderNames<'_>,
-) -> Result<TraceView, ApiError> {
-    let (outcome, deciding_step) = trace_outcome::of(&steps);
-    let mut shown = Vec::with_capacity(steps.len());
-    for Step { at, name, details } in steps {
-        let mut details: std::collections::BTreeMap<_, _> = details.into_iter().collect();
-        let number = |text: Option<String>| text.and_then(|text| text.parse::<u64>().ok());
-        let account = number(details.remove(ACCOUNT_ID)).map(AccountId);
-        let mailbox = number(details.remove(MAILBOX_ID)).map(MailboxId);
-        if let (Some(account), Some(mailbox)) = (account, mailbox) {
-            details.insert("folder".into(), names.name(account, mailbox).await?);
-        }
-        shown.push(TraceStepView { at, step: name, details });
-    }
-    Ok(TraceView { id: id.to_string(), created: id.time(), steps: shown, outcome, deciding_step })
-}
-
-/// Names of mailboxes, read once for each account.
-pub(in crate::http::api) struct FolderNames<'m> {
-    mail: &'m MailStore,
-    known: HashMap<AccountId, HashMap<MailboxId, String>>,
-}
-
-impl<'m> FolderNames<'m> {
-    pub(in crate::http::api) fn new(mail: &'m MailStore) -> Self {
-        Self { mail, known: HashMap::new() }
-    }
-
-    /// Returns the current name of a mailbox.
-    async fn name(&mut self, account: AccountId, mailbox: MailboxId) -> Result<String, Error> {
-        if !self.known.contains_key(&account) {
-            let mailboxes = match self.mail.mailboxes(account).await {
-                Ok(mailboxes) => mailboxes,
-                Err(Error::NotFound(_)) => Vec::new(),
-                Err(error) => return Err(error),
-            };
-            let names = mailboxes.into_iter().map(|one| (one.id, one.name.as_str().to_owned())).collect();
-            self.known.insert(account, names);
-        }
-        let name = self.known.get(&account).and_then(|names| names.get(&mailbox));
-        Ok(name.cloned().unwrap_or_else(|| "(deleted)".to_owned()))
-    }
 }

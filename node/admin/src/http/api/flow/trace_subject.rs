@@ -2,12 +2,12 @@
 //! caller sees it only if the message has come from its scope or has arrived there.
 
 use sterna_gateway_delivery::trace::steps::COPIES_LEFT;
+use sterna_node_operations::log_views::scope::CallerScope;
+use sterna_node_operations::log_views::trace_scope::detail;
 use sterna_storage_auxiliary::trace::Step;
 use sterna_storage_types::Result;
 
-use super::trace_scope::detail;
 use crate::http::caller::Caller;
-use crate::http::scope::CallerScope;
 
 /// What the decision needs of the steps that the caller may not see. It concerns only the caller's own copy.
 pub(in crate::http::api) struct Hidden {

@@ -15,12 +15,12 @@ use serde::Deserialize;
 use sterna_gateway_net::budget::{self, Reservation};
 use sterna_node_api::{MailboxView, flag_names};
 use sterna_node_import::mbox::ExportArchive;
+use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_mail::mailstore::MessageMetadata;
 use sterna_storage_types::{AccountId, Address, MailboxId, Timestamp, Uid};
 
 use super::mail_import::IMPORT_MEMORY_TIMEOUT;
 use crate::http::api::account::load_or_404;
-use crate::http::audit_log::RecordedChange;
 use crate::http::author::Author;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiPath, ApiQuery};

@@ -8,13 +8,13 @@ use sterna_node_api::{ImportIdView, MailImportQuery, MailImportView, UploadView}
 use sterna_node_import::copy::Target as _;
 use sterna_node_import::mbox::{UPLOAD_ITEMS, UploadedMail};
 use sterna_node_import::text;
+use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_directory::Account;
 use sterna_storage_types::{Address, OperationId};
 
 use super::job::Job;
 use crate::http::api::account::load_or_404;
 use crate::http::api::mail::mail_import::{IMPORT_MEMORY_TIMEOUT, content_length, exhausted, receive};
-use crate::http::audit_log::RecordedChange;
 use crate::http::author::Author;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiPath, ApiQuery};

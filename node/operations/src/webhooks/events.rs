@@ -5,23 +5,23 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
-use axum::http::StatusCode;
 use serde_json::json;
 use sterna_gateway_delivery::trace::steps::SUBJECT;
-use sterna_node_operations::webhooks::{Webhooks, body, count_events};
 use sterna_storage_auxiliary::trace::{FeedEntry, FeedStep, Step, TraceStore};
 use sterna_storage_auxiliary::webhooks::{EventsOfEntry, NewEvent, Webhook};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Database;
 use sterna_storage_kv::shards::{ShardSet, Shards};
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{DomainId, DomainName, Error, OperationId, boxed};
+use sterna_storage_types::{DomainId, DomainName, Error, OperationId, Result, boxed};
 use tokio::time::Instant;
 
-use super::trace::FolderNames;
-use super::{audit, trace, trace_content, trace_scope};
-use crate::http::error::ApiResult;
-use crate::http::scope::CallerScope;
+use super::message::body;
+use super::metrics::count_events;
+use super::service::Webhooks;
+use crate::log_views::scope::CallerScope;
+use crate::log_views::trace_view::{self, FolderNames};
+use crate::log_views::{audit_entry, trace_content, trace_scope};
 
 /// Interval at which a node reads the feed, while any webhook exists.
 const FEED_INTERVAL: Duration = Duration::from_secs(1);
@@ -71,10 +71,10 @@ impl WebhookEvents {
             match audit.and(Box::pin(self.read_feed(Log::Trace, shards.owned())).await) {
                 Ok(()) => shards.caught_up(begun),
                 // Other parts of the node report an unavailable store.
-                Err(error) if error.status() == StatusCode::SERVICE_UNAVAILABLE => {}
+                Err(error) if error.is_temporary() => {}
                 Err(error) => {
                     tracing::warn!(
-                        error = error.into_view().message,
+                        %error,
                         "cannot create events of webhooks, retrying"
                     );
                 }
@@ -84,7 +84,7 @@ impl WebhookEvents {
         }
     }
 
-    async fn read_feed(&self, log: Log, shards: ShardSet) -> ApiResult<()> {
+    async fn read_feed(&self, log: Log, shards: ShardSet) -> Result<()> {
         let store = match log {
             Log::Trace => TraceStore::new(self.database.clone()),
             Log::Audit => TraceStore::audit(self.database.clone()),
@@ -113,7 +113,7 @@ impl WebhookEvents {
         Ok(())
     }
 
-    async fn store(&self, mut batch: Vec<EventsOfEntry>) -> ApiResult<()> {
+    async fn store(&self, mut batch: Vec<EventsOfEntry>) -> Result<()> {
         let Some(last) = batch.len().checked_sub(1) else { return Ok(()) };
         let dropped = match self.webhooks.store.add_events(&batch).await {
             // Only the last entry can be that large. It must not stop the feed.
@@ -135,7 +135,7 @@ impl WebhookEvents {
         log: Log,
         entry: &FeedEntry,
         known: &mut HashMap<Option<DomainId>, Vec<Webhook>>,
-    ) -> ApiResult<Vec<NewEvent>> {
+    ) -> Result<Vec<NewEvent>> {
         let mut all = Vec::new();
         for domain in self.scopes_of(entry).await? {
             let webhooks = match known.entry(domain) {
@@ -163,7 +163,7 @@ impl WebhookEvents {
     }
 
     /// Returns `None` for the whole server, and the local domains that an entry names.
-    async fn scopes_of(&self, entry: &FeedEntry) -> ApiResult<BTreeSet<Option<DomainId>>> {
+    async fn scopes_of(&self, entry: &FeedEntry) -> Result<BTreeSet<Option<DomainId>>> {
         let mut names = BTreeSet::new();
         for (name, value) in entry.steps.iter().flat_map(|fed| &fed.step.details) {
             if SCOPE_DETAILS.contains(&name.as_str()) {
@@ -180,7 +180,7 @@ impl WebhookEvents {
 
     /// Returns the steps that have become visible. A message may come into the scope of a domain only with a
     /// later step; its earlier steps are then new for that domain.
-    async fn trace_events(&self, entry: &FeedEntry, scope: Option<CallerScope<'_>>) -> ApiResult<Vec<Event>> {
+    async fn trace_events(&self, entry: &FeedEntry, scope: Option<CallerScope<'_>>) -> Result<Vec<Event>> {
         let mut steps: Vec<Step> =
             entry.steps.iter().enumerate().map(|(position, fed)| self.numbered(position, fed)).collect();
         let mut was_visible = true;
@@ -190,7 +190,7 @@ impl WebhookEvents {
             steps = trace_scope::visible(&mut scope, entry.id, steps).await?.unwrap_or_default();
         }
         let mut events = Vec::new();
-        for mut view in trace::view(entry.id, steps, &mut FolderNames::new(&self.mail)).await?.steps {
+        for mut view in trace_view::view(entry.id, steps, &mut FolderNames::new(&self.mail)).await?.steps {
             let position = view.details.remove(POSITION).and_then(|position| position.parse::<usize>().ok());
             let fed = position.and_then(|position| entry.steps.get(position));
             let Some(fed) = fed.filter(|fed| fed.is_new || !was_visible) else { continue };
@@ -211,16 +211,16 @@ impl WebhookEvents {
     }
 }
 
-async fn audit_events(entry: &FeedEntry, mut scope: Option<CallerScope<'_>>) -> ApiResult<Vec<Event>> {
+async fn audit_events(entry: &FeedEntry, mut scope: Option<CallerScope<'_>>) -> Result<Vec<Event>> {
     let mut events = Vec::new();
     for fed in &entry.steps {
         let mut step = fed.step.clone();
         let is_visible = match &mut scope {
-            Some(scope) => audit::restrict(scope, &mut step).await?,
+            Some(scope) => audit_entry::restrict(scope, &mut step).await?,
             None => true,
         };
         if is_visible && fed.is_new {
-            let body = body(AUDIT_EVENT, fed.step.at, &audit::view(entry.id, step));
+            let body = body(AUDIT_EVENT, fed.step.at, &audit_entry::view(entry.id, step));
             events.push(Event { step: fed.id, kind: AUDIT_EVENT.into(), body });
         }
     }

@@ -4,12 +4,13 @@
 
 use sterna_gateway_delivery::trace::steps::{ACCOUNT_ID, JUDGED, JUDGED_SEPARATELY, VERDICT_DETAILS};
 use sterna_storage_auxiliary::trace::{Scope, Step, Term};
-use sterna_storage_types::{AccountId, QueueId, Result, Timestamp};
+use sterna_storage_types::{AccountId, QueueId, Result, Timestamp, boxed};
 
-use crate::http::scope::CallerScope;
+use super::scope::CallerScope;
 
 /// Returns the index entries with which a search for `terms` begins.
-pub(in crate::http::api) async fn start(scope: &mut CallerScope<'_>, terms: &[Term]) -> Result<Scope> {
+#[boxed]
+pub async fn start(scope: &mut CallerScope<'_>, terms: &[Term]) -> Result<Scope> {
     for term in terms {
         // Such a term selects a part of the scope, or one message that the caller knows of.
         let is_narrower = match term {
@@ -32,12 +33,12 @@ pub(in crate::http::api) async fn start(scope: &mut CallerScope<'_>, terms: &[Te
 
 /// Returns whether the steps name a recipient with this address or domain. A search must not confirm a
 /// recipient that the caller cannot see.
-pub(in crate::http::api) fn shows_recipient(steps: &[Step], wanted: &str) -> bool {
+pub fn shows_recipient(steps: &[Step], wanted: &str) -> bool {
     shows(steps, &["recipient", "recipients"], wanted)
 }
 
 /// Returns whether the steps name a sender, a recipient or the Message-ID that a search for `wanted` finds.
-pub(in crate::http::api) fn shows_text(steps: &[Step], wanted: &str) -> bool {
+pub fn shows_text(steps: &[Step], wanted: &str) -> bool {
     let has_id = |step: &Step| detail(step, "message_id").is_some_and(|id| id.eq_ignore_ascii_case(wanted));
     steps.iter().any(has_id) || shows(steps, &["sender", "author", "recipient", "recipients"], wanted)
 }
@@ -52,7 +53,8 @@ fn shows(steps: &[Step], details: &[&str], wanted: &str) -> bool {
 }
 
 /// Returns the steps that the caller may see, or `None` if the message does not concern the caller.
-pub(in crate::http::api) async fn visible(
+#[boxed]
+pub async fn visible(
     scope: &mut CallerScope<'_>,
     id: QueueId,
     steps: Vec<Step>,
@@ -170,12 +172,12 @@ impl Viewer<'_, '_> {
 }
 
 /// Returns a detail of a step.
-pub(in crate::http::api) fn detail<'s>(step: &'s Step, name: &str) -> Option<&'s str> {
+pub fn detail<'s>(step: &'s Step, name: &str) -> Option<&'s str> {
     step.details.iter().find(|(known, _)| known == name).map(|(_, value)| value.as_str())
 }
 
 /// Splits a list of addresses, which may end with `and 3 others`.
-pub(in crate::http::api) fn addresses(list: &str) -> impl Iterator<Item = &str> {
+pub fn addresses(list: &str) -> impl Iterator<Item = &str> {
     let list = list
         .strip_suffix(" others")
         .and_then(|rest| rest.rsplit_once(" and "))

@@ -5,44 +5,46 @@ use std::collections::{BTreeMap, HashSet};
 use std::time::Duration;
 
 use sterna_storage_auxiliary::trace::{Step, Term, TraceStore, TracedSteps};
+use sterna_storage_types::boxed;
 
 /// Longest value in the audit log, in octets. Longer values are shortened.
 const AUDIT_VALUE_OCTETS: usize = 1_000;
 /// One entry of the audit log lists at most this many changed fields, and at most this many affected objects.
 /// The limit ensures that the entry fits into one stored value.
-pub(super) const AUDIT_VALUES: usize = 30;
+pub const AUDIT_VALUES: usize = 30;
 
 /// How long a reply waits for its entry. A commit with an unknown result is retried beyond the request's timeout.
 const AUDIT_WAIT: Duration = Duration::from_secs(15);
 
 /// Actor of requests with the admin token.
-pub(in crate::http) const TOKEN_ACTOR: &str = "admin token";
+pub const TOKEN_ACTOR: &str = "admin token";
 
 /// Longest name of a field, in octets. An entry that does not fit into one stored value would be lost.
 const NAME_OCTETS: usize = 100;
 
 /// An entry of the audit log. It records a change, or that an account has used a privilege.
 #[derive(Debug, Default)]
-pub(in crate::http) struct RecordedChange {
+pub struct RecordedChange {
     /// Address of the account, or [`TOKEN_ACTOR`].
-    pub(in crate::http) actor: String,
+    pub actor: String,
     /// IP address and `User-Agent` of the client.
-    pub(in crate::http) client: (String, String),
+    pub client: (String, String),
     /// Method and path of the route.
-    pub(in crate::http) action: String,
+    pub action: String,
     /// What the route does, in a few words.
-    pub(in crate::http) summary: String,
+    pub summary: String,
     /// Addresses and domains that are affected.
-    pub(in crate::http) objects: Vec<String>,
+    pub objects: Vec<String>,
     /// Old and new value of each field.
-    pub(in crate::http) values: BTreeMap<String, (Option<String>, Option<String>)>,
+    pub values: BTreeMap<String, (Option<String>, Option<String>)>,
     /// Whether the action has given the actor access to the mail of an account.
-    pub(in crate::http) mail_access: bool,
+    pub mail_access: bool,
 }
 
 /// Stores the change in the audit log. If that fails, writes the change to the server's log as an error
-/// instead. After [`AUDIT_WAIT`] it continues in the background, since the change itself is made.
-pub(in crate::http) async fn store(audit: &TraceStore, change: RecordedChange) {
+/// instead. After `AUDIT_WAIT` it continues in the background, since the change itself is made.
+#[boxed]
+pub async fn store(audit: &TraceStore, change: RecordedChange) {
     let RecordedChange { actor, client: (client, program), action, summary, objects, values, mail_access } =
         change;
     let id = audit.next_id();

@@ -4,7 +4,6 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use sterna_node_api::DkimState;
-use sterna_node_operations::dkim::{KeyChange, KeyManager};
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_kv::in_background;
 use sterna_storage_kv::shards::{Duty, Shard, ShardSet, Shards};
@@ -12,7 +11,8 @@ use sterna_storage_types::{DomainId, Result, boxed};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, sleep};
 
-use super::audit_log::{RecordedChange, store};
+use super::manager::{KeyChange, KeyManager};
+use crate::audit_log::{RecordedChange, store};
 
 /// Longest interval at which a node looks for due work on DKIM keys.
 const DKIM_TASK_INTERVAL: Duration = Duration::from_secs(60);

@@ -7,7 +7,7 @@ use sterna_storage_auxiliary::trace::Step;
 use super::trace_scope::detail;
 
 /// Stands for a reason or a folder that the caller may not see.
-pub(in crate::http::api) const HIDDEN: &str = "(hidden)";
+pub const HIDDEN: &str = "(hidden)";
 /// The details that tell who has sent the message to whom, and how it has travelled.
 const PLAIN_DETAILS: &str = "account account_id author client copies copies_left discarded domain group helo host \
     judged_separately login members message_id not_recorded_before protocol recipient recipients report report_about \
@@ -31,17 +31,17 @@ const JUDGING_STEPS: [&str; 5] = ["accepted", "refused", "judged", "suspected", 
 const REJECTED: &str = "5.7.1";
 
 /// Returns whether everybody who sees a message may see this reason code.
-pub(in crate::http::api) fn is_plain(code: &str) -> bool {
+pub fn is_plain(code: &str) -> bool {
     PLAIN_CODES.iter().any(|start| code.starts_with(start))
 }
 
 /// Returns whether the text of a failure may be a script's. `host` is the server that has replied.
-pub(in crate::http::api) fn may_be_rejection(status: &str, host: Option<&str>) -> bool {
+pub fn may_be_rejection(status: &str, host: Option<&str>) -> bool {
     host.is_none() && status == REJECTED
 }
 
 /// Returns a step without what its message's content has decided, except for the verdict as such.
-pub(in crate::http::api) fn without_content(step: &Step) -> Step {
+pub fn without_content(step: &Step) -> Step {
     let is_filtered = detail(step, "reason") == Some("mail filter");
     let codes = || detail(step, "reasons").into_iter().flat_map(|reasons| reasons.split(", "));
     let mut details = Vec::with_capacity(step.details.len());

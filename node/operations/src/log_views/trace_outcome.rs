@@ -19,7 +19,7 @@ enum About<'s> {
 }
 
 /// Returns the outcome, and the position of the step that has caused it.
-pub(in crate::http::api) fn of(steps: &[Step]) -> (Outcome, usize) {
+pub fn of(steps: &[Step]) -> (Outcome, usize) {
     let mut outcomes: HashMap<About<'_>, (Outcome, usize)> = HashMap::new();
     for (position, step) in steps.iter().enumerate() {
         let recipient = detail(step, "recipient");

@@ -4,12 +4,10 @@
 use std::collections::{BTreeSet, HashMap};
 
 use sterna_storage_directory::{Account, Directory};
-use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Result, Timestamp};
-
-use super::caller::Caller;
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Result, Timestamp, boxed};
 
 /// The scope of a caller that does not administer the whole server.
-pub(super) struct CallerScope<'a> {
+pub struct CallerScope<'a> {
     directory: &'a Directory,
     domains: &'a BTreeSet<DomainId>,
     account: Option<&'a Account>,
@@ -17,20 +15,24 @@ pub(super) struct CallerScope<'a> {
     known: HashMap<String, Option<Timestamp>>,
 }
 
+#[boxed]
 impl<'a> CallerScope<'a> {
-    /// Returns the caller's scope, or `None` if the caller may see everything.
-    pub(super) fn of(directory: &'a Directory, caller: &'a Caller) -> Option<Self> {
-        let account = caller.signed_in().map(|signed_in| &*signed_in.account);
-        caller.domains().map(|domains| Self { account, ..Self::of_domains(directory, domains) })
+    /// Returns the scope of a caller that administers `domains`, and is logged in as `account`.
+    pub fn new(
+        directory: &'a Directory,
+        domains: &'a BTreeSet<DomainId>,
+        account: Option<&'a Account>,
+    ) -> Self {
+        Self { directory, domains, account, known: HashMap::new() }
     }
 
     /// Returns what every administrator of these domains may see.
-    pub(super) fn of_domains(directory: &'a Directory, domains: &'a BTreeSet<DomainId>) -> Self {
-        Self { directory, domains, account: None, known: HashMap::new() }
+    pub fn of_domains(directory: &'a Directory, domains: &'a BTreeSet<DomainId>) -> Self {
+        Self::new(directory, domains, None)
     }
 
     /// Returns all names of the caller's domains, and the caller's address with each name of its domain.
-    pub(super) async fn names(&self) -> Result<Vec<String>> {
+    pub async fn names(&self) -> Result<Vec<String>> {
         let mut names = Vec::new();
         for domain in self.domains {
             names.extend(self.names_of(*domain).await?.iter().map(ToString::to_string));
@@ -54,24 +56,24 @@ impl<'a> CallerScope<'a> {
 
     /// Returns whether an address or a domain name was in the scope at a time. What happened before its
     /// account or domain got the name concerns a former holder.
-    pub(super) async fn included(&mut self, name: &str, at: Timestamp) -> Result<bool> {
+    pub async fn included(&mut self, name: &str, at: Timestamp) -> Result<bool> {
         Ok(self.since(name).await?.is_some_and(|since| since <= at))
     }
 
     /// Returns whether an address or a domain name is in the scope.
-    pub(super) async fn includes(&mut self, name: &str) -> Result<bool> {
+    pub async fn includes(&mut self, name: &str) -> Result<bool> {
         Ok(self.since(name).await?.is_some())
     }
 
     /// Returns whether an account is in the scope, or no longer exists.
-    pub(super) async fn includes_account(&self, id: AccountId) -> Result<bool> {
+    pub async fn includes_account(&self, id: AccountId) -> Result<bool> {
         let is_own = self.account.is_some_and(|own| own.id == id);
         Ok(is_own
             || self.directory.account(id).await?.is_none_or(|other| self.domains.contains(&other.domain)))
     }
 
     /// Returns whether an address is outside all domains of this server.
-    pub(super) async fn is_remote(&self, address: &str) -> Result<bool> {
+    pub async fn is_remote(&self, address: &str) -> Result<bool> {
         match address.rsplit_once('@').map(|(_, domain)| domain.parse::<DomainName>()) {
             Some(Ok(domain)) => Ok(self.directory.receiving_domain(&domain).await?.is_none()),
             // An address literal.
