@@ -13,7 +13,7 @@ use mail_auth::dkim::{DkimSigner, Done};
 use rustls_pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use sterna_gateway_message::header;
 use sterna_storage_directory::{DkimAlgorithm, DkimKey, DkimOrigin, Domain};
-use sterna_storage_types::{DomainName, Secret, Timestamp};
+use sterna_storage_types::{Cache, DomainName, Secret, Timestamp};
 
 /// Maximum number of domains with a cached DKIM signer. Each signer takes a few kilobytes.
 const DKIM_SIGNERS: u64 = 1_000;
@@ -192,12 +192,12 @@ impl Key {
 /// Caches the signers of recently used domains and domain aliases. A signer is replaced when its domain
 /// changes in the directory.
 pub struct SignerCache {
-    known: moka::sync::Cache<DomainName, (Arc<Domain>, Arc<Signer>)>,
+    known: Cache<DomainName, (Arc<Domain>, Arc<Signer>)>,
 }
 
 impl Default for SignerCache {
     fn default() -> Self {
-        Self { known: moka::sync::Cache::new(DKIM_SIGNERS) }
+        Self { known: Cache::new(DKIM_SIGNERS) }
     }
 }
 

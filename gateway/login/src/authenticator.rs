@@ -12,14 +12,13 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use moka::future::Cache;
 use parking_lot::Mutex;
 use sterna_gateway_message::date;
 use sterna_gateway_net::TlsError;
 use sterna_gateway_net::budget::{self, Payer};
 use sterna_gateway_net::ip_network::{Network, source_key, source_networks};
 use sterna_storage_directory::{Account, Directory};
-use sterna_storage_types::{Credential, Secret, Timestamp, boxed};
+use sterna_storage_types::{Cache, Credential, Secret, Timestamp, boxed};
 use tokio::time::timeout;
 
 use super::app_password;
@@ -316,7 +315,7 @@ impl Authenticator {
         let login = account.address.to_string();
         if self.has_external_password(account) {
             let attempt = self.login_attempt(&login, password, source).await?;
-            self.shared.recent_successes.invalidate(&attempt.credential_hash).await;
+            self.shared.recent_successes.invalidate(&attempt.credential_hash);
         }
         let confirmed = self.verify_own_password(&login, password, source).await?;
         if confirmed.0.id == account.id { Ok(confirmed) } else { Err(LoginError::Invalid) }
@@ -353,7 +352,7 @@ impl Authenticator {
             Decision::RepeatedFailure => return Err(LoginError::Invalid),
             Decision::Locked(retry_after) => return Err(LoginError::Locked { retry_after }),
         }
-        let verified = if let Some(verified) = self.shared.recent_success(&attempt).await {
+        let verified = if let Some(verified) = self.shared.recent_success(&attempt) {
             self.shared.finish(attempt.keys, Verification::Right);
             verified
         } else {
@@ -478,7 +477,7 @@ impl Shared {
             }
             result
         };
-        self.recent_successes.try_get_with(attempt.credential_hash, check).await.map_err(|error| *error)
+        self.recent_successes.try_load(attempt.credential_hash, check).await.map_err(|error| *error)
     }
 
     /// Returns which of the account's passwords matches the attempt, if any.
@@ -561,10 +560,10 @@ impl Shared {
     }
 
     /// Returns which password was correct, if the same credentials were verified recently.
-    async fn recent_success(&self, attempt: &LoginAttempt) -> Option<VerifiedPassword> {
-        let verified = self.recent_successes.get(&attempt.credential_hash).await?;
+    fn recent_success(&self, attempt: &LoginAttempt) -> Option<VerifiedPassword> {
+        let verified = self.recent_successes.get(&attempt.credential_hash)?;
         if verified.is_expired() {
-            self.recent_successes.invalidate(&attempt.credential_hash).await;
+            self.recent_successes.invalidate(&attempt.credential_hash);
             return None;
         }
         Some(verified)

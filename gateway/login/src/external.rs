@@ -3,10 +3,9 @@
 
 use std::time::Duration;
 
-use moka::future::Cache;
 use sterna_gateway_net::TlsError;
 use sterna_storage_directory::{Account, Directory};
-use sterna_storage_types::{DomainName, Secret};
+use sterna_storage_types::{Cache, DomainName, Secret};
 
 use super::ldap::{Attempt, LdapAnswer, LdapConfig, LdapDirectory};
 use super::password::{CheckPriority, PasswordError, PasswordPool, is_usable_hash};
@@ -54,8 +53,8 @@ impl ExternalDirectories {
     }
 
     /// Makes the next [`Self::has_user`] ask the directory again.
-    pub(super) async fn forget_user(&self, account: &Account) {
-        self.users.invalidate(&user_key(account)).await;
+    pub(super) fn forget_user(&self, account: &Account) {
+        self.users.invalidate(&user_key(account));
     }
 
     /// Returns whether the user exists and is not disabled, or `None` if no server answers. An LDAP directory
@@ -77,7 +76,7 @@ impl ExternalDirectories {
             };
             Ok::<_, PasswordError>(hashes.iter().any(|hash| !is_locked(hash.expose())))
         };
-        self.users.try_get_with(user_key(account), look_up).await.ok()
+        self.users.try_load(user_key(account), look_up).await.ok()
     }
 
     /// Returns `Some(true)` if the password is correct. Returns `Some(false)` if this node has compared the

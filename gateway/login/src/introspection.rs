@@ -5,10 +5,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use moka::future::Cache;
 use serde::Deserialize;
 use serde_json::Value;
-use sterna_storage_types::{Secret, Timestamp};
+use sterna_storage_types::{Cache, Secret, Timestamp};
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
@@ -109,7 +108,7 @@ impl Introspection {
             )
         });
         let key = *blake3::hash(token.expose().as_bytes()).as_bytes();
-        self.answers.try_get_with(key, request).await.map_err(Arc::unwrap_or_clone)
+        self.answers.try_load(key, request).await.map_err(Arc::unwrap_or_clone)
     }
 
     async fn request(
@@ -126,7 +125,7 @@ impl Introspection {
         };
         let url = match url {
             Some(url) => url.clone(),
-            None => self.endpoint.try_get_with((), Box::pin(discover)).await.map_err(Arc::unwrap_or_clone)?,
+            None => self.endpoint.try_load((), Box::pin(discover)).await.map_err(Arc::unwrap_or_clone)?,
         };
         let secret = password_file::read(secret_file).await;
         let secret = secret.map_err(|error| format!("{}: {error}", secret_file.display()))?;

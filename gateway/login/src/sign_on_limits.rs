@@ -5,9 +5,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
-use moka::future::Cache;
-use moka::policy::EvictionPolicy;
 use sterna_gateway_net::ip_network::Network;
+use sterna_storage_types::Cache;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::timeout;
 
@@ -63,7 +62,7 @@ impl SignOnLimits {
     pub(super) fn new() -> Self {
         let sources = Cache::builder()
             .max_capacity(TRACKED_NETWORKS)
-            .eviction_policy(EvictionPolicy::lru())
+            .least_recently_used()
             .time_to_live(REFUSAL_PERIOD)
             .build();
         Self { logins: Arc::new(Semaphore::new(CONCURRENT_LOGINS)), sources }
@@ -79,11 +78,11 @@ impl SignOnLimits {
         let mut counted = Vec::new();
         let mut held = Vec::new();
         for &(network, share) in networks {
-            let new = async move {
+            let new = || {
                 let logins = Arc::new(Semaphore::new(CONCURRENT_SOURCE_LOGINS * share));
                 Arc::new(Source { logins, refused: AtomicUsize::new(0) })
             };
-            let source = self.sources.get_with(network, new).await;
+            let source = self.sources.get_with(network, new);
             held.push(source.logins.clone().acquire_owned().await.map_err(|_| Denied::Busy)?);
             if source.refused.load(Ordering::Relaxed) >= REFUSED_CODES * share {
                 return Err(Denied::Locked);

@@ -11,11 +11,10 @@ use aws_lc_rs::constant_time::verify_slices_are_equal;
 use aws_lc_rs::digest::{SHA256, digest};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use moka::future::Cache;
 use serde::Deserialize;
 use sterna_gateway_net::ip_network::Network;
 use sterna_storage_directory::{Account, AdminRole};
-use sterna_storage_types::{Secret, Timestamp, boxed};
+use sterna_storage_types::{Cache, Secret, Timestamp, boxed};
 use url::Url;
 
 use super::console_config::{ConsoleConfig, GroupRole};
@@ -233,7 +232,7 @@ impl ConsoleProvider {
     async fn discovery(&self) -> Result<Arc<Discovery>, SignOnError> {
         let read =
             async { self.provider.client().discover(&self.provider.config().issuer).await.map(Arc::new) };
-        let found = self.discovery.try_get_with((), Box::pin(read)).await;
+        let found = self.discovery.try_load((), Box::pin(read)).await;
         found.map_err(|reason| SignOnError::Unavailable(reason.to_string()))
     }
 

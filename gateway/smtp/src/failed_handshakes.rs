@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sterna_gateway_net::ip_network::Network;
+use sterna_storage_types::Cache;
 
 /// Maximum number of hosts and destinations for which a status is kept in memory.
 pub const HOSTS_TRACKED: usize = 10_000;
@@ -16,7 +17,7 @@ const STARTTLS_FAILURE_TTL: Duration = Duration::from_secs(2 * 60 * 60);
 /// IP addresses of clients with a recent failed TLS handshake. Cheap to clone; clones share the list.
 #[derive(Debug, Clone)]
 pub struct FailedHandshakes {
-    clients: moka::sync::Cache<IpAddr, ()>,
+    clients: Cache<IpAddr, ()>,
     /// Networks in which many clients share an address. Failures are not recorded there, because one client's
     /// failure says nothing about the other clients.
     shared_sources: Arc<[Network]>,
@@ -31,7 +32,7 @@ impl Default for FailedHandshakes {
 impl FailedHandshakes {
     /// Creates an empty list. Clients in the networks `shared_sources` are never added to it.
     pub fn new(shared_sources: Arc<[Network]>) -> Self {
-        let cache = moka::sync::Cache::builder();
+        let cache = Cache::builder();
         let clients = cache.max_capacity(HOSTS_TRACKED as u64).time_to_live(STARTTLS_FAILURE_TTL).build();
         Self { clients, shared_sources }
     }

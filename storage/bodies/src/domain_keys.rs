@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use sterna_storage_kv::key_arrival::wait_for_rotation;
 use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, Result, Timestamp};
+use sterna_storage_types::{BodyId, Cache, ClusterKey, DomainId, Error, Result, Timestamp};
 
 use super::config::BODIES_BATCH;
 use super::encryption::keys::{BodyKey, DomainKey, WrappedKey, open_with_any};
@@ -33,7 +33,7 @@ const NO_DOMAIN: DomainId = DomainId(u64::MAX);
 pub(crate) struct DomainKeys {
     db: Database,
     cluster_key: ClusterKey,
-    opened: moka::sync::Cache<DomainId, Arc<OpenedKeys>>,
+    opened: Cache<DomainId, Arc<OpenedKeys>>,
     /// [`WrappedKeys::rotations`] of the copies that this process has written.
     copied: Mutex<HashMap<DomainId, u16>>,
 }
@@ -49,7 +49,7 @@ impl DomainKeys {
     /// Checks the cluster key against the store. Fails with `Invalid` if the store needs another cluster key.
     pub(crate) async fn open(db: Database, cluster_key: ClusterKey) -> Result<Self> {
         check(&db, &cluster_key).await?;
-        let opened = moka::sync::Cache::builder().max_capacity(DOMAIN_KEYS_CACHED).time_to_live(KEPT).build();
+        let opened = Cache::builder().max_capacity(DOMAIN_KEYS_CACHED).time_to_live(KEPT).build();
         Ok(Self { db, cluster_key, opened, copied: Mutex::default() })
     }
 

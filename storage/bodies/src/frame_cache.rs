@@ -3,7 +3,7 @@
 use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_kv::cache_requests::CacheRequests;
-use sterna_storage_types::BodyId;
+use sterna_storage_types::{BodyId, Cache};
 
 /// Estimated memory overhead of an entry, in octets.
 const ENTRY_OCTETS: usize = 150;
@@ -56,7 +56,7 @@ pub(crate) struct Frame {
 
 /// Cache of frames, keyed by body and frame number. Evicts the least useful frames.
 pub(crate) struct FrameCache {
-    frames: moka::sync::Cache<(BodyId, u32), Frame>,
+    frames: Cache<(BodyId, u32), Frame>,
     scanned: Mutex<Scanned>,
     requests: CacheRequests,
 }
@@ -65,7 +65,7 @@ impl FrameCache {
     /// Creates a cache for at most this many octets.
     pub(crate) fn new(octets: u64) -> Self {
         let weigh = |_: &(BodyId, u32), frame: &Frame| (frame.plain.len() + ENTRY_OCTETS) as u32;
-        let frames = moka::sync::Cache::builder().max_capacity(octets).weigher(weigh).build();
+        let frames = Cache::builder().max_capacity(octets).weigher(weigh).build();
         Self { frames, scanned: Mutex::default(), requests: CacheRequests::new("bodies") }
     }
 

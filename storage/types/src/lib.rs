@@ -2,6 +2,7 @@
 
 mod address;
 mod backoff;
+mod cache;
 pub mod calendar;
 mod cluster_key;
 mod credential;
@@ -17,6 +18,7 @@ pub mod spans;
 
 pub use address::{Address, AddressError, DomainName};
 pub use backoff::Backoff;
+pub use cache::{Cache, CacheBuilder};
 pub use cluster_key::ClusterKey;
 pub use credential::{Credential, Login};
 pub use error::{Error, Result};

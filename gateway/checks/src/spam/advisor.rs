@@ -9,7 +9,7 @@ use sterna_gateway_classifier::{CLASSIFIED_OCTETS, Committee, Content, Features,
 use sterna_gateway_message::header;
 use sterna_gateway_net::budget;
 use sterna_storage_auxiliary::spam::{Knowledge, Learner, Owner, SpamStore};
-use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
+use sterna_storage_types::{AccountId, Cache, DomainId, Error, Result, boxed};
 use tokio::sync::OnceCell;
 use tokio::time::{Instant, timeout_at};
 
@@ -65,7 +65,7 @@ pub struct Advisor {
     store: SpamStore,
     /// If not set, only the users' lists count.
     is_learning: bool,
-    cache: moka::future::Cache<Owner, Arc<Loaded>>,
+    cache: Cache<Owner, Arc<Loaded>>,
 }
 
 /// Whose knowledge an explanation uses.
@@ -92,7 +92,7 @@ pub struct Explanation {
 impl Advisor {
     /// Creates an advisor with an empty cache.
     pub fn new(store: SpamStore, is_learning: bool) -> Self {
-        let cache = moka::future::Cache::builder()
+        let cache = Cache::builder()
             .max_capacity(KNOWLEDGE_CACHE_OCTETS)
             .weigher(|_, loaded: &Arc<Loaded>| loaded.octets())
             .time_to_live(KNOWLEDGE_LIFETIME)
@@ -146,7 +146,7 @@ impl Advisor {
 
     async fn load(&self, owner: Owner) -> Option<Arc<Loaded>> {
         let read = async { self.store.knowledge(owner).await.map(|read| Arc::new(Loaded::new(owner, read))) };
-        let loaded = self.cache.try_get_with(owner, Box::pin(read)).await;
+        let loaded = self.cache.try_load(owner, Box::pin(read)).await;
         loaded
             .inspect_err(
                 |error| tracing::warn!(?owner, %error, "cannot read the spam filter, judging without it"),

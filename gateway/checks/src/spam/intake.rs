@@ -13,7 +13,7 @@ use sterna_storage_auxiliary::spam::{
 };
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::{MailStore, SpecialUse};
-use sterna_storage_types::{AccountId, Address, Error, MailboxId, Result, Timestamp, Uid, boxed};
+use sterna_storage_types::{AccountId, Address, Cache, Error, MailboxId, Result, Timestamp, Uid, boxed};
 use tokio_util::sync::CancellationToken;
 
 use super::example::{LIMITS, Label, example, seconds};
@@ -83,7 +83,7 @@ struct Shared {
     mail: MailStore,
     directory: Directory,
     batches: Mutex<HashMap<AccountId, Batch>>,
-    recent_senders: moka::sync::Cache<AccountId, ()>,
+    recent_senders: Cache<AccountId, ()>,
 }
 
 #[boxed]
@@ -91,7 +91,7 @@ impl Intake {
     /// Creates the intake. [`Self::run`] stores what it takes.
     pub fn new(store: SpamStore, mail: MailStore, directory: Directory) -> Self {
         let recent_senders =
-            moka::sync::Cache::builder().max_capacity(100_000).time_to_live(SENT_EXAMPLE_INTERVAL).build();
+            Cache::builder().max_capacity(100_000).time_to_live(SENT_EXAMPLE_INTERVAL).build();
         Self(Arc::new(Shared { store, mail, directory, batches: Mutex::default(), recent_senders }))
     }
 

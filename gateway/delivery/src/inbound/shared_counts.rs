@@ -6,9 +6,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
-use moka::sync::Cache;
 use sterna_storage_auxiliary::counters::SharedCounters;
-use sterna_storage_types::OperationId;
+use sterna_storage_types::{Cache, OperationId};
 use tokio_util::sync::CancellationToken;
 
 /// Maximum number of keys (clients, networks or senders) for which a node keeps counts, per rate limit. Each

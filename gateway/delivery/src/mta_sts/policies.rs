@@ -5,12 +5,10 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use moka::future::Cache as AsyncCache;
-use moka::sync::Cache;
 use sterna_gateway_net::VerifiedTls;
 use sterna_gateway_net::dns::Resolver;
 use sterna_storage_auxiliary::policy_cache::PolicyCache;
-use sterna_storage_types::{DomainName, boxed};
+use sterna_storage_types::{Cache, DomainName, boxed};
 
 use super::fetch::fetch;
 use super::policy::{Policy, announced_id};
@@ -52,7 +50,7 @@ pub struct StsPolicies {
     port: u16,
     /// Result of the last lookup for each domain, cached for a minute. Concurrent deliveries wait for the
     /// same lookup.
-    current: AsyncCache<DomainName, Option<Arc<Policy>>>,
+    current: Cache<DomainName, Option<Arc<Policy>>>,
     /// Domains for which a fetch of the policy was attempted in the last few minutes, successfully or not.
     /// The value is the result type of a failure.
     fetched: Cache<DomainName, Option<&'static str>>,
@@ -63,8 +61,7 @@ impl StsPolicies {
     /// Creates the policy lookup. `tls` is used for connections to both policy hosts and mail hosts. `port`
     /// is 443 except in tests.
     pub fn new(resolver: Resolver, store: PolicyCache, tls: VerifiedTls, port: u16) -> Self {
-        let current =
-            AsyncCache::builder().max_capacity(STS_DOMAINS).time_to_live(STS_LOOKUP_INTERVAL).build();
+        let current = Cache::builder().max_capacity(STS_DOMAINS).time_to_live(STS_LOOKUP_INTERVAL).build();
         let fetched = Cache::builder().max_capacity(STS_DOMAINS).time_to_live(STS_FETCH_INTERVAL).build();
         Self { resolver, store, tls, port, current, fetched }
     }
@@ -76,14 +73,14 @@ impl StsPolicies {
 
     /// Returns the policy of a domain, or `None` if it has none.
     pub async fn policy(&self, domain: &DomainName) -> Option<Arc<Policy>> {
-        self.current.get_with_by_ref(domain, self.look_up(domain, false)).await
+        self.current.load(domain.clone(), self.look_up(domain, false)).await
     }
 
     /// Like [`Self::policy`], but fetches the policy again unless a fetch was attempted within the last
     /// `STS_FETCH_INTERVAL`. Used when the cached policy no longer matches the domain's mail hosts.
     pub async fn renewed_policy(&self, domain: &DomainName) -> Option<Arc<Policy>> {
         let policy = self.look_up(domain, true).await;
-        self.current.insert(domain.clone(), policy.clone()).await;
+        self.current.insert(domain.clone(), policy.clone());
         policy
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 use sterna_gateway_smtp::HOSTS_TRACKED;
-use sterna_storage_types::Backoff;
+use sterna_storage_types::{Backoff, Cache};
 use tokio::time::Instant;
 
 /// First backoff for a host that could not be reached.
@@ -29,10 +29,10 @@ pub(super) struct HostStatus {
     down: Mutex<HashMap<SocketAddr, HostBackoff>>,
     /// Slow addresses for which one delivery is currently still waiting.
     silent: Mutex<HashSet<SocketAddr>>,
-    no_tls: moka::sync::Cache<SocketAddr, ()>,
+    no_tls: Cache<SocketAddr, ()>,
     /// Addresses with which a TLS handshake has recently succeeded.
-    with_tls: moka::sync::Cache<SocketAddr, ()>,
-    incomplete_attempts: moka::sync::Cache<SocketAddr, u32>,
+    with_tls: Cache<SocketAddr, ()>,
+    incomplete_attempts: Cache<SocketAddr, u32>,
 }
 
 /// Backoff of a host that could not be reached.
@@ -62,9 +62,9 @@ impl HostStatus {
         Self {
             down: Mutex::default(),
             silent: Mutex::default(),
-            no_tls: moka::sync::Cache::builder().max_capacity(hosts).time_to_live(TLS_FAILURE_TTL).build(),
-            with_tls: moka::sync::Cache::builder().max_capacity(hosts).time_to_live(TLS_SUCCESS_TTL).build(),
-            incomplete_attempts: moka::sync::Cache::builder()
+            no_tls: Cache::builder().max_capacity(hosts).time_to_live(TLS_FAILURE_TTL).build(),
+            with_tls: Cache::builder().max_capacity(hosts).time_to_live(TLS_SUCCESS_TTL).build(),
+            incomplete_attempts: Cache::builder()
                 .max_capacity(hosts)
                 .time_to_live(INCOMPLETE_ATTEMPTS_TTL)
                 .build(),

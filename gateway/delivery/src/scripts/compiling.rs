@@ -1,10 +1,9 @@
 //! Compiles scripts at the cost of the running task's payer, and caches the scripts that filter mail.
 
-use moka::sync::Cache;
 use sterna_gateway_net::budget::{self, Budget, Reservation};
 use sterna_gateway_sieve::{Script, ScriptError};
 use sterna_gateway_smtp::driver::MEMORY_TIMEOUT;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Cache, Error, Result};
 
 /// Size of the cache of compiled scripts, in octets. A script of 20 rules takes about 50 KB.
 const SCRIPT_CACHE_OCTETS: u64 = 32 << 20;

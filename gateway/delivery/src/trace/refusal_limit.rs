@@ -5,9 +5,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::{Duration, Instant};
 
-use moka::sync::Cache;
 use parking_lot::Mutex;
 use sterna_gateway_net::ip_network::source_key;
+use sterna_storage_types::Cache;
 
 /// Number of refusals per source that are recorded in full within [`TRACE_REFUSALS_WINDOW`]. Beyond this
 /// number, only every hundredth refusal is recorded.

@@ -33,7 +33,7 @@ impl Authenticator {
             return Ok(());
         }
         if will_bind {
-            external.forget_user(account).await;
+            external.forget_user(account);
         }
         match Box::pin(external.has_user(directory, account)).await {
             Some(true) => Ok(()),

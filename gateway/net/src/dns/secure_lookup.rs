@@ -58,7 +58,7 @@ impl Resolver {
     pub async fn validated_now(&self, name: &str, kind: RecordType) -> Result<ValidatedAnswer, LookupError> {
         if let Some(parsed) = query_name(name) {
             for server in self.servers.addresses().await {
-                self.validated_answers.remove(&(server, parsed.clone(), kind)).await;
+                self.validated_answers.remove(&(server, parsed.clone(), kind));
             }
         }
         self.validated(name, kind).await

@@ -2,12 +2,11 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use hickory_resolver::proto::op::Message;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
-use moka::Expiry;
-use moka::future::Cache;
+use sterna_storage_types::Cache;
 
 /// Size of the cache that holds answers together with their DNSSEC validation status, in octets.
 const DNS_VALIDATED_OCTETS: u64 = 8 * 1024 * 1024;
@@ -45,30 +44,12 @@ pub(super) struct CachedAnswer {
 #[derive(Clone)]
 pub(super) struct ValidatedCache(Cache<ServerQuery, CachedAnswer>);
 
-struct TimeToLive;
-
-impl Expiry<ServerQuery, CachedAnswer> for TimeToLive {
-    fn expire_after_create(&self, _: &ServerQuery, new: &CachedAnswer, _: Instant) -> Option<Duration> {
-        Some(new.time_to_live)
-    }
-
-    fn expire_after_update(
-        &self,
-        _: &ServerQuery,
-        new: &CachedAnswer,
-        _: Instant,
-        _: Option<Duration>,
-    ) -> Option<Duration> {
-        Some(new.time_to_live)
-    }
-}
-
 impl Default for ValidatedCache {
     fn default() -> Self {
         let cache = Cache::builder()
             .max_capacity(DNS_VALIDATED_OCTETS)
             .weigher(|_, cached: &CachedAnswer| cached.octets.into())
-            .expire_after(TimeToLive);
+            .time_to_live_of(|cached: &CachedAnswer| cached.time_to_live);
         Self(cache.build())
     }
 }
@@ -81,12 +62,12 @@ impl ValidatedCache {
         query: ServerQuery,
         ask: impl Future<Output = Result<CachedAnswer, E>>,
     ) -> Result<ValidatedAnswer, Arc<E>> {
-        self.0.try_get_with(query, ask).await.map(|cached| cached.answer)
+        self.0.try_load(query, ask).await.map(|cached| cached.answer)
     }
 
     /// Evicts the answer to `query`.
-    pub(super) async fn remove(&self, query: &ServerQuery) {
-        self.0.invalidate(query).await;
+    pub(super) fn remove(&self, query: &ServerQuery) {
+        self.0.invalidate(query);
     }
 }
 

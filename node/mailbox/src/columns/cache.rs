@@ -5,9 +5,7 @@ use std::hash::RandomState;
 use std::sync::Arc;
 use std::time::Duration;
 
-use moka::policy::EvictionPolicy;
-use moka::sync::Cache;
-use sterna_storage_types::MailboxKey;
+use sterna_storage_types::{Cache, MailboxKey};
 
 use super::column::Column;
 use super::kind::ColumnKind;
@@ -47,7 +45,7 @@ impl Default for ColumnCache {
         let columns = Cache::builder()
             .max_capacity(COLUMN_CACHE_OCTETS)
             .weigher(|_, column: &Arc<Column>| (ENTRY_OCTETS + column.octets()) as u32)
-            .eviction_policy(EvictionPolicy::lru())
+            .least_recently_used()
             .time_to_idle(COLUMN_IDLE);
         Self { columns: columns.build(), hashes: RandomState::new() }
     }

@@ -9,7 +9,7 @@ use bytes::Bytes;
 use sterna_storage_kv::key_arrival::wait_for_rotation;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Database, RangeOptions, Transaction, read_replica};
-use sterna_storage_types::{ClusterKey, DomainId, Error, Result, Secret, sealed};
+use sterna_storage_types::{Cache, ClusterKey, DomainId, Error, Result, Secret, sealed};
 use zeroize::Zeroizing;
 
 use super::keys;
@@ -54,13 +54,12 @@ pub(super) fn split(value: &[u8]) -> Option<(DomainId, &[u8])> {
 pub(super) struct Sealer {
     config: Database,
     cluster_key: ClusterKey,
-    opened: moka::sync::Cache<DomainId, Arc<DomainKeys>>,
+    opened: Cache<DomainId, Arc<DomainKeys>>,
 }
 
 impl Sealer {
     pub(super) fn new(config: Database, cluster_key: ClusterKey) -> Self {
-        let opened =
-            moka::sync::Cache::builder().max_capacity(CACHED_DOMAINS).time_to_live(KEY_LIFETIME).build();
+        let opened = Cache::builder().max_capacity(CACHED_DOMAINS).time_to_live(KEY_LIFETIME).build();
         Self { config, cluster_key, opened }
     }
 

@@ -6,10 +6,9 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use moka::sync::Cache as Table;
 use parking_lot::RwLock;
 use sterna_storage_kv::cache_requests::CacheRequests;
-use sterna_storage_types::{AccountId, DomainId, Result};
+use sterna_storage_types::{AccountId, Cache as Table, DomainId, Result};
 use tokio::time::Instant;
 
 use crate::change_log::CacheKey;

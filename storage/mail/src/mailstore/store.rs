@@ -4,11 +4,10 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use moka::sync::Cache;
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::{Database, Read, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result, boxed};
+use sterna_storage_types::{AccountId, Cache, DomainId, Error, MailboxId, MailboxKey, Result, boxed};
 
 use super::delivery_batches::DeliveryBatches;
 use super::email_records::records::DescribeEmail;

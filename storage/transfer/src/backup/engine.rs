@@ -7,7 +7,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_kv::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Engine, Version, Watch};
 use sterna_storage_kv::range::KeyRange;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Cache, Error, Result};
 
 use super::records::ChunkEntry;
 use super::sealing::BlobId;
@@ -21,19 +21,19 @@ const BACKUP_CHUNKS_CACHED: u64 = 64;
 pub(super) struct BackupEngine {
     target: BackupTarget,
     chunks: Vec<ChunkEntry>,
-    cache: moka::future::Cache<BlobId, Arc<Vec<Pair>>>,
+    cache: Cache<BlobId, Arc<Vec<Pair>>>,
 }
 
 impl BackupEngine {
     pub(super) async fn open(target: &BackupTarget, table: BlobId) -> Result<Arc<Self>> {
         let chunks = target.table(table).await?.chunks;
-        let cache = moka::future::Cache::new(BACKUP_CHUNKS_CACHED);
+        let cache = Cache::new(BACKUP_CHUNKS_CACHED);
         Ok(Arc::new(Self { target: target.clone(), chunks, cache }))
     }
 
     async fn pairs(&self, chunk: &ChunkEntry) -> Result<Arc<Vec<Pair>>> {
         let read = async { self.target.pairs(chunk.id).await.map(Arc::new) };
-        self.cache.try_get_with(chunk.id, read).await.map_err(|error| Error::clone(&error))
+        self.cache.try_load(chunk.id, read).await.map_err(|error| Error::clone(&error))
     }
 }
 

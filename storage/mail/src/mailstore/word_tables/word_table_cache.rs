@@ -2,9 +2,8 @@
 
 use std::sync::Arc;
 
-use moka::sync::Cache;
 use sterna_storage_kv::cache_requests::CacheRequests;
-use sterna_storage_types::{BodyId, Result};
+use sterna_storage_types::{BodyId, Cache, Result};
 use tokio::sync::Semaphore;
 
 use super::word_table::WordTable;
