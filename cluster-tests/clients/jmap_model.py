@@ -49,6 +49,7 @@ class Naive:
         self.uids: dict[str, list[str]] = {}
         self.emails: dict[str, Email] = {}
         self.trash = None
+        self.is_owner = user is ann
         prefix = "" if user is ann else f"Other Users/{ann.address}/"
         imap = user.imap(node())
         for line in ok(imap.list('""', f'"{prefix}*"')):
@@ -72,9 +73,10 @@ class Naive:
 
         flags = item(r"FLAGS \((.*?)\)").split()
         key, thread = item(r"EMAILID \((.*?)\)"), item(r"THREADID \((.*?)\)")
-        assert thread_of.setdefault(key, thread) == thread, f"the thread of {key} has changed"
+        assert thread_of.setdefault((self.is_owner, key), thread) == thread, f"the thread of {key} has changed"
         number = int(re.findall(r"<m(\d+)@x>", line)[-1])
-        thread_of_message.setdefault(number, thread)
+        if self.is_owner:
+            thread_of_message.setdefault(number, thread)
         if "\\Deleted" not in flags:
             received = datetime.strptime(item(r'INTERNALDATE " ?(.*?)"'), "%d-%b-%Y %H:%M:%S %z").timestamp()
             email = Email(thread, received, int(item(r"RFC822.SIZE (\d+)")), item(r"topic (\d+)"))
@@ -291,8 +293,8 @@ class Client:
         assert query.ids == list(first.values()), (context, ids)
 
 
-# The thread of each Email id, and of each message number, when it was first seen.
-thread_of: dict[str, str] = {}
+# The first seen thread of each Email id, for the owner and for the others, and the owner's of each message number.
+thread_of: dict[tuple[bool, str], str] = {}
 thread_of_message: dict[int, str] = {}
 # The numbers of the messages in the account, and each message's ancestors, oldest first.
 present: set[int] = set()

@@ -72,6 +72,47 @@ def add_eve() -> User:
     return User("eve@other.test")
 
 
+def hidden_threads() -> None:
+    """Only a reply that Bob cannot see links his two messages in Ann's account."""
+
+    def call(method: str, **arguments: object) -> Object:
+        return bob.call(method, accountId=ann.id, **arguments)
+
+    def add_both(account: str, place: str) -> list[Object]:
+        fields = [{"messageId": ["a@x"]}, {"messageId": ["c@x"], "references": ["b@x"]}]
+        return [outcome(bob, "Email", account, create={"a": draft([place], "plan", **one)}) for one in fields]
+
+    def states() -> list[str]:
+        return [call(kind + "/get", ids=[])["state"] for kind in ["Mailbox", "Thread", "Email"]]
+
+    work = new_mailbox(ann, "Work")
+    hidden = new_email(ann, [mailboxes(ann)["Inbox"]["id"]], "Re: plan", messageId=["b@x"], references=["a@x"])
+    share("Work", bob, "lri")
+    before = call("Thread/get", ids=[])["state"]
+    added = add_both(ann.id, work)
+    ids, threads = ([one[name] for one in added] for name in ["id", "threadId"])
+    assert threads == [one["threadId"] for one in add_both(bob.id, mailboxes(bob)["Inbox"]["id"])], threads
+    assert [one["threadId"] for one in call("Email/get", ids=ids)["list"]] == threads
+    assert [call("Thread/get", ids=[one])["list"][0]["emailIds"] for one in threads] == [ids[:1], ids[1:]]
+    assert sorted(call("Thread/changes", sinceState=before)["created"]) == sorted(threads)
+    assert call("Email/query", collapseThreads=True, calculateTotal=True)["total"] == 2
+    counts = mailboxes(bob, ann.id)["Work"]
+    assert (counts["totalThreads"], counts["unreadThreads"]) == (2, 2), counts
+    imap = bob.imap()
+    ok(imap.select(f'"Other Users/{ann.address}/Work"', readonly=True))
+    for number, thread in zip([b"1", b"2"], threads):
+        assert thread.encode() in ok(imap.fetch(number.decode(), "(THREADID)"))[0]
+        assert ok(imap.search(None, "THREADID", thread)) == [number]
+
+    # For Ann the three are one Thread. Whether she has read the hidden one changes none of Bob's states.
+    assert {one["threadId"] for one in ann.call("Email/get", ids=ids)["list"]} == {hidden["threadId"]}
+    outcome(ann, "Email", update={ids[0]: {"keywords/$seen": True}, ids[1]: {"keywords/$flagged": True}})
+    assert call("Email/query", filter={"someInThreadHaveKeyword": "$flagged"})["ids"] == ids[1:]
+    before = states()
+    outcome(ann, "Email", update={hidden["id"]: {"keywords/$seen": True}})
+    assert states() == before
+
+
 def shared_folders() -> None:
     own = mailboxes(ann)
     inbox, sent = own["Inbox"]["id"], own["Sent"]["id"]

@@ -14,6 +14,12 @@ fn shared_account_gives_only_what_was_granted() {
 }
 
 #[test]
+fn threads_reveal_no_hidden_mail() {
+    require!(needs::program("python3"));
+    scenario("hidden_threads", "");
+}
+
+#[test]
 fn other_customer_reaches_no_account_or_principal() {
     require!(needs::program("python3"));
     scenario("other_customer", "");

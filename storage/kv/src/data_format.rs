@@ -85,8 +85,10 @@ impl DataFormat {
     pub const PROVIDER_ROLES: Self = Self(10);
     /// What was revoked, recalled or cancelled is recorded, so that no merge or restore brings it back.
     pub const LASTING_REVOCATIONS: Self = Self(11);
+    /// An account can have a second index of Emails for other users, which takes the changes of their `\Seen`.
+    pub const SHARED_EMAIL_INDEX: Self = Self(12);
     /// Highest format that this release reads.
-    pub const CURRENT: Self = Self::LASTING_REVOCATIONS;
+    pub const CURRENT: Self = Self::SHARED_EMAIL_INDEX;
 
     /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
     pub fn octet(self) -> u8 {

@@ -225,8 +225,9 @@ async fn from_store(
     let mut failure = None;
     let mut given = UidSet::new();
     let (messages, _held) = loader.read(batch, plan.wanted).await?;
+    let user = context.user();
     let threads = match plan.items.contains(&FetchItem::ThreadId) {
-        true => Some(Box::pin(thread_id::of_messages(loader, &batch.uids)).await?),
+        true => Some(Box::pin(thread_id::of_messages(loader, user, &batch.uids)).await?),
         false => None,
     };
     let threads = threads.as_ref();

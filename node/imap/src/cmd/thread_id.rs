@@ -9,7 +9,7 @@ use sterna_node_mailbox::message_loader::{BATCH_MESSAGES, MessageLoader};
 use sterna_node_mailbox::pacer::Pacer;
 use sterna_node_mailbox::{memory, object_id};
 use sterna_storage_mail::mailstore::{EmailIndex, EmailView};
-use sterna_storage_types::{Result, Uid, UidSet};
+use sterna_storage_types::{AccountId, Result, Uid, UidSet};
 
 use super::context::CommandContext;
 use crate::codec::command::SearchKey;
@@ -18,14 +18,18 @@ use crate::response::CommandResult;
 /// Memory for one Email of a Thread: its key and its UID, in lists that have room to grow.
 const MEMBER_OCTETS: usize = 64;
 
-/// Opens the index, which may first have to apply many changes.
-async fn open(loader: MessageLoader<'_>) -> Result<EmailIndex> {
-    budget::long_work(loader.context.store.email_index(EmailView::whole(loader.account))).await
+/// Opens the user's index, which may first have to apply many changes.
+async fn open(loader: MessageLoader<'_>, user: AccountId) -> Result<EmailIndex> {
+    budget::long_work(loader.context.store.email_index(EmailView::for_threads(loader.account, user))).await
 }
 
 /// Returns the Threads of those of these messages that are not expunged.
-pub(super) async fn of_messages(loader: MessageLoader<'_>, uids: &[Uid]) -> Result<BTreeMap<Uid, u64>> {
-    open(loader).await?.threads_of_messages(loader.mailbox, uids).await
+pub(super) async fn of_messages(
+    loader: MessageLoader<'_>,
+    user: AccountId,
+    uids: &[Uid],
+) -> Result<BTreeMap<Uid, u64>> {
+    open(loader, user).await?.threads_of_messages(loader.mailbox, uids).await
 }
 
 /// The messages in the open mailbox of each Thread that a search names.
@@ -42,7 +46,7 @@ impl ThreadMessages {
             return Ok(Self::default());
         }
         let loader = context.loader();
-        let mut index = open(loader).await?;
+        let mut index = open(loader, context.user()).await?;
         let held =
             memory::hold(loader.context.budget, index.member_count(&threads).await? * MEMBER_OCTETS).await?;
         let mut uids = HashMap::new();

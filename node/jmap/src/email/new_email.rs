@@ -173,6 +173,7 @@ pub(crate) async fn thread_of(
     mailbox: MailboxId,
     uid: Uid,
 ) -> MethodResult<Option<ThreadId>> {
-    let mut index = request.store().recent_email_index(EmailView::whole(request.id())).await?;
+    let view = EmailView::for_threads(request.id(), request.user.id);
+    let mut index = request.store().recent_email_index(view).await?;
     Ok(index.threads_of_messages(mailbox, &[uid]).await?.remove(&uid).map(ThreadId))
 }

@@ -22,7 +22,7 @@ use crate::methods::{quota, share_notification, sieve_get, submission_get, vacat
 use crate::protocol::error::MethodResult;
 use crate::protocol::request_budget::RequestBudget;
 use crate::store::emails::Mail;
-use crate::store::folders::Viewer;
+use crate::store::folders::{Folders, Viewer};
 
 /// Interval at which all states are read again, for changes that no watch has reported.
 pub(crate) const JMAP_PUSH_CHECK_INTERVAL: Duration = Duration::from_secs(60);
@@ -184,11 +184,12 @@ impl Feed {
     /// Reads the types that change with the mail. A shared account has none unless the user is
     /// subscribed to one of its mailboxes (RFC 9670 §1.4).
     async fn read_mail(&mut self, viewer: Viewer) -> Result<()> {
-        let mail = Mail::open(&self.store, viewer).await?;
-        if !viewer.is_owner() && !mail.folders.list.iter().any(|folder| folder.mailbox.subscribed) {
+        let folders = Folders::read_for(&self.store, viewer).await?;
+        if !viewer.is_owner() && !folders.list.iter().any(|folder| folder.mailbox.subscribed) {
             self.states.retain(|account| account != viewer.account);
             return Ok(());
         }
+        let mail = Mail::of_folders(&self.store, viewer, folders).await?;
         self.states.set(viewer.account, "Email", mail.email_state());
         self.states.set(viewer.account, "Thread", mail.thread_state());
         self.states.set(viewer.account, "Mailbox", mail.mailbox_state().encode());

@@ -25,7 +25,6 @@ pub(crate) async fn read(
     if mail.index.is_whole() {
         return Ok(counts);
     }
-    counts.values_mut().for_each(|one| *one = EmailCounts { unread_emails: 0, unread_threads: 0, ..*one });
     let mut held = budget.hold(0).await?;
     let mut unseen = HashSet::new();
     for folder in mail.folders.list.iter().filter(|folder| counts[&folder.mailbox.id].emails > 0) {

@@ -4,7 +4,7 @@
 use sterna_storage_mail::mailstore::{EmailIndex, EmailView, SharedView};
 use sterna_storage_types::MailboxId;
 
-use super::state::{EMAIL, FORMER_EMAIL, Reader, Writer, decode_text};
+use super::state::{EMAIL, FORMER_EMAIL, Reader, SHARED_EMAIL, Writer, decode_text};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 
@@ -15,6 +15,8 @@ const HIDDEN_CHANGES_STEP: u64 = 1_024;
 /// State of all Emails or Threads of an account, as one user sees them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub(crate) struct EmailState {
+    /// Whether the position is one in the index for other users.
+    in_shared_index: bool,
     /// Number of data losses.
     losses: u64,
     /// Position of the first change that the client does not know.
@@ -45,7 +47,9 @@ impl EmailState {
     /// Returns the state of the Emails.
     pub(crate) fn of(index: &EmailIndex) -> Self {
         let positions = index.positions();
-        let state = Self { losses: positions.losses, position: positions.next, ..Self::default() };
+        let in_shared_index = index.is_shared();
+        let state =
+            Self { in_shared_index, losses: positions.losses, position: positions.next, ..Self::default() };
         let Some(view) = &index.view().shared else { return state };
         let shared = view.mailboxes.iter().map(|(mailbox, has_own_seen)| (*mailbox, *has_own_seen)).collect();
         let position =
@@ -80,7 +84,8 @@ impl EmailState {
         }
         let state = Self::decode(text).ok_or_else(cannot_calculate)?;
         let end = state.page.map_or(state.position, |page| page.end);
-        let is_valid = state.losses == positions.losses
+        let is_valid = state.in_shared_index == index.is_shared()
+            && state.losses == positions.losses
             && (state.position..=positions.next).contains(&end)
             && view.shared.as_mut().map_or(state.shared.is_empty(), |shared| state.extend(shared, index));
         if is_valid { Ok((state, view)) } else { Err(cannot_calculate()) }
@@ -99,7 +104,7 @@ impl EmailState {
     }
 
     pub(crate) fn encode(&self) -> String {
-        let mut out = Writer(vec![EMAIL]);
+        let mut out = Writer(vec![if self.in_shared_index { SHARED_EMAIL } else { EMAIL }]);
         let page = self.page.unwrap_or(Page { end: 0, reported: 0 });
         for number in [self.losses, self.position, page.end, page.reported.into(), self.last_mailbox] {
             out.number(number);
@@ -114,7 +119,8 @@ impl EmailState {
 
     fn decode(text: &str) -> Option<Self> {
         let octets = decode_text(text)?;
-        let mut from = Reader(octets.strip_prefix(&[EMAIL])?);
+        let in_shared_index = octets.starts_with(&[SHARED_EMAIL]);
+        let mut from = Reader(octets.strip_prefix(&[if in_shared_index { SHARED_EMAIL } else { EMAIL }])?);
         let losses = from.number()?;
         let position = from.number()?;
         let page =
@@ -127,7 +133,7 @@ impl EmailState {
             mailbox = mailbox.checked_add(number >> 1)?;
             shared.push((MailboxId(mailbox), number & 1 == 1));
         }
-        Some(Self { losses, position, page, last_mailbox, shared })
+        Some(Self { in_shared_index, losses, position, page, last_mailbox, shared })
     }
 }
 
@@ -154,6 +160,7 @@ mod tests {
     proptest! {
         #[test]
         fn states_round_trip(
+            in_shared_index: bool,
             numbers: [u64; 3],
             page in prop::option::of((any::<u64>(), 1u32..)),
             shared in prop::collection::btree_map(1u64..1 << 40, any::<bool>(), 0..20),
@@ -161,7 +168,7 @@ mod tests {
             let [losses, position, last_mailbox] = numbers;
             let page = page.map(|(end, reported)| Page { end, reported });
             let shared = shared.into_iter().map(|(id, has_own_seen)| (MailboxId(id), has_own_seen)).collect();
-            let state = EmailState { losses, position, page, last_mailbox, shared };
+            let state = EmailState { in_shared_index, losses, position, page, last_mailbox, shared };
             prop_assert_eq!(decode_former(&state.encode()), None);
             prop_assert_eq!(EmailState::decode(&state.encode()), Some(state));
         }

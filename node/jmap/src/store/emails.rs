@@ -35,16 +35,26 @@ pub(crate) struct Mail {
 impl Mail {
     /// Opens the mail with all acknowledged changes. Fails with `Overloaded` while the index lacks very many.
     pub(crate) async fn open(store: &MailStore, viewer: Viewer) -> Result<Self> {
-        Box::pin(Self::open_with(store, viewer, true)).await
+        Self::of_folders(store, viewer, Folders::read_for(store, viewer).await?).await
+    }
+
+    /// Like [`Self::open`], with the mailboxes that the caller has just read.
+    pub(crate) async fn of_folders(store: &MailStore, viewer: Viewer, folders: Folders) -> Result<Self> {
+        Box::pin(Self::open_with(store, viewer, folders, true)).await
     }
 
     /// Like [`Self::open`], but accepts an index that lacks changes. Its states report them later.
     pub(crate) async fn recent(store: &MailStore, viewer: Viewer) -> Result<Self> {
-        Box::pin(Self::open_with(store, viewer, false)).await
+        let folders = Folders::read_for(store, viewer).await?;
+        Box::pin(Self::open_with(store, viewer, folders, false)).await
     }
 
-    async fn open_with(store: &MailStore, viewer: Viewer, must_be_current: bool) -> Result<Self> {
-        let mut folders = Folders::read_for(store, viewer).await?;
+    async fn open_with(
+        store: &MailStore,
+        viewer: Viewer,
+        mut folders: Folders,
+        must_be_current: bool,
+    ) -> Result<Self> {
         let view = view_of(viewer, &folders);
         let index = match must_be_current {
             true => store.email_index(view).await?,

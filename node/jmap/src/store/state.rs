@@ -14,6 +14,7 @@ use super::folders::Folders;
 pub(super) const FORMER_EMAIL: u8 = 1;
 const MAILBOX: u8 = 2;
 pub(super) const EMAIL: u8 = 3;
+pub(super) const SHARED_EMAIL: u8 = 4;
 
 /// Longest state that is decoded, in octets. The state of an account with the most mailboxes is shorter.
 const STATE_OCTETS: usize = 256 << 10;

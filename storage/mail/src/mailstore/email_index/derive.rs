@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Flags, MailboxId, Result, SystemFlag};
+use sterna_storage_types::{Flags, MailboxId, Result, SystemFlag};
 
 use super::edit::{EditedEmail, IndexEdit};
 use super::log::{self, EmailChange};
 use super::survey::IndexState;
-use crate::mailstore::email_records::keys::{self, EmailKey, EmailList};
+use crate::mailstore::email_records::keys::{self, EmailKey, EmailList, IndexId};
 use crate::mailstore::email_records::records::{EmailRecord, ThreadCount, ThreadRecord, is_unread, union};
 
 /// Maximum members in the record of a Thread. Further ones have keys of their own.
@@ -50,18 +50,18 @@ impl<'r> Shape<'r> {
 /// Stores the Emails of `edit`, and updates `index`. The caller stores `index`.
 pub(super) async fn save(tx: &mut Transaction, mut edit: IndexEdit, index: &mut IndexState) -> Result<()> {
     edit.fill_records(tx).await?;
-    let account = edit.account;
+    let index_id = edit.index_id;
     let mut by_thread: BTreeMap<u64, Vec<_>> = BTreeMap::new();
     for (key, email) in edit.emails {
         by_thread.entry(email.now.thread).or_default().push((key, email));
     }
-    let stored: Vec<_> = by_thread.keys().map(|thread| keys::thread(account, *thread)).collect();
+    let stored: Vec<_> = by_thread.keys().map(|thread| keys::thread(index_id, *thread)).collect();
     let values = tx.get_many(&stored, true).await?;
     let mut changes = Vec::new();
     for ((id, emails), value) in by_thread.into_iter().zip(values) {
         tokio::task::consume_budget().await;
         let before = value.map(|value| ThreadRecord::decode(&value)).transpose()?.unwrap_or_default();
-        let mut thread = ThreadEdit { account, id, record: before.clone(), changes: &mut changes };
+        let mut thread = ThreadEdit { index_id, id, record: before.clone(), changes: &mut changes };
         thread.record.trash = index.head.trash;
         for (key, email) in &emails {
             thread.save_email(tx, *key, email, index);
@@ -76,12 +76,12 @@ pub(super) async fn save(tx: &mut Transaction, mut edit: IndexEdit, index: &mut 
             index.cursors.entry(*mailbox).and_modify(|cursor| cursor.position = after);
         }
     }
-    log::append(tx, account, &mut index.head, changes).await
+    log::append(tx, index_id, &mut index.head, changes).await
 }
 
 /// A Thread whose Emails are being stored.
 struct ThreadEdit<'c> {
-    account: AccountId,
+    index_id: IndexId,
     id: u64,
     record: ThreadRecord,
     changes: &'c mut Vec<EmailChange>,
@@ -116,9 +116,9 @@ impl ThreadEdit<'_> {
         }
         let old_lists = before.lists();
         let new_lists = after.lists();
-        old_lists.difference(&new_lists).for_each(|list| tx.clear(keys::listed(self.account, *list, key)));
+        old_lists.difference(&new_lists).for_each(|list| tx.clear(keys::listed(self.index_id, *list, key)));
         for list in new_lists.difference(&old_lists) {
-            tx.set(keys::listed(self.account, *list, key), keys::number_value(self.id));
+            tx.set(keys::listed(self.index_id, *list, key), keys::number_value(self.id));
         }
         self.count_email(&before, -1, index);
         let others = self.record.counts.iter().map(|count| count.mailbox);
@@ -128,29 +128,29 @@ impl ThreadEdit<'_> {
     }
 
     fn save_record(&mut self, tx: &mut Transaction, key: EmailKey, email: &EditedEmail) {
-        let account = self.account;
+        let index_id = self.index_id;
         let thread = &mut self.record;
         if email.now.groups.is_empty() {
-            tx.clear(keys::email(account, key));
-            tx.clear(keys::id(account, &email.now.id));
+            tx.clear(keys::email(index_id, key));
+            tx.clear(keys::id(index_id, &email.now.id));
             thread.links.extend(&email.now.links);
             if let Some(at) = thread.members.iter().position(|member| *member == key) {
                 thread.members.remove(at);
             } else {
-                tx.clear(keys::further_member(account, self.id, key));
+                tx.clear(keys::further_member(index_id, self.id, key));
                 thread.further_members = thread.further_members.saturating_sub(1);
             }
             return;
         }
         if email.before.as_ref() != Some(&email.now) {
-            tx.set(keys::email(account, key), email.now.encode());
+            tx.set(keys::email(index_id, key), email.now.encode());
         }
         if email.before.is_none() {
-            tx.set(keys::id(account, &email.now.id), key.encode());
+            tx.set(keys::id(index_id, &email.now.id), key.encode());
             if thread.members.len() < LISTED_MEMBERS {
                 thread.members.push(key);
             } else {
-                tx.set(keys::further_member(account, self.id, key), Bytes::new());
+                tx.set(keys::further_member(index_id, self.id, key), Bytes::new());
                 thread.further_members += 1;
             }
         }
@@ -181,15 +181,15 @@ impl ThreadEdit<'_> {
     fn save(mut self, tx: &mut Transaction, before: &ThreadRecord, index: &mut IndexState) {
         let is_empty = self.record.members.is_empty() && self.record.further_members == 0;
         let dropped = self.record.links.len().saturating_sub(if is_empty { 0 } else { KEPT_LINKS });
-        self.record.links.drain(..dropped).for_each(|link| tx.clear(keys::link(self.account, link)));
+        self.record.links.drain(..dropped).for_each(|link| tx.clear(keys::link(self.index_id, link)));
         if self.record == *before {
             return;
         }
         count_thread(before, -1, index);
         count_thread(&self.record, 1, index);
         match is_empty {
-            true => tx.clear(keys::thread(self.account, self.id)),
-            false => tx.set(keys::thread(self.account, self.id), self.record.encode()),
+            true => tx.clear(keys::thread(self.index_id, self.id)),
+            false => tx.set(keys::thread(self.index_id, self.id), self.record.encode()),
         }
     }
 }

@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Flags, MailboxId, MailboxKey, Result, Uid};
+use sterna_storage_types::{AccountId, Flags, MailboxId, Result, Uid};
 
 use crate::mailstore::MessageMetadata;
-use crate::mailstore::email_records::keys::{self, EmailKey};
+use crate::mailstore::email_records::keys::{self, EmailKey, IndexId};
 use crate::mailstore::email_records::records::{EmailFacts, EmailRecord, FurtherCopy};
 
 /// An Email that a transaction has read or created.
@@ -24,15 +24,15 @@ pub(super) struct EditedEmail {
 /// The Emails that a transaction changes. The head serializes the transactions of an index, so all reads here
 /// are snapshot reads.
 pub(super) struct IndexEdit {
-    pub(super) account: AccountId,
+    pub(super) index_id: IndexId,
     pub(super) emails: BTreeMap<EmailKey, EditedEmail>,
     /// The links that were read or stored, with their Threads.
     links: HashMap<u64, Option<u64>>,
 }
 
 impl IndexEdit {
-    pub(super) fn new(account: AccountId) -> Self {
-        Self { account, emails: BTreeMap::new(), links: HashMap::new() }
+    pub(super) fn new(index_id: IndexId) -> Self {
+        Self { index_id, emails: BTreeMap::new(), links: HashMap::new() }
     }
 
     /// Reads those of these Emails that exist and were not read yet.
@@ -40,7 +40,7 @@ impl IndexEdit {
         wanted.retain(|key| !self.emails.contains_key(key));
         wanted.sort_unstable();
         wanted.dedup();
-        let stored: Vec<_> = wanted.iter().map(|key| keys::email(self.account, *key)).collect();
+        let stored: Vec<_> = wanted.iter().map(|key| keys::email(self.index_id, *key)).collect();
         for (key, value) in wanted.into_iter().zip(tx.get_many(&stored, true).await?) {
             if let Some(value) = value {
                 let now = EmailRecord::decode(&value)?;
@@ -62,6 +62,12 @@ impl IndexEdit {
         mut messages: Vec<(MessageMetadata, EmailFacts)>,
         joins_threads: bool,
     ) -> Result<Vec<MailboxId>> {
+        if self.index_id.is_shared {
+            // A message without links neither joins a Thread nor leaves a trace that another one could follow.
+            for (_, facts) in &mut messages {
+                facts.former_thread = std::mem::take(&mut facts.links).pop().unwrap_or(facts.former_thread);
+            }
+        }
         messages.sort_by_key(|(message, _)| (message.internal_date, message.save_date));
         let key_of = |(message, facts): &(MessageMetadata, EmailFacts)| {
             EmailKey::new(message.internal_date, &facts.id)
@@ -80,8 +86,7 @@ impl IndexEdit {
                 self.insert(key, None, record);
                 created.push(message.mailbox);
             }
-            let mailbox = MailboxKey { account: self.account, mailbox: message.mailbox };
-            tx.set(keys::copy(mailbox, message.uid.get()), key.encode());
+            tx.set(keys::copy(self.index_id, message.mailbox, message.uid.get()), key.encode());
             self.add_copy(tx, key, (message.mailbox, message.uid), message.flags.clone());
         }
         Ok(created)
@@ -114,7 +119,7 @@ impl IndexEdit {
         links.retain(|link| !self.links.contains_key(link));
         links.sort_unstable();
         links.dedup();
-        let stored: Vec<_> = links.iter().map(|link| keys::link(self.account, *link)).collect();
+        let stored: Vec<_> = links.iter().map(|link| keys::link(self.index_id, *link)).collect();
         for (link, value) in links.into_iter().zip(tx.get_many(&stored, true).await?) {
             self.links.insert(link, value.map(|value| keys::number_at_end(&value)).transpose()?);
         }
@@ -139,7 +144,7 @@ impl IndexEdit {
             known.get_or_insert(thread);
             is_new
         });
-        links.iter().for_each(|link| tx.set(keys::link(self.account, *link), keys::number_value(thread)));
+        links.iter().for_each(|link| tx.set(keys::link(self.index_id, *link), keys::number_value(thread)));
         let size_octets = message.size_octets;
         EmailRecord {
             id,
@@ -156,8 +161,7 @@ impl IndexEdit {
     fn add_copy(&mut self, tx: &mut Transaction, key: EmailKey, place: (MailboxId, Uid), flags: Flags) {
         let Some(email) = self.emails.get_mut(&key) else { return };
         if !email.now.add_copy(place, &flags) {
-            let mailbox = MailboxKey { account: self.account, mailbox: place.0 };
-            tx.set(keys::further_copy(key, mailbox, place.1), FurtherCopy { flags }.encode());
+            tx.set(keys::further_copy(self.index_id, key, place.0, place.1), FurtherCopy { flags }.encode());
             email.now.further_copies += 1;
         }
     }
@@ -170,16 +174,15 @@ impl IndexEdit {
         place: (MailboxId, Uid),
         flags: Option<Flags>,
     ) {
-        let mailbox = MailboxKey { account: self.account, mailbox: place.0 };
         if flags.is_none() {
-            tx.clear(keys::copy(mailbox, place.1.get()));
+            tx.clear(keys::copy(self.index_id, place.0, place.1.get()));
         }
         let Some(EditedEmail { now: record, .. }) = self.emails.get_mut(&key) else { return };
         if flags.is_some() && record.flags_of(place) == flags.as_ref() {
             return;
         }
         if !record.remove_copy(place) {
-            tx.clear(keys::further_copy(key, mailbox, place.1));
+            tx.clear(keys::further_copy(self.index_id, key, place.0, place.1));
             record.further_copies = record.further_copies.saturating_sub(1);
         }
         if let Some(flags) = flags {
@@ -191,7 +194,7 @@ impl IndexEdit {
     pub(super) async fn fill_records(&mut self, tx: &mut Transaction) -> Result<()> {
         for (key, email) in self.emails.iter_mut().filter(|(_, email)| email.now.further_copies > 0) {
             let mut moved = Vec::new();
-            let mut pairs = tx.range(keys::further_copies(self.account, *key), RangeOptions::SNAPSHOT);
+            let mut pairs = tx.range(keys::further_copies(self.index_id, *key), RangeOptions::SNAPSHOT);
             while let Some((stored, value)) = pairs.next().await? {
                 if !email.now.add_copy(keys::further_copy_of(&stored)?, &FurtherCopy::decode(&value)?.flags) {
                     break;

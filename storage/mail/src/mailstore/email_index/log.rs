@@ -5,7 +5,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxId, Result};
 
-use crate::mailstore::email_records::keys::{self, EmailKey};
+use crate::mailstore::email_records::keys::{self, EmailKey, IndexId};
 use crate::mailstore::email_records::records::Head;
 
 /// Days for which changes are kept. RFC 8620 §5.2 asks for 30.
@@ -53,7 +53,7 @@ impl Record for LogRecord {
 /// Appends changes to the log, and deletes those that are too old or too many.
 pub(super) async fn append(
     tx: &mut Transaction,
-    account: AccountId,
+    index_id: IndexId,
     head: &mut Head,
     changes: Vec<EmailChange>,
 ) -> Result<()> {
@@ -61,7 +61,7 @@ pub(super) async fn append(
     if head.first_position == head.position {
         head.first_day = day;
     } else if is_outdated(head, day) {
-        trim(tx, account, head, day).await?;
+        trim(tx, index_id, head, day).await?;
     }
     let mut changes = changes.into_iter().peekable();
     while changes.peek().is_some() {
@@ -75,7 +75,7 @@ pub(super) async fn append(
             }
             record.changes.push(change);
         }
-        tx.set(keys::log(account, head.position), record.encode());
+        tx.set(keys::log(index_id, head.position), record.encode());
     }
     Ok(())
 }
@@ -84,10 +84,10 @@ fn is_outdated(head: &Head, today: u32) -> bool {
     head.first_day + EMAIL_LOG_DAYS < today || head.position - head.first_position > EMAIL_LOG_CHANGES
 }
 
-async fn trim(tx: &mut Transaction, account: AccountId, head: &mut Head, today: u32) -> Result<()> {
+async fn trim(tx: &mut Transaction, index_id: IndexId, head: &mut Head, today: u32) -> Result<()> {
     let mut outdated = Vec::new();
     let options = RangeOptions { limit: Some(TRIMMED_VALUES), ..RangeOptions::SNAPSHOT };
-    let mut values = tx.range(keys::log_from(account, head.first_position), options);
+    let mut values = tx.range(keys::log_from(index_id, head.first_position), options);
     while let Some((key, value)) = values.next().await? {
         head.first_day = LogRecord::decode(&value)?.day;
         if !is_outdated(head, today) {

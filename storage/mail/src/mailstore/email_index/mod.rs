@@ -4,6 +4,8 @@
 //! No commit to a mailbox writes the index. The index follows the change logs of the mailboxes: a reader first
 //! applies the changes that are missing, and a background worker keeps their number small.
 //!
+//! Other users than the owner read a second index, whose Threads do not depend on mail that is hidden from them.
+//!
 //! In reading order: the module `email_records`; `log`; `survey` (what is missing), `edit` (changes of Emails),
 //! `derive` (their effect on lists, Threads and counts), `step` (one transaction), `worker`; `view` (what a user
 //! sees), `reader`.

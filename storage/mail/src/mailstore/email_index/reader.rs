@@ -7,16 +7,16 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction, data_loss};
+use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction, data_loss};
 use sterna_storage_types::{
     Error, Flags, MailboxId, MailboxKey, Result, SystemFlag, SystemFlags, Uid, UidSet, boxed,
 };
 
 use super::log::{EmailChange, LogRecord};
-use super::survey::{IndexState, Survey, fingerprint};
+use super::survey::{IndexState, Survey, exists, fingerprint};
 use super::view::{EmailView, IndexedEmail, MessageCopy};
 use crate::mailstore::MailStore;
-use crate::mailstore::email_records::keys::{self, EmailKey, EmailList};
+use crate::mailstore::email_records::keys::{self, EmailKey, EmailList, IndexId};
 use crate::mailstore::email_records::records::{EmailCounts, EmailRecord, Head, ThreadRecord};
 use crate::mailstore::email_records::schedule::schedule;
 use crate::mailstore::records::own_seen::{self, BLOCK_UIDS, OwnSeenState, SeenBlock};
@@ -56,9 +56,11 @@ pub struct ListedEmail {
 pub struct EmailIndex {
     store: MailStore,
     tx: Transaction,
+    id: IndexId,
     view: EmailView,
     state: IndexState,
     losses: u64,
+    is_whole: bool,
     is_current: bool,
     is_mixed: bool,
     /// The user's own `\Seen` flags, by mailbox and block. `None` if the common flags apply.
@@ -83,11 +85,12 @@ impl MailStore {
         Box::pin(async move {
             let account = view.account;
             let mut tx = self.inner.db.begin();
-            let survey = Survey::read(&mut tx, account).await?;
+            let id = index_for(&mut tx, &view).await?;
+            let survey = Survey::read(&mut tx, id).await?;
             let mut is_current = survey.is_current();
             let mut state = survey.index;
             if !is_current {
-                is_current = match self.catch_up(account, Instant::now() + EMAIL_INDEX_WAIT).await {
+                is_current = match self.catch_up(id, Instant::now() + EMAIL_INDEX_WAIT).await {
                     // The mail that is indexed stays readable. The other changes get later positions.
                     Err(Error::DiskFull(_)) => true,
                     is_current => is_current?,
@@ -100,19 +103,23 @@ impl MailStore {
                     self.inner.db.run_idempotent(leave).await?;
                 }
                 tx = self.inner.db.begin();
-                state = IndexState::read(&mut tx, account).await?;
+                state = IndexState::read(&mut tx, id).await?;
             }
             if !state.head.is_built {
                 return Err(Error::Overloaded("the account's mail is being indexed".into()));
             }
             let losses = data_loss::count(&mut tx).await?;
             let store = self.clone();
+            let is_whole =
+                state.cursors.keys().all(|mailbox| view.shows(*mailbox) && view.own_seen(*mailbox).is_none());
             Ok(EmailIndex {
                 store,
                 tx,
+                id,
                 view,
                 state,
                 losses,
+                is_whole,
                 is_current,
                 is_mixed: false,
                 seen: HashMap::new(),
@@ -122,11 +129,25 @@ impl MailStore {
     }
 }
 
+/// Returns the index that a user reads. While nodes of an earlier release run, all users read the owner's.
+async fn index_for(tx: &mut Transaction, view: &EmailView) -> Result<IndexId> {
+    let shared = IndexId::shared(view.account);
+    // A node that has just started does not know the data formats of the others yet.
+    let is_shared =
+        view.shared.is_some() && (tx.may_write(DataFormat::SHARED_EMAIL_INDEX) || exists(tx, shared).await?);
+    Ok(IndexId { is_shared, ..shared })
+}
+
 #[boxed]
 impl EmailIndex {
     /// Returns whose Emails are read.
     pub fn view(&self) -> &EmailView {
         &self.view
+    }
+
+    /// Returns whether this is the index for other users. Its positions have nothing to do with the owner's.
+    pub fn is_shared(&self) -> bool {
+        self.id.is_shared
     }
 
     /// Returns the positions at the time when the index was opened.
@@ -173,15 +194,15 @@ impl EmailIndex {
 
     /// Returns whether the user sees exactly what the owner sees.
     pub fn is_whole(&self) -> bool {
-        let is_same =
-            |mailbox: &MailboxId| self.view.shows(*mailbox) && self.view.own_seen(*mailbox).is_none();
-        self.state.cursors.keys().all(is_same)
+        self.is_whole
     }
 
-    /// Returns the counts of a mailbox. Those of unread Emails and Threads hold only if [`Self::is_whole`].
+    /// Returns the counts of a mailbox. Those of unread Emails and Threads are 0 unless [`Self::is_whole`],
+    /// because the stored ones depend on the other mailboxes.
     pub fn counts(&self, mailbox: MailboxId) -> EmailCounts {
         let cursor = self.state.cursors.get(&mailbox).filter(|_| self.view.shows(mailbox));
-        cursor.map(|cursor| cursor.counts).unwrap_or_default()
+        let counts = cursor.map(|cursor| cursor.counts).unwrap_or_default();
+        if self.is_whole { counts } else { EmailCounts { unread_emails: 0, unread_threads: 0, ..counts } }
     }
 
     /// Returns the numbers of Emails and of Threads in the account, if the user sees all of them.
@@ -196,7 +217,7 @@ impl EmailIndex {
 
     /// Returns the keys of the Emails with these ids. The user may be unable to read these Emails.
     pub async fn keys_of_ids(&mut self, ids: &[[u8; 24]]) -> Result<Vec<Option<EmailKey>>> {
-        let stored: Vec<_> = ids.iter().map(|id| keys::id(self.view.account, id)).collect();
+        let stored: Vec<_> = ids.iter().map(|id| keys::id(self.id, id)).collect();
         self.email_keys(&stored).await
     }
 
@@ -206,8 +227,7 @@ impl EmailIndex {
         mailbox: MailboxId,
         uids: &[Uid],
     ) -> Result<Vec<Option<EmailKey>>> {
-        let mailbox = MailboxKey { account: self.view.account, mailbox };
-        let stored: Vec<_> = uids.iter().map(|uid| keys::copy(mailbox, uid.get())).collect();
+        let stored: Vec<_> = uids.iter().map(|uid| keys::copy(self.id, mailbox, uid.get())).collect();
         self.email_keys(&stored).await
     }
 
@@ -217,7 +237,7 @@ impl EmailIndex {
     }
 
     async fn records(&mut self, emails: &[EmailKey]) -> Result<Vec<Option<EmailRecord>>> {
-        let stored: Vec<_> = emails.iter().map(|key| keys::email(self.view.account, *key)).collect();
+        let stored: Vec<_> = emails.iter().map(|key| keys::email(self.id, *key)).collect();
         self.decoded(&stored).await
     }
 
@@ -277,9 +297,8 @@ impl EmailIndex {
         is_descending: bool,
         limit: usize,
     ) -> Result<(Vec<ListedEmail>, Range<EmailKey>)> {
-        let account = self.view.account;
-        let stored =
-            |key| list.map_or_else(|| keys::email(account, key), |list| keys::listed(account, list, key));
+        let id = self.id;
+        let stored = |key| list.map_or_else(|| keys::email(id, key), |list| keys::listed(id, list, key));
         let options = RangeOptions { limit: Some(limit), reverse: is_descending, snapshot: true };
         let mut page = Vec::new();
         for (key, value) in self.range(KeyRange::new(stored(range.start), stored(range.end)), options).await?
@@ -304,7 +323,7 @@ impl EmailIndex {
         let mut all = Vec::with_capacity(threads.len());
         for (id, record) in threads.iter().zip(self.threads(threads).await?) {
             let ThreadRecord { mut members, further_members, .. } = record.unwrap_or_default();
-            let mut range = keys::further_members(self.view.account, *id);
+            let mut range = keys::further_members(self.id, *id);
             while further_members > 0
                 && let pairs = self.range(range.clone(), RangeOptions::SNAPSHOT).await?
                 && let Some((last, _)) = pairs.last()
@@ -337,7 +356,7 @@ impl EmailIndex {
     }
 
     async fn threads(&mut self, threads: &[u64]) -> Result<Vec<Option<ThreadRecord>>> {
-        let stored: Vec<_> = threads.iter().map(|id| keys::thread(self.view.account, *id)).collect();
+        let stored: Vec<_> = threads.iter().map(|id| keys::thread(self.id, *id)).collect();
         self.decoded(&stored).await
     }
 
@@ -372,7 +391,7 @@ impl EmailIndex {
         }
         let options = RangeOptions { limit: Some(64), ..RangeOptions::SNAPSHOT };
         let mut changes = Vec::new();
-        for (key, value) in self.range(keys::log_from(self.view.account, position), options).await? {
+        for (key, value) in self.range(keys::log_from(self.id, position), options).await? {
             let mut stored = LogRecord::decode(&value)?.changes;
             let wanted = keys::number_at_end(&key)? - position - changes.len() as u64;
             let skipped = (stored.len() as u64).checked_sub(wanted).ok_or_else(gone)?;
@@ -405,7 +424,7 @@ impl EmailIndex {
     /// Continues at a new version.
     async fn renewed(&mut self) -> Result<&mut Transaction> {
         self.tx = self.store.inner.db.begin();
-        let head = self.tx.get_snapshot(&keys::head(self.view.account)).await?;
+        let head = self.tx.get_snapshot(&keys::head(self.id)).await?;
         let position = head.map(|head| Head::decode(&head)).transpose()?.map(|head| head.position);
         self.is_mixed |= position != Some(self.state.head.position);
         Ok(&mut self.tx)

@@ -9,12 +9,12 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Read, Transaction};
-use sterna_storage_types::{AccountId, Error, Flags, MailboxId, MailboxKey, ModSeq, Result, Uid, UidSet};
+use sterna_storage_types::{Error, Flags, MailboxId, MailboxKey, ModSeq, Result, Uid, UidSet};
 
 use super::derive;
 use super::edit::IndexEdit;
 use super::survey::{IndexState, Survey, fingerprint, follows};
-use crate::mailstore::email_records::keys::{self, EmailKey};
+use crate::mailstore::email_records::keys::{self, EmailKey, IndexId};
 use crate::mailstore::email_records::records::{Cursor, EmailFacts, SeenChange};
 use crate::mailstore::records::message::decode_summary;
 use crate::mailstore::views::load::{CHANGE_LOG_COMMITS, read_changes, read_keywords};
@@ -35,12 +35,13 @@ const ANNOUNCED_RANGES: usize = 64;
 impl MailStore {
     /// Applies changes until the index is current, or the deadline has passed. Returns whether it is current.
     /// Fails with `NotFound` if the account is deleted or closed.
-    pub(super) async fn catch_up(&self, account: AccountId, deadline: Instant) -> Result<bool> {
+    pub(super) async fn catch_up(&self, index_id: IndexId, deadline: Instant) -> Result<bool> {
         let mut messages = self.inner.db.batch_limit(STEP_MESSAGES).max(1);
+        // Each index has its own lock, so that the owner does not wait while the other index is built.
+        let lock = MailboxKey { account: index_id.account, mailbox: MailboxId(index_id.is_shared.into()) };
         loop {
-            let whole_account = MailboxKey { account, mailbox: mail_keys::WHOLE_ACCOUNT };
-            let turn = self.inner.email_index_locks.lock(whole_account).await;
-            let step = async |tx: &mut Transaction| Box::pin(self.index_step(tx, account, messages)).await;
+            let turn = self.inner.email_index_locks.lock(lock).await;
+            let step = async |tx: &mut Transaction| Box::pin(self.index_step(tx, index_id, messages)).await;
             match self.inner.db.run_idempotent(step).await {
                 Ok(true) => return Ok(true),
                 Ok(false) => {}
@@ -58,14 +59,14 @@ impl MailStore {
         }
     }
 
-    async fn index_step(&self, tx: &mut Transaction, account: AccountId, messages: usize) -> Result<bool> {
-        let survey = Survey::read(tx, account).await?;
+    async fn index_step(&self, tx: &mut Transaction, index_id: IndexId, messages: usize) -> Result<bool> {
+        let survey = Survey::read(tx, index_id).await?;
         if survey.is_current() {
             return Ok(true);
         }
         let mut step = Step {
             store: self,
-            edit: IndexEdit::new(account),
+            edit: IndexEdit::new(index_id),
             index: survey.index.clone(),
             messages_left: messages,
             deadline: Instant::now() + STEP_TIME,
@@ -86,23 +87,23 @@ impl MailStore {
                 fingerprint(index.cursors.values().map(|one| (one.uid_validity, one.modseq)));
         }
         index.head.joins_threads |= is_current && survey.is_upgraded;
-        save_state(tx, account, &survey.index.cursors, &index);
+        save_state(tx, index_id, &survey.index.cursors, &index);
         Ok(is_current)
     }
 }
 
 fn save_state(
     tx: &mut Transaction,
-    account: AccountId,
+    index_id: IndexId,
     stored: &BTreeMap<MailboxId, Cursor>,
     index: &IndexState,
 ) {
-    tx.set(keys::head(account), index.head.encode());
+    tx.set(keys::head(index_id), index.head.encode());
     for (mailbox, cursor) in index.cursors.iter().filter(|(id, cursor)| stored.get(id) != Some(cursor)) {
-        tx.set(keys::cursor(account, *mailbox), cursor.encode());
+        tx.set(keys::cursor(index_id, *mailbox), cursor.encode());
     }
     for mailbox in stored.keys().filter(|id| !index.cursors.contains_key(id)) {
-        tx.clear(keys::cursor(account, *mailbox));
+        tx.clear(keys::cursor(index_id, *mailbox));
     }
 }
 
@@ -118,7 +119,7 @@ struct Step<'s> {
 
 impl Step<'_> {
     fn key(&self, mailbox: MailboxId) -> MailboxKey {
-        MailboxKey { account: self.edit.account, mailbox }
+        MailboxKey { account: self.edit.index_id.account, mailbox }
     }
 
     fn cursor(&mut self, mailbox: MailboxId) -> &mut Cursor {
@@ -241,13 +242,14 @@ impl Step<'_> {
     /// Compares pending messages of a mailbox with their copies in the index.
     async fn apply_pending(&mut self, tx: &mut Transaction, mailbox: MailboxId, exists: bool) -> Result<()> {
         let key = self.key(mailbox);
+        let index_id = self.edit.index_id;
         let limit = self.messages_left;
         let cursor = self.cursor(mailbox);
         if limit == 0 || cursor.pending.is_empty() {
             return Ok(());
         }
         let is_renamed = cursor.is_renamed;
-        let (copies, last) = read_copies(tx, key, &cursor.pending, limit).await?;
+        let (copies, last) = read_copies(tx, index_id, mailbox, &cursor.pending, limit).await?;
         cursor.finish_pending(last);
         self.messages_left -= copies.len();
         let uids: UidSet = copies.iter().map(|(uid, _)| *uid).collect();
@@ -271,7 +273,7 @@ impl Step<'_> {
             let mut change = SeenChange::decode(value)?;
             let rest = change.uids.split_off(change.uids.len().min(self.messages_left));
             let copies: Vec<_> =
-                change.uids.iter().map(|uid| keys::copy(self.key(change.mailbox), *uid)).collect();
+                change.uids.iter().map(|uid| keys::copy(self.edit.index_id, change.mailbox, *uid)).collect();
             self.messages_left -= copies.len();
             let values = tx.get_many(&copies, true).await?;
             let emails =
@@ -296,7 +298,8 @@ impl Step<'_> {
 /// Reads up to `limit` copies in these ranges of UIDs. Also returns the last UID that was covered.
 async fn read_copies(
     tx: &mut Transaction,
-    mailbox: MailboxKey,
+    index_id: IndexId,
+    mailbox: MailboxId,
     ranges: &[(u32, u32)],
     limit: usize,
 ) -> Result<(Vec<(Uid, EmailKey)>, u32)> {
@@ -304,14 +307,14 @@ async fn read_copies(
     let mut covered = 0;
     for ranges in ranges[..ranges.len().min(limit)].chunks(ANNOUNCED_RANGES) {
         let singles = ranges.iter().filter(|(first, last)| first == last);
-        tx.read_ahead(|| singles.map(|(uid, _)| Read::Key(keys::copy(mailbox, *uid))));
+        tx.read_ahead(|| singles.map(|(uid, _)| Read::Key(keys::copy(index_id, mailbox, *uid))));
         for (first, last) in ranges.iter().copied() {
             let pairs = if first == last {
-                let key = keys::copy(mailbox, first);
+                let key = keys::copy(index_id, mailbox, first);
                 tx.get_snapshot(&key).await?.map(|value| (key, value)).into_iter().collect()
             } else {
                 let options = RangeOptions { limit: Some(limit - copies.len()), ..RangeOptions::SNAPSHOT };
-                tx.range(keys::copies(mailbox, first, last), options).collect().await?
+                tx.range(keys::copies(index_id, mailbox, first, last), options).collect().await?
             };
             for (key, value) in &pairs {
                 copies.push((mail_keys::uid_of(key)?, EmailKey::at_end(value)?));

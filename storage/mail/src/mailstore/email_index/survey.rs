@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Read, Transaction};
-use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result};
+use sterna_storage_types::{Error, MailboxId, MailboxKey, Result};
 
-use crate::mailstore::email_records::keys;
+use crate::mailstore::email_records::keys::{self, IndexId};
 use crate::mailstore::email_records::records::{Cursor, Head};
 use crate::mailstore::records::mailbox::{CountersRecord, all_mailboxes, read_account};
 use crate::mailstore::{Counters, SpecialUse, keys as mail_keys};
@@ -24,11 +24,11 @@ pub(super) struct IndexState {
 
 impl IndexState {
     /// Reads the state. The transaction then conflicts with any other change of the index.
-    pub(super) async fn read(tx: &mut Transaction, account: AccountId) -> Result<Self> {
-        tx.read_ahead(|| [Read::range(keys::cursors(account))]);
-        let head = tx.get(&keys::head(account)).await?.map(|value| Head::decode(&value)).transpose()?;
+    pub(super) async fn read(tx: &mut Transaction, index_id: IndexId) -> Result<Self> {
+        tx.read_ahead(|| [Read::range(keys::cursors(index_id))]);
+        let head = tx.get(&keys::head(index_id)).await?.map(|value| Head::decode(&value)).transpose()?;
         let mut cursors = BTreeMap::new();
-        let mut pairs = tx.range(keys::cursors(account), RangeOptions::SNAPSHOT);
+        let mut pairs = tx.range(keys::cursors(index_id), RangeOptions::SNAPSHOT);
         while let Some((key, value)) = pairs.next().await? {
             cursors.insert(MailboxId(keys::number_at_end(&key)?), Cursor::decode(&value)?);
         }
@@ -51,7 +51,8 @@ pub(super) struct Survey {
 
 impl Survey {
     /// Reads the survey. Fails with `NotFound` if the account is deleted or closed.
-    pub(super) async fn read(tx: &mut Transaction, account: AccountId) -> Result<Self> {
+    pub(super) async fn read(tx: &mut Transaction, index_id: IndexId) -> Result<Self> {
+        let account = index_id.account;
         tx.read_ahead(|| {
             [
                 Read::range(mail_keys::mailboxes(account)),
@@ -59,11 +60,15 @@ impl Survey {
                 Read::first(keys::seen_changes(account), SEEN_CHANGES),
             ]
         });
-        let index = IndexState::read(tx, account).await?;
+        let index = IndexState::read(tx, index_id).await?;
         read_account(tx, account).await?.open_domain().ok_or(Error::NotFound("account".into()))?;
         let listed = all_mailboxes(tx, account).await?;
         let options = RangeOptions { limit: Some(SEEN_CHANGES), ..RangeOptions::SNAPSHOT };
-        let seen_changes = tx.range(keys::seen_changes(account), options).collect().await?;
+        let mut seen_changes = tx.range(keys::seen_changes(account), options).collect().await?;
+        // Only one index can take these records, and they concern only other users.
+        if !seen_changes.is_empty() && !index_id.is_shared && exists(tx, IndexId::shared(account)).await? {
+            seen_changes.clear();
+        }
         let key = |mailbox: MailboxId| mail_keys::counters(MailboxKey { account, mailbox });
         let counters: Vec<_> = listed.iter().map(|(id, _)| key(*id)).collect();
         let mut mailboxes = BTreeMap::new();
@@ -94,6 +99,11 @@ impl Survey {
             && self.seen_changes.is_empty()
             && follows(cursors, &self.mailboxes)
     }
+}
+
+/// Returns whether an index was begun.
+pub(super) async fn exists(tx: &mut Transaction, index_id: IndexId) -> Result<bool> {
+    Ok(tx.get_snapshot(&keys::head(index_id)).await?.is_some())
 }
 
 /// Returns whether the cursors are at the ends of exactly these mailboxes.

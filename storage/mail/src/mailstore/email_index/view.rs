@@ -33,6 +33,11 @@ impl EmailView {
         Self { account, shared: None }
     }
 
+    /// Returns a view that is only good for reading the Threads that messages have for this user.
+    pub fn for_threads(account: AccountId, user: AccountId) -> Self {
+        Self { account, shared: (user != account).then(|| SharedView { user, mailboxes: BTreeMap::new() }) }
+    }
+
     /// Returns whether the user sees the Emails of a mailbox.
     pub fn shows(&self, mailbox: MailboxId) -> bool {
         self.shared.as_ref().is_none_or(|shared| shared.mailboxes.contains_key(&mailbox))

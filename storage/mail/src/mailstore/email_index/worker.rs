@@ -10,8 +10,8 @@ use sterna_storage_kv::{DataFormat, KeyRange, KeyReader, RangeOptions, Transacti
 use sterna_storage_types::{AccountId, Error, Result};
 use tokio_util::sync::CancellationToken;
 
-use super::survey::Survey;
-use crate::mailstore::email_records::keys;
+use super::survey::{Survey, exists};
+use crate::mailstore::email_records::keys::{self, IndexId};
 use crate::mailstore::email_records::schedule::{schedule, unschedule};
 use crate::mailstore::{MailStore, keys as mail_keys};
 
@@ -67,19 +67,26 @@ impl MailStore {
 
     /// Returns whether the time slice was long enough.
     async fn index_account(&self, account: AccountId) -> Result<bool> {
-        match self.catch_up(account, Instant::now() + TIME_SLICE).await {
-            Ok(false) => return Ok(false),
-            Ok(true) | Err(Error::NotFound(_)) => {}
-            Err(error) => return Err(error),
+        let deadline = Instant::now() + TIME_SLICE;
+        let indexes = indexes_of(&mut self.inner.db.begin(), account).await?;
+        for index_id in indexes {
+            match self.catch_up(index_id, deadline).await {
+                Ok(false) => return Ok(false),
+                Ok(true) | Err(Error::NotFound(_)) => {}
+                Err(error) => return Err(error),
+            }
         }
         let finish = async |tx: &mut Transaction| {
             // This read conflicts with a commit that lists the account again.
             tx.get(&keys::due(account)).await?;
-            match Survey::read(tx, account).await {
-                Ok(survey) if !survey.is_current() => {}
-                Ok(_) | Err(Error::NotFound(_)) => unschedule(tx, account),
-                Err(error) => return Err(error),
+            for index_id in indexes_of(tx, account).await? {
+                match Survey::read(tx, index_id).await {
+                    Ok(survey) if !survey.is_current() => return Ok(true),
+                    Ok(_) | Err(Error::NotFound(_)) => {}
+                    Err(error) => return Err(error),
+                }
             }
+            unschedule(tx, account);
             Ok(true)
         };
         self.inner.db.run_idempotent(finish).await
@@ -107,4 +114,12 @@ impl MailStore {
         while !self.inner.db.run_idempotent(step).await? {}
         Ok(true)
     }
+}
+
+/// Returns the indexes that the worker keeps current.
+async fn indexes_of(tx: &mut Transaction, account: AccountId) -> Result<Vec<IndexId>> {
+    let shared = IndexId::shared(account);
+    let mut indexes = vec![IndexId::owners(account)];
+    indexes.extend(exists(tx, shared).await?.then_some(shared));
+    Ok(indexes)
 }

@@ -16,6 +16,7 @@
 //! | 11 | link | Thread |
 //! | 12 | position after the last change | `LogRecord` of `email_index` |
 //! | 13 | mailbox, MODSEQ, user, first UID | [`super::records::SeenChange`] |
+//! | 14 | one of the kinds 0 to 12, and its key | the same in the index for other users |
 //!
 //! Account 0 does not exist. Its keys list the accounts that are due for indexing.
 
@@ -29,6 +30,29 @@ use crate::mailstore::varint::corrupt;
 
 /// The system flags that have a list of their Emails. Most Emails have `\Seen`, so the others are listed instead.
 const LISTED_FLAGS: [SystemFlag; 3] = [SystemFlag::Answered, SystemFlag::Draft, SystemFlag::Flagged];
+
+/// Stands for account 0.
+const NO_ACCOUNT: IndexId = IndexId::owners(AccountId(0));
+
+/// Identifies one of the two indexes of an account. They differ in their Threads.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(in crate::mailstore) struct IndexId {
+    pub(in crate::mailstore) account: AccountId,
+    /// Whether this is the index for other users, in which a message's own header decides its Thread.
+    pub(in crate::mailstore) is_shared: bool,
+}
+
+impl IndexId {
+    /// Returns the owner's index, which every account has.
+    pub(in crate::mailstore) const fn owners(account: AccountId) -> Self {
+        Self { account, is_shared: false }
+    }
+
+    /// Returns the index for other users. The first of them that reads it creates it.
+    pub(in crate::mailstore) const fn shared(account: AccountId) -> Self {
+        Self { account, is_shared: true }
+    }
+}
 
 /// Identifies an Email in the index. Keys are ordered by the time of arrival.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -110,49 +134,55 @@ pub(in crate::mailstore) fn number_value(number: u64) -> Bytes {
     Bytes::copy_from_slice(&number.to_be_bytes())
 }
 
-fn of(account: AccountId, kind: u8) -> KeyWriter {
-    KeyWriter::new(subspace::EMAIL_INDEX).u64(account.0).u8(kind)
+fn of(index: IndexId, kind: u8) -> KeyWriter {
+    let account = KeyWriter::new(subspace::EMAIL_INDEX).u64(index.account.0);
+    if index.is_shared { account.u8(14).u8(kind) } else { account.u8(kind) }
 }
 
 fn all(prefix: KeyWriter) -> KeyRange {
     KeyRange::prefix(&prefix.finish())
 }
 
-pub(in crate::mailstore) fn head(account: AccountId) -> Bytes {
-    of(account, 0).finish()
+pub(in crate::mailstore) fn head(index: IndexId) -> Bytes {
+    of(index, 0).finish()
 }
 
-pub(in crate::mailstore) fn cursor(account: AccountId, mailbox: MailboxId) -> Bytes {
-    of(account, 1).u64(mailbox.0).finish()
+pub(in crate::mailstore) fn cursor(index: IndexId, mailbox: MailboxId) -> Bytes {
+    of(index, 1).u64(mailbox.0).finish()
 }
 
-pub(in crate::mailstore) fn cursors(account: AccountId) -> KeyRange {
-    all(of(account, 1))
+pub(in crate::mailstore) fn cursors(index: IndexId) -> KeyRange {
+    all(of(index, 1))
 }
 
-pub(in crate::mailstore) fn email(account: AccountId, key: EmailKey) -> Bytes {
-    of(account, 2).fixed(&key.0).finish()
+pub(in crate::mailstore) fn email(index: IndexId, key: EmailKey) -> Bytes {
+    of(index, 2).fixed(&key.0).finish()
 }
 
-pub(in crate::mailstore) fn id(account: AccountId, id: &[u8; 24]) -> Bytes {
-    of(account, 3).u64(hash(id)).finish()
+pub(in crate::mailstore) fn id(index: IndexId, id: &[u8; 24]) -> Bytes {
+    of(index, 3).u64(hash(id)).finish()
 }
 
-pub(in crate::mailstore) fn copy(mailbox: MailboxKey, uid: u32) -> Bytes {
-    of(mailbox.account, 4).u64(mailbox.mailbox.0).u32(uid).finish()
+pub(in crate::mailstore) fn copy(index: IndexId, mailbox: MailboxId, uid: u32) -> Bytes {
+    of(index, 4).u64(mailbox.0).u32(uid).finish()
 }
 
 /// Returns the keys of the copies with the UIDs `first` to `last`, both included.
-pub(in crate::mailstore) fn copies(mailbox: MailboxKey, first: u32, last: u32) -> KeyRange {
-    KeyRange::new(copy(mailbox, first), KeyRange::key(&copy(mailbox, last)).end)
+pub(in crate::mailstore) fn copies(index: IndexId, mailbox: MailboxId, first: u32, last: u32) -> KeyRange {
+    KeyRange::new(copy(index, mailbox, first), KeyRange::key(&copy(index, mailbox, last)).end)
 }
 
-pub(in crate::mailstore) fn further_copy(key: EmailKey, mailbox: MailboxKey, uid: Uid) -> Bytes {
-    of(mailbox.account, 5).fixed(&key.0).u64(mailbox.mailbox.0).u32(uid.get()).finish()
+pub(in crate::mailstore) fn further_copy(
+    index: IndexId,
+    key: EmailKey,
+    mailbox: MailboxId,
+    uid: Uid,
+) -> Bytes {
+    of(index, 5).fixed(&key.0).u64(mailbox.0).u32(uid.get()).finish()
 }
 
-pub(in crate::mailstore) fn further_copies(account: AccountId, key: EmailKey) -> KeyRange {
-    all(of(account, 5).fixed(&key.0))
+pub(in crate::mailstore) fn further_copies(index: IndexId, key: EmailKey) -> KeyRange {
+    all(of(index, 5).fixed(&key.0))
 }
 
 /// Reads the mailbox and the UID from a key of [`further_copies`].
@@ -161,38 +191,38 @@ pub(in crate::mailstore) fn further_copy_of(key: &[u8]) -> Result<(MailboxId, Ui
     Ok((MailboxId(mailbox), crate::mailstore::keys::uid_of(key)?))
 }
 
-pub(in crate::mailstore) fn listed(account: AccountId, list: EmailList, key: EmailKey) -> Bytes {
+pub(in crate::mailstore) fn listed(index: IndexId, list: EmailList, key: EmailKey) -> Bytes {
     let prefix = match list {
-        EmailList::Mailbox(mailbox) => of(account, 6).u64(mailbox.0),
-        EmailList::Flag(flag) => of(account, 7).u64(flag),
-        EmailList::Unseen => of(account, 8),
+        EmailList::Mailbox(mailbox) => of(index, 6).u64(mailbox.0),
+        EmailList::Flag(flag) => of(index, 7).u64(flag),
+        EmailList::Unseen => of(index, 8),
     };
     prefix.fixed(&key.0).finish()
 }
 
-pub(in crate::mailstore) fn thread(account: AccountId, thread: u64) -> Bytes {
-    of(account, 9).u64(thread).finish()
+pub(in crate::mailstore) fn thread(index: IndexId, thread: u64) -> Bytes {
+    of(index, 9).u64(thread).finish()
 }
 
-pub(in crate::mailstore) fn further_member(account: AccountId, thread: u64, key: EmailKey) -> Bytes {
-    of(account, 10).u64(thread).fixed(&key.0).finish()
+pub(in crate::mailstore) fn further_member(index: IndexId, thread: u64, key: EmailKey) -> Bytes {
+    of(index, 10).u64(thread).fixed(&key.0).finish()
 }
 
-pub(in crate::mailstore) fn further_members(account: AccountId, thread: u64) -> KeyRange {
-    all(of(account, 10).u64(thread))
+pub(in crate::mailstore) fn further_members(index: IndexId, thread: u64) -> KeyRange {
+    all(of(index, 10).u64(thread))
 }
 
-pub(in crate::mailstore) fn link(account: AccountId, link: u64) -> Bytes {
-    of(account, 11).u64(link).finish()
+pub(in crate::mailstore) fn link(index: IndexId, link: u64) -> Bytes {
+    of(index, 11).u64(link).finish()
 }
 
-pub(in crate::mailstore) fn log(account: AccountId, end: u64) -> Bytes {
-    of(account, 12).u64(end).finish()
+pub(in crate::mailstore) fn log(index: IndexId, end: u64) -> Bytes {
+    of(index, 12).u64(end).finish()
 }
 
 /// Returns the keys of the changes from `position` on.
-pub(in crate::mailstore) fn log_from(account: AccountId, position: u64) -> KeyRange {
-    KeyRange::new(log(account, position.saturating_add(1)), all(of(account, 12)).end)
+pub(in crate::mailstore) fn log_from(index: IndexId, position: u64) -> KeyRange {
+    KeyRange::new(log(index, position.saturating_add(1)), all(of(index, 12)).end)
 }
 
 pub(in crate::mailstore) fn seen_change(
@@ -201,24 +231,29 @@ pub(in crate::mailstore) fn seen_change(
     user: AccountId,
     first_uid: u32,
 ) -> Bytes {
-    of(mailbox.account, 13).u64(mailbox.mailbox.0).u64(modseq).u64(user.0).u32(first_uid).finish()
+    of(IndexId::owners(mailbox.account), 13)
+        .u64(mailbox.mailbox.0)
+        .u64(modseq)
+        .u64(user.0)
+        .u32(first_uid)
+        .finish()
 }
 
 pub(in crate::mailstore) fn seen_changes(account: AccountId) -> KeyRange {
-    all(of(account, 13))
+    all(of(IndexId::owners(account), 13))
 }
 
 /// Holds the progress of scheduling the accounts that earlier releases have created.
 pub(in crate::mailstore) fn scheduled() -> Bytes {
-    of(AccountId(0), 0).finish()
+    of(NO_ACCOUNT, 0).finish()
 }
 
 pub(in crate::mailstore) fn due(account: AccountId) -> Bytes {
-    of(AccountId(0), 1).u64(account.0).finish()
+    of(NO_ACCOUNT, 1).u64(account.0).finish()
 }
 
 pub(in crate::mailstore) fn all_due() -> KeyRange {
-    all(of(AccountId(0), 1))
+    all(of(NO_ACCOUNT, 1))
 }
 
 #[cfg(test)]

@@ -116,7 +116,8 @@ pub struct EmailFacts {
     /// The id of the Email, which all copies share.
     pub id: [u8; 24],
     /// Messages with a common link belong to one Thread. The first link that is known decides. The last link
-    /// becomes the id of a new Thread. There is at least one.
+    /// becomes the id of a new Thread. For other users than the owner, it alone is the Thread. There is at
+    /// least one.
     pub links: Vec<u64>,
     /// The id of the Thread in the releases that stored no Threads.
     pub former_thread: u64,

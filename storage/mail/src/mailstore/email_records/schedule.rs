@@ -5,7 +5,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Transaction};
 use sterna_storage_types::{AccountId, MailboxKey, ModSeq};
 
-use super::keys;
+use super::keys::{self, IndexId};
 use super::records::{Head, SeenChange};
 
 /// Number of commits or changed messages of a mailbox that make its account due for indexing. A reader applies
@@ -28,7 +28,8 @@ pub(in crate::mailstore) fn unschedule(tx: &mut Transaction, account: AccountId)
 /// Creates the index of a new account, unless an earlier release can still report ids of its Threads.
 pub(in crate::mailstore) fn create(tx: &mut Transaction, account: AccountId) {
     if tx.may_write(DataFormat::EMAIL_INDEX) {
-        tx.set(keys::head(account), Head { is_built: true, joins_threads: true, ..Head::default() }.encode());
+        let head = Head { is_built: true, joins_threads: true, ..Head::default() };
+        tx.set(keys::head(IndexId::owners(account)), head.encode());
     }
 }
 

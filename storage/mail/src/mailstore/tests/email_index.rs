@@ -42,6 +42,14 @@ impl Fixture {
         self.store.email_index(EmailView::whole(ACCOUNT)).await.expect("opens")
     }
 
+    /// Opens the index for another user that may read all mailboxes.
+    async fn shared_index(&self) -> EmailIndex {
+        let all = self.store.mailboxes(ACCOUNT).await.expect("lists");
+        let mailboxes = all.iter().map(|mailbox| (mailbox.id, false)).collect();
+        let shared = Some(SharedView { user: AccountId(8), mailboxes });
+        self.store.email_index(EmailView { account: ACCOUNT, shared }).await.expect("opens")
+    }
+
     async fn thread(&self, uid: Uid) -> u64 {
         self.index().await.threads_of_messages(self.inbox, &[uid]).await.expect("reads")[&uid]
     }
@@ -244,6 +252,41 @@ async fn chain_through_other_mailbox_forms_one_thread() {
     let third = fixture.add_linked(fixture.inbox, &[3, 2]).await;
     fixture.add_linked(fixture.archive, &[2, 1]).await;
     assert_eq!(fixture.thread(third).await, fixture.thread(first).await);
+}
+
+#[tokio::test]
+async fn shared_index_threads_by_last_link_alone() {
+    let fixture = fixture().await;
+    fixture.add_linked(fixture.archive, &[2, 1]).await;
+    let first = fixture.add_linked(fixture.inbox, &[1]).await;
+    let third = fixture.add_linked(fixture.inbox, &[3, 2]).await;
+    let mut index = fixture.shared_index().await;
+    let threads = index.threads_of_messages(fixture.inbox, &[first, third]).await.expect("reads");
+    assert_eq!([threads[&first], threads[&third]], [1, 2]);
+    assert_eq!(fixture.thread(third).await, 1);
+    let mut random = StdRng::seed_from_u64(5321);
+    for _ in 0..20 {
+        for _ in 0..4 {
+            fixture.change_at_random(&mut random).await;
+        }
+        let mut index = fixture.shared_index().await;
+        let emails = listed(&mut index, None).await;
+        check_copies(&emails, fixture.stored_emails().await);
+        check_derived(&mut index, &emails).await;
+    }
+}
+
+#[tokio::test]
+async fn worker_keeps_shared_index_current() {
+    let fixture = fixture().await;
+    fixture.shared_index().await;
+    fixture.add_linked(fixture.inbox, &[1]).await;
+    assert!(fixture.store.schedule_earlier_accounts().await.expect("schedules"));
+    let shards = WorkSharing::alone(&Duty::ALL).shards(Duty::MailboxTasks);
+    while fixture.store.index_due_accounts(&shards).await.expect("indexes") {}
+    let indexed = fixture.index_keys().await;
+    assert_eq!(fixture.shared_index().await.totals(), Some((1, 1)));
+    assert_eq!(fixture.index_keys().await, indexed, "the reader has found nothing to do");
 }
 
 #[tokio::test]
