@@ -20,6 +20,8 @@ pub enum Protocol {
     Jmap,
 }
 
+sterna_storage_types::string_schema!(Protocol { "enum": ["imap", "pop3", "smtp", "managesieve", "jmap"] });
+
 impl Protocol {
     /// All protocols, in the order in which they are shown.
     pub const ALL: [Self; 5] = [Self::Imap, Self::Pop3, Self::Smtp, Self::ManageSieve, Self::Jmap];

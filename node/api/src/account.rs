@@ -9,7 +9,7 @@ use sterna_storage_types::{Address, DomainName, Timestamp};
 
 use super::account_filter::{AccountFilter, AccountSort};
 use super::nullable;
-use super::text_schemas::{AddressText, DomainText};
+use super::text_schemas::AddressText;
 use super::typed_address::TypedAddress;
 
 /// An account.
@@ -18,7 +18,6 @@ pub struct AccountView {
     /// Id of the account; never reused.
     pub id: u64,
     /// Address of the account, which is also its login name.
-    #[schemars(with = "String")]
     pub address: Address,
     /// The person's name.
     pub name: String,
@@ -29,19 +28,16 @@ pub struct AccountView {
     /// Quota of the account.
     pub quota_octets: Option<u64>,
     /// Addresses to which its mail is forwarded.
-    #[schemars(with = "Vec<String>")]
     pub forward: Vec<Address>,
     /// Whether the account keeps a copy of forwarded mail.
     pub keep_copy: bool,
     /// When it was created, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub created: Timestamp,
     /// Maximum number of external recipients per day; absent if `smtp.recipients_per_day` applies.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub recipients_per_day: Option<u32>,
     /// When the temporary password expires; absent if the account has none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<i64>")]
     pub temporary_password_expires: Option<Timestamp>,
     /// Whether it is a shared mailbox, which has members and no password.
     #[serde(default)]
@@ -122,17 +118,14 @@ pub struct AccountChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
     /// The password. It needs at least `login.password_characters` (12) characters. `null` forbids logins.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<String>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub password: Option<Option<String>>,
     /// A second password for a tool that copies the account's mail. It is valid for one day. Each login with
     /// it is logged.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<String>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub temporary_password: Option<Option<String>>,
     /// Quota of the account.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<u64>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub quota_octets: Option<Option<u64>>,
     /// Addresses to which its mail is forwarded.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -145,8 +138,7 @@ pub struct AccountChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub shared: Option<bool>,
     /// Maximum number of external recipients per day; `null` to use `smtp.recipients_per_day`.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<u32>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub recipients_per_day: Option<Option<u32>>,
     /// Up to 100 IP networks, such as `192.0.2.0/24`, from which the account may log in. They replace the list
     /// of its domain; with an empty list, that list applies.
@@ -159,7 +151,6 @@ pub struct AccountChange {
 #[serde(default, deny_unknown_fields)]
 pub struct AccountQuery {
     /// Domain, or a domain alias.
-    #[schemars(with = "Option<DomainText>")]
     pub domain: Option<DomainName>,
     /// Part of the address or of the person's name; case is ignored. In a sorted list, each word must be the
     /// beginning of the address, of a part of its local part, of `@` with its domain, or of a word of the name; accents are ignored too.
@@ -200,12 +191,10 @@ pub struct DeletedAccountView {
     /// Id of the account.
     pub id: u64,
     /// Its former address.
-    #[schemars(with = "String")]
     pub address: Address,
     /// The person's name.
     pub name: String,
     /// When it is deleted for good, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub expires: Timestamp,
 }
 
@@ -223,6 +212,5 @@ pub struct PasswordLinkView {
     /// Its path, which the port of the admin API serves too.
     pub path: String,
     /// When it expires, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub expires: Timestamp,
 }

@@ -19,7 +19,6 @@ pub struct AccountRow {
     pub messages: u64,
     /// When a mail program or a browser last logged in, in milliseconds since 1970; absent if none is known.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<i64>")]
     pub last_login: Option<Timestamp>,
     /// Whether the account has a role.
     #[serde(default)]

@@ -47,11 +47,9 @@ pub struct AliasDetails {
     pub personal: bool,
     /// When the alias expires and is deleted, in milliseconds since 1970; absent if it does not expire.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<i64>")]
     pub expires: Option<Timestamp>,
     /// With `check`: the targets in local domains that do not exist; absent if there is none.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    #[schemars(with = "Vec<String>")]
     pub unknown_targets: Vec<Address>,
 }
 
@@ -81,10 +79,8 @@ impl From<(Alias, Option<PersonalAlias>)> for AliasDetails {
 #[derive(Debug, Clone, Serialize, JsonSchema)]
 pub struct PersonalAliasView {
     /// The address.
-    #[schemars(with = "String")]
     pub address: Address,
     /// When the alias expires and is deleted, in milliseconds since 1970; `null` if it does not expire.
-    #[schemars(with = "Option<i64>")]
     pub expires: Option<Timestamp>,
 }
 
@@ -119,10 +115,8 @@ pub struct ResolutionView {
     /// Whether the domain is local.
     pub local: bool,
     /// Accounts that receive mail for the address.
-    #[schemars(with = "Vec<String>")]
     pub accounts: Vec<Address>,
     /// Other addresses to which that mail is forwarded.
-    #[schemars(with = "Vec<String>")]
     pub forwards: Vec<Address>,
     /// Whether the mail also goes to local domains that the caller does not administer; absent if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_types::{DomainName, Timestamp};
 
 use super::session::RoleView;
-use super::text_schemas::DomainText;
 
 /// A token, without its secret.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -15,15 +14,12 @@ pub struct ApiTokenView {
     /// Name that the token's owner has chosen.
     pub name: String,
     /// When it was created, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub created: Timestamp,
     /// When the token expires, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub expires: Timestamp,
     /// Whether the token is limited to reading.
     pub read_only: bool,
     /// Domains to which the token is limited; `null` if it covers all domains that the account administers.
-    #[schemars(with = "Option<Vec<DomainText>>")]
     pub domains: Option<Vec<DomainName>>,
     /// Whether the token has the right `mail_access` now.
     #[serde(default)]
@@ -52,7 +48,6 @@ pub struct NewApiTokenView {
     #[serde(default)]
     pub read_only: bool,
     /// Domains to which the token is limited.
-    #[schemars(with = "Option<Vec<DomainText>>")]
     pub domains: Option<Vec<DomainName>>,
     /// Whether the token gets the account's right `mail_access`, with which it can set passwords.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

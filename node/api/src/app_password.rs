@@ -7,7 +7,6 @@ use sterna_storage_directory::{AppPassword, Restrictions};
 use sterna_storage_types::Timestamp;
 
 use super::shown_id;
-use super::text_schemas::ProtocolText;
 
 /// Maximum validity of an app password that has an expiry date, in days.
 pub const APP_PASSWORD_MAX_DAYS: u32 = 3660;
@@ -20,16 +19,13 @@ pub struct AppPasswordView {
     /// Name that its owner has chosen.
     pub name: String,
     /// When it was created, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub created: Timestamp,
     /// When it was last used, to the hour; `null` if it was never used.
-    #[schemars(with = "Option<i64>")]
     pub last_used: Option<Timestamp>,
     /// Protocols to which the app password is limited; `null` if it works in all.
-    #[schemars(with = "Option<Vec<ProtocolText>>")]
+    #[schemars(with = "Option<Vec<Protocol>>")]
     pub protocols: Option<Vec<String>>,
     /// When it expires, in milliseconds since 1970; `null` if it does not expire.
-    #[schemars(with = "Option<i64>")]
     pub expires: Option<Timestamp>,
 }
 
@@ -50,7 +46,7 @@ pub struct NewAppPasswordView {
     pub name: String,
     /// Protocols to which the app password is limited. By default it works in all.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<Vec<ProtocolText>>", length(min = 1))]
+    #[schemars(length(min = 1))]
     pub protocols: Option<Vec<Protocol>>,
     /// Days until the app password expires. By default it does not expire.
     #[serde(skip_serializing_if = "Option::is_none")]

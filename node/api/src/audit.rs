@@ -10,7 +10,6 @@ pub struct AuditView {
     /// Id of the entry.
     pub id: String,
     /// When it happened, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub at: Timestamp,
     /// Address of the account, or `admin token`.
     pub actor: String,
@@ -66,10 +65,8 @@ pub struct AuditQuery {
     /// Only entries of this kind.
     pub kind: Option<AuditKind>,
     /// Earliest time, in milliseconds since 1970.
-    #[schemars(with = "Option<i64>")]
     pub since: Option<Timestamp>,
     /// Latest time.
-    #[schemars(with = "Option<i64>")]
     pub until: Option<Timestamp>,
     /// Cursor: the `next` value returned with the previous page.
     pub after: Option<String>,

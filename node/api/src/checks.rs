@@ -17,7 +17,6 @@ pub struct ChecksQuery {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct LastRunView {
     /// When it started, in milliseconds since 1970; `null` before the first run.
-    #[schemars(with = "Option<i64>")]
     pub started: Option<Timestamp>,
     /// The node that ran the checks; `null` outside a cluster.
     pub node: Option<u64>,

@@ -24,7 +24,6 @@ pub struct TokenView {
     /// Address to which the new node sends its join request.
     pub address: String,
     /// When it expires, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub expires: Timestamp,
 }
 
@@ -80,10 +79,8 @@ pub struct NodeView {
     pub answers: Option<bool>,
     /// When the node's certificate expires; `null` if the node list cannot be read. The node renews the
     /// certificate itself.
-    #[schemars(with = "Option<i64>")]
     pub certified_until: Option<Timestamp>,
     /// When it joined; `null` if the node list cannot be read.
-    #[schemars(with = "Option<i64>")]
     pub joined: Option<Timestamp>,
     /// Region of the node; `null` if its configuration names none.
     #[serde(default)]

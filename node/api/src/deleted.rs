@@ -5,15 +5,12 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_mail::mailstore::{DeletedMail, LegalHold, MailboxName};
 use sterna_storage_types::Timestamp;
 
-use super::text_schemas::MailboxText;
-
 /// A mailbox from which messages were deleted.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct DeletedMailView {
     /// Id of the mailbox.
     pub id: u64,
     /// Name of the mailbox. For a deleted mailbox, this is the last name that it had.
-    #[schemars(with = "MailboxText")]
     pub name: MailboxName,
     /// Its UIDVALIDITY.
     pub uid_validity: u32,
@@ -25,7 +22,6 @@ pub struct DeletedMailView {
     #[serde(default)]
     pub withheld: u64,
     /// When the last of them was deleted, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub at: Timestamp,
 }
 
@@ -42,10 +38,8 @@ pub struct DeletedMessageView {
     /// UID that the message had before it was deleted.
     pub uid: u32,
     /// When it was deleted, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub at: Timestamp,
     /// When it arrived, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub internal_date: Timestamp,
     /// Address of its first author; empty if unknown.
     pub from: String,
@@ -62,11 +56,9 @@ pub struct UndeleteRequest {
     /// Restore only the messages with these UIDs.
     pub uids: Option<Vec<u32>>,
     /// Restore only messages that were deleted since this time, in milliseconds since 1970.
-    #[schemars(with = "Option<i64>")]
     pub since: Option<Timestamp>,
     /// Mailbox that receives the messages; it is created if necessary. Defaults to the name of the mailbox
     /// from which the messages were deleted.
-    #[schemars(with = "Option<MailboxText>")]
     pub into: Option<MailboxName>,
     /// Cursor: the `next` value returned with the previous response.
     pub after: Option<u32>,
@@ -78,7 +70,6 @@ pub struct UndeletedView {
     /// Number of messages.
     pub restored: u64,
     /// Mailbox that received the messages.
-    #[schemars(with = "MailboxText")]
     pub mailbox: MailboxName,
     /// Value of `after` for the next request; absent if nothing is left.
     #[serde(default, skip_serializing_if = "Option::is_none")]
@@ -91,7 +82,6 @@ pub struct HoldView {
     /// Whether the account is under a legal hold.
     pub held: bool,
     /// When the hold began, in milliseconds since 1970.
-    #[schemars(with = "Option<i64>")]
     pub created: Option<Timestamp>,
     /// The administrator's note on the hold.
     pub reason: Option<String>,

@@ -10,10 +10,8 @@ pub struct BrowserSessionView {
     /// Id of the session.
     pub id: String,
     /// When the account logged in, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub created: Timestamp,
     /// When the session ends, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub expires: Timestamp,
     /// IP address of the login; `null` for sessions from earlier releases, which did not record the address.
     pub source: Option<String>,
@@ -33,7 +31,6 @@ pub struct RecentLoginView {
     /// IP address of the program.
     pub source: String,
     /// Time of the login, in milliseconds since 1970. Further logins within 15 minutes may not be recorded.
-    #[schemars(with = "i64")]
     pub at: Timestamp,
     /// Kind of credential that the program used.
     pub credential: CredentialView,

@@ -46,7 +46,6 @@ pub struct DkimKeysView {
     /// Whether the server publishes and deletes the records of keys itself (`dns.zone`).
     pub automatic: bool,
     /// When the schedule next replaces the active keys, in milliseconds since 1970.
-    #[schemars(with = "Option<i64>")]
     pub next_rotation: Option<Timestamp>,
     /// Names of up to 20 records of pending keys that DNS did not show at the last look.
     pub missing: Vec<String>,
@@ -64,12 +63,10 @@ pub struct DkimKeyView {
     /// `rsa-sha256` or `ed25519-sha256`.
     pub algorithm: String,
     /// When it was created, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub created: Timestamp,
     /// Its state.
     pub state: DkimState,
     /// When a pending key that DNS shows becomes active, or a retired key is deleted.
-    #[schemars(with = "Option<i64>")]
     pub until: Option<Timestamp>,
     /// Selectors of the keys that its activation retires.
     pub replaces: Vec<String>,

@@ -13,42 +13,33 @@ use sterna_storage_types::{Address, DomainName, Timestamp};
 use super::dkim::DkimState;
 use super::nullable;
 use super::relay::RelayTarget;
-use super::text_schemas::{
-    AddressText, AgeLimitText, DomainText, FailureActionText, ListedActionText, RelayText, RuleText,
-    StsModeText,
-};
+use super::text_schemas::AddressText;
 use super::typed_address::TypedAddress;
 
 /// A domain.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct DomainView {
     /// Its name.
-    #[schemars(with = "DomainText")]
     pub name: DomainName,
     /// Whether it accepts mail and logins.
     pub enabled: bool,
     /// Address that receives mail for unknown addresses of the domain.
-    #[schemars(with = "Option<String>")]
     pub catch_all: Option<Address>,
     /// Address that receives mail for `postmaster@` and `abuse@`.
-    #[schemars(with = "Option<String>")]
     pub contact: Option<Address>,
     /// Quota of all its accounts together.
     pub quota_octets: Option<u64>,
     /// DKIM keys, without their private parts.
     pub dkim: Vec<DkimView>,
     /// When it was created, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub created: Timestamp,
     /// Action for mail that fails DMARC: `accept`, `junk` or `refuse`. `null` if the server's setting
     /// applies.
     #[serde(default)]
-    #[schemars(with = "Option<FailureActionText>")]
     pub dmarc_fail: Option<FailureAction>,
     /// Action for mail that claims to be from a domain of this system, but that neither SPF nor DKIM
     /// confirms. `null` if the server's setting applies.
     #[serde(default)]
-    #[schemars(with = "Option<FailureActionText>")]
     pub own_domain_unauthenticated: Option<FailureAction>,
     /// Spam score at or above which mail is junk. `null` if the server's setting applies.
     #[serde(default)]
@@ -56,15 +47,12 @@ pub struct DomainView {
     /// Action for mail from clients on a block list: `ignore`, `score` or `refuse`. `null` if the server's
     /// setting applies.
     #[serde(default)]
-    #[schemars(with = "Option<ListedActionText>")]
     pub listed_clients: Option<ListedAction>,
     /// Mode of its MTA-STS policy: `testing` or `enforce`; `null` without a policy.
     #[serde(default)]
-    #[schemars(with = "Option<StsModeText>")]
     pub mta_sts: Option<StsMode>,
     /// The server that hosts the domain's mailboxes, as `HOST:PORT`; `null` if Sterna hosts them.
     #[serde(default)]
-    #[schemars(with = "Option<RelayText>")]
     pub relay_to: Option<RelayTarget>,
     /// Whether mail for every address is relayed to `relay_to`, not only mail for the listed recipients.
     #[serde(default)]
@@ -77,11 +65,9 @@ pub struct DomainView {
     pub trash_days: Option<u32>,
     /// Address that receives a copy of all mail from and to the domain's accounts.
     #[serde(default)]
-    #[schemars(with = "Option<String>")]
     pub journal: Option<Address>,
     /// Rules for incoming mail. The first one that matches decides.
     #[serde(default)]
-    #[schemars(with = "Vec<RuleText>")]
     pub rules: Vec<MailRule>,
     /// Number of personal aliases that each account of the domain may create. 0 in new domains.
     #[serde(default)]
@@ -91,7 +77,6 @@ pub struct DomainView {
     pub subdomains: bool,
     /// Age limits of folders, each `FOLDER=DAYS`. The first that applies to a folder decides.
     #[serde(default)]
-    #[schemars(with = "Vec<AgeLimitText>")]
     pub age_limits: Vec<AgeLimit>,
     /// Spam score at or above which junk goes into quarantine; `null`: only rules put mail there.
     #[serde(default)]
@@ -132,7 +117,6 @@ pub struct DkimView {
     /// `rsa-sha256` or `ed25519-sha256`.
     pub algorithm: String,
     /// When it was created.
-    #[schemars(with = "i64")]
     pub created: Timestamp,
     /// Its state. Only active keys sign.
     #[serde(default)]
@@ -186,7 +170,6 @@ impl From<&Arc<Domain>> for DomainView {
 #[serde(deny_unknown_fields)]
 pub struct NewDomainView {
     /// Its name.
-    #[schemars(with = "DomainText")]
     pub name: DomainName,
     /// Address that receives mail for unknown addresses of the domain.
     #[serde(default)]
@@ -201,7 +184,6 @@ pub struct NewDomainView {
     pub quota_octets: Option<u64>,
     /// The server that hosts the domain's mailboxes, as `HOST:PORT`.
     #[serde(default)]
-    #[schemars(with = "Option<RelayText>")]
     pub relay_to: Option<RelayTarget>,
     /// Whether mail for every address is relayed to `relay_to`, not only mail for the listed recipients.
     #[serde(default)]
@@ -219,51 +201,43 @@ pub struct DomainChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub enabled: Option<bool>,
     /// Address that receives mail for unknown addresses of the domain.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<AddressText>")]
     pub catch_all: Option<Option<TypedAddress>>,
     /// Address that receives mail for `postmaster@` and `abuse@`.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<AddressText>")]
     pub contact: Option<Option<TypedAddress>>,
     /// Quota of all its accounts together.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<u64>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub quota_octets: Option<Option<u64>>,
     /// Action for mail that fails DMARC.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<FailureActionText>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub dmarc_fail: Option<Option<FailureAction>>,
     /// Action for mail that claims to be from a domain of this system, but that neither SPF nor DKIM
     /// confirms.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<FailureActionText>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub own_domain_unauthenticated: Option<Option<FailureAction>>,
     /// Spam score at or above which mail is junk, from 1 to 100.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<f64>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub junk_score: Option<Option<f64>>,
     /// Action for mail from clients on a block list.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<ListedActionText>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub listed_clients: Option<Option<ListedAction>>,
     /// Replaces all its rules for incoming mail. Each is a text such as `refuse attachment .exe`.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<Vec<RuleText>>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub rules: Option<Option<Vec<MailRule>>>,
     /// Mode of its MTA-STS policy.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<StsModeText>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub mta_sts: Option<Option<StsMode>>,
     /// Whether all its accounts must have a second factor.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub needs_second_factor: Option<bool>,
     /// Days after which messages in Junk and Trash are deleted, from 1 to 3650.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<u32>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub trash_days: Option<Option<u32>>,
     /// Address that receives a copy of all mail from and to the domain's accounts, for an archive.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<AddressText>")]
     pub journal: Option<Option<TypedAddress>>,
     /// Number of personal aliases that each account of the domain may create, up to 200.
@@ -273,12 +247,10 @@ pub struct DomainChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub subdomains: Option<bool>,
     /// Replaces all its age limits of folders. Each is a text such as `Lists/*=90`.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<Vec<AgeLimitText>>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub age_limits: Option<Option<Vec<AgeLimit>>>,
     /// Spam score at or above which junk goes into quarantine, from 1 to 100.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<f64>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub quarantine_score: Option<Option<f64>>,
     /// Days for which a message stays in quarantine, from 1 to 30.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -293,12 +265,10 @@ pub struct DomainChange {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub external_forwarding: Option<bool>,
     /// Text that is added to the mail that leaves the domain, up to 4,000 octets.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<String>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub footer: Option<Option<String>>,
     /// The server that hosts the domain's mailboxes; `null` to host them in Sterna from now on.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<RelayText>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub relay_to: Option<Option<RelayTarget>>,
     /// Whether mail for every address is relayed to `relay_to`, not only mail for the listed recipients.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -417,10 +387,8 @@ pub struct DnsQuery {
 #[serde(deny_unknown_fields)]
 pub struct AliasDomainView {
     /// The alias.
-    #[schemars(with = "DomainText")]
     pub name: DomainName,
     /// The domain that it refers to.
-    #[schemars(with = "DomainText")]
     pub target: DomainName,
 }
 
@@ -429,7 +397,6 @@ pub struct AliasDomainView {
 #[serde(default, deny_unknown_fields)]
 pub struct AliasDomainQuery {
     /// Only the aliases of this domain.
-    #[schemars(with = "Option<DomainText>")]
     pub target: Option<DomainName>,
     /// Cursor: the `next` value returned with the previous page.
     pub after: Option<String>,
@@ -441,7 +408,6 @@ pub struct AliasDomainQuery {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct DomainSummaryView {
     /// Its name.
-    #[schemars(with = "DomainText")]
     pub name: DomainName,
     /// Whether it accepts mail and logins.
     pub enabled: bool,

@@ -4,8 +4,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::DomainName;
 
-use super::text_schemas::DomainText;
-
 /// What a file lists.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
@@ -24,7 +22,6 @@ pub struct FileImportQuery {
     #[serde(default)]
     pub kind: ImportKind,
     /// Domain of the names that have none.
-    #[schemars(with = "Option<DomainText>")]
     pub domain: Option<DomainName>,
     /// The column with the addresses, if a table of accounts has several.
     pub address_column: Option<String>,

@@ -5,14 +5,13 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_directory::{AddressGroup, GroupMember, GroupSenders, SendAs};
 use sterna_storage_types::{Address, Timestamp};
 
-use super::text_schemas::{AddressText, GroupSendersText, SendAsText};
+use super::text_schemas::AddressText;
 use super::typed_address::TypedAddress;
 
 /// A group: an address with members.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct AddressGroupView {
     /// Its address.
-    #[schemars(with = "String")]
     pub address: Address,
     /// Its name; may be empty.
     pub name: String,
@@ -20,21 +19,16 @@ pub struct AddressGroupView {
     pub list: bool,
     /// Owners of the group. They may change the group, and they receive the bounces when mail cannot be
     /// delivered to a member.
-    #[schemars(with = "Vec<String>")]
     pub owners: Vec<Address>,
     /// Addresses that may write to the group besides its owners: `anyone`, `domain`, `members` or `named`.
-    #[schemars(with = "GroupSendersText")]
     pub senders: GroupSenders,
     /// Additional addresses that may write to the group.
-    #[schemars(with = "Vec<String>")]
     pub named_senders: Vec<Address>,
     /// Accounts that may send with the group's address as sender: `none`, `owners` or `members`.
-    #[schemars(with = "SendAsText")]
     pub send_as: SendAs,
     /// Number of members.
     pub members: u32,
     /// When it was created, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub created: Timestamp,
 }
 
@@ -82,7 +76,6 @@ pub struct GroupChange {
     pub owners: Option<Vec<TypedAddress>>,
     /// Addresses that may write to the group besides its owners: `anyone`, `domain`, `members` or `named`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<GroupSendersText>")]
     pub senders: Option<GroupSenders>,
     /// Additional addresses that may write to the group.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -90,7 +83,6 @@ pub struct GroupChange {
     pub named_senders: Option<Vec<TypedAddress>>,
     /// Accounts that may send with the group's address as sender: `none`, `owners` or `members`.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<SendAsText>")]
     pub send_as: Option<SendAs>,
 }
 
@@ -98,10 +90,8 @@ pub struct GroupChange {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct GroupMemberView {
     /// Its address.
-    #[schemars(with = "String")]
     pub address: Address,
     /// When it was added, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub added: Timestamp,
     /// Number of days on which list mail to this member had a hard bounce.
     pub bounces: u32,

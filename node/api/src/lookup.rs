@@ -43,7 +43,6 @@ pub struct FoundView {
     pub detail: String,
     /// When a message arrived, in milliseconds since 1970.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<i64>")]
     pub created: Option<Timestamp>,
 }
 

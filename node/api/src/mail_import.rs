@@ -8,7 +8,6 @@ use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::Timestamp;
 
 use super::message::ImportIdView;
-use super::text_schemas::{ImportIdText, MailboxText};
 
 /// Query of an import of mail.
 #[derive(Debug, Default, Deserialize, JsonSchema)]
@@ -46,7 +45,6 @@ pub struct UploadView {
     /// The files, in the order of their octets.
     pub files: Vec<UploadedFileView>,
     /// The one mailbox for all messages. Without it, the files name their mailboxes.
-    #[schemars(with = "Option<MailboxText>")]
     pub into: Option<MailboxName>,
     /// How often each of this request's `marks` was in the replies for earlier parts of the same files. Without
     /// it, a message counts as imported if its folder has an identical one in an earlier part.
@@ -76,7 +74,6 @@ pub struct UploadedFileView {
     /// Size of the whole file.
     pub file_octets: u64,
     /// Date of its messages that have none, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub modified: Timestamp,
     /// Where the part begins, from the last reply; absent at the start of the file.
     #[serde(default)]
@@ -114,7 +111,6 @@ pub struct ImportFolderView {
     /// Its name at the source.
     pub folder: String,
     /// The mailbox that gets its messages.
-    #[schemars(with = "MailboxText")]
     pub mailbox: MailboxName,
     /// Messages that were not imported before.
     pub new: u64,
@@ -153,7 +149,6 @@ pub struct MailImportView {
     /// Where an upload continues; `null` if all its files were read to their end.
     pub next: Option<NextPartView>,
     /// In the preview of an upload, a hash of the folder and the text of each message.
-    #[schemars(with = "Vec<ImportIdText>")]
     pub marks: Vec<ImportIdView>,
     /// In the preview of an upload, the folders that go to a mailbox with a special use.
     pub special_folders: Vec<SpecialFolderView>,

@@ -5,7 +5,6 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_mail::mailstore::{Mailbox, MailboxName};
 
 use super::message::ImportIdView;
-use super::text_schemas::{ImportIdText, MailboxText};
 
 /// A mailbox.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -13,7 +12,6 @@ pub struct MailboxView {
     /// Id of the mailbox; never reused within the account.
     pub id: u64,
     /// Full name, with `/` between levels.
-    #[schemars(with = "MailboxText")]
     pub name: MailboxName,
     /// Special use as in LIST, such as `\Sent`.
     pub special_use: Option<String>,
@@ -40,7 +38,6 @@ impl From<Mailbox> for MailboxView {
 #[serde(deny_unknown_fields)]
 pub struct NewMailboxView {
     /// Full name, with `/` between levels. Missing parent mailboxes are created too.
-    #[schemars(with = "MailboxText")]
     pub name: MailboxName,
     /// Whether to subscribe the name. An existing subscription stays.
     #[serde(default)]
@@ -50,7 +47,6 @@ pub struct NewMailboxView {
     pub create: bool,
     /// Id under which the folder is recorded as imported. A look-up then returns this id as its `content`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<ImportIdText>")]
     pub import_id: Option<ImportIdView>,
 }
 

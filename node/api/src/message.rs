@@ -8,11 +8,12 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
 use sterna_storage_types::{Flags, ImportId, SystemFlag, SystemFlags, Timestamp};
 
 use super::reply::ErrorView;
-use super::text_schemas::ImportIdText;
 
 /// An import id as 32 hexadecimal digits.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub struct ImportIdView(pub ImportId);
+
+sterna_storage_types::string_schema!(ImportIdView { "pattern": "^[0-9a-fA-F]{32}$" });
 
 impl Serialize for ImportIdView {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
@@ -39,7 +40,6 @@ impl<'de> Deserialize<'de> for ImportIdView {
 #[serde(deny_unknown_fields)]
 pub struct ImportLookup {
     /// The ids. Each is the `copy` or `source` value of a message.
-    #[schemars(with = "Vec<ImportIdText>")]
     pub ids: Vec<ImportIdView>,
 }
 
@@ -47,7 +47,6 @@ pub struct ImportLookup {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ImportedView {
     /// For each id, the `content` of the message that was imported under that id, or `null` if there is none.
-    #[schemars(with = "Vec<Option<ImportIdText>>")]
     pub contents: Vec<Option<ImportIdView>>,
 }
 
@@ -66,19 +65,15 @@ pub struct ImportTargetView {
 pub struct ImportedMessageView {
     /// Identifies this copy of the message. If a message with the same `copy` value was imported into the
     /// account before, this message is not stored again.
-    #[schemars(with = "ImportIdText")]
     pub copy: ImportIdView,
     /// Identifies the message at its source.
-    #[schemars(with = "ImportIdText")]
     pub source: ImportIdView,
     /// Hash of the text.
-    #[schemars(with = "ImportIdText")]
     pub content: ImportIdView,
     /// Flags and keywords, as in IMAP. Unknown system flags are ignored.
     #[serde(default)]
     pub flags: Vec<String>,
     /// INTERNALDATE, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub internal_date: Timestamp,
     /// Length of the text that follows; 0 if the client omits the text because it knows that the copy exists.
     pub octets: u64,
@@ -113,7 +108,6 @@ pub struct ExportedMessageView {
     /// Flags and keywords, as in IMAP.
     pub flags: Vec<String>,
     /// INTERNALDATE, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub internal_date: Timestamp,
     /// Length of the text that follows; 0 if it cannot be read.
     pub octets: u64,

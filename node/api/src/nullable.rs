@@ -1,16 +1,12 @@
-//! Serde functions for the fields of an update request: `null` removes a value, and an absent field keeps it.
+//! Reads the fields of an update request: `null` removes a value, and an absent field keeps it.
 
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::de::value::UnitDeserializer;
+use serde::{Deserialize, Deserializer};
 
-pub(super) fn serialize<S: Serializer, T: Serialize>(
-    value: &Option<Option<T>>,
-    serializer: S,
-) -> Result<S::Ok, S::Error> {
-    value.as_ref().and_then(Option::as_ref).serialize(serializer)
-}
-
+/// Reads a field that is present. If `T` has no `null`, then `null` counts as absent.
 pub(super) fn deserialize<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     deserializer: D,
-) -> Result<Option<Option<T>>, D::Error> {
-    Option::deserialize(deserializer).map(Some)
+) -> Result<Option<T>, D::Error> {
+    let given = Option::<T>::deserialize(deserializer)?;
+    Ok(given.or_else(|| T::deserialize(UnitDeserializer::<D::Error>::new()).ok()))
 }

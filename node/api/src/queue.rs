@@ -11,10 +11,8 @@ pub struct QueueView {
     /// field.
     pub id: String,
     /// When it was accepted, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub created: Timestamp,
     /// Time of the next delivery attempt.
-    #[schemars(with = "i64")]
     pub due: Timestamp,
     /// Size of the message.
     pub size_octets: u64,
@@ -36,7 +34,6 @@ pub struct RecipientView {
     /// Delivery attempts so far.
     pub attempts: u32,
     /// Earliest time of the next attempt.
-    #[schemars(with = "i64")]
     pub next_attempt: Timestamp,
     /// Result of the last attempt, if it failed.
     pub last_failure: Option<FailureView>,
@@ -46,7 +43,6 @@ pub struct RecipientView {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct FailureView {
     /// When it failed.
-    #[schemars(with = "i64")]
     pub at: Timestamp,
     /// Enhanced status code, such as `4.4.1`.
     pub status: String,
@@ -66,7 +62,6 @@ pub struct CountsView {
     /// Held messages.
     pub held: u64,
     /// When the oldest message was accepted. Held junk does not count.
-    #[schemars(with = "Option<i64>")]
     pub oldest: Option<Timestamp>,
 }
 

@@ -25,6 +25,8 @@ pub struct RelayTarget {
     pub port: u16,
 }
 
+sterna_storage_types::string_schema!(RelayTarget { "format": "host-port" });
+
 impl From<&DomainRelay> for RelayTarget {
     fn from(relay: &DomainRelay) -> Self {
         Self { host: relay.host.clone(), port: relay.port }

@@ -7,14 +7,11 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::DomainName;
 
-use super::text_schemas::DomainText;
-
 /// Selects reports.
 #[derive(Debug, Clone, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(default, deny_unknown_fields)]
 pub struct ReportQuery {
     /// Only reports about this domain.
-    #[schemars(with = "Option<DomainText>")]
     pub domain: Option<DomainName>,
     /// Only reports that arrived within this number of days; 7 by default.
     pub days: Option<u32>,

@@ -51,11 +51,9 @@ pub struct ActiveScriptChange {
 #[serde(default, deny_unknown_fields)]
 pub struct DomainScriptsChange {
     /// Name of the script that runs before the scripts of accounts.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<String>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub before: Option<Option<String>>,
     /// Name of the script that runs after the account's script, if the account's script keeps the message.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<String>")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     pub after: Option<Option<String>>,
 }

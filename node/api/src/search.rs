@@ -4,8 +4,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_mail::mailstore::MailboxName;
 
-use super::text_schemas::MailboxText;
-
 /// Progress of indexing.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct IndexingView {
@@ -17,7 +15,6 @@ pub struct IndexingView {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct MailboxIndexView {
     /// Full name of the mailbox.
-    #[schemars(with = "MailboxText")]
     pub mailbox: MailboxName,
     /// Messages in the mailbox.
     pub messages: u32,

@@ -13,7 +13,6 @@ pub struct SecondFactorView {
     /// Whether the account's domain requires a second factor.
     pub required: bool,
     /// When the second factor was created, in milliseconds since 1970; `null` if there is none.
-    #[schemars(with = "Option<i64>")]
     pub created: Option<Timestamp>,
     /// Number of recovery codes that are left.
     pub recovery_codes: usize,

@@ -5,8 +5,6 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_directory::{AdminRole, Directory};
 use sterna_storage_types::{Address, DomainName, Result, Timestamp, boxed};
 
-use super::text_schemas::DomainText;
-
 /// A login.
 #[derive(Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
@@ -35,14 +33,12 @@ pub struct ConfirmationView {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SessionView {
     /// Address of the account.
-    #[schemars(with = "String")]
     pub address: Address,
     /// The person's name.
     pub name: String,
     /// What the account may administer.
     pub role: RoleView,
     /// When the session ends, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub expires: Timestamp,
     /// CSRF token. Every request that changes something must send it in the header `X-CSRF-Token`.
     pub csrf_token: String,
@@ -54,7 +50,6 @@ pub struct SessionView {
     /// Until when the session is confirmed, in milliseconds since 1970; `null` if it is not. A login at a provider or by
     /// a link confirms it for five minutes, and so does `POST /session/confirmation`.
     #[serde(default)]
-    #[schemars(with = "Option<i64>")]
     pub confirmed_until: Option<Timestamp>,
     /// Whether the session lacks the role of the account's groups, because the provider has not named them.
     #[serde(default)]
@@ -82,7 +77,6 @@ pub struct RoleView {
     /// Whether the account administers the whole server.
     pub server: bool,
     /// Domains that the account administers, including their accounts and aliases.
-    #[schemars(with = "Vec<DomainText>")]
     pub domains: Vec<DomainName>,
     /// Whether the account may set passwords and forwarding addresses of other accounts, which lets it read
     /// their mail. If a request omits this field, an existing role keeps its current setting, and a new role
@@ -113,7 +107,6 @@ impl RoleView {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct AdministratorView {
     /// Address of the account.
-    #[schemars(with = "String")]
     pub address: Address,
     /// The role that an administrator has granted. It may be empty if there is a `provider_role`.
     pub role: RoleView,

@@ -6,17 +6,15 @@ use sterna_storage_directory::Settings;
 use sterna_storage_types::{Address, DomainName};
 
 use super::nullable;
-use super::text_schemas::{AddressText, DomainText};
+use super::text_schemas::AddressText;
 use super::typed_address::TypedAddress;
 
 /// Global settings.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct SettingsView {
     /// Domain that is assumed for login names without `@`.
-    #[schemars(with = "Option<DomainText>")]
     pub default_domain: Option<DomainName>,
     /// Address that receives mail sent to `<postmaster>` without a domain.
-    #[schemars(with = "Option<String>")]
     pub postmaster: Option<Address>,
 }
 
@@ -33,10 +31,9 @@ impl SettingsView {
 pub struct SettingsChange {
     /// Domain that is assumed for login names without `@`. It can be changed, but not removed.
     #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<DomainText>")]
     pub default_domain: Option<DomainName>,
     /// Address that receives mail sent to `<postmaster>` without a domain.
-    #[serde(with = "nullable", skip_serializing_if = "Option::is_none")]
+    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
     #[schemars(with = "Option<AddressText>")]
     pub postmaster: Option<Option<TypedAddress>>,
 }

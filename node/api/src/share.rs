@@ -4,21 +4,17 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_mail::mailstore::{MailboxName, Rights};
 
-use super::text_schemas::{MailboxText, RightsText};
-
 /// An entry of an access control list.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct ShareView {
     /// The shared mailbox, or `null` for all mailboxes. Child mailboxes inherit the entry, unless they have
     /// entries of their own.
-    #[schemars(with = "Option<MailboxText>")]
     pub mailbox: Option<MailboxName>,
     /// Address of a user or a group, or `anyone` for everyone in the domain.
     pub with: String,
     /// Whether this entry denies the rights. The user then lacks them even if other entries grant them.
     pub negative: bool,
     /// A letter for each right (RFC 4314).
-    #[schemars(with = "RightsText")]
     pub rights: Rights,
 }
 
@@ -28,7 +24,6 @@ pub struct ShareView {
 pub struct ShareChange {
     /// The mailbox; `null` for all mailboxes of the account.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<MailboxText>")]
     pub mailbox: Option<MailboxName>,
     /// Address of a user or a group, or `anyone` for everyone in the domain.
     pub with: String,
@@ -37,7 +32,6 @@ pub struct ShareChange {
     pub negative: bool,
     /// The rights that replace the user's current rights. If empty, the mailbox is no longer shared with the
     /// user.
-    #[schemars(with = "RightsText")]
     pub rights: Rights,
 }
 

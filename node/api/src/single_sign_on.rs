@@ -67,7 +67,6 @@ pub struct LoginLinkView {
     /// Its path and fragment, which the port of the admin API serves too.
     pub path: String,
     /// When it expires, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub expires: Timestamp,
 }
 

@@ -4,8 +4,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{DomainName, Timestamp};
 
-use super::text_schemas::DomainText;
-
 /// The time that statistics cover.
 #[derive(Debug, Clone, Copy, Default, Serialize, Deserialize, clap::ValueEnum, JsonSchema)]
 #[serde(rename_all = "lowercase")]
@@ -22,7 +20,6 @@ pub enum StatisticsPeriod {
 #[serde(default, deny_unknown_fields)]
 pub struct StatisticsQuery {
     /// Only this domain. By default the whole server, or the domains that the caller administers.
-    #[schemars(with = "Option<DomainText>")]
     pub domain: Option<DomainName>,
     /// `day` by default.
     pub period: Option<StatisticsPeriod>,
@@ -47,7 +44,6 @@ pub struct StatisticsView {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct StatisticsRowView {
     /// Its start, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub at: Timestamp,
     /// Its mail.
     pub mail: MailCountsView,
@@ -80,7 +76,6 @@ pub struct LastBackupView {
     /// Whether the last backup is good.
     pub state: LastBackupState,
     /// Time of the last complete backup, in milliseconds since 1970.
-    #[schemars(with = "Option<i64>")]
     pub at: Option<Timestamp>,
     /// Number of messages in it.
     pub messages: Option<u64>,

@@ -12,7 +12,6 @@ pub struct TraceView {
     /// Queue id, as in the `250` reply. A refused sender or recipient gets a separate trace with its own id.
     pub id: String,
     /// When the message arrived, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub created: Timestamp,
     /// The steps, in order.
     pub steps: Vec<TraceStepView>,
@@ -54,7 +53,6 @@ pub enum TraceOutcome {
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct TraceStepView {
     /// When it happened.
-    #[schemars(with = "i64")]
     pub at: Timestamp,
     /// What has happened, such as `accepted`. Later releases may add steps.
     pub step: String,
@@ -77,10 +75,8 @@ pub struct TraceQuery {
     /// Only messages with this outcome.
     pub outcome: Option<TraceOutcome>,
     /// Earliest arrival, in milliseconds since 1970.
-    #[schemars(with = "Option<i64>")]
     pub since: Option<Timestamp>,
     /// Latest arrival.
-    #[schemars(with = "Option<i64>")]
     pub until: Option<Timestamp>,
     /// Cursor: the `next` value returned with the previous page.
     pub after: Option<String>,

@@ -4,8 +4,6 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{DomainName, Timestamp};
 
-use super::text_schemas::DomainText;
-
 /// A webhook and the state of its delivery. Times are in milliseconds since 1970.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct WebhookView {
@@ -23,7 +21,6 @@ pub struct WebhookView {
     /// Whether its events wait instead of being sent.
     pub paused: bool,
     /// When it was created.
-    #[schemars(with = "i64")]
     pub created: Timestamp,
     /// Number of events that wait.
     pub backlog: u64,
@@ -32,13 +29,10 @@ pub struct WebhookView {
     /// Failed attempts since the last success.
     pub failures: u32,
     /// When the next attempt follows a failure.
-    #[schemars(with = "Option<i64>")]
     pub next_attempt: Option<Timestamp>,
     /// When the receiver last accepted an event.
-    #[schemars(with = "Option<i64>")]
     pub last_success: Option<Timestamp>,
     /// When a request last failed.
-    #[schemars(with = "Option<i64>")]
     pub last_failure: Option<Timestamp>,
     /// Why that request failed.
     pub last_error: Option<String>,
@@ -52,7 +46,6 @@ pub struct NewWebhookView {
     pub url: String,
     /// The domain whose events it gets. Without one, it gets those of the whole server.
     #[serde(default)]
-    #[schemars(with = "Option<DomainText>")]
     pub domain: Option<DomainName>,
     /// A note, up to 200 characters.
     #[serde(default)]

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{DomainName, Timestamp};
 
-use super::text_schemas::{AddressText, DomainText};
+use super::text_schemas::AddressText;
 use super::typed_address::TypedAddress;
 
 /// Selects the messages to recall or to restore: either by `ids`, or by `message_id` and `sender`.
@@ -18,13 +18,10 @@ pub struct RecallRequest {
     /// Address or domain of the sender, in the envelope or in From.
     pub sender: Option<String>,
     /// Only messages that arrived since this time, in milliseconds since 1970.
-    #[schemars(with = "Option<i64>")]
     pub since: Option<Timestamp>,
     /// Only messages that arrived up to this time, in milliseconds since 1970.
-    #[schemars(with = "Option<i64>")]
     pub until: Option<Timestamp>,
     /// Only the copies in this domain. Default: all domains that the caller administers.
-    #[schemars(with = "Option<DomainText>")]
     pub domain: Option<DomainName>,
     /// A note for the list of recalled messages, up to 500 octets.
     pub reason: Option<String>,
@@ -52,13 +49,10 @@ pub struct WithheldView {
     /// Its queue id.
     pub id: String,
     /// The domain.
-    #[schemars(with = "DomainText")]
     pub domain: DomainName,
     /// When it was recalled or put into quarantine, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub at: Timestamp,
     /// Until when it can be restored or released, in milliseconds since 1970.
-    #[schemars(with = "i64")]
     pub expires: Timestamp,
     /// The note of the recall, or the reason code of the checks.
     pub reason: String,
@@ -85,7 +79,6 @@ pub struct QuarantinedView {
 #[serde(default, deny_unknown_fields)]
 pub struct ReleaseRequest {
     /// Only the copies in this domain. Default: all domains that the caller administers.
-    #[schemars(with = "Option<DomainText>")]
     pub domain: Option<DomainName>,
     /// Only the copies of these accounts, at most 100.
     #[schemars(with = "Vec<AddressText>")]

@@ -24,6 +24,8 @@ pub struct AgeLimit {
     pub days: u32,
 }
 
+sterna_storage_types::string_schema!(AgeLimit { "format": "age-limit" });
+
 impl AgeLimit {
     /// Returns whether the limit applies to a folder with this name and this attribute of a special use. Names
     /// are compared without regard to case.

@@ -28,6 +28,8 @@ pub struct MailRule {
     pub test: RuleTest,
 }
 
+sterna_storage_types::string_schema!(MailRule { "format": "mail-rule" });
+
 /// What happens to mail that matches a rule.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum RuleAction {

@@ -96,6 +96,8 @@ pub enum StsMode {
     Enforce,
 }
 
+sterna_storage_types::string_schema!(StsMode { "enum": ["testing", "enforce"] });
+
 /// A domain's filtering policy for incoming mail. For a field that is `None`, the server's setting applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct DomainPolicy {
@@ -123,6 +125,8 @@ pub enum FailureAction {
     Refuse,
 }
 
+sterna_storage_types::string_schema!(FailureAction { "enum": ["accept", "junk", "refuse"] });
+
 /// What happens if the client's address is on a block list. This enum is stored, so the rules for changing
 /// [`FailureAction`] apply to it too.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -135,6 +139,8 @@ pub enum ListedAction {
     /// The message is refused.
     Refuse,
 }
+
+sterna_storage_types::string_schema!(ListedAction { "enum": ["ignore", "score", "refuse"] });
 
 /// A DKIM signing key.
 #[derive(Debug, Clone)]

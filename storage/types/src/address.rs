@@ -16,6 +16,8 @@ const DENIED: AsciiDenyList = AsciiDenyList::new(true, "!\"#$%&'()*+,/:;<=>?@[\\
 #[serde(try_from = "String", into = "String")]
 pub struct DomainName(Box<str>);
 
+crate::string_schema!(DomainName { "format": "idn-hostname" });
+
 /// Why a text is not a valid address or domain name.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
 pub enum AddressError {
@@ -89,6 +91,8 @@ pub struct Address {
     local: Box<str>,
     domain: DomainName,
 }
+
+crate::string_schema!(Address {});
 
 impl Address {
     /// Longest local part (RFC 5321 §4.5.3.1.1).

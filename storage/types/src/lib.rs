@@ -8,6 +8,7 @@ mod cluster_key;
 mod credential;
 mod flags;
 mod ids;
+mod schema;
 pub mod sealed;
 mod secret;
 mod time;
@@ -26,6 +27,8 @@ pub use flags::{FlagMask, Flags, Keyword, KeywordError, SystemFlag, SystemFlags}
 pub use ids::{
     AccountId, BodyId, DomainId, ImportId, MailboxId, MailboxKey, ModSeq, OperationId, QueueId, Uid,
 };
+#[doc(hidden)]
+pub use schemars;
 pub use secret::Secret;
 pub use sterna_storage_boxed::boxed;
 pub use time::Timestamp;

@@ -7,7 +7,7 @@ use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::{Value, json};
 use sterna_node_api::ProgressLine;
-use sterna_node_api::text_schemas::{AddressText, DomainText};
+use sterna_node_api::text_schemas::AddressText;
 use sterna_storage_types::{Address, DomainName};
 
 use super::caller::Caller;
@@ -169,7 +169,7 @@ path_parameters! {
     u64: u64;
     u32: u32;
     Address: AddressText;
-    DomainName: DomainText;
+    DomainName: DomainName;
 }
 
 impl<A: PathParameters, B: PathParameters> PathParameters for (A, B) {

@@ -73,6 +73,8 @@ pub enum GroupSenders {
     Named,
 }
 
+sterna_storage_types::string_schema!(GroupSenders { "enum": ["anyone", "domain", "members", "named"] });
+
 /// Accounts that may use a group's address as sender. This enum is stored, so only append variants, and
 /// introduce a new data format for each addition.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
@@ -86,6 +88,8 @@ pub enum SendAs {
     /// The group's owners and members.
     Members,
 }
+
+sterna_storage_types::string_schema!(SendAs { "enum": ["none", "owners", "members"] });
 
 /// A group to create.
 #[derive(Debug, Clone)]

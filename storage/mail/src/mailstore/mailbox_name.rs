@@ -20,6 +20,10 @@ pub const MAILBOX_NAME_LEVELS: usize = 32;
 #[serde(try_from = "String", into = "String")]
 pub struct MailboxName(Box<str>);
 
+sterna_storage_types::string_schema!(MailboxName {
+    "pattern": r"^[^#/\x00-\x1f\x7f-\x9f\u2028\u2029\ufeff][^/\x00-\x1f\x7f-\x9f\u2028\u2029\ufeff]*(/[^/\x00-\x1f\x7f-\x9f\u2028\u2029\ufeff]+){0,31}$"
+});
+
 impl MailboxName {
     /// The hierarchy separator.
     pub const SEPARATOR: char = '/';

@@ -11,6 +11,8 @@ use sterna_storage_types::{Error, FlagMask, SystemFlag, SystemFlags};
 #[serde(try_from = "String", into = "String")]
 pub struct Rights(u16);
 
+sterna_storage_types::string_schema!(Rights { "pattern": "^[lrswipkxteacd]*$" });
+
 impl Rights {
     /// No right.
     pub const NONE: Self = Self(0);

@@ -1,11 +1,10 @@
 //! Handlers for the mail queue.
 
 use axum::Json;
-use schemars::{JsonSchema as _, Schema, SchemaGenerator};
+use schemars::{Schema, SchemaGenerator, json_schema};
 use sterna_gateway_delivery::deliver::Envelope;
 use sterna_gateway_delivery::deliver::envelope::{self, Recipient};
 use sterna_gateway_delivery::trace::steps;
-use sterna_node_api::text_schemas::QueueActionText;
 use sterna_node_api::{CountsView, Empty, FailureView, Page, PageQuery, QueueView, RecipientView};
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_mail::queue::{ListedEntry, Queue};
@@ -130,8 +129,8 @@ pub(in crate::http) enum Action {
 }
 
 impl PathParameters for Action {
-    fn schemas(generator: &mut SchemaGenerator) -> Vec<Schema> {
-        vec![QueueActionText::json_schema(generator)]
+    fn schemas(_: &mut SchemaGenerator) -> Vec<Schema> {
+        vec![json_schema!({ "type": "string", "enum": ["hold", "release", "retry", "cancel"] })]
     }
 }
 

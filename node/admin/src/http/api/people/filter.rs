@@ -58,10 +58,8 @@ pub(in crate::http) struct NoteView {
     /// Text of the reply. A change removes the HTML that a mail program has set.
     text: String,
     /// Start of its period, in milliseconds since 1970.
-    #[schemars(with = "Option<i64>")]
     from: Option<Timestamp>,
     /// End of its period, in milliseconds since 1970.
-    #[schemars(with = "Option<i64>")]
     until: Option<Timestamp>,
 }
 
