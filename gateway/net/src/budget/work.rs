@@ -7,7 +7,7 @@ use std::cell::{Cell, RefCell};
 use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::Arc;
-use std::task::{Context, Poll, ready};
+use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 
 use futures::FutureExt;
@@ -38,6 +38,12 @@ thread_local! {
 /// A future whose memory and processor time are charged to a payer.
 pub struct Metered<F> {
     future: Pin<Box<F>>,
+    meter: Meter,
+}
+
+/// The part of [`Metered`] that does not depend on the future's type, and is therefore compiled only once.
+#[derive(Default)]
+struct Meter {
     /// Unless the future is a task of its own, this is set when it is polled inside of one.
     task: Option<Arc<Task>>,
     /// The payer, if it is not that of the surrounding task.
@@ -49,19 +55,20 @@ pub struct Metered<F> {
 impl Budget {
     /// Charges the work of a connection or a background task to `payer`.
     pub fn metered<F: Future>(&self, payer: Payer, future: F) -> Metered<F> {
-        Metered { task: Some(Task::new(self.clone(), payer)), ..Metered::new(future) }
+        let meter = Meter { task: Some(Task::new(self.clone(), payer)), ..Meter::default() };
+        Metered { future: Box::pin(future), meter }
     }
 }
 
 /// Charges part of the running task to another payer, such as the owner of a script.
 pub fn on_behalf_of<F: Future>(payer: Payer, future: F) -> Metered<F> {
-    Metered { other_payer: Some(payer), ..Metered::new(future) }
+    Metered { future: Box::pin(future), meter: Meter { other_payer: Some(payer), ..Meter::default() } }
 }
 
 /// Polls a future that computes between its awaits beside the async workers, each time in a turn of the
 /// running task's payer.
 pub fn long_work<F: Future>(future: F) -> Metered<F> {
-    Metered { is_long: true, ..Metered::new(future) }
+    Metered { future: Box::pin(future), meter: Meter { is_long: true, ..Meter::default() } }
 }
 
 /// Calls `work` beside the async workers, in a turn of the running task's payer. The other futures of the
@@ -86,23 +93,26 @@ pub async fn spawn_compute<T: Send + 'static>(
     tokio::task::spawn_blocking(in_turn).await
 }
 
-impl<F: Future> Metered<F> {
-    fn new(future: F) -> Self {
-        Self { future: Box::pin(future), task: None, other_payer: None, is_long: false, waiting: None }
-    }
-}
-
 impl<F: Future> Future for Metered<F> {
     type Output = F::Output;
 
     fn poll(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
-        let Self { future, task, other_payer, is_long, waiting } = self.get_mut();
+        let Self { future, meter } = self.get_mut();
+        let mut outcome = Poll::Pending;
+        meter.run(context, &mut |context| outcome = future.as_mut().poll(context));
+        outcome
+    }
+}
+
+impl Meter {
+    /// Calls `poll` and charges its time. Does not call it while the payer has to wait for a turn.
+    fn run(&mut self, context: &mut Context<'_>, poll: &mut dyn FnMut(&mut Context<'_>)) {
+        let Self { task, other_payer, is_long, waiting } = self;
         if task.is_none() {
             *task = Task::running().map(|task| other_payer.map(|payer| task.part(payer)).unwrap_or(task));
         }
         let Some(task) = task else {
-            let mut poll = || future.as_mut().poll(context);
-            return if *is_long { beside_workers(poll) } else { poll() };
+            return if *is_long { beside_workers(|| poll(context)) } else { poll(context) };
         };
         let share = task.with_share(|share| Arc::clone(&share.processor));
         let is_in_turn = TURN.with_borrow_mut(|held| {
@@ -112,24 +122,26 @@ impl<F: Future> Future for Metered<F> {
         });
         let started = Instant::now();
         let turn = match !is_in_turn && (*is_long || share.is_in_debt(started)) {
-            true => Some(ready!(poll_turn(&share, waiting, context))),
+            true => match poll_turn(&share, waiting, context) {
+                Poll::Ready(turn) => Some(turn),
+                Poll::Pending => return,
+            },
             false => None,
         };
         *waiting = None;
         let stopwatch = Stopwatch::start(started);
-        let mut poll = || task.enter(|| future.as_mut().poll(context));
-        let outcome = match turn {
+        let mut poll = || task.enter(|| poll(context));
+        match turn {
             Some(turn) => {
                 TURN.set(Some(turn));
                 let _release = ReleaseTurn;
-                beside_workers(poll)
+                beside_workers(poll);
             }
             None => poll(),
-        };
+        }
         if let Some(used) = stopwatch.stop().filter(|_| !*is_long) {
             share.charge(used, Instant::now());
         }
-        outcome
     }
 }
 
