@@ -15,6 +15,8 @@ use crate::moving::DatabaseRole;
 use crate::record::Record;
 use crate::{DataFormat, Database, KeyRange, RangeOptions, Transaction};
 
+/// The last data format that has changed the facts or the list of tables. A baseline of another one is unusable.
+const FACTS_FORMAT: DataFormat = DataFormat::LASTING_REVOCATIONS;
 /// Number of data losses whose baselines are kept.
 const KEPT_BASELINES: u64 = 4;
 /// Octets of digests at which a transaction ends. Those of an access control list are much longer than the list.
@@ -23,7 +25,7 @@ const BATCH_DIGEST_OCTETS: usize = 1 << 20;
 /// How far a baseline is recorded.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 struct Progress {
-    /// Format of the release that records it. Another format may have other facts.
+    /// The `FACTS_FORMAT` of the release that records it.
     format: DataFormat,
     /// Position of the table that is being recorded.
     table: usize,
@@ -93,9 +95,9 @@ pub async fn record(config: &Database, mail: &Database, tables: &[Table]) -> Res
     }
     loop {
         let before = config.run(async |tx| progress_in(tx, loss).await).await?;
-        let start = Progress { format: DataFormat::CURRENT, table: 0, next: Vec::new(), is_complete: false };
+        let start = Progress { format: FACTS_FORMAT, table: 0, next: Vec::new(), is_complete: false };
         let mut after = before.clone().unwrap_or(start);
-        let is_open = !after.is_complete && after.format == DataFormat::CURRENT;
+        let is_open = !after.is_complete && after.format == FACTS_FORMAT;
         let Some(table) = tables.get(after.table).filter(|_| is_open) else { return Ok(()) };
         let whole = table.range();
         let mut rest = KeyRange::new(whole.begin.max(Bytes::from(after.next)), whole.end);
@@ -142,10 +144,10 @@ pub struct Baseline {
 
 #[boxed]
 impl Baseline {
-    /// Returns `None` if this release has recorded none for the loss.
+    /// Returns `None` if no release with the same facts has recorded one for the loss.
     pub async fn open(config: &Database, loss: u64) -> Result<Option<Self>> {
         let progress = progress_in(&mut config.begin(), loss).await?;
-        let is_usable = progress.is_some_and(|it| it.is_complete && it.format == DataFormat::CURRENT);
+        let is_usable = progress.is_some_and(|it| it.is_complete && it.format == FACTS_FORMAT);
         Ok(is_usable.then(|| Self { config: config.clone(), loss }))
     }
 
@@ -177,6 +179,21 @@ mod tests {
     /// As many facts as the longest access control list has.
     fn many_facts(_: &[u8], _: &[u8]) -> Result<Option<Facts>> {
         Ok(Some(Facts::default().with_each("rights", 0..11_000)))
+    }
+
+    #[tokio::test]
+    async fn baseline_is_usable_only_with_same_facts() {
+        let database = Database::new(MemoryEngine::new());
+        for (octet, is_usable) in [(10_u8, false), (11, true), (u8::MAX, false)] {
+            let format = DataFormat::stated(Some(&octet));
+            let mut tx = database.begin();
+            tx.set(
+                keys::baseline(1),
+                Progress { format, table: 1, next: Vec::new(), is_complete: true }.encode(),
+            );
+            tx.commit().await.expect("commits");
+            assert_eq!(Baseline::open(&database, 1).await.expect("reads").is_some(), is_usable, "{octet}");
+        }
     }
 
     #[tokio::test]
