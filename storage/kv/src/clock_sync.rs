@@ -19,14 +19,13 @@ use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 use crate::clock::reading::{Clock, Inner, LastReading, LazyClock};
 use crate::database::Database;
 use crate::engine::Engine;
 use crate::key::{KeyWriter, subspace};
 use crate::record::Record;
+use crate::shards::{FailureLog, Outcome, Worker};
 use crate::transaction::Transaction;
 
 /// Interval at which each node syncs the store clock. If the last node stops, the store clock loses the time
@@ -147,7 +146,7 @@ impl Database {
     }
 
     /// Returns the store clock, for callers that need the time without waiting. The returned clock stays in
-    /// sync only while the task of [`Self::spawn_clock`] runs.
+    /// sync only while [`Self::clock_worker`] runs.
     pub async fn clock(&self) -> Result<Clock> {
         self.unread_clock().clock().await.cloned()
     }
@@ -163,17 +162,16 @@ impl Database {
         Ok(stored.map(|stored| stored.since(copied)))
     }
 
-    /// Spawns a task that syncs the clock periodically until `stop` is cancelled.
-    pub fn spawn_clock(&self, tasks: &TaskTracker, stop: CancellationToken) {
-        let database = self.clone();
-        tasks.spawn(async move {
-            while stop.run_until_cancelled(tokio::time::sleep(CLOCK_SYNC_INTERVAL)).await.is_some() {
-                let kept = async { database.clock().await?.sync().await };
-                if let Some(Err(error)) = stop.run_until_cancelled(kept).await {
-                    tracing::debug!(%error, "store clock not synced, retrying");
-                }
-            }
-        });
+    /// Returns the worker that syncs the clock.
+    pub fn clock_worker(&self) -> Worker {
+        Worker::calling("store_clock", CLOCK_SYNC_INTERVAL, self.clone(), |database, _| {
+            Box::pin(async move {
+                database.clock().await?.sync().await?;
+                Ok(Outcome::CAUGHT_UP)
+            })
+        })
+        .waiting_first()
+        .on_failure(FailureLog::Debug("store clock not synced, retrying"))
     }
 }
 

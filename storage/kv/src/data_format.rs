@@ -87,6 +87,8 @@ impl DataFormat {
     pub const LASTING_REVOCATIONS: Self = Self(11);
     /// An account can have a second index of Emails for other users, which takes the changes of their `\Seen`.
     pub const SHARED_EMAIL_INDEX: Self = Self(12);
+    /// Conversions of old data have markers, which a node clears if it writes the old form.
+    pub const CONVERSION_MARKERS: Self = Self(12);
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::SHARED_EMAIL_INDEX;
 

@@ -107,7 +107,7 @@ pub mod subspace {
     pub const HAND_OVER: u8 = b'o';
     /// The bodies of each received message, and the messages that are recalled or in quarantine.
     pub const WITHHELD: u8 = b'q';
-    /// Leases of the nodes that share the background work.
+    /// Leases of the nodes that share the background work, and the markers of conversions.
     pub const WORKER: u8 = b'W';
     /// Per account: the revision of its mail, its identities and its submissions.
     pub const ACCOUNT_OBJECT: u8 = b'm';

@@ -11,7 +11,8 @@
 //! 5. [`idempotency`] stores results under operation ids.
 //! 6. [`data_format`] says which formats of stored data all nodes can read.
 //! 7. [`database`] and `retry` run transaction closures. `commit_activity` tracks whether commits succeed.
-//! 8. [`shards`] divides background work among the nodes, and [`lease`] elects a node for undivided work.
+//! 8. [`shards`] runs background work and divides it among the nodes.
+//!    [`lease`] elects a node for undivided work.
 //! 9. The engines implement [`engine`].
 //! 10. `replica_database` reads the local replica like a database. `replica_observer` reports its changes.
 //! 11. [`journal`] lists written keys, and [`moving`] changes the engine of a running node.

@@ -1,4 +1,4 @@
-//! The kinds of background work, and the handle through which a worker learns its shards and reports progress.
+//! The kinds of background work, and the handle through which a worker learns its shards.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -15,7 +15,7 @@ const SHARDS: &str = "sterna_background_shards";
 const DONE: &str = "sterna_background_done_total";
 const AGE: &str = "sterna_background_oldest_task_age_seconds";
 
-/// A kind of background work. The numbers are stored in the leases.
+/// A kind of background work, which any number of workers may share. The numbers are stored in the leases.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Duty {
     /// Packs staged bodies.
@@ -32,7 +32,7 @@ pub enum Duty {
     Upkeep = 5,
     /// Notifies push services.
     Push = 6,
-    /// Deletes expired records.
+    /// Deletes expired records, samples the statistics, and converts old data.
     Expiry = 7,
     /// Makes the scheduled backups.
     Backup = 8,
@@ -114,21 +114,21 @@ pub fn describe_metrics() {
 /// the work must check its preconditions in the transaction that commits it.
 #[derive(Clone)]
 pub struct Shards {
-    pub(super) duty: Duty,
     owned: watch::Sender<ShardSet>,
-    caught_up: Arc<Mutex<Instant>>,
+    /// For each worker, the time up to which it has done all due tasks; `None` once it has ended.
+    caught_up: Arc<Mutex<Vec<Option<Instant>>>>,
     is_offered: Arc<AtomicBool>,
 }
 
 #[boxed]
 impl Shards {
-    pub(super) fn new(duty: Duty, owned: ShardSet) -> Self {
-        Self {
-            duty,
-            owned: watch::Sender::new(owned),
-            caught_up: Arc::new(Mutex::new(Instant::now())),
-            is_offered: Arc::default(),
-        }
+    pub(super) fn new(owned: ShardSet) -> Self {
+        Self { owned: watch::Sender::new(owned), caught_up: Arc::default(), is_offered: Arc::default() }
+    }
+
+    /// Returns a handle with all shards, for work that is not shared with other nodes.
+    pub fn all() -> Self {
+        Self::new(ShardSet::ALL)
     }
 
     /// Returns the shards that this node owns now.
@@ -151,20 +151,33 @@ impl Shards {
         self.is_offered.load(Ordering::Relaxed)
     }
 
-    /// Records that all tasks are done which were due at `time`.
-    pub fn caught_up(&self, time: Instant) {
-        *self.caught_up.lock() = time;
+    /// Begins to watch a worker. Returns its place for [`Self::caught_up`].
+    pub(super) fn add_worker(&self) -> usize {
+        let mut caught_up = self.caught_up.lock();
+        caught_up.push(Some(Instant::now()));
+        caught_up.len() - 1
+    }
+
+    /// Records that a worker has done all tasks that were due at `time`, or with `None` that it has ended.
+    pub(super) fn caught_up(&self, place: usize, time: Option<Instant>) {
+        self.caught_up.lock()[place] = time;
+    }
+
+    /// Returns the time up to which all workers have caught up.
+    pub(super) fn caught_up_to(&self) -> Option<Instant> {
+        self.caught_up.lock().iter().flatten().copied().min()
     }
 
     pub(super) fn assign(&self, shards: ShardSet) {
         self.owned.send_if_modified(|owned| std::mem::replace(owned, shards) != shards);
     }
 
-    pub(super) fn update_metrics(&self) {
+    pub(super) fn update_metrics(&self, duty: Duty) {
         if self.owned().is_empty() {
-            self.caught_up(Instant::now());
+            self.caught_up.lock().iter_mut().flatten().for_each(|time| *time = Instant::now());
         }
-        gauge!(SHARDS, "kind" => self.duty.label()).set(self.owned().iter().count() as f64);
-        gauge!(AGE, "kind" => self.duty.label()).set(self.caught_up.lock().elapsed());
+        let age = self.caught_up_to().map(|time| time.elapsed());
+        gauge!(SHARDS, "kind" => duty.label()).set(self.owned().iter().count() as f64);
+        gauge!(AGE, "kind" => duty.label()).set(age.unwrap_or_default());
     }
 }

@@ -12,9 +12,11 @@ use bytes::Bytes;
 use sterna_storage_types::{Result, boxed};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
+use tokio_util::task::TaskTracker;
 
 use super::duty::{Duty, Shards};
 use super::set::{Shard, ShardSet};
+use super::worker::Worker;
 use crate::key::subspace;
 use crate::liveness::LastSeen;
 use crate::{DataFormat, Database, KeyRange, KeyReader, KeyWriter, Lease, RangeOptions, Transaction, Watch};
@@ -46,7 +48,7 @@ impl WorkSharing {
     /// Gives all shards of these duties to this process, which is the only one that uses its database.
     pub fn alone(duties: &[Duty]) -> Self {
         let owned = |duty| if duties.contains(&duty) { ShardSet::ALL } else { ShardSet::default() };
-        Self { shards: Duty::ALL.map(|duty| Shards::new(duty, owned(duty))), shared: None }
+        Self { shards: Duty::ALL.map(|duty| Shards::new(owned(duty))), shared: None }
     }
 
     /// Shares these duties with other nodes. This node owns nothing until [`Self::run`] is called. With a
@@ -61,6 +63,14 @@ impl WorkSharing {
     /// Returns the handle for the worker of a duty.
     pub fn shards(&self, duty: Duty) -> Shards {
         self.shards[duty as usize].clone()
+    }
+
+    /// Starts workers, each in the shards of its duty. They end when `stop` is cancelled.
+    pub fn spawn(&self, workers: Vec<Worker>, tasks: &TaskTracker, stop: &CancellationToken) {
+        for worker in workers {
+            let shards = worker.duty.map_or_else(Shards::all, |duty| self.shards(duty));
+            tasks.spawn(worker.run(shards, stop.clone()));
+        }
     }
 
     /// Keeps this node's lease and the metrics until `stop` is cancelled, then leaves the shards to the others.
@@ -92,7 +102,9 @@ impl WorkSharing {
                 seen.clear();
                 None
             });
-            self.shards.iter().for_each(Shards::update_metrics);
+            for duty in Duty::ALL {
+                self.shards(duty).update_metrics(duty);
+            }
             let wait = async {
                 sleep(LEAST_INTERVAL).await;
                 if let Some(changed) = changed
@@ -123,7 +135,7 @@ impl WorkSharing {
         let Some((database, own)) = &self.shared else { return Ok(None) };
         let begun = clock();
         let duties: u32 =
-            self.shards.iter().filter(|shards| shards.is_offered()).map(|shards| shards.duty.bit()).sum();
+            Duty::ALL.into_iter().filter(|duty| self.shards(*duty).is_offered()).map(Duty::bit).sum();
         let renew = database.run(async |tx| {
             let mut leases = read_live(tx, seen, begun).await?;
             let value = Bytes::from([&duties.to_be_bytes()[..], &rand::random::<[u8; 8]>()].concat());
@@ -134,8 +146,8 @@ impl WorkSharing {
             Ok((leases, tx.watch(REVISION).await?))
         });
         let (leases, changed) = renew.await?;
-        for shards in &self.shards {
-            let nodes = leases.iter().filter(|(_, value)| duties_of(value) & shards.duty.bit() != 0);
+        for (duty, shards) in Duty::ALL.into_iter().zip(&self.shards) {
+            let nodes = leases.iter().filter(|(_, value)| duties_of(value) & duty.bit() != 0);
             let nodes = nodes.map(|(node, _)| *node);
             shards.assign(Shard::all().filter(|shard| shard.owner(nodes.clone()) == Some(*own)).collect());
         }

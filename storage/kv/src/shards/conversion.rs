@@ -1,0 +1,199 @@
+//! Converts data that earlier releases have stored, once, on one node.
+//!
+//! | key | value |
+//! | --- | --- |
+//! | `W c name` | `r` and the cursor while the conversion runs; `d` when it is done |
+//!
+//! The marker is in the database that has the data, so a data loss cannot separate the two. It is written only when
+//! no node of an earlier release can run again. Backups and migrations leave it out, so a conversion is repeated
+//! after a restore or a migration.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use futures::future::BoxFuture;
+use sterna_storage_types::{Result, boxed};
+
+use super::duty::{Duty, Shards};
+use super::set::Shard;
+use super::work::Outcome;
+use super::worker::{FailureLog, Worker};
+use crate::key::subspace;
+use crate::{DataFormat, Database, Transaction};
+
+/// Interval at which the marker is read, and at which a failed step is retried.
+const CONVERSION_INTERVAL: Duration = Duration::from_secs(60);
+/// Interval at which a node checks whether all nodes are upgraded. The check reads nothing from the store.
+const FORMAT_INTERVAL: Duration = Duration::from_secs(2);
+
+const RUNNING: &[u8] = b"r";
+const DONE: &[u8] = b"d";
+
+/// Converts a batch of a store's data, from a cursor on, which is empty at the start. Returns the next cursor, or
+/// `None` at the end. A step must be safe to repeat, also on two nodes at once.
+pub type StepFn<S> = for<'a> fn(&'a S, Bytes) -> BoxFuture<'a, Result<Option<Bytes>>>;
+
+/// A store with its step, without their types.
+trait Steps: Send + Sync {
+    fn step(&self, cursor: Bytes) -> BoxFuture<'_, Result<Option<Bytes>>>;
+}
+
+impl<S: Send + Sync> Steps for (S, StepFn<S>) {
+    fn step(&self, cursor: Bytes) -> BoxFuture<'_, Result<Option<Bytes>>> {
+        (self.1)(&self.0, cursor)
+    }
+}
+
+/// A named conversion of old data.
+pub struct Conversion {
+    name: &'static str,
+    format: DataFormat,
+    database: Database,
+    steps: Box<dyn Steps>,
+}
+
+#[boxed]
+impl Conversion {
+    /// Declares a conversion of data in `database`. `name` is stored, and must never change. Nodes that read
+    /// `format` write no data that needs the conversion.
+    pub fn new<S: Send + Sync + 'static>(
+        name: &'static str,
+        format: DataFormat,
+        database: Database,
+        store: S,
+        step: StepFn<S>,
+    ) -> Self {
+        let format = format.max(DataFormat::CONVERSION_MARKERS);
+        Self { name, format, database, steps: Box::new((store, step)) }
+    }
+
+    /// Makes a conversion begin again. A transaction must call this if it writes the old form.
+    pub fn restart(tx: &mut Transaction, name: &str) {
+        tx.clear(marker(name));
+    }
+
+    /// Makes one step. Returns `false` if the conversion is done, or must wait for the upgrade of a node.
+    pub async fn advance(&self) -> Result<bool> {
+        if !self.may_run() {
+            return Ok(false);
+        }
+        let key = marker(self.name);
+        let stored = self.database.begin().get_snapshot(&key).await?;
+        // The marker exists before the first step, so that a restart during that step is noticed.
+        let next = match stored.as_deref().map(|value| value.strip_prefix(RUNNING)) {
+            None => RUNNING.to_vec(),
+            Some(None) => return Ok(false),
+            Some(Some(cursor)) => match self.steps.step(Bytes::copy_from_slice(cursor)).await? {
+                Some(cursor) => [RUNNING, &cursor[..]].concat(),
+                None => DONE.to_vec(),
+            },
+        };
+        let record = self.database.run_idempotent(async |tx| {
+            if tx.get(&key).await? == stored {
+                tx.set(key.clone(), next.clone());
+            }
+            Ok(())
+        });
+        record.await?;
+        if next == DONE {
+            tracing::debug!(conversion = self.name, "old data converted");
+        }
+        Ok(true)
+    }
+
+    /// Returns the worker that runs the conversion on the node that owns its shard.
+    pub fn worker(self) -> Worker {
+        Worker::calling(self.name, CONVERSION_INTERVAL, self, |conversion, shards| {
+            Box::pin(conversion.round(shards))
+        })
+        .on_duty(Duty::Expiry)
+        .in_background()
+        .on_failure(FailureLog::Warn("cannot convert old data, will retry"))
+    }
+
+    fn may_run(&self) -> bool {
+        self.database.formats().includes(self.format)
+    }
+
+    async fn round(&self, shards: &Shards) -> Result<Outcome> {
+        if !self.may_run() {
+            return Ok(Outcome::CAUGHT_UP.next_in(FORMAT_INTERVAL));
+        }
+        let has_more = shards.owned().contains(Shard::of_job(self.name)) && self.advance().await?;
+        Ok(if has_more { Outcome::BEHIND.next_in(Duration::ZERO) } else { Outcome::CAUGHT_UP })
+    }
+}
+
+fn marker(name: &str) -> Bytes {
+    [&[subspace::WORKER, b'c'][..], name.as_bytes()].concat().into()
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use parking_lot::Mutex;
+
+    use super::*;
+    use crate::shards::ShardSet;
+    use crate::{CommonFormat, MemoryEngine};
+
+    /// A store that is converted in three steps, and records the lengths of their cursors.
+    #[derive(Clone)]
+    struct Store {
+        database: Database,
+        steps: Arc<Mutex<Vec<usize>>>,
+        /// The number of steps after which a transaction writes the old form.
+        restart_after: usize,
+    }
+
+    impl Store {
+        async fn step(&self, cursor: Bytes) -> Result<Option<Bytes>> {
+            self.steps.lock().push(cursor.len());
+            if self.steps().len() == self.restart_after {
+                let mut tx = self.database.begin();
+                Conversion::restart(&mut tx, "test");
+                tx.commit().await?;
+            }
+            Ok((cursor.len() < 2).then(|| vec![0; cursor.len() + 1].into()))
+        }
+
+        fn steps(&self) -> Vec<usize> {
+            self.steps.lock().clone()
+        }
+
+        fn conversion(&self) -> Conversion {
+            let database = self.database.clone();
+            Conversion::new("test", DataFormat::FIRST, database, self.clone(), |store, at| {
+                Box::pin(store.step(at))
+            })
+        }
+    }
+
+    #[tokio::test]
+    async fn conversion_waits_for_upgrade_and_runs_once() {
+        let formats = CommonFormat::without_node_list();
+        formats.set_running([DataFormat::LASTING_REVOCATIONS]);
+        let database = Database::shared(MemoryEngine::new(), formats.clone());
+        let store = Store { database, steps: Arc::default(), restart_after: 0 };
+        assert!(!store.conversion().advance().await.expect("waits"));
+        formats.set_running([DataFormat::CURRENT]);
+        let of_other_node = store.conversion().round(&Shards::new(ShardSet::default())).await;
+        assert_eq!(of_other_node.expect("waits"), Outcome::CAUGHT_UP);
+        assert_eq!(store.database.begin().get(b"Wctest").await.expect("reads"), None);
+        // Each step is made by another process.
+        while store.conversion().round(&Shards::all()).await.expect("converts") != Outcome::CAUGHT_UP {}
+        assert!(!store.conversion().advance().await.expect("reads"));
+        assert_eq!(store.steps(), [0, 1, 2]);
+    }
+
+    #[tokio::test]
+    async fn restart_during_any_step_repeats_conversion() {
+        for restart_after in 1..=3 {
+            let database = Database::new(MemoryEngine::new());
+            let store = Store { database, steps: Arc::default(), restart_after };
+            while store.conversion().advance().await.expect("converts") {}
+            assert_eq!(store.steps()[restart_after..], [0, 1, 2]);
+        }
+    }
+}

@@ -1,0 +1,81 @@
+//! What a feature writes to get a background worker: one round of its work.
+
+use std::time::Duration;
+
+use async_trait::async_trait;
+use futures::future::BoxFuture;
+use sterna_storage_types::Result;
+use tokio::time::Instant;
+
+use super::duty::Shards;
+
+/// Background work that is repeated in rounds.
+#[async_trait]
+pub trait Work: Send + 'static {
+    /// Does what is due in `shards`. A worker without a duty has all shards. The future may be dropped at shutdown.
+    async fn round(&mut self, shards: &Shards) -> Result<Outcome>;
+
+    /// Completes when the next round should begin before the pause is over, also after a failed round.
+    async fn woken(&mut self) {
+        std::future::pending::<()>().await;
+    }
+
+    /// Runs once at shutdown, for example to store what is still in memory.
+    async fn last_round(&mut self) -> Result<()> {
+        Ok(())
+    }
+}
+
+/// A round as a function of the worker's state: `|state, shards| Box::pin(state.work(shards))`.
+pub type RoundFn<S> = for<'a> fn(&'a mut S, &'a Shards) -> BoxFuture<'a, Result<Outcome>>;
+
+/// Work that consists of its rounds alone.
+pub(super) struct Rounds<S>(pub(super) S, pub(super) RoundFn<S>);
+
+#[async_trait]
+impl<S: Send + 'static> Work for Rounds<S> {
+    async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
+        (self.1)(&mut self.0, shards).await
+    }
+}
+
+/// The result of a round that has not failed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Outcome {
+    pub(super) progress: Progress,
+    /// Replaces the worker's interval for the next pause.
+    pub(super) pause: Option<Duration>,
+}
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Progress {
+    CaughtUp,
+    CaughtUpTo(Instant),
+    Behind,
+    Ended,
+}
+
+impl Outcome {
+    /// All tasks are done that were due when the round began.
+    pub const CAUGHT_UP: Self = Self { progress: Progress::CaughtUp, pause: None };
+    /// Some due tasks are left, so the age of the oldest task keeps growing.
+    pub const BEHIND: Self = Self { progress: Progress::Behind, pause: None };
+    /// No work will ever be due again. The worker ends, without a last round.
+    pub const ENDED: Self = Self { progress: Progress::Ended, pause: None };
+
+    /// Returns [`Self::CAUGHT_UP`] or [`Self::BEHIND`].
+    pub fn caught_up_if(is_done: bool) -> Self {
+        if is_done { Self::CAUGHT_UP } else { Self::BEHIND }
+    }
+
+    /// Reports that all tasks are done that were due at `time`.
+    pub fn caught_up_to(time: Instant) -> Self {
+        Self { progress: Progress::CaughtUpTo(time), pause: None }
+    }
+
+    /// Begins the next round after `pause` instead of the worker's interval.
+    #[must_use]
+    pub fn next_in(self, pause: Duration) -> Self {
+        Self { pause: Some(pause), ..self }
+    }
+}
