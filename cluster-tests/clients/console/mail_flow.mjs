@@ -18,17 +18,23 @@ async function checkTranslations() {
   const recorded = Object.values(paths).flatMap(Object.entries)
     .filter(([method, { description }]) => method !== 'get' || description?.includes('Administrators need `mail_access`'))
     .map(([, { summary }]) => summary);
-  const sources = new URL('../../../node/admin/src/', import.meta.url);
-  for (const file of readdirSync(sources, { recursive: true }).filter((name) => name.endsWith('.rs') && !name.includes('tests'))) {
-    const text = readFileSync(new URL(file, sources), 'utf8');
-    const found = /(?:summary: |\.record\()"([^"]+)"|\bget\(\s*"[^"]+",\s*Own,\s*(?!Free)\w+,\s*"([^"]+)"/g;
-    recorded.push(...[...text.matchAll(found)].map((match) => match[1] ?? match[2]));
-  }
+  const top = new URL('../../../node/', import.meta.url);
+  const read = (path) => readFileSync(new URL(path, top), 'utf8');
+  const filesIn = (folder) => readdirSync(new URL(folder, top), { recursive: true }).map((name) => folder + name);
+  const sources = ['admin/src/', 'operations/src/'].flatMap(filesIn)
+    .filter((name) => name.endsWith('.rs') && !name.includes('tests')).map(read).join('');
+  recorded.push(...[...sources.matchAll(/(?:summary: |\.record\()"([^"]+)"/g)].map(([, summary]) => summary));
+  // The description of these routes does not name `mail_access`, but reads with the admin token are recorded.
+  const reads = [...read('api/src/routes/table.rs').matchAll(/^ {4}(\w+)[^;]*= GET "/gm)].map(([, name]) => name);
+  const ownReads = [...sources.matchAll(/\brow\(\s*api::(\w+)\(\)[^,]*,\s*Own,\s*(?!Free)\w+,\s*"([^"]+)"/g)]
+    .filter(([, name]) => reads.includes(name));
+  assert.ok(ownReads.length > 0);
+  recorded.push(...ownReads.map(([, , summary]) => summary));
   // A directory sync and SCIM put a summary together.
-  const verbs = [...readFileSync(new URL('http/provisioning.rs', sources), 'utf8').matchAll(/Action::\w+ => "([A-Z]\w+)"/g)];
+  const verbs = [...read('admin/src/http/provisioning.rs').matchAll(/Action::\w+ => "([A-Z]\w+)"/g)];
   assert.ok(verbs.length > 0);
   recorded.push(...verbs.flatMap(([, verb]) => ['an account', 'an alias', 'a group'].map((kind) => `${verb} ${kind}`)));
-  const chinese = readFileSync(new URL('console/assets/zh_actions.js', sources), 'utf8');
+  const chinese = read('console/src/assets/zh_actions.js');
   const missing = recorded.filter((summary) => !chinese.includes(`'${summary}': `) && !chinese.includes(`"${summary}": `));
   assert.ok(recorded.length > 90, `only ${recorded.length} actions`);
   assert.deepEqual(missing, [], `add these to zh_actions.js:\n${missing.join('\n')}`);

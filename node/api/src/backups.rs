@@ -139,3 +139,19 @@ pub struct RestoredMailboxView {
     #[serde(default)]
     pub recalled: u64,
 }
+
+/// Options of a backup.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct BackupQuery {
+    /// Accept an empty folder or bucket, even though it held backups before.
+    pub new_target: bool,
+}
+
+/// Options of a verification.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct VerifyBackupsQuery {
+    /// Check only the existence and length of message bodies.
+    pub quick: bool,
+}

@@ -54,3 +54,11 @@ pub struct VerifyView {
     /// The first 1,000 problems that were found.
     pub problems: Vec<String>,
 }
+
+/// Options of a verification.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct VerifyBodiesQuery {
+    /// Also read and decrypt every body and check its length.
+    pub read: bool,
+}

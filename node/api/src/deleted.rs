@@ -102,3 +102,22 @@ pub struct NewHoldView {
     /// A note, such as the name of a case.
     pub reason: String,
 }
+
+/// Selects one of the deleted accounts that had an address.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct DeletedAccountQuery {
+    /// Id of the account. Default: the one that was deleted last.
+    pub id: Option<u64>,
+}
+
+/// Selects a deleted account, and how it comes back.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct AccountRestoreQuery {
+    /// Id of the account. Default: the one that was deleted last.
+    pub id: Option<u64>,
+    /// Whether to restore it only for its mail: suspended, without forwarding and active mail filter, and outside
+    /// its former groups.
+    pub suspended: bool,
+}

@@ -432,3 +432,11 @@ pub struct DeletedView {
     /// Accounts deleted with it.
     pub deleted_accounts: u64,
 }
+
+/// Options of deleting a domain.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct DeleteDomainQuery {
+    /// Delete its accounts too.
+    pub accounts: bool,
+}

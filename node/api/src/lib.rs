@@ -1,5 +1,5 @@
-//! The JSON types of the admin API, and its [`client`]. No response contains a secret, unless the request has
-//! just created that secret. Sizes in octets and times in milliseconds are JSON numbers.
+//! The JSON types of the admin API, its [`routes`] and its [`client`]. No response contains a secret, unless the
+//! request has just created that secret. Sizes in octets and times in milliseconds are JSON numbers.
 
 mod account;
 mod account_filter;
@@ -37,6 +37,7 @@ mod region;
 mod relay;
 mod reply;
 mod report;
+pub mod routes;
 mod scripts;
 mod search;
 mod second_factor;
@@ -71,22 +72,23 @@ pub use app_password::APP_PASSWORD_MAX_DAYS;
 pub use app_password::{AppPasswordView, NewAppPasswordReply, NewAppPasswordView};
 pub use audit::{AuditKind, AuditQuery, AuditValueView, AuditView};
 pub use backups::{
-    BackupProblemView, BackupVerificationView, BackupsView, FailedBackupView, RestoreQuery,
-    RestoredMailboxView, RestoredView, StoredBackupView,
+    BackupProblemView, BackupQuery, BackupVerificationView, BackupsView, FailedBackupView, RestoreQuery,
+    RestoredMailboxView, RestoredView, StoredBackupView, VerifyBackupsQuery,
 };
-pub use bodies::{BodiesView, RequestsView, VerifyView};
+pub use bodies::{BodiesView, RequestsView, VerifyBodiesQuery, VerifyView};
 pub use checks::{AcceptanceView, ChecksQuery, FindingsQuery, LastRunView, StoredFindingView, SubjectView};
 pub use cluster::{
     ClusterView, GroupView, KeyRotationView, NewTokenView, NodeView, RevokedTokensView, TokenView,
 };
 pub use deleted::{
-    DeletedMailView, DeletedMessageView, HoldView, NewHoldView, UndeleteRequest, UndeletedView,
+    AccountRestoreQuery, DeletedAccountQuery, DeletedMailView, DeletedMessageView, HoldView, NewHoldView,
+    UndeleteRequest, UndeletedView,
 };
 pub use device::{BrowserSessionView, ClientSetupView, CredentialView, RecentLoginView};
 pub use dkim::{DkimKeyView, DkimKeysView, DkimState};
 pub use domain::{
-    AlgorithmView, AliasDomainQuery, AliasDomainView, DeletedView, DkimView, DnsQuery, DnsRecord,
-    DomainChange, DomainSummaryView, DomainView, NewDkimView, NewDomainView,
+    AlgorithmView, AliasDomainQuery, AliasDomainView, DeleteDomainQuery, DeletedView, DkimView, DnsQuery,
+    DnsRecord, DomainChange, DomainSummaryView, DomainView, NewDkimView, NewDomainView,
 };
 pub use file_import::{
     FileImportQuery, FileImportView, ImportColumnView, ImportEntryView, ImportKind, RefusedLineView,
@@ -102,8 +104,8 @@ pub use mail_import::{
 };
 pub use mailbox::{MailboxView, NewMailboxView};
 pub use message::{
-    ExportedMessageView, ImportIdView, ImportLookup, ImportOutcomeView, ImportOutcomesView, ImportTargetView,
-    ImportedMessageView, ImportedView, flag_names, parse_flags,
+    ArchiveQuery, ExportQuery, ExportedMessageView, ImportIdView, ImportLookup, ImportOutcomeView,
+    ImportOutcomesView, ImportTargetView, ImportedMessageView, ImportedView, flag_names, parse_flags,
 };
 pub use moving::{MoveRequest, MoveView};
 pub use page::{Page, PageQuery, SearchQuery};
@@ -113,10 +115,11 @@ pub use queue::{
 };
 pub use reference::{ReferenceView, WithReferences};
 pub use region::{
-    BackupView, BodyCopyView, DrillView, FailoverView, MergeView, MergedCountsView, MergedMailboxView,
-    MissingAccountView, RegionView, SwitchRequest, UnfinishedMergeView, UnfinishedMergesView, UnmergedView,
+    BackupView, BodyCopyView, ConfirmMergeQuery, DrillView, FailoverView, MergeQuery, MergeView,
+    MergedCountsView, MergedMailboxView, MissingAccountView, RegionView, SwitchRequest, UnfinishedMergeView,
+    UnfinishedMergesView, UnmergedView,
 };
-pub use relay::{RecipientsChange, RecipientsChanged, RelayTarget};
+pub use relay::{RecipientsBatch, RecipientsChange, RecipientsChanged, RelayTarget};
 pub use reply::{Empty, ErrorReply, ErrorView, ProblemView, ProgressLine, ProofView};
 pub use report::{DmarcSourceView, ReportQuery, TlsResultView};
 pub use scripts::{ActiveScriptChange, DomainScriptsChange, ScriptEntryView, ScriptView};

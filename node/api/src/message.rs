@@ -148,6 +148,22 @@ pub fn parse_flags<'a>(names: impl IntoIterator<Item = &'a str>) -> (Flags, Vec<
     (flags, invalid)
 }
 
+/// Query of an archive.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ArchiveQuery {
+    /// Export only the mailbox with this name, and those below it.
+    pub folder: Option<String>,
+}
+
+/// Query of an export.
+#[derive(Debug, Default, Deserialize, JsonSchema)]
+#[serde(default, deny_unknown_fields)]
+pub struct ExportQuery {
+    /// Return only messages with a greater UID.
+    pub after: u32,
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -1,5 +1,7 @@
 //! The region of a node.
 
+use std::path::PathBuf;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -218,4 +220,25 @@ pub struct MissingAccountView {
     pub account: String,
     /// Messages for this account that only the former primary region has received.
     pub messages: u64,
+}
+
+/// What to merge.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct MergeQuery {
+    /// Data folder of a stopped node of the former primary region, on this machine.
+    #[schemars(with = "String")]
+    pub data: PathBuf,
+    /// Only count the messages, and add none.
+    #[serde(default)]
+    pub dry_run: bool,
+}
+
+/// What a confirmation accepts.
+#[derive(Debug, Deserialize, JsonSchema)]
+#[serde(deny_unknown_fields)]
+pub struct ConfirmMergeQuery {
+    /// Also accept that the mail in the report is lost.
+    #[serde(default)]
+    pub accept_loss: bool,
 }

@@ -90,6 +90,16 @@ pub struct RecipientsChange {
     pub remove: Vec<TypedAddress>,
 }
 
+/// One half of a [`RecipientsChange`], as the command line sends it. The server validates the addresses.
+#[derive(Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum RecipientsBatch<'a> {
+    /// Addresses to add.
+    Add(&'a [String]),
+    /// Addresses to remove.
+    Remove(&'a [String]),
+}
+
 /// Result of a change of recipients.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct RecipientsChanged {

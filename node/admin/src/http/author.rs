@@ -7,7 +7,7 @@ use sterna_node_operations::audit_log::{AUDIT_VALUES, RecordedChange, TOKEN_ACTO
 
 use super::audit::client_name;
 use super::caller::Caller;
-use super::describe::{Argument, BodyKind};
+use super::describe::UndescribedArgument;
 use super::error::ApiError;
 use super::state::ApiState;
 
@@ -51,6 +51,4 @@ impl<S: Send + Sync> FromRequestParts<S> for Author {
     }
 }
 
-impl Argument for Author {
-    const BODY: BodyKind = BodyKind::None;
-}
+impl UndescribedArgument for Author {}

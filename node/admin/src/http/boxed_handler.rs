@@ -9,15 +9,16 @@ use axum::handler::Handler;
 use axum::response::Response;
 use futures::future::BoxFuture;
 
-type ResponseFuture = BoxFuture<'static, Response>;
+/// What axum returns when it calls a function as a handler.
+pub(super) type ResponseFuture = BoxFuture<'static, Response>;
 
 /// A handler behind a trait object. `S` is the state of the router.
 #[derive(Clone)]
 pub(super) struct BoxedHandler<S>(Arc<dyn Fn(Request, S) -> ResponseFuture + Send + Sync>);
 
 impl<S> BoxedHandler<S> {
-    pub(super) fn new<T>(handler: impl Handler<T, S>) -> Self {
-        Self(Arc::new(move |request, state| Box::pin(handler.clone().call(request, state))))
+    pub(super) fn new<T>(handler: impl Handler<T, S, Future = ResponseFuture>) -> Self {
+        Self(Arc::new(move |request, state| handler.clone().call(request, state)))
     }
 }
 

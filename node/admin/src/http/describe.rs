@@ -4,6 +4,7 @@ use axum::Json;
 use axum::body::Body;
 use axum::extract::{Extension, State};
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
+use bytes::Bytes;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde_json::{Value, json};
 use sterna_node_api::ProgressLine;
@@ -15,6 +16,8 @@ use super::entity_tag::{IfMatch, Tagged};
 use super::error::ApiResult;
 use super::extract::{ApiJson, ApiPath, ApiQuery, OptionalJson};
 use super::reply::{Created, Lines, Messages, Naming};
+
+const JSON: &str = "application/json";
 
 /// The part of a route's description that is derived from its handler.
 #[derive(Default)]
@@ -29,6 +32,31 @@ pub(super) struct Operation {
     pub(super) response: Option<(u16, Value)>,
     /// Whether a successful response has an `ETag`.
     pub(super) is_tagged: bool,
+}
+
+impl Operation {
+    /// Adds a parameter for each field of a query.
+    fn add_query(&mut self, schema: Schema) {
+        let schema = schema.to_value();
+        let properties = schema["properties"].as_object().cloned().unwrap_or_default();
+        let required = schema["required"].as_array().cloned().unwrap_or_default();
+        let parameters = properties.into_iter().map(|(name, mut schema)| {
+            let description = schema.as_object_mut().and_then(|schema| schema.remove("description"));
+            let is_required = required.iter().any(|one| one == name.as_str());
+            json!({
+                "name": name,
+                "in": "query",
+                "description": description,
+                "required": is_required,
+                "schema": schema,
+            })
+        });
+        self.parameters.extend(parameters);
+    }
+
+    fn set_json_body(&mut self, schema: Schema, is_required: bool) {
+        self.request = Some(json!({ "required": is_required, "content": content(JSON, schema) }));
+    }
 }
 
 /// Describes a handler.
@@ -58,29 +86,33 @@ impl BodyKind {
 pub(super) trait Argument {
     /// What this argument reads from the body. The handler gets no other body.
     const BODY: BodyKind;
+    /// The type that this argument reads from the query, or `Otherwise` if it does not read the query.
+    type Query<Otherwise>;
+    /// The same for the body.
+    type Body<Otherwise>;
 
     /// Adds to the description the parts of the request that this argument reads. By default it adds nothing.
     fn describe(_: &mut SchemaGenerator, _: &mut Operation) {}
 }
 
-impl<S> Argument for State<S> {
-    const BODY: BodyKind = BodyKind::None;
-}
+/// An argument of a handler that adds nothing to the description of its route.
+pub(super) trait UndescribedArgument {}
 
-impl<T> Argument for Extension<T> {
-    const BODY: BodyKind = BodyKind::None;
-}
+impl<S> UndescribedArgument for State<S> {}
+impl<T> UndescribedArgument for Extension<T> {}
+impl UndescribedArgument for Caller {}
+impl UndescribedArgument for HeaderMap {}
 
-impl Argument for Caller {
+impl<T: UndescribedArgument> Argument for T {
     const BODY: BodyKind = BodyKind::None;
-}
-
-impl Argument for HeaderMap {
-    const BODY: BodyKind = BodyKind::None;
+    type Query<Otherwise> = Otherwise;
+    type Body<Otherwise> = Otherwise;
 }
 
 impl Argument for Body {
     const BODY: BodyKind = BodyKind::Messages;
+    type Query<Otherwise> = Otherwise;
+    type Body<Otherwise> = Bytes;
 
     fn describe(_: &mut SchemaGenerator, operation: &mut Operation) {
         // The body is optional, because an empty body is a valid request with no messages.
@@ -90,44 +122,38 @@ impl Argument for Body {
 
 impl<T: JsonSchema> Argument for ApiJson<T> {
     const BODY: BodyKind = BodyKind::Json;
+    type Query<Otherwise> = Otherwise;
+    type Body<Otherwise> = T;
 
     fn describe(generator: &mut SchemaGenerator, operation: &mut Operation) {
-        operation.request = Some(json!({ "required": true, "content": content::<T>(generator) }));
+        operation.set_json_body(generator.subschema_for::<T>(), true);
     }
 }
 
 impl<T: JsonSchema> Argument for OptionalJson<T> {
     const BODY: BodyKind = BodyKind::Json;
+    type Query<Otherwise> = Otherwise;
+    type Body<Otherwise> = T;
 
     fn describe(generator: &mut SchemaGenerator, operation: &mut Operation) {
-        operation.request = Some(json!({ "required": false, "content": content::<T>(generator) }));
+        operation.set_json_body(generator.subschema_for::<T>(), false);
     }
 }
 
 impl<T: JsonSchema> Argument for ApiQuery<T> {
     const BODY: BodyKind = BodyKind::None;
+    type Query<Otherwise> = T;
+    type Body<Otherwise> = Otherwise;
 
     fn describe(generator: &mut SchemaGenerator, operation: &mut Operation) {
-        let schema = T::json_schema(generator).to_value();
-        let properties = schema["properties"].as_object().cloned().unwrap_or_default();
-        let required = schema["required"].as_array().cloned().unwrap_or_default();
-        let parameters = properties.into_iter().map(|(name, mut schema)| {
-            let description = schema.as_object_mut().and_then(|schema| schema.remove("description"));
-            let is_required = required.iter().any(|one| one == name.as_str());
-            json!({
-                "name": name,
-                "in": "query",
-                "description": description,
-                "required": is_required,
-                "schema": schema,
-            })
-        });
-        operation.parameters.extend(parameters);
+        operation.add_query(T::json_schema(generator));
     }
 }
 
 impl Argument for IfMatch {
     const BODY: BodyKind = BodyKind::None;
+    type Query<Otherwise> = Otherwise;
+    type Body<Otherwise> = Otherwise;
 
     fn describe(_: &mut SchemaGenerator, operation: &mut Operation) {
         operation.parameters.push(json!({
@@ -142,6 +168,8 @@ impl Argument for IfMatch {
 
 impl<T: PathParameters> Argument for ApiPath<T> {
     const BODY: BodyKind = BodyKind::None;
+    type Query<Otherwise> = Otherwise;
+    type Body<Otherwise> = Otherwise;
 
     fn describe(generator: &mut SchemaGenerator, operation: &mut Operation) {
         operation.path = T::schemas(generator);
@@ -190,25 +218,32 @@ pub(super) trait Answer {
     const IS_TAGGED: bool = false;
     /// Whether the response reports the progress of a job.
     const IS_JOB: bool = false;
+    /// The type of a successful response.
+    type Response;
 
     /// Returns the status code of a successful response, and the response's content by media type.
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value);
 }
 
 impl<T: JsonSchema> Answer for Json<T> {
+    type Response = T;
+
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
-        (200, content::<T>(generator))
+        (200, content(JSON, generator.subschema_for::<T>()))
     }
 }
 
 impl<T: JsonSchema> Answer for Created<T> {
+    type Response = T;
+
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
-        (201, content::<T>(generator))
+        (201, content(JSON, generator.subschema_for::<T>()))
     }
 }
 
 impl<T: Answer> Answer for ([(HeaderName, HeaderValue); 1], T) {
     const IS_JOB: bool = T::IS_JOB;
+    type Response = T::Response;
 
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
         T::describe(generator)
@@ -217,14 +252,16 @@ impl<T: Answer> Answer for ([(HeaderName, HeaderValue); 1], T) {
 
 impl<T: JsonSchema> Answer for Lines<T> {
     const IS_JOB: bool = true;
+    type Response = ProgressLine<T>;
 
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
-        let schema = generator.subschema_for::<ProgressLine<T>>();
-        (200, json!({ "application/x-ndjson": { "schema": schema } }))
+        (200, content("application/x-ndjson", generator.subschema_for::<ProgressLine<T>>()))
     }
 }
 
 impl Answer for Messages {
+    type Response = Bytes;
+
     fn describe(_: &mut SchemaGenerator) -> (u16, Value) {
         (200, json!({ "application/octet-stream": {} }))
     }
@@ -233,6 +270,7 @@ impl Answer for Messages {
 impl<T: Answer> Answer for Tagged<T> {
     const IS_TAGGED: bool = true;
     const IS_JOB: bool = T::IS_JOB;
+    type Response = T::Response;
 
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
         T::describe(generator)
@@ -242,6 +280,7 @@ impl<T: Answer> Answer for Tagged<T> {
 impl<T: Answer> Answer for Naming<T> {
     const IS_TAGGED: bool = T::IS_TAGGED;
     const IS_JOB: bool = T::IS_JOB;
+    type Response = T::Response;
 
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
         T::describe(generator)
@@ -251,14 +290,15 @@ impl<T: Answer> Answer for Naming<T> {
 impl<T: Answer> Answer for ApiResult<T> {
     const IS_TAGGED: bool = T::IS_TAGGED;
     const IS_JOB: bool = T::IS_JOB;
+    type Response = T::Response;
 
     fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
         T::describe(generator)
     }
 }
 
-fn content<T: JsonSchema>(generator: &mut SchemaGenerator) -> Value {
-    json!({ "application/json": { "schema": generator.subschema_for::<T>() } })
+fn content(media_type: &str, schema: Schema) -> Value {
+    json!({ media_type: { "schema": schema } })
 }
 
 /// A handler for which all arguments and the result can be described.
@@ -267,9 +307,21 @@ pub(super) trait Described<Arguments> {
     const BODY: BodyKind;
     /// Whether the handler starts a job.
     const IS_JOB: bool;
+    /// The type of the query, as the route's declaration must state it.
+    type Query;
+    /// The same for the body.
+    type Body;
+    /// The same for the response.
+    type Response;
 
     /// Describes the handler.
     fn describe(generator: &mut SchemaGenerator) -> Operation;
+}
+
+/// Expands to the `Query` or `Body` of the first argument that reads it, or to `()`.
+macro_rules! read_by {
+    ($part:ident:) => { () };
+    ($part:ident: $first:ident $($other:ident)*) => { <$first as Argument>::$part<read_by!($part: $($other)*)> };
 }
 
 macro_rules! described {
@@ -282,6 +334,9 @@ macro_rules! described {
         {
             const BODY: BodyKind = BodyKind::None$(.or($argument::BODY))*;
             const IS_JOB: bool = <R::Output as Answer>::IS_JOB;
+            type Query = read_by!(Query: $($argument)*);
+            type Body = read_by!(Body: $($argument)*);
+            type Response = <R::Output as Answer>::Response;
 
             fn describe(generator: &mut SchemaGenerator) -> Operation {
                 let mut operation = Operation::default();

@@ -22,44 +22,26 @@ use super::reply::AuditObjects;
 use super::state::ApiState;
 use super::views::{ObjectView, SECRETS};
 
-/// Query parameters that are stored with their values. Most routes ignore unknown parameters, so a client may
-/// have put a secret into any other one.
-const QUERY_PARAMETERS: [&str; 21] = [
-    "account",
-    "accounts",
-    "after",
-    "all",
-    "at",
-    "data",
-    "destination",
-    "dry_run",
-    "error",
-    "folder",
-    "id",
-    "into",
-    "message_id",
-    "new_target",
-    "older_than_seconds",
-    "quick",
-    "read",
-    "recipient",
-    "sender",
-    "state",
-    "suspended",
-];
-
 /// Fields that change without a request, and are therefore not compared.
 const VOLATILE: [&str; 3] = ["used_octets", "messages", "last_used"];
 
-/// Routes whose objects only their account and administrators with `mail_access` may read. All administrators read
-/// the audit log, so it gets no value that may contain something of the account: see [`hide_private`].
-const PRIVATE_ROUTES: [&str; 5] = [
-    "/accounts/{address}/shares",
-    "/accounts/{address}/shares/repair",
-    "/accounts/{address}/filter",
-    "/accounts/{address}/scripts/{name}",
-    "/accounts/{address}/senders",
-];
+/// What the audit log records of a route's requests. These are columns of the route table.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct AuditRules {
+    /// Whether its changes are left out, as for the logout and for the routes that an import of thousands of
+    /// messages calls.
+    pub(super) is_unrecorded: bool,
+    /// The path parameter that determines what a request does. It is stored with its value.
+    pub(super) path_parameter: Option<&'static str>,
+    /// The query parameters that are stored with their values. Most routes ignore unknown parameters, so a
+    /// client may have put a secret into any other one.
+    pub(super) query_parameters: &'static [&'static str],
+    /// Whether only its account and administrators with `mail_access` may read the object. All administrators
+    /// read the audit log, so it gets no value that may contain something of the account: see [`hide_private`].
+    pub(super) is_private: bool,
+    /// Whether the object gets the `address` of the body, and so is no longer at its path afterwards.
+    pub(super) renames: bool,
+}
 
 /// The data needed to record the requests of one route.
 #[derive(Clone)]
@@ -69,10 +51,7 @@ pub(super) struct RecordedRoute {
     pub(super) path: &'static str,
     /// What the route does, in a few words.
     pub(super) summary: &'static str,
-    /// Whether its changes are recorded.
-    pub(super) is_recorded: bool,
-    /// The path parameter that is recorded with its value.
-    pub(super) parameter: Option<&'static str>,
+    pub(super) rules: AuditRules,
 }
 
 impl RecordedRoute {
@@ -105,7 +84,7 @@ pub(super) async fn record(
     let mail_access = request.extensions().get::<UsesMailAccess>().is_some();
     let is_own = request.extensions().get::<OwnObject>().is_some();
     let reads_mail = is_read && mail_access;
-    if !reads_mail && (is_read || !route.is_recorded) {
+    if !reads_mail && (is_read || route.rules.is_unrecorded) {
         return next.run(request).await;
     }
     let action = format!("{} {}", request.method(), route.path);
@@ -113,7 +92,7 @@ pub(super) async fn record(
     let client =
         request.extensions().get::<Client>().map(|client| client.peer.ip().to_canonical().to_string());
     let client = (client.unwrap_or_default(), client_name(request.headers()));
-    let given = parameter_values(&parameters, route.parameter, request.uri());
+    let given = parameter_values(&parameters, route.rules, request.uri());
     let body = request.extensions().get::<JsonBody>().cloned().unwrap_or_default();
     let before = if reads_mail { Map::new() } else { route.view.read(&path).await.unwrap_or_default() };
     let named = route.named_object(&parameters).await;
@@ -122,8 +101,7 @@ pub(super) async fn record(
         return response;
     }
     let mut after = if reads_mail { Map::new() } else { route.view.read(&path).await.unwrap_or_default() };
-    // A renamed object is no longer at its path.
-    if route.path.ends_with("/rename") {
+    if route.rules.renames {
         after = before.clone();
         after.extend(body.0.get("address").map(|address| ("address".to_owned(), address.clone())));
     }
@@ -134,7 +112,7 @@ pub(super) async fn record(
     let actor = caller.signed_in().map(|signed_in| signed_in.account.address.to_string());
     let actor = actor.unwrap_or_else(|| TOKEN_ACTOR.to_owned());
     let mut values = changed_values(&before, &after, &body.0);
-    if PRIVATE_ROUTES.contains(&route.path) {
+    if route.rules.is_private {
         let sent: &Value = if is_own { &Value::Null } else { &body.0 };
         hide_private(&mut values, &before, sent);
     }
@@ -197,14 +175,14 @@ fn texts(value: &Value) -> BTreeSet<&str> {
 
 /// Returns the parameters to record, named `{name}` for the path and `?name` for the query. The values of
 /// secrets are replaced by `(hidden)`.
-fn parameter_values(path: &RawPathParams, recorded: Option<&str>, uri: &Uri) -> Vec<(String, String)> {
-    let of_path = path.iter().filter(|(name, _)| recorded == Some(*name));
+fn parameter_values(path: &RawPathParams, rules: AuditRules, uri: &Uri) -> Vec<(String, String)> {
+    let of_path = path.iter().filter(|(name, _)| rules.path_parameter == Some(*name));
     let mut values: Vec<_> = of_path.map(|(name, value)| (format!("{{{name}}}"), value.to_owned())).collect();
     let query = Query::<BTreeMap<String, String>>::try_from_uri(uri).map(|query| query.0);
     for (name, value) in query.unwrap_or_default() {
         if SECRETS.contains(&name.as_str()) {
             values.push((format!("?{name}"), "(hidden)".to_owned()));
-        } else if QUERY_PARAMETERS.contains(&name.as_str()) {
+        } else if rules.query_parameters.contains(&name.as_str()) {
             values.push((format!("?{name}"), value));
         }
     }

@@ -93,14 +93,8 @@ fn api(state: &Arc<ApiState>, entrance: Entrance) -> Router {
         let path = route.path;
         let view = ObjectView::new(&views, &view_paths, route.path);
         let guarded = GuardedRoute { state: state.clone(), needs: route.mail_access, view: view.clone() };
-        let recorded = RecordedRoute {
-            state: state.clone(),
-            view,
-            path,
-            summary: route.summary,
-            is_recorded: route.is_recorded,
-            parameter: route.recorded_parameter,
-        };
+        let recorded =
+            RecordedRoute { state: state.clone(), view, path, summary: route.summary, rules: route.audit };
         // A request passes these layers in this order.
         let layers = (
             middleware::from_fn_with_state((state.clone(), route.access), access::check),
@@ -143,7 +137,9 @@ pub(super) fn region_router(state: RegionState, token: Secret<String>, readiness
         .with_state(state)
         .fallback(unavailable)
         .layer(middleware::from_fn_with_state(token.clone(), auth::authorize))
-        .merge(Router::new().route("/proof/{nonce}", get(auth::prove)).with_state(token));
+        .merge(
+            Router::new().route(sterna_node_api::routes::proof().id.path, get(auth::prove)).with_state(token),
+        );
     Router::new()
         .nest("/v1", api.clone())
         .nest("/api/v1", api)

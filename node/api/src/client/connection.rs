@@ -13,14 +13,15 @@ use hyper::{Response, StatusCode};
 use hyper_util::client::legacy::Client as Pool;
 use hyper_util::client::legacy::connect::HttpConnector;
 use hyper_util::rt::TokioExecutor;
-use serde_json::Value;
+use serde_json::{Value, json};
 use sterna_storage_types::{Secret, boxed};
 
 use super::failure::{Refusal, Temporary};
 use super::reply::Reply;
-use super::request::Request;
+use super::requests;
 use super::streams::{ADMIN_ANSWER_OCTETS, MessageStream, Progress};
 use crate::proof::{constant_time_eq, proof};
+use crate::routes::request::{Request, UntypedRequest};
 use crate::{Page, ProgressLine, ProofView, field};
 
 /// Page size that the command-line client requests for listings.
@@ -47,7 +48,7 @@ impl Client {
 
     /// Sends a request and returns the whole response.
     pub async fn send<T>(&self, request: &Request<T>) -> anyhow::Result<Reply<T>> {
-        read_json(self.response(request).await?).await
+        self.json(&request.untyped).await.map(Reply::new)
     }
 
     /// Returns all items of a listing, fetched page by page.
@@ -61,13 +62,29 @@ impl Client {
         request: &Request<Page<T>>,
         limit: usize,
     ) -> anyhow::Result<Vec<Reply<T>>> {
+        Ok(self.items(&request.untyped, limit).await?.into_iter().map(Reply::new).collect())
+    }
+
+    /// Starts a long operation.
+    pub async fn start<T>(&self, request: &Request<ProgressLine<T>>) -> anyhow::Result<Progress<T>> {
+        Ok(Progress::new(self.response(&request.untyped).await?.into_body()))
+    }
+
+    /// Starts a download of messages, which has no size limit.
+    pub async fn download(&self, request: &Request<Bytes>) -> anyhow::Result<MessageStream> {
+        Ok(MessageStream::new(self.response(&request.untyped).await?.into_body()))
+    }
+
+    #[boxed]
+    async fn items(&self, request: &UntypedRequest, limit: usize) -> anyhow::Result<Vec<Value>> {
         let mut items = Vec::new();
-        let mut after = None;
+        let mut after: Option<String> = None;
         while items.len() < limit {
-            let size = (limit - items.len()).min(CLI_PAGE_ITEMS);
-            let request = request.clone().with_parameter("limit", &size).with_parameter("after", &after);
-            let page = self.send(&request).await?;
-            items.extend(field!(page, items).items());
+            let mut request = request.clone();
+            request.add_parameter("limit", &json!((limit - items.len()).min(CLI_PAGE_ITEMS)));
+            request.add_parameter("after", &json!(after));
+            let page = Reply::<Page<Value>>::new(self.json(&request).await?);
+            items.extend(field!(page, items).items().into_iter().map(Reply::into_json));
             after = field!(page, next).or_default();
             if after.is_none() {
                 break;
@@ -76,18 +93,17 @@ impl Client {
         Ok(items)
     }
 
-    /// Starts a long operation.
-    pub async fn start<T>(&self, request: &Request<ProgressLine<T>>) -> anyhow::Result<Progress<T>> {
-        Ok(Progress::new(self.response(request).await?.into_body()))
-    }
-
-    /// Starts a download of messages, which has no size limit.
-    pub async fn download(&self, request: &Request<MessageStream>) -> anyhow::Result<MessageStream> {
-        Ok(MessageStream::new(self.response(request).await?.into_body()))
+    #[boxed]
+    async fn json(&self, request: &UntypedRequest) -> anyhow::Result<Value> {
+        let response = self.response(request).await?;
+        let body = Limited::new(response.into_body(), ADMIN_ANSWER_OCTETS).collect().await;
+        let octets = body.map_err(|error| Temporary(format!("reading the response: {error}")))?.to_bytes();
+        serde_json::from_slice(&octets).context("the response is not JSON")
     }
 
     /// Returns a successful response, or fails with the API's error.
-    async fn response<T>(&self, request: &Request<T>) -> anyhow::Result<Response<Incoming>> {
+    #[boxed]
+    async fn response(&self, request: &UntypedRequest) -> anyhow::Result<Response<Incoming>> {
         self.verify_server().await?;
         let request = hyper::Request::builder()
             .method(&request.method)
@@ -121,8 +137,8 @@ impl Client {
     /// request, because the server may have stopped and another local process may have taken its port.
     async fn verify_server(&self) -> anyhow::Result<()> {
         let nonce = format!("{:032x}", rand::random::<u128>());
-        let request =
-            hyper::Request::get(format!("{}/api/v1/proof/{nonce}", self.base)).body(Full::default())?;
+        let target = requests::proof(&nonce).untyped.target;
+        let request = hyper::Request::get(format!("{}/api/v1{target}", self.base)).body(Full::default())?;
         let response = self.ask(request).await?;
         if response.status() == StatusCode::SERVICE_UNAVAILABLE {
             bail!(Temporary(format!("{} is not accepting requests now", self.base)));
@@ -156,12 +172,6 @@ impl Client {
     }
 }
 
-async fn read_json<T>(response: Response<Incoming>) -> anyhow::Result<Reply<T>> {
-    let body = Limited::new(response.into_body(), ADMIN_ANSWER_OCTETS).collect().await;
-    let octets = body.map_err(|error| Temporary(format!("reading the response: {error}")))?.to_bytes();
-    serde_json::from_slice(&octets).context("the response is not JSON")
-}
-
 /// Returns the `User-Agent`, which names this program and the user running it, for the server's log.
 fn user_agent() -> String {
     let user = ["SUDO_USER", "USER", "LOGNAME"].iter().find_map(|name| std::env::var(name).ok());
@@ -175,7 +185,6 @@ mod tests {
     use tokio::net::TcpListener;
 
     use super::*;
-    use crate::client::requests;
 
     #[tokio::test]
     async fn token_is_not_sent_to_unverified_server() {

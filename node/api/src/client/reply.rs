@@ -32,7 +32,7 @@ macro_rules! field {
 }
 
 impl<T> Reply<T> {
-    fn new(json: Value) -> Self {
+    pub(super) fn new(json: Value) -> Self {
         Self { json, kind: PhantomData }
     }
 

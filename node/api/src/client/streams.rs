@@ -6,6 +6,7 @@ use anyhow::{Context as _, bail};
 use bytes::{Bytes, BytesMut};
 use http_body_util::BodyExt as _;
 use hyper::body::Incoming;
+use serde_json::Value;
 use sterna_storage_types::boxed;
 
 use super::reply::Reply;
@@ -41,6 +42,13 @@ impl Buffered {
         }
     }
 
+    #[boxed]
+    async fn progress_line(&mut self) -> anyhow::Result<ProgressLine<Value>> {
+        let line = self.line().await?;
+        let line = line.context("the server closed the connection before the operation was complete")?;
+        serde_json::from_slice(&line).context("unexpected line in the progress response")
+    }
+
     /// Reads more of the response. Returns false at its end.
     async fn fill(&mut self) -> anyhow::Result<bool> {
         while let Some(frame) = self.body.frame().await {
@@ -67,9 +75,11 @@ impl<T> Progress<T> {
 
     /// Returns the next line. The last one is a result or an error.
     pub async fn line(&mut self) -> anyhow::Result<ProgressLine<Reply<T>>> {
-        let line = self.body.line().await?;
-        let line = line.context("the server closed the connection before the operation was complete")?;
-        serde_json::from_slice(&line).context("unexpected line in the progress response")
+        Ok(match self.body.progress_line().await? {
+            ProgressLine::Done(things) => ProgressLine::Done(things),
+            ProgressLine::Result(result) => ProgressLine::Result(Reply::new(result)),
+            ProgressLine::Error(error) => ProgressLine::Error(error),
+        })
     }
 }
 

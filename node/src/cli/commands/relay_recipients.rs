@@ -5,7 +5,7 @@ use std::path::Path;
 
 use serde_json::json;
 use sterna_node_api::client::{Reply, requests};
-use sterna_node_api::{TypedAddress, field};
+use sterna_node_api::{RecipientsBatch, TypedAddress, field};
 use sterna_node_import::directory_files::recipients::{self, RecipientFile};
 use sterna_storage_directory::RELAY_RECIPIENTS_BATCH;
 use sterna_storage_types::DomainName;
@@ -74,8 +74,8 @@ impl ApiCommands {
         add: &[String],
         remove: &[String],
     ) -> anyhow::Result<()> {
-        let adding = add.chunks(RELAY_RECIPIENTS_BATCH).map(requests::RecipientsBatch::Add);
-        let removing = remove.chunks(RELAY_RECIPIENTS_BATCH).map(requests::RecipientsBatch::Remove);
+        let adding = add.chunks(RELAY_RECIPIENTS_BATCH).map(RecipientsBatch::Add);
+        let removing = remove.chunks(RELAY_RECIPIENTS_BATCH).map(RecipientsBatch::Remove);
         let mut added = 0;
         let mut removed = 0;
         let mut result = json!({});

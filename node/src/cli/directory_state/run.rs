@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 
 use futures::{StreamExt, stream};
-use hyper::Method;
 use serde::Deserialize as _;
 use serde_json::{Map, Value, json};
 use sterna_node_api::PropagationView;
 use sterna_node_api::client::Request;
+use sterna_node_api::routes::{self, RouteId};
 use sterna_node_import::directory_files::quota::SMALLEST_QUOTA_OCTETS;
 use sterna_node_provision::model::DirectoryState;
 use sterna_node_provision::plan::{Action, Difference, Kind, Removal, Step, domains, plan};
@@ -21,9 +21,9 @@ use crate::cli::args::ApplyArgs;
 /// Number of changes that `sterna apply` requests at the same time.
 const APPLY_REQUESTS: usize = 8;
 
-/// A request for the object of a step: method, route and JSON body (null for no body). The fields that differ
+/// A request for the object of a step: route and JSON body (null for no body). The fields that differ
 /// determine the body, so it has no fixed type.
-type StepRequest = (Method, String, Value);
+type StepRequest = (RouteId, Value);
 
 /// Results of all steps.
 pub(in crate::cli) struct Applied {
@@ -110,8 +110,8 @@ impl ApiCommands {
     /// Applies one step. Returns the last response.
     async fn take(&self, step: &Step) -> anyhow::Result<Value> {
         let mut reply = Value::Null;
-        for (method, route, body) in step_requests(step) {
-            let request = Request::<Value>::new(method, &route, &[&step.name]);
+        for (route, body) in step_requests(step) {
+            let request = Request::<Value>::new(&route, &[&step.name]);
             let request = if body.is_null() { request } else { request.with_body(&body) };
             reply = self.client.send(&request).await?.into_json();
         }
@@ -134,69 +134,73 @@ fn check_quota(step: &Step) -> anyhow::Result<()> {
 
 /// Returns the requests of a step, in their order.
 fn step_requests(step: &Step) -> Vec<StepRequest> {
-    let table = match step.kind {
-        Kind::Settings => "/settings",
-        Kind::Domain => "/domains",
-        Kind::DomainAlias => "/alias-domains",
-        Kind::Account => "/accounts",
-        Kind::Alias => "/aliases",
-        Kind::Group => "/groups",
-    };
-    let path = match step.kind {
-        Kind::Settings => table.to_owned(),
-        _ => format!("{table}/{{name}}"),
-    };
     let new = |name: &str| step.fields.iter().find(|field| field.name == name).map(|field| &field.new);
     if step.action == Action::Delete {
-        return vec![(Method::DELETE, path, Value::Null)];
+        return Vec::from_iter(deletion(step.kind));
     }
     let is_new = step.action == Action::Create;
-    let mut requests: Vec<StepRequest> = Vec::new();
-    // The fields that the first request already contains.
-    let mut sent: &[&str] = &[];
-    match step.kind {
-        Kind::Alias if !is_new => return vec![(Method::PUT, path, json!(new("targets")))],
+    let with_address = |names: &[&str]| {
+        let mut object = picked(step, names);
+        object.insert("address".into(), step.name.as_str().into());
+        Value::from(object)
+    };
+    // `create` is the first request for a new object, and `sent` names the fields that it already contains.
+    let (create, sent, update): (Option<StepRequest>, &[&str], RouteId) = match step.kind {
+        Kind::Settings => (None, &[], routes::change_settings().id),
+        Kind::Alias if !is_new => return vec![(routes::set_alias().id, json!(new("targets")))],
         Kind::Alias => {
             let alias = json!({ "address": step.name, "targets": new("targets") });
-            return vec![(Method::POST, table.into(), alias)];
+            return vec![(routes::create_alias().id, alias)];
         }
         Kind::DomainAlias => {
-            let create = json!({ "name": step.name, "target": new("targets") });
-            let delete = (!is_new).then_some((Method::DELETE, path, Value::Null));
-            return delete.into_iter().chain([(Method::POST, table.into(), create)]).collect();
+            let alias = json!({ "name": step.name, "target": new("targets") });
+            let delete = deletion(step.kind).filter(|_| !is_new);
+            return delete.into_iter().chain([(routes::create_domain_alias().id, alias)]).collect();
         }
-        Kind::Domain if is_new => {
-            requests.push((Method::POST, table.into(), json!({ "name": step.name })));
+        Kind::Domain => {
+            let domain = json!({ "name": step.name });
+            (Some((routes::create_domain().id, domain)), &[], routes::change_domain().id)
         }
-        Kind::Account if is_new => {
-            sent = &["shared", "password_hash"];
-            let mut account = picked(step, sent);
-            account.insert("address".into(), step.name.as_str().into());
-            requests.push((Method::POST, table.into(), account.into()));
+        Kind::Account => {
+            let sent: &[&str] = &["shared", "password_hash"];
+            (Some((routes::create_account().id, with_address(sent))), sent, routes::change_account().id)
         }
-        Kind::Group if is_new => {
-            sent = &["list", "owners"];
-            let mut group = picked(step, sent);
-            group.insert("address".into(), step.name.as_str().into());
-            requests.push((Method::POST, table.into(), group.into()));
+        Kind::Group => {
+            let sent: &[&str] = &["list", "owners"];
+            (Some((routes::create_group().id, with_address(sent))), sent, routes::change_group().id)
         }
-        _ => {}
-    }
+    };
+    let mut requests = Vec::from_iter(create.filter(|_| is_new));
     let mut change = Map::new();
     let mut after = Vec::new();
-    for field in step.fields.iter().filter(|field| !sent.contains(&field.name.as_str())) {
+    for field in step.fields.iter().filter(|field| !(is_new && sent.contains(&field.name.as_str()))) {
         match field.name.as_str() {
-            "role" => after.push((Method::PUT, format!("{path}/role"), field.new.clone())),
-            "members" => after.extend(list_changes(&path, field, GROUP_MEMBERS_BATCH)),
-            "recipients" => after.extend(list_changes(&path, field, RELAY_RECIPIENTS_BATCH)),
+            "role" => after.push((routes::set_role().id, field.new.clone())),
+            "members" => after.extend(list_changes(&routes::change_members().id, field, GROUP_MEMBERS_BATCH)),
+            "recipients" => {
+                after.extend(list_changes(&routes::change_recipients().id, field, RELAY_RECIPIENTS_BATCH))
+            }
             name => drop(change.insert(name.into(), field.new.clone())),
         }
     }
     if !change.is_empty() {
-        requests.push((Method::PATCH, path, change.into()));
+        requests.push((update, change.into()));
     }
     requests.extend(after);
     requests
+}
+
+/// Returns the request that deletes an object. The settings cannot be deleted.
+fn deletion(kind: Kind) -> Option<StepRequest> {
+    let route = match kind {
+        Kind::Settings => return None,
+        Kind::Domain => routes::delete_domain().id,
+        Kind::DomainAlias => routes::delete_domain_alias().id,
+        Kind::Account => routes::delete_account().id,
+        Kind::Alias => routes::delete_alias().id,
+        Kind::Group => routes::delete_group().id,
+    };
+    Some((route, Value::Null))
 }
 
 /// Returns the new values of these fields.
@@ -206,10 +210,9 @@ fn picked(step: &Step, names: &[&str]) -> Map<String, Value> {
 }
 
 /// Returns the requests that change a list of members or recipients, in batches.
-fn list_changes(path: &str, field: &Difference, batch: usize) -> Vec<StepRequest> {
-    let path = format!("{path}/{}", field.name);
+fn list_changes(route: &RouteId, field: &Difference, batch: usize) -> Vec<StepRequest> {
     let (added, removed) = list_difference(&field.old, &field.new);
-    let request = |part: &[&str], verb: &str| (Method::PATCH, path.clone(), json!({ verb: part }));
+    let request = |part: &[&str], verb: &str| (route.clone(), json!({ verb: part }));
     let removals = removed.chunks(batch).map(|part| request(part, "remove"));
     removals.chain(added.chunks(batch).map(|part| request(part, "add"))).collect()
 }

@@ -5,9 +5,10 @@ use std::fs;
 use std::path::Path;
 
 use anyhow::bail;
+use bytes::Bytes;
 use serde_json::{Value, json};
 use sterna_node_api::MailboxView;
-use sterna_node_api::client::{Client, MessageStream, Request, requests};
+use sterna_node_api::client::{Client, Request, requests};
 use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::Address;
 
@@ -72,7 +73,7 @@ impl Export<'_> {
         mailbox: &MailboxName,
         levels: &[&str],
         uid_validity: u32,
-        messages: impl FnOnce(u32) -> Request<MessageStream>,
+        messages: impl FnOnce(u32) -> Request<Bytes>,
     ) -> anyhow::Result<()> {
         let name = folder_name::choose(levels);
         let path = name.as_ref().map_or_else(|| self.root.to_owned(), |name| self.root.join(name));
@@ -94,7 +95,7 @@ impl Export<'_> {
     /// Fetches the messages, and writes those that the folder does not contain yet.
     async fn write(
         &mut self,
-        request: &Request<MessageStream>,
+        request: &Request<Bytes>,
         mailbox: &MailboxName,
         mut folder: MaildirFolder,
     ) -> anyhow::Result<()> {

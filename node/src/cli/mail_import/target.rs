@@ -58,7 +58,7 @@ impl Target for ApiTarget<'_> {
             octets.push(b'\n');
             octets.extend_from_slice(&text);
         }
-        let request = requests::import_messages(&self.address, mailbox).with_octets(octets.into());
+        let request = requests::import_messages(&self.address, mailbox, octets.into());
         Ok(persist(self.client, &request).await?.outcomes)
     }
 }

@@ -3,10 +3,9 @@
 use std::sync::Arc;
 
 use axum::Json;
-use schemars::JsonSchema;
-use serde::Deserialize;
 use sterna_node_api::{
-    DeletedView, DomainChange, DomainView, NewDomainView, Page, SearchQuery, TypedAddress, WithPropagation,
+    DeleteDomainQuery, DeletedView, DomainChange, DomainView, NewDomainView, Page, SearchQuery, TypedAddress,
+    WithPropagation,
 };
 use sterna_node_operations::dkim::generate;
 use sterna_storage_directory::{
@@ -28,14 +27,6 @@ use crate::http::reply::{Created, Lines, Naming};
 use crate::http::state::{ApiState, Context};
 
 const NOT_RELAYED: &str = "any_recipient is for domains that relay their mail: set relay_to";
-
-/// Options of deleting a domain.
-#[derive(Debug, Default, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub(in crate::http) struct DeleteQuery {
-    /// Delete its accounts too.
-    accounts: bool,
-}
 
 pub(in crate::http) async fn list(
     state: Context,
@@ -277,7 +268,7 @@ fn junk_score_tenths(score: f64) -> Result<u32> {
 pub(in crate::http) async fn delete(
     state: Context,
     name: ApiPath<DomainName>,
-    query: ApiQuery<DeleteQuery>,
+    query: ApiQuery<DeleteDomainQuery>,
     if_match: IfMatch,
 ) -> ApiResult<Lines<WithPropagation<DeletedView>>> {
     let state = state.0;

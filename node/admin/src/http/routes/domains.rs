@@ -1,6 +1,8 @@
 //! Routes for domains and domain aliases.
 
-use super::route::{Route, Section, delete, get, patch, post};
+use sterna_node_api::routes as api;
+
+use super::route::{Route, Section, row};
 use crate::http::access::Access::{Admins, Domain, Server};
 use crate::http::api::domain;
 use crate::http::api::domains::{
@@ -26,11 +28,11 @@ const DOMAIN_POLICY: &[&str] = &[
 
 pub(super) fn domains() -> Section {
     let mut routes = vec![
-        get("/domains", Admins, Free, "Lists domains", domain::list),
-        get("/domain-summaries", Admins, Free, "Lists domains with their figures", domain_summary::list)
+        row(api::domains(), Admins, Free, "Lists domains", domain::list),
+        row(api::domain_summaries(), Admins, Free, "Lists domains with their figures", domain_summary::list)
             .details("A page has at most 200 domains."),
-        post(
-            "/domains",
+        row(
+            api::create_domain(),
             Server,
             Except(&["name", "quota_octets", "activate_keys"]),
             "Creates a domain",
@@ -38,41 +40,38 @@ pub(super) fn domains() -> Section {
         )
         .details("The domain gets two DKIM keys, which sign once DNS shows them.")
         .errors("409 if the name is in use."),
-        get("/domains/{name}", Domain, Free, "Shows a domain", domain::show).shows_object(),
-        patch("/domains/{name}", Domain, Except(DOMAIN_POLICY), "Changes a domain", domain::update)
-.details("A new rule needs `mail_access` if it tests `header` or `attachment`, or has the action `quarantine`. \
-                 With a `quarantine_score`, so do `junk_score` and the action `junk`.")
-.errors(
-            "400 for a domain alias, for `mta_sts` without the setting `public.https`, and if \
-             `relay_to` is this server; 413 above 100 `rules`.",
-        ),
-        delete("/domains/{name}", Server, Always, "Deletes a domain", domain::delete)
+        row(api::domain(), Domain, Free, "Shows a domain", domain::show).shows_object(),
+        row(api::change_domain(), Domain, Except(DOMAIN_POLICY), "Changes a domain", domain::update)
+            .details(
+                "A new rule needs `mail_access` if it tests `header` or `attachment`, or has the action \
+                 `quarantine`. With a `quarantine_score`, so do `junk_score` and the action `junk`.",
+            )
+            .errors(
+                "400 for a domain alias, for `mta_sts` without the setting `public.https`, and if \
+                 `relay_to` is this server; 413 above 100 `rules`.",
+            ),
+        row(api::delete_domain(), Server, Always, "Deletes a domain", domain::delete)
+            .records_query(&["accounts"])
             .errors("400 if it has accounts, unless `accounts=true`."),
-        get("/domains/{name}/dns", Domain, Free, "Lists the DNS records of a domain", dns_records::list)
+        row(api::dns_records(), Domain, Free, "Lists the DNS records of a domain", dns_records::list)
             .details("`name` may be a domain alias.")
             .errors("400 if `server.host_name` is not a full name."),
-        get("/domains/{name}/dns/changes", Domain, Free, "Previews a change of a zone", dns_publish::preview)
+        row(api::zone_changes(), Domain, Free, "Previews a change of a zone", dns_publish::preview)
             .details("Compares the zone with the records that the domain or domain alias needs.")
             .errors("400 if `dns.zone` does not include the domain; 503 if the name server fails."),
-        post("/domains/{name}/dns/changes", Domain, Free, "Publishes DNS records", dns_publish::publish)
+        row(api::publish_records(), Domain, Free, "Publishes DNS records", dns_publish::publish)
             .details("Administrators of a domain publish only records of that domain's own names.")
             .errors("400 if `dns.zone` does not include the domain; 412 if the changes differ from `id`."),
-        get("/domains/{name}/checks", Domain, Free, "Checks the DNS records of a domain", checks::domain)
+        row(api::check_domain(), Domain, Free, "Checks the DNS records of a domain", checks::domain)
             .details(
                 "Compares the records of `GET /domains/{name}/dns` with what name servers return, as \
                  `sterna doctor` does.",
             )
             .errors("400 if `server.host_name` is not a full name."),
-        get(
-            "/domains/{name}/recipients",
-            Domain,
-            Free,
-            "Lists recipients of a relay domain",
-            relay_recipients::list,
-        )
-        .errors("400 for a domain alias."),
-        patch(
-            "/domains/{name}/recipients",
+        row(api::recipients(), Domain, Free, "Lists recipients of a relay domain", relay_recipients::list)
+            .errors("400 for a domain alias."),
+        row(
+            api::change_recipients(),
             Domain,
             Always,
             "Changes the recipients of a relay domain",
@@ -86,39 +85,36 @@ pub(super) fn domains() -> Section {
 
 fn dkim_keys() -> Vec<Route> {
     vec![
-        get("/domains/{name}/dkim", Domain, Free, "Lists DKIM keys with their states", dkim::list),
-        post("/domains/{name}/dkim", Domain, Free, "Creates a DKIM key", dkim::create)
+        row(api::dkim_keys(), Domain, Free, "Lists DKIM keys with their states", dkim::list),
+        row(api::create_dkim_key(), Domain, Free, "Creates a DKIM key", dkim::create)
             .details("If an active key stands in for it, the key is pending until DNS shows it.")
-            .errors("403 if an administrator of a domain in `dns.zone` sends `private_key`; 409 if the selector is in use; \
-                 413 above 8 keys."),
-        post("/domains/{name}/dkim-check", Domain, Free, "Looks for DKIM keys in DNS", dkim::check).details(
+            .errors(
+                "403 if an administrator of a domain in `dns.zone` sends `private_key`; 409 if the selector \
+                 is in use; 413 above 8 keys.",
+            ),
+        row(api::check_dkim_keys(), Domain, Free, "Looks for DKIM keys in DNS", dkim::check).details(
             "Does at once what the server does from time to time, and activates the keys that are ready.",
         ),
-        post("/domains/{name}/dkim-rotation", Domain, Free, "Rotates the DKIM keys", dkim::rotate)
+        row(api::rotate_dkim_keys(), Domain, Free, "Rotates the DKIM keys", dkim::rotate)
             .details("Creates a pending key for each algorithm. Its activation retires the active keys.")
             .errors("400 without an active key, and while a rotation waits; 413 above 8 keys."),
-        post(
-            "/domains/{name}/dkim/{selector}/activate",
-            Domain,
-            Free,
-            "Activates a DKIM key",
-            dkim::activate,
-        )
-        .details("The key signs at once, whatever DNS shows."),
-        post("/domains/{name}/dkim/{selector}/retire", Domain, Free, "Retires a DKIM key", dkim::retire)
+        row(api::activate_dkim_key(), Domain, Free, "Activates a DKIM key", dkim::activate)
+            .details("The key signs at once, whatever DNS shows."),
+        row(api::retire_dkim_key(), Domain, Free, "Retires a DKIM key", dkim::retire)
             .errors("400 for the last active key, and for the last active RSA key."),
-        delete("/domains/{name}/dkim/{selector}", Domain, Free, "Deletes a DKIM key", dkim::delete),
+        row(api::delete_dkim_key(), Domain, Free, "Deletes a DKIM key", dkim::delete),
     ]
 }
 
 pub(super) fn domain_aliases() -> Section {
     let routes = vec![
-        get("/alias-domains", Admins, Free, "Lists domain aliases", domain_alias::list),
-        post("/alias-domains", Server, Always, "Creates a domain alias", domain_alias::create).errors(
-            "400 if `target` is an alias itself; 404 without that domain; 409 if the name is in use; \
-             413 above 1,000 aliases.",
-        ),
-        delete("/alias-domains/{name}", Server, Always, "Deletes a domain alias", domain_alias::delete)
+        row(api::domain_aliases(), Admins, Free, "Lists domain aliases", domain_alias::list),
+        row(api::create_domain_alias(), Server, Always, "Creates a domain alias", domain_alias::create)
+            .errors(
+                "400 if `target` is an alias itself; 404 without that domain; 409 if the name is in use; \
+                 413 above 1,000 aliases.",
+            ),
+        row(api::delete_domain_alias(), Server, Always, "Deletes a domain alias", domain_alias::delete)
             .errors("400 if it is a domain."),
     ];
     Section { title: "Domain aliases", introduction: "", routes }

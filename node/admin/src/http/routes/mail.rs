@@ -1,6 +1,8 @@
 //! Routes for stored mail and mail filters.
 
-use super::route::{Route, Section, delete, get, patch, post, put};
+use sterna_node_api::routes as api;
+
+use super::route::{Route, Section, row};
 use crate::http::access::Access::{Account, Address, Domain, Own, Server, Unattended};
 use crate::http::api::domains::scripts;
 use crate::http::api::mail::{
@@ -17,23 +19,23 @@ pub(super) fn scripts() -> Section {
 
 fn scripts_of_domains() -> Vec<Route> {
     vec![
-        get(
-            "/domains/{name}/scripts",
+        row(
+            api::domain_scripts(),
             Domain,
             Free,
             "Lists mail filter scripts of a domain",
             scripts::list_of_domain,
         ),
-        get(
-            "/domains/{name}/scripts/{script}",
+        row(
+            api::domain_script(),
             Domain,
             Free,
             "Shows a mail filter script of a domain",
             scripts::show_of_domain,
         )
         .shows_object(),
-        put(
-            "/domains/{name}/scripts/{script}",
+        row(
+            api::store_domain_script(),
             Domain,
             Always,
             "Stores a mail filter script of a domain",
@@ -43,16 +45,16 @@ fn scripts_of_domains() -> Vec<Route> {
             "400 for an invalid script, with line and reason, and if an administrator of the domain \
              stores a script that could send mail elsewhere; 413 above 32 scripts.",
         ),
-        delete(
-            "/domains/{name}/scripts/{script}",
+        row(
+            api::delete_domain_script(),
             Domain,
             Always,
             "Deletes a mail filter script of a domain",
             scripts::delete_of_domain,
         )
         .errors("400 if it is active."),
-        patch(
-            "/domains/{name}/active-scripts",
+        row(
+            api::activate_domain_scripts(),
             Domain,
             Always,
             "Selects the active scripts of a domain",
@@ -63,110 +65,67 @@ fn scripts_of_domains() -> Vec<Route> {
 
 fn scripts_of_accounts() -> Vec<Route> {
     vec![
-        get("/accounts/{address}/scripts", Account, Free, "Lists mail filter scripts", scripts::list),
-        get(
-            "/accounts/{address}/scripts/{name}",
-            Account,
-            ForOthers,
-            "Shows a mail filter script",
-            scripts::show,
-        )
-        .shows_object(),
-        put(
-            "/accounts/{address}/scripts/{name}",
-            Account,
-            ForOthers,
-            "Stores a mail filter script",
-            scripts::store,
-        )
-        .errors("400 for an invalid script, with line and reason; 413 above 32 scripts."),
-        delete(
-            "/accounts/{address}/scripts/{name}",
-            Account,
-            ForOthers,
-            "Deletes a mail filter script",
-            scripts::delete,
-        )
-        .errors("400 if it is active."),
-        put(
-            "/accounts/{address}/active-script",
-            Account,
-            ForOthers,
-            "Selects the active script",
-            scripts::activate,
-        ),
-        get(
-            "/accounts/{address}/filter",
+        row(api::scripts(), Account, Free, "Lists mail filter scripts", scripts::list),
+        row(api::script(), Account, ForOthers, "Shows a mail filter script", scripts::show).shows_object(),
+        row(api::store_script(), Account, ForOthers, "Stores a mail filter script", scripts::store)
+            .private()
+            .errors("400 for an invalid script, with line and reason; 413 above 32 scripts."),
+        row(api::delete_script(), Account, ForOthers, "Deletes a mail filter script", scripts::delete)
+            .private()
+            .errors("400 if it is active."),
+        row(api::activate_script(), Account, ForOthers, "Selects the active script", scripts::activate),
+        row(
+            api::mail_filter().with_types(),
             Account,
             ForOthers,
             "Shows absence note, rules and forwarding",
             filter::show,
         )
         .shows_object(),
-        patch(
-            "/accounts/{address}/filter",
+        row(
+            api::change_mail_filter().with_types(),
             Account,
             ForOthers,
             "Changes absence note, rules and forwarding",
             filter::update,
         )
+        .private()
         .details(
-            "Writes and activates the script `Sterna console`. A script that was active before is included, and \
-             runs after the rules.",
+            "Writes and activates the script `Sterna console`. A script that was active before is \
+             included, and runs after the rules.",
         )
-        .errors("403 for an address to which the domain allows no forwarding; 413 if the script is too long."),
+        .errors(
+            "403 for an address to which the domain allows no forwarding; 413 if the script is too long.",
+        ),
     ]
 }
 
 pub(super) fn messages() -> Section {
     let routes = vec![
-        get("/accounts/{address}/mailboxes", Own, Free, "Lists mailboxes", mailbox::list),
-        post("/accounts/{address}/mailboxes", Own, ForOthers, "Creates a mailbox", mailbox::create)
+        row(api::mailboxes(), Own, Free, "Lists mailboxes", mailbox::list),
+        row(api::create_mailbox(), Own, ForOthers, "Creates a mailbox", mailbox::create)
             .unrecorded()
             .errors("413 above the limits for mailboxes."),
-        get(
-            "/accounts/{address}/mailboxes/{mailbox}/messages",
-            Own,
-            ForOthers,
-            "Exports messages",
-            mail_export::messages,
-        )
-        .details("Each message is an `ExportedMessageView` on one line, followed by its text."),
-        post(
-            "/accounts/{address}/mailboxes/{mailbox}/messages",
-            Own,
-            ForOthers,
-            "Imports messages",
-            mail_import::messages,
-        )
-        .unrecorded()
-        .details(
-            "Stores the messages that were not imported before. Each message is an \
-             `ImportedMessageView` on one line, followed by its text, which has CR LF at line ends \
-             and no NUL.",
-        )
-        .errors(
-            "411 without `Content-Length`; 413 above 1,000 messages, or above 8 MiB unless it is a \
-             single message; 507 over quota.",
-        ),
-        get("/accounts/{address}/import", Own, Free, "Shows the limits of an import", mail_import::target),
-        delete(
-            "/accounts/{address}/import",
-            Own,
-            ForOthers,
-            "Deletes the import records",
-            mail_import::forget,
-        )
-        .details("These are the records of which messages were imported."),
-        post(
-            "/accounts/{address}/import/lookup",
-            Own,
-            ForOthers,
-            "Finds imported messages",
-            mail_import::lookup,
-        )
-        .unrecorded()
-        .errors("413 above 1,000 ids."),
+        row(api::export_messages(), Own, ForOthers, "Exports messages", mail_export::messages)
+            .records_query(&["after"])
+            .details("Each message is an `ExportedMessageView` on one line, followed by its text."),
+        row(api::import_messages(), Own, ForOthers, "Imports messages", mail_import::messages)
+            .unrecorded()
+            .details(
+                "Stores the messages that were not imported before. Each message is an \
+                 `ImportedMessageView` on one line, followed by its text, which has CR LF at line ends \
+                 and no NUL.",
+            )
+            .errors(
+                "411 without `Content-Length`; 413 above 1,000 messages, or above 8 MiB unless it is a \
+                 single message; 507 over quota.",
+            ),
+        row(api::import_target(), Own, Free, "Shows the limits of an import", mail_import::target),
+        row(api::forget_imports(), Own, ForOthers, "Deletes the import records", mail_import::forget)
+            .details("These are the records of which messages were imported."),
+        row(api::look_up_imports(), Own, ForOthers, "Finds imported messages", mail_import::lookup)
+            .unrecorded()
+            .errors("413 above 1,000 ids."),
     ];
     let introduction = "`sterna import` and `sterna export` use these routes. Every request can safely be \
         repeated.";
@@ -175,34 +134,38 @@ pub(super) fn messages() -> Section {
 
 pub(super) fn whole_accounts() -> Section {
     let routes = vec![
-        get("/accounts/{address}/export", Own, ForOthers, "Exports mail as an archive", mail_archive::export)
+        row(api::export_archive(), Own, ForOthers, "Exports mail as an archive", mail_archive::export)
+            .records_query(&["folder"])
             .details(
-                "A ZIP archive with an mbox file for each mailbox. The file `NOT EXPORTED.txt` lists messages \
-                 that are damaged. After any other error the response is cut off.",
+                "A ZIP archive with an mbox file for each mailbox. The file `NOT EXPORTED.txt` lists \
+                 messages that are damaged. After any other error the response is cut off.",
             ),
-        post(
-            "/accounts/{address}/import/files",
+        row(
+            api::import_mail_files(),
             Account,
             ForOthers,
             "Imports mail from files",
             mail_copy::files::import,
-        ).limits_itself()
+        )
+        .limits_itself()
         .unrecorded()
         .details(
-            "The body is an `UploadView` on one line, followed by the octets of its files: mbox files, or files \
-             with one message. Send about 4 MiB at a time, and continue at the reply's `next`.",
+            "The body is an `UploadView` on one line, followed by the octets of its files: mbox files, \
+             or files with one message. Send about 4 MiB at a time, and continue at the reply's `next`.",
         )
         .errors(
-            "411 without `Content-Length`; 413 above 8 MiB plus the largest message; 503 while too many imports \
-             are running.",
+            "411 without `Content-Length`; 413 above 8 MiB plus the largest message; 503 while too many \
+             imports are running.",
         ),
-        post(
-            "/accounts/{address}/import/imap",
+        row(
+            api::import_from_imap(),
             Address,
             ForOthers,
             "Imports mail from an IMAP server",
             mail_copy::imap::import,
-        ).limits_itself()
+        )
+        .records_query(&["dry_run"])
+        .limits_itself()
         .details(
             "Connects with verified TLS to port 143 or 993 of a public address, or to an address in \
              `import.private_networks`. Progress counts the copied messages.",
@@ -217,61 +180,49 @@ pub(super) fn whole_accounts() -> Section {
 
 pub(super) fn deleted_mail() -> Section {
     let routes = vec![
-        get(
-            "/accounts/{address}/deleted",
+        row(
+            api::deleted_mail(),
             Unattended,
             Free,
             "Lists mailboxes with deleted messages",
             deleted::mailboxes,
         ),
-        get(
-            "/accounts/{address}/deleted/{mailbox}",
-            Unattended,
-            ForOthers,
-            "Lists deleted messages",
-            deleted::list,
-        )
-        .details("The highest UID comes first."),
-        get(
-            "/accounts/{address}/deleted/{mailbox}/messages",
-            Own,
-            ForOthers,
-            "Exports deleted messages",
-            deleted::export,
-        )
-        .details("Each message is an `ExportedMessageView` on one line, followed by its text."),
-        post(
-            "/accounts/{address}/deleted/{mailbox}/restore",
-            Unattended,
-            ForOthers,
-            "Restores deleted messages",
-            deleted::restore,
-        )
-        .details("A request stops after 5,000 messages, and then returns `next`.")
-        .errors("507 over quota."),
-        get("/accounts/{address}/hold", Server, Free, "Shows the legal hold of an account", hold::show)
-            .shows_object(),
-        put("/accounts/{address}/hold", Server, Always, "Puts an account under a legal hold", hold::begin)
+        row(api::deleted_messages(), Unattended, ForOthers, "Lists deleted messages", deleted::list)
+            .records_query(&["after"])
+            .details("The highest UID comes first."),
+        row(api::export_deleted(), Own, ForOthers, "Exports deleted messages", deleted::export)
+            .details("Each message is an `ExportedMessageView` on one line, followed by its text."),
+        row(api::undelete(), Unattended, ForOthers, "Restores deleted messages", deleted::restore)
+            .details("A request stops after 5,000 messages, and then returns `next`.")
+            .errors("507 over quota."),
+        row(api::hold(), Server, Free, "Shows the legal hold of an account", hold::show).shows_object(),
+        row(api::begin_hold(), Server, Always, "Puts an account under a legal hold", hold::begin)
             .details("The account and its domain then cannot be deleted."),
-        delete("/accounts/{address}/hold", Server, Always, "Releases a legal hold", hold::end),
+        row(api::release_hold(), Server, Always, "Releases a legal hold", hold::end),
     ];
     Section { title: "Deleted mail", introduction: "", routes }
 }
 
 pub(super) fn search_index() -> Section {
     let routes = vec![
-        get("/accounts/{address}/search", Own, Free, "Shows the search index of an account", search::list),
-        post(
-            "/accounts/{address}/search/rebuild",
+        row(api::index(), Own, Free, "Shows the search index of an account", search::list),
+        row(
+            api::rebuild_index(),
             Address,
             ForOthers,
             "Rebuilds the search index of an account",
             search::rebuild,
         )
         .details("The present index is searched until the new one has replaced it."),
-        get("/search", Server, Free, "Shows how many mailboxes wait for the search index", search::status),
-        post(
-            "/search/rebuild",
+        row(
+            api::indexing(),
+            Server,
+            Free,
+            "Shows how many mailboxes wait for the search index",
+            search::status,
+        ),
+        row(
+            api::rebuild_indexes(),
             Server,
             Free,
             "Rebuilds the search index of all accounts",

@@ -1,5 +1,5 @@
 //! The routes of the admin API, each with the rights that it requires of its callers. The router enforces
-//! them.
+//! them. Their methods, paths and types are declared in `sterna_node_api::routes`.
 //!
 //! Reading order: `route` (one row), the rows by subject, `table` (all rows).
 

@@ -1,8 +1,9 @@
 //! Routes for regions and the cluster.
 
 use axum::extract::FromRef;
+use sterna_node_api::routes as api;
 
-use super::route::{Route, Section, delete, get, post};
+use super::route::{Route, Section, row};
 use crate::http::access::Access::Server;
 use crate::http::api::installation::{cluster, cluster_key, moving, region, region_merge};
 use crate::http::mail_access::MailAccess::{Always, Free, ToDelete};
@@ -15,28 +16,29 @@ where
     RegionState: FromRef<S>,
 {
     vec![
-        get("/region", Server, Free, "Shows the region of this node", region::status),
-        get("/region/drill", Server, Free, "Rehearses the promotion of this standby", region::drill)
+        row(api::region(), Server, Free, "Shows the region of this node", region::status),
+        row(api::drill(), Server, Free, "Rehearses the promotion of this standby", region::drill)
             .details("Takes some seconds.")
             .errors("400 on a node that is not a standby; 503 if the standby's bucket does not answer."),
-        post(
-            "/region/promote",
+        row(
+            api::promote_region(),
             Server,
             Free,
             "Begins to promote the region of this standby",
             region::promote,
         )
         .details(
-            "What its standbys have not copied is lost. Its nodes restart; `GET /region` shows the result.",
+            "What its standbys have not copied is lost. Its nodes restart; `GET /region` shows the \
+             result.",
         )
         .errors("400 on a node that is not a standby, or while the primary region runs."),
-        get("/region/held", Server, Free, "Lists messages held for the primary region", region::held)
+        row(api::held(), Server, Free, "Lists messages held for the primary region", region::held)
             .details("The state `held` means that the primary region has refused the message.")
             .errors("400 on a node outside a backup region."),
-        delete("/region/held/{id}", Server, ToDelete, "Deletes a held message", region::cancel)
+        row(api::cancel_held(), Server, ToDelete, "Deletes a held message", region::cancel)
             .details("Its sender gets no report.")
             .errors("400 on a node outside a backup region."),
-        post("/region/held/{id}/retry", Server, Free, "Hands over a refused message again", region::retry)
+        row(api::retry_held(), Server, Free, "Hands over a refused message again", region::retry)
             .errors("400 on a node outside a backup region."),
     ]
 }
@@ -44,71 +46,76 @@ where
 pub(super) fn regions() -> Section {
     let mut routes = region();
     routes.push(
-        post("/region/switch", Server, Free, "Begins to switch the primary region", region::switch)
+        row(api::switch_region(), Server, Free, "Begins to switch the primary region", region::switch)
             .details("All nodes restart; `GET /region` shows the result.")
-            .errors("400 without a standby, or if the nodes have different buckets; 503 if a node is not ready for it."),
+            .errors(
+                "400 without a standby, or if the nodes have different buckets; 503 if a node is not ready \
+                 for it.",
+            ),
     );
     routes.push(
-        post(
-            "/region/merge",
+        row(
+            api::merge_region(),
             Server,
             Always,
             "Adds mail that only a former primary region has accepted",
             region_merge::run,
         )
+        .records_query(&["data", "dry_run"])
         .errors(
             "400 on a node that is not in a cluster's primary region, or if `data` is not an absolute \
              path.",
         ),
     );
     routes.push(
-        get("/region/merges", Server, Free, "Lists unfinished merges with their reports", region_merge::list)
+        row(api::merges(), Server, Free, "Lists unfinished merges with their reports", region_merge::list)
             .errors("400 on a server that is not part of a cluster."),
     );
     routes.push(
-        post(
-            "/region/merges/{id}/confirm",
-            Server,
-            Always,
-            "Confirms the report of a merge",
-            region_merge::confirm,
-        )
-        .details("The nodes with this report then delete their former state.")
-        .errors(
-            "400 if the report names mail, and `accept_loss` is not set; 404 if no node has this report.",
-        ),
+        row(api::confirm_merge(), Server, Always, "Confirms the report of a merge", region_merge::confirm)
+            .details("The nodes with this report then delete their former state.")
+            .errors(
+                "400 if the report names mail, and `accept_loss` is not set; 404 if no node has this report.",
+            ),
     );
     Section { title: "Region", introduction: "", routes }
 }
 
 pub(super) fn cluster() -> Section {
     let routes = vec![
-        get("/cluster", Server, Free, "Shows nodes and Raft groups", cluster::status)
+        row(api::cluster(), Server, Free, "Shows nodes and Raft groups", cluster::status)
             .details("Without a quorum, it returns the last known nodes and a `warning`."),
         // A node that joins receives the cluster key, which decrypts all mail.
-        get("/move", Server, Free, "Shows the move of the metadata to another engine", moving::status)
-            .errors("400 without `metadata.move_to`."),
-        post("/move", Server, Free, "Starts the move, or changes whether it is held", moving::start)
+        row(
+            api::move_status(),
+            Server,
+            Free,
+            "Shows the move of the metadata to another engine",
+            moving::status,
+        )
+        .errors("400 without `metadata.move_to`."),
+        row(api::start_move(), Server, Free, "Starts the move, or changes whether it is held", moving::start)
             .errors("400 if a node is not prepared, or the new database is in use."),
-        delete("/move", Server, Free, "Calls the move off", moving::cancel).errors("400 after the switch."),
-        post("/cluster/tokens", Server, Always, "Creates a join token", cluster::create_token)
+        row(api::cancel_move(), Server, Free, "Calls the move off", moving::cancel)
+            .errors("400 after the switch."),
+        row(api::create_join_token(), Server, Always, "Creates a join token", cluster::create_token)
             .errors("413 above 100 tokens."),
-        delete("/cluster/tokens", Server, Free, "Revokes all join tokens", cluster::revoke_tokens),
-        post("/cluster/key/rotate", Server, Always, "Replaces the cluster key", cluster_key::rotate)
+        row(api::revoke_join_tokens(), Server, Free, "Revokes all join tokens", cluster::revoke_tokens),
+        row(api::rotate_cluster_key(), Server, Always, "Replaces the cluster key", cluster_key::rotate)
             .errors("400 in a backup region."),
-        delete("/cluster/nodes/{id}", Server, Free, "Removes a node permanently", cluster::remove)
+        row(api::remove_node(), Server, Free, "Removes a node permanently", cluster::remove)
             .errors("400 for the last voter."),
-        post("/cluster/nodes/{id}/voter", Server, Free, "Makes a node a voter", cluster::add_voter)
+        row(api::add_voter(), Server, Free, "Makes a node a voter", cluster::add_voter)
             .errors("503 while that node is still copying the metadata: repeat the request."),
-        post(
-            "/cluster/nodes/{id}/copy",
+        row(
+            api::add_learner(),
             Server,
             Free,
             "Makes a node a learner of the directory",
             cluster::add_learner,
         ),
-        post(
-            "/cluster/nodes/{id}/lead",
+        row(
+            api::transfer_leadership(),
             Server,
             Free,
             "Transfers the leadership",

@@ -5,12 +5,14 @@ use std::sync::Arc;
 use axum::handler::Handler;
 use axum::http::Method;
 use axum::routing::{MethodFilter, MethodRouter, on};
+use sterna_node_api::routes::{Declaration, RouteId};
 
 use crate::http::access::Access;
-use crate::http::boxed_handler::BoxedHandler;
+use crate::http::boxed_handler::{BoxedHandler, ResponseFuture};
 use crate::http::cost::Cost;
 use crate::http::describe::{BodyKind, Described, Description};
 use crate::http::mail_access::MailAccess;
+use crate::http::recorded_changes::AuditRules;
 use crate::http::state::ApiState;
 
 /// The routes of one subject.
@@ -31,11 +33,8 @@ pub(in crate::http) struct Route<S = Arc<ApiState>> {
     pub(in crate::http) access: Access,
     /// When the caller also needs the right `mail_access`.
     pub(in crate::http) mail_access: MailAccess,
-    /// Whether the audit log records the changes of this route. It does not record the logout, or the routes
-    /// that an import of thousands of messages calls.
-    pub(in crate::http) is_recorded: bool,
-    /// The path parameter that determines what a request does. The audit log records its value.
-    pub(in crate::http) recorded_parameter: Option<&'static str>,
+    /// What the audit log records of its requests.
+    pub(in crate::http) audit: AuditRules,
     /// Whether the route shows the object that the routes at and below its path change. The audit log and the
     /// check of `mail_access` compare the values of that object.
     pub(in crate::http) shows_object: bool,
@@ -55,12 +54,34 @@ pub(in crate::http) struct Route<S = Arc<ApiState>> {
 }
 
 impl<S> Route<S> {
-    pub(super) fn unrecorded(self) -> Self {
-        Self { is_recorded: false, ..self }
+    /// Keeps the route's changes out of the audit log.
+    pub(super) fn unrecorded(mut self) -> Self {
+        self.audit.is_unrecorded = true;
+        self
     }
 
-    pub(super) fn records_parameter(self, name: &'static str) -> Self {
-        Self { recorded_parameter: Some(name), ..self }
+    /// Sets [`AuditRules::path_parameter`].
+    pub(super) fn records_parameter(mut self, name: &'static str) -> Self {
+        self.audit.path_parameter = Some(name);
+        self
+    }
+
+    /// Sets [`AuditRules::query_parameters`].
+    pub(super) fn records_query(mut self, names: &'static [&'static str]) -> Self {
+        self.audit.query_parameters = names;
+        self
+    }
+
+    /// Sets [`AuditRules::is_private`].
+    pub(super) fn private(mut self) -> Self {
+        self.audit.is_private = true;
+        self
+    }
+
+    /// Sets [`AuditRules::renames`].
+    pub(super) fn renames(mut self) -> Self {
+        self.audit.renames = true;
+        self
     }
 
     pub(super) fn shows_object(self) -> Self {
@@ -86,50 +107,62 @@ impl<S> Route<S> {
     }
 }
 
-/// Builds a row of the route table.
-macro_rules! row {
-    ($name:ident, $method:ident) => {
-        pub(super) fn $name<H, T, A, S>(
-            path: &'static str,
-            access: Access,
-            mail_access: MailAccess,
-            summary: &'static str,
-            handler: H,
-        ) -> Route<S>
-        where
-            H: Handler<T, S> + Described<A>,
-            T: 'static,
-            S: Clone + Send + Sync + 'static,
-        {
-            let handler = on(MethodFilter::$method, BoxedHandler::new(handler));
-            let description = <H as Described<A>>::describe;
-            let body = <H as Described<A>>::BODY;
-            let cost = match body {
-                _ if <H as Described<A>>::IS_JOB => Cost::Job,
-                BodyKind::Messages => Cost::Own,
-                BodyKind::None | BodyKind::Json => Cost::Page,
-            };
-            Route {
-                method: Method::$method,
-                path,
-                access,
-                mail_access,
-                is_recorded: true,
-                recorded_parameter: None,
-                shows_object: false,
-                body,
-                cost,
-                summary,
-                details: "",
-                errors: "",
-                description,
-                handler,
-            }
-        }
-    };
+/// A handler, and what its types say about its route.
+struct DescribedHandler<S> {
+    handler: BoxedHandler<S>,
+    description: Description,
+    body: BodyKind,
+    is_job: bool,
 }
-row!(get, GET);
-row!(post, POST);
-row!(put, PUT);
-row!(patch, PATCH);
-row!(delete, DELETE);
+
+/// Builds a row of the route table. It does not compile unless the handler has the declared types.
+pub(super) fn row<Query, Body, Response, H, T, A, S>(
+    declaration: Declaration<Query, Body, Response>,
+    access: Access,
+    mail_access: MailAccess,
+    summary: &'static str,
+    handler: H,
+) -> Route<S>
+where
+    H: Handler<T, S, Future = ResponseFuture> + Described<A, Query = Query, Body = Body, Response = Response>,
+    T: 'static,
+    S: Clone + Send + Sync + 'static,
+{
+    let handler = DescribedHandler {
+        handler: BoxedHandler::new(handler),
+        description: <H as Described<A>>::describe,
+        body: <H as Described<A>>::BODY,
+        is_job: <H as Described<A>>::IS_JOB,
+    };
+    untyped_row(declaration.id, access, mail_access, summary, handler)
+}
+
+fn untyped_row<S: Clone + Send + Sync + 'static>(
+    RouteId { method, path }: RouteId,
+    access: Access,
+    mail_access: MailAccess,
+    summary: &'static str,
+    DescribedHandler { handler, description, body, is_job }: DescribedHandler<S>,
+) -> Route<S> {
+    let filter = MethodFilter::try_from(method.clone()).expect("routes have standard methods");
+    let cost = match body {
+        _ if is_job => Cost::Job,
+        BodyKind::Messages => Cost::Own,
+        BodyKind::None | BodyKind::Json => Cost::Page,
+    };
+    Route {
+        method,
+        path,
+        access,
+        mail_access,
+        audit: AuditRules::default(),
+        shows_object: false,
+        body,
+        cost,
+        summary,
+        details: "",
+        errors: "",
+        description,
+        handler: on(filter, handler),
+    }
+}

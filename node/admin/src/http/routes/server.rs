@@ -1,6 +1,8 @@
 //! Routes for the server as a whole.
 
-use super::route::{Section, delete, get, patch, post};
+use sterna_node_api::routes as api;
+
+use super::route::{Section, row};
 use crate::http::access::Access::{Everyone, Server};
 use crate::http::api::domains::settings;
 use crate::http::api::flow::audit;
@@ -9,8 +11,8 @@ use crate::http::mail_access::MailAccess::{Always, Free};
 
 pub(super) fn settings() -> Section {
     let routes = vec![
-        get("/settings", Server, Free, "Shows the global settings", settings::show).shows_object(),
-        patch("/settings", Server, Always, "Changes the global settings", settings::update)
+        row(api::settings(), Server, Free, "Shows the global settings", settings::show).shows_object(),
+        row(api::change_settings(), Server, Always, "Changes the global settings", settings::update)
             .errors("404 without the domain."),
     ];
     Section { title: "Settings", introduction: "", routes }
@@ -18,7 +20,7 @@ pub(super) fn settings() -> Section {
 
 pub(super) fn audit_log() -> Section {
     let routes = vec![
-        get("/audit", Everyone, Free, "Lists changes by administrators and users", audit::search)
+        row(api::audit_log(), Everyone, Free, "Lists changes by administrators and users", audit::search)
             .details(
                 "The newest entry comes first. Administrators of domains see the entries about their \
                  domains, and accounts without a role see the entries about themselves; neither sees \
@@ -31,23 +33,23 @@ pub(super) fn audit_log() -> Section {
 
 pub(super) fn checks() -> Section {
     let routes = vec![
-        get("/checks", Server, Free, "Checks the server and its mail hosts", checks::server)
+        row(api::check_server(), Server, Free, "Checks the server and its mail hosts", checks::server)
             .details("Takes some seconds."),
-        get("/checks/last", Server, Free, "Shows the last run of all checks", check_results::last),
-        get(
-            "/checks/last/findings",
+        row(api::last_run(), Server, Free, "Shows the last run of all checks", check_results::last),
+        row(
+            api::last_findings(),
             Server,
             Free,
             "Lists the findings of the last run",
             check_results::findings,
         )
         .details("With `attention=true`, a page may be empty although it has `next`."),
-        post("/checks/runs", Server, Free, "Runs all checks and stores the result", check_results::run)
+        row(api::run_checks(), Server, Free, "Runs all checks and stores the result", check_results::run)
             .errors("`unavailable` while another run is in progress."),
-        get("/checks/accepted", Server, Free, "Lists accepted findings", check_results::accepted),
-        post("/checks/accepted", Server, Free, "Accepts a finding", check_results::accept)
+        row(api::accepted_findings(), Server, Free, "Lists accepted findings", check_results::accepted),
+        row(api::accept_finding(), Server, Free, "Accepts a finding", check_results::accept)
             .errors("413 above 5,000 accepted findings."),
-        delete("/checks/accepted/{id}", Server, Free, "Reopens an accepted finding", check_results::reopen)
+        row(api::reopen_finding(), Server, Free, "Reopens an accepted finding", check_results::reopen)
             .details("The finding counts again."),
     ];
     let introduction = "These routes return what `sterna doctor` finds.";
@@ -56,13 +58,16 @@ pub(super) fn checks() -> Section {
 
 pub(super) fn backups() -> Section {
     let routes = vec![
-        get("/backups", Server, Free, "Lists backups", backups::list),
-        post("/backups", Server, Free, "Makes a backup", backups::run)
+        row(api::backups(), Server, Free, "Lists backups", backups::list),
+        row(api::make_backup(), Server, Free, "Makes a backup", backups::run)
+            .records_query(&["new_target"])
             .errors("503 while another backup runs."),
-        post("/backups/verify", Server, Free, "Verifies backups", backups::verify)
+        row(api::verify_backups(), Server, Free, "Verifies backups", backups::verify)
+            .records_query(&["quick"])
             .details("Reads all backups, and compares them with their checksums."),
         // The mail of a deleted account can be restored into a new account with its address.
-        post("/backups/restore", Server, Always, "Restores an account from a backup", backups::restore)
+        row(api::restore(), Server, Always, "Restores an account from a backup", backups::restore)
+            .records_query(&["account", "at", "folder", "into", "message_id"])
             .details("Adds the messages that the account lacks.")
             .errors("404 without such a backup or account."),
     ];
@@ -72,8 +77,9 @@ pub(super) fn backups() -> Section {
 
 pub(super) fn bodies() -> Section {
     let routes = vec![
-        get("/bodies", Server, Free, "Shows the state of the body storage", bodies::status),
-        post("/bodies/verify", Server, Free, "Checks that every message has its body", bodies::verify),
+        row(api::bodies(), Server, Free, "Shows the state of the body storage", bodies::status),
+        row(api::verify_bodies(), Server, Free, "Checks that every message has its body", bodies::verify)
+            .records_query(&["read"]),
     ];
     Section { title: "Bodies", introduction: "", routes }
 }

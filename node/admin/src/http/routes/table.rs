@@ -1,6 +1,8 @@
 //! Puts the routes of all subjects into one table.
 
-use super::route::{Route, Section, get, post};
+use sterna_node_api::routes as api;
+
+use super::route::{Route, Section, row};
 use super::{accounts, addresses, delivery, domains, logins, mail, nodes, server, spam, withheld};
 use crate::http::access::Access::Anyone;
 use crate::http::api::access::{login_link, session, single_sign_on};
@@ -10,7 +12,7 @@ use crate::http::state::Entrance;
 
 /// Returns the routes that need no login.
 pub(in crate::http) fn open(entrance: Entrance) -> Vec<Route> {
-    let login = post("/session", Anyone, Free, "Logs in", session::login)
+    let login = row(api::log_in(), Anyone, Free, "Logs in", session::login)
         .details("The response sets the session's cookie.")
         .errors(
             "401 for a wrong password, and with the kind `code_needed` if the code of a second factor \
@@ -20,16 +22,21 @@ pub(in crate::http) fn open(entrance: Entrance) -> Vec<Route> {
              codes.",
         );
     // Before the command line sends the admin token, it requests proof that the server knows the token.
-    let proof =
-        get("/proof/{nonce}", Anyone, Free, "Proves that the server knows the admin token", auth::prove);
+    let proof = row(api::proof(), Anyone, Free, "Proves that the server knows the admin token", auth::prove);
     let mut routes = vec![
         login,
-        get("/login", Anyone, Free, "Lists the ways to log in", single_sign_on::options),
-        post("/login/start", Anyone, Free, "Begins a login at an identity provider", single_sign_on::start)
-            .details("The response sets a cookie that binds the login to this browser.")
-            .errors("404 without such a provider; 503 if it does not answer."),
-        post(
-            "/login/finish",
+        row(api::login_options(), Anyone, Free, "Lists the ways to log in", single_sign_on::options),
+        row(
+            api::start_sign_on(),
+            Anyone,
+            Free,
+            "Begins a login at an identity provider",
+            single_sign_on::start,
+        )
+        .details("The response sets a cookie that binds the login to this browser.")
+        .errors("404 without such a provider; 503 if it does not answer."),
+        row(
+            api::finish_sign_on(),
             Anyone,
             Free,
             "Finishes a login at an identity provider",
@@ -37,10 +44,10 @@ pub(in crate::http) fn open(entrance: Entrance) -> Vec<Route> {
         )
         .details("The response sets the session's cookie.")
         .errors(
-            "401 if the response, its token or its user is refused; 429 after too many refused codes; 503 if the \
-             provider does not answer.",
+            "401 if the response, its token or its user is refused; 429 after too many refused codes; \
+             503 if the provider does not answer.",
         ),
-        post("/login/link", Anyone, Free, "Logs in with a login link", login_link::log_in)
+        row(api::log_in_with_link(), Anyone, Free, "Logs in with a login link", login_link::log_in)
             .details("The response sets the session's cookie.")
             .errors("401 if the link has expired or was used before."),
     ];

@@ -1,8 +1,8 @@
 //! The description of the API.
 
-use sterna_node_api::client::requests;
+use sterna_node_api::routes::{ALL, RouteId};
 
-use crate::http::openapi;
+use crate::http::{openapi, routes};
 
 #[test]
 fn openapi_document_has_valid_names_and_references() {
@@ -23,7 +23,23 @@ fn openapi_document_has_valid_names_and_references() {
 #[test]
 fn client_uses_only_described_routes() {
     let document = openapi::document();
-    for (method, path) in requests::ROUTES {
-        assert!(document["paths"][path][method.to_lowercase()].is_object(), "{method} {path}");
+    for RouteId { method, path } in ALL {
+        assert!(document["paths"][path][method.as_str().to_lowercase()].is_object(), "{method} {path}");
+    }
+}
+
+#[test]
+fn audit_rules_name_existing_parameters() {
+    let document = openapi::document();
+    for route in routes::table() {
+        let operation = &document["paths"][route.path][route.method.as_str().to_lowercase()];
+        let described = operation["parameters"].as_array().expect("parameters");
+        for name in route.audit.query_parameters {
+            let exists = described.iter().any(|one| one["in"] == "query" && one["name"] == *name);
+            assert!(exists, "{} {} has no ?{name}", route.method, route.path);
+        }
+        if let Some(name) = route.audit.path_parameter {
+            assert!(route.path.contains(&format!("{{{name}}}")), "{} has no {name}", route.path);
+        }
     }
 }

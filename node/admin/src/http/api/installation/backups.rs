@@ -3,12 +3,10 @@
 use std::sync::Arc;
 
 use axum::Json;
-use schemars::JsonSchema;
-use serde::Deserialize;
 use sterna_gateway_message::header;
 use sterna_node_api::{
-    BackupProblemView, BackupVerificationView, BackupsView, FailedBackupView, RestoreQuery,
-    RestoredMailboxView, RestoredView, StoredBackupView,
+    BackupProblemView, BackupQuery, BackupVerificationView, BackupsView, FailedBackupView, RestoreQuery,
+    RestoredMailboxView, RestoredView, StoredBackupView, VerifyBackupsQuery,
 };
 use sterna_node_operations::backups::BackupService;
 use sterna_storage_mail::mailstore::MailboxName;
@@ -24,22 +22,6 @@ use crate::http::extract::ApiQuery;
 use crate::http::progress::progress_response;
 use crate::http::reply::{Lines, Naming};
 use crate::http::state::{ApiState, Context};
-
-/// Options of a backup.
-#[derive(Debug, Default, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub(in crate::http) struct RunQuery {
-    /// Accept an empty folder or bucket, even though it held backups before.
-    new_target: bool,
-}
-
-/// Options of a verification.
-#[derive(Debug, Default, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub(in crate::http) struct VerifyQuery {
-    /// Check only the existence and length of message bodies.
-    quick: bool,
-}
 
 fn service(state: &ApiState) -> ApiResult<BackupService> {
     let configured = state.backups.clone().filter(BackupService::is_configured);
@@ -64,7 +46,7 @@ pub(in crate::http) async fn list(state: Context) -> ApiResult<Json<BackupsView>
 /// Makes a backup.
 pub(in crate::http) async fn run(
     state: Context,
-    query: ApiQuery<RunQuery>,
+    query: ApiQuery<BackupQuery>,
 ) -> ApiResult<Lines<StoredBackupView>> {
     let backups = service(&state)?;
     let is_new_target = query.0.new_target;
@@ -83,7 +65,7 @@ pub(in crate::http) async fn run(
 /// Verifies all backups.
 pub(in crate::http) async fn verify(
     state: Context,
-    query: ApiQuery<VerifyQuery>,
+    query: ApiQuery<VerifyBackupsQuery>,
 ) -> ApiResult<Lines<BackupVerificationView>> {
     let backups = service(&state)?;
     let is_quick = query.0.quick;

@@ -1,9 +1,7 @@
 //! Handlers for message bodies.
 
 use axum::Json;
-use schemars::JsonSchema;
-use serde::Deserialize;
-use sterna_node_api::{BodiesView, RequestsView, VerifyView};
+use sterna_node_api::{BodiesView, RequestsView, VerifyBodiesQuery, VerifyView};
 use sterna_storage_bodies::{RequestKind, VerifyOptions, VerifyReport};
 use tokio::sync::watch;
 
@@ -12,14 +10,6 @@ use crate::http::extract::ApiQuery;
 use crate::http::progress::progress_response;
 use crate::http::reply::Lines;
 use crate::http::state::Context;
-
-/// Options of a verification.
-#[derive(Debug, Default, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub(in crate::http) struct VerifyQuery {
-    /// Also read and decrypt every body and check its length.
-    read: bool,
-}
 
 /// Returns where bodies are stored, how many bodies are waiting to be packed, and statistics of this node's
 /// requests to the object store.
@@ -50,7 +40,7 @@ pub(in crate::http) async fn status(state: Context) -> ApiResult<Json<BodiesView
 /// number of bodies checked so far.
 pub(in crate::http) async fn verify(
     state: Context,
-    query: ApiQuery<VerifyQuery>,
+    query: ApiQuery<VerifyBodiesQuery>,
 ) -> ApiResult<Lines<VerifyView>> {
     let bodies = state.bodies.clone();
     let options = VerifyOptions { read_bodies: query.0.read };

@@ -1,13 +1,9 @@
 //! Handlers that merge a former primary region into the current one, and show what stays unmerged.
 
-use std::path::PathBuf;
-
 use axum::Json;
-use schemars::JsonSchema;
-use serde::Deserialize;
 use sterna_node_api::{
-    Empty, MergeView, MergedCountsView, MergedMailboxView, MissingAccountView, UnfinishedMergeView,
-    UnfinishedMergesView, UnmergedView,
+    ConfirmMergeQuery, Empty, MergeQuery, MergeView, MergedCountsView, MergedMailboxView, MissingAccountView,
+    UnfinishedMergeView, UnfinishedMergesView, UnmergedView,
 };
 use sterna_node_cluster::merge::region_merge::MergeReport;
 use sterna_storage_kv::merge::{MergeReports, UnfinishedMerge, Unmerged};
@@ -21,18 +17,6 @@ use crate::http::state::Context;
 
 /// Maximum number of mailboxes and accounts that are listed in the response to a merge of regions.
 const MERGED_ITEMS_LISTED: usize = 10_000;
-
-/// What to merge.
-#[derive(Debug, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::http) struct MergeQuery {
-    /// Data folder of a stopped node of the former primary region, on this machine.
-    #[schemars(with = "String")]
-    data: PathBuf,
-    /// Only count the messages, and add none.
-    #[serde(default)]
-    dry_run: bool,
-}
 
 /// Adds the mail that only the former primary region has accepted.
 pub(in crate::http) async fn run(state: Context, query: ApiQuery<MergeQuery>) -> ApiResult<Lines<MergeView>> {
@@ -48,15 +32,6 @@ pub(in crate::http) async fn run(state: Context, query: ApiQuery<MergeQuery>) ->
         let work = async move { merge.run(&data, dry_run, &on_progress).await };
         Ok(view(progress.follow(seen, Box::pin(work)).await?))
     }))
-}
-
-/// What a confirmation accepts.
-#[derive(Debug, Deserialize, JsonSchema)]
-#[serde(deny_unknown_fields)]
-pub(in crate::http) struct ConfirmQuery {
-    /// Also accept that the mail in the report is lost.
-    #[serde(default)]
-    accept_loss: bool,
 }
 
 async fn unfinished(state: &Context) -> ApiResult<(MergeReports, Vec<UnfinishedMerge>)> {
@@ -86,7 +61,7 @@ pub(in crate::http) async fn list(state: Context) -> ApiResult<Json<UnfinishedMe
 pub(in crate::http) async fn confirm(
     state: Context,
     id: ApiPath<String>,
-    query: ApiQuery<ConfirmQuery>,
+    query: ApiQuery<ConfirmMergeQuery>,
 ) -> ApiResult<Json<Empty>> {
     let (reports, merges) = unfinished(&state).await?;
     let merge = merges.iter().find(|merge| merge.report.as_ref() == Some(&id.0));

@@ -10,10 +10,8 @@ use axum::http::{HeaderMap, Method, header};
 use axum::response::IntoResponse as _;
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
-use schemars::JsonSchema;
-use serde::Deserialize;
 use sterna_gateway_net::budget::{self, Reservation};
-use sterna_node_api::{MailboxView, flag_names};
+use sterna_node_api::{ArchiveQuery, MailboxView, flag_names};
 use sterna_node_import::mbox::ExportArchive;
 use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_mail::mailstore::MessageMetadata;
@@ -35,14 +33,6 @@ const EXPORT_NOTE_OCTETS: usize = 100_000;
 
 /// How often an export checks that its session has not ended. It also checks before each mailbox.
 const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-
-/// Query of an archive.
-#[derive(Debug, Default, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub(in crate::http) struct ArchiveQuery {
-    /// Export only the mailbox with this name, and those below it.
-    folder: Option<String>,
-}
 
 /// An export that is being sent.
 struct Export {

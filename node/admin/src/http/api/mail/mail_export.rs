@@ -8,9 +8,7 @@ use axum::response::IntoResponse as _;
 use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{Stream, StreamExt as _, TryStreamExt as _, stream};
-use schemars::JsonSchema;
-use serde::Deserialize;
-use sterna_node_api::{ExportedMessageView, flag_names};
+use sterna_node_api::{ExportQuery, ExportedMessageView, flag_names};
 use sterna_node_mailbox::body_stream;
 use sterna_storage_bodies::BODY_LOADED_OCTETS;
 use sterna_storage_mail::mailstore::MessageMetadata;
@@ -22,14 +20,6 @@ use crate::http::error::ApiResult;
 use crate::http::extract::{ApiPath, ApiQuery};
 use crate::http::reply::Messages;
 use crate::http::state::{ApiState, Context};
-
-/// Query of an export.
-#[derive(Debug, Default, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub(in crate::http) struct ExportQuery {
-    /// Return only messages with a greater UID.
-    after: u32,
-}
 
 /// Streams the messages, lowest UID first. Each message is a line of JSON, followed by the message's text.
 pub(in crate::http) async fn messages(

@@ -1,9 +1,10 @@
 //! Handlers for deleted accounts that can still be restored.
 
 use axum::Json;
-use schemars::JsonSchema;
-use serde::Deserialize;
-use sterna_node_api::{AccountView, DeletedAccountView, Empty, Page, PageQuery, WithPropagation};
+use sterna_node_api::{
+    AccountRestoreQuery, AccountView, DeletedAccountQuery, DeletedAccountView, Empty, Page, PageQuery,
+    WithPropagation,
+};
 use sterna_storage_mail::mailstore::AccountAfterLoss;
 use sterna_storage_types::{AccountId, Address, DomainName};
 
@@ -12,25 +13,6 @@ use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiPath, ApiQuery};
 use crate::http::state::Context;
-
-/// Selects one of the deleted accounts that had an address.
-#[derive(Debug, Default, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub(in crate::http) struct DeletedAccountQuery {
-    /// Id of the account. Default: the one that was deleted last.
-    id: Option<u64>,
-}
-
-/// Selects a deleted account, and how it comes back.
-#[derive(Debug, Default, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub(in crate::http) struct AccountRestoreQuery {
-    /// Id of the account. Default: the one that was deleted last.
-    id: Option<u64>,
-    /// Whether to restore it only for its mail: suspended, without forwarding and active mail filter, and outside
-    /// its former groups.
-    suspended: bool,
-}
 
 pub(in crate::http) async fn list(
     state: Context,
