@@ -10,8 +10,9 @@ use sterna_storage_directory::{
     interim_address,
 };
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
+use sterna_storage_types::{Address, Error, Result, boxed};
 
+use crate::account_mail;
 use crate::changes::{Change, Fate, Member, Plan};
 use crate::plan::Step;
 use crate::present::Present;
@@ -164,10 +165,7 @@ impl<'a> Execution<'a> {
         if new.is_empty() {
             return Ok(());
         }
-        let mail = &self.provisioner.mail;
-        let mailboxes =
-            |accounts: Vec<(AccountId, DomainId)>| async move { mail.add_accounts(&accounts).await };
-        let created = self.directory().create_accounts(new, mailboxes).await?;
+        let created = account_mail::create_accounts(self.directory(), &self.provisioner.mail, new).await?;
         for (place, created) in places.into_iter().zip(created) {
             let change = &mut batch[place];
             match created {
@@ -224,13 +222,12 @@ impl<'a> Execution<'a> {
         self.edit(&[edit]).await.map(drop)
     }
 
-    /// Applies a change of domain to the account's mail. After an error, the cleanup does so.
+    /// Applies a change of domain to the account's mail.
     async fn settle(&self, change: &Change) {
         if let (Linked::Account(id), Some(new)) = (change.edit.link.object, &change.edit.address)
             && new.domain() != change.address.domain()
-            && let Err(error) = Box::pin(self.provisioner.mail.settle_account(self.directory(), id)).await
         {
-            tracing::warn!(account = %new, %error, "cannot update the account's mail, will retry");
+            account_mail::settle(self.directory(), &self.provisioner.mail, id, new).await;
         }
     }
 

@@ -1,12 +1,15 @@
-//! Plans changes of domains, accounts, aliases and groups, and makes accounts follow outside sources.
+//! Changes accounts, aliases and groups: for administrators, by a plan, and to follow outside sources.
 //!
 //! Reading order:
+//! - `account_mail` (what a change of an account means for its mail), [`administration`] (the rules for administrators)
 //! - [`model`] (a state of the directory) and [`plan`] (the steps between two states), which `sterna apply` uses too
 //! - `source` (what a source wants), `problem`, `reserved` (addresses that no entry gets), `present` (reads what the
 //!   directory has), `matching` (finds the account and address of each entry), `changes` (what is to be written),
 //!   `suspensions` (the part of a plan that does not wait), `execute` (writes it)
 //! - `ldap` (turns an LDAP directory into entries), `status`, `service` (runs on a schedule and on command)
 
+mod account_mail;
+pub mod administration;
 mod changes;
 mod execute;
 mod ldap;

@@ -6,6 +6,7 @@ use sterna_storage_directory::{DIRECTORY_PAGE_ITEMS, Directory, Holder, Link, Li
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_types::{Address, Result};
 
+use crate::account_mail::exceeds_domain_quota;
 use crate::reserved;
 use crate::source::{Source, Wanted};
 
@@ -147,9 +148,7 @@ impl Present {
             let (Some(holder), Some(address)) = (holder, &entry.address) else { continue };
             if let Linked::Account(id) = holder.object
                 && holder.address.domain() != address.domain()
-                && let Some(domain) = directory.domain(address.domain()).await?
-                && let Some(quota) = domain.quota_octets
-                && mail.usage(id).await?.octets > quota.saturating_sub(mail.domain_usage(domain.id).await?)
+                && exceeds_domain_quota(directory, mail, id, address.domain()).await?
             {
                 self.over_quota.insert(Linked::Account(id));
             }

@@ -15,6 +15,7 @@ use sterna_node_operations::client_setup::ClientSetup;
 use sterna_node_operations::dkim::KeyManager;
 use sterna_node_operations::doctor::{CheckSettings, Doctor, run_daily};
 use sterna_node_operations::host_records::HostRecords;
+use sterna_node_provision::administration::Administration;
 use sterna_storage_auxiliary::doctor::DoctorStore;
 use sterna_storage_auxiliary::reports::ReportStore;
 use sterna_storage_auxiliary::statistics::StatisticsStore;
@@ -41,6 +42,7 @@ pub(super) fn api_state(
         .map(|cluster| RegionMerge::new(config, context.stores.clone(), cluster));
     Ok(ApiState::new(ApiServices {
         directory: context.stores.directory.clone(),
+        administration: administration(config, context),
         jmap: Some(jmap),
         mail: context.stores.mail.clone(),
         queue: context.stores.queue.clone(),
@@ -82,14 +84,23 @@ pub(super) fn api_state(
         trusted_networks: config.login.trusted_networks.clone(),
         scim: config.scim.clone(),
         strict_mail_access: config.http.strict_mail_access,
-        password_characters: config.login.password_characters,
         console_passwords: config.login.console_passwords,
-        confirm_changes: config.login.confirm_changes,
         tokens_gain_rights: config.login.tokens_gain_rights,
         imports: MailImports::new(config, context.stores.mail_db.clone(), context.drain.clone())?,
         webhooks: context.webhooks.clone(),
         token: admin_token(config)?,
     }))
+}
+
+fn administration(config: &Config, context: &NodeContext) -> Administration {
+    Administration {
+        directory: context.stores.directory.clone(),
+        mail: context.stores.mail.clone(),
+        queue: context.stores.queue.clone(),
+        authenticator: context.authenticator.clone(),
+        password_characters: config.login.password_characters,
+        confirm_changes: config.login.confirm_changes,
+    }
 }
 
 fn doctor(config: &Config, context: &NodeContext) -> Arc<Doctor> {

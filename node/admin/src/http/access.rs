@@ -71,11 +71,8 @@ impl Access {
             }
             Self::Group => {
                 let address = parameter::<Address>(path, "address")?;
-                let group = state.directory.group(&address).await?;
-                if is_person && group.is_some_and(|group| group.is_owner(&signed_in.account.address)) {
-                    return Ok(Some(OwnObject));
-                }
-                return caller.check_domain(state, address.domain()).await.map(|()| None);
+                let is_owner = state.administration.check_group(caller.actor(), &address).await?;
+                return Ok(is_owner.then_some(OwnObject));
             }
             Self::Address | Self::Account | Self::Own | Self::Unattended => {
                 let address = parameter::<Address>(path, "address")?;
@@ -93,10 +90,10 @@ impl Access {
                 match account {
                     Some(account) if self == Self::Unattended => {
                         check_unattended(caller, &account)?;
-                        caller.covers(&state.directory.effective_admin_role(account.id).await?)
+                        state.administration.covers_account(caller.actor(), account.id).await?
                     }
                     Some(account) if !is_read => {
-                        caller.covers(&state.directory.effective_admin_role(account.id).await?)
+                        state.administration.covers_account(caller.actor(), account.id).await?
                     }
                     _ => true,
                 }

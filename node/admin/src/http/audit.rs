@@ -4,7 +4,6 @@ use axum::extract::Request;
 use axum::http::{HeaderMap, Method, header};
 use axum::middleware::Next;
 use axum::response::Response;
-use serde::Serialize;
 use sterna_gateway_net::http_client::Client;
 
 use super::caller::Caller;
@@ -45,30 +44,4 @@ fn peer(request: &Request) -> String {
 pub(super) fn client_name(headers: &HeaderMap) -> String {
     let name = headers.get(header::USER_AGENT).and_then(|name| name.to_str().ok()).unwrap_or_default();
     name.chars().take(CLIENT_OCTETS).collect()
-}
-
-/// Returns the names of the fields that a change sets, never their values.
-pub(super) fn changed_fields(change: &impl Serialize) -> String {
-    match serde_json::to_value(change) {
-        Ok(serde_json::Value::Object(fields)) => fields.keys().cloned().collect::<Vec<_>>().join(","),
-        _ => String::new(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use sterna_node_api::AccountChange;
-
-    use super::*;
-
-    #[test]
-    fn changed_fields_contain_no_values() {
-        let change = AccountChange {
-            password: Some(Some("secret".into())),
-            forward: Some(Vec::new()),
-            ..AccountChange::default()
-        };
-        let fields = changed_fields(&change);
-        assert!(fields == "forward,password" || fields == "password,forward", "{fields}");
-    }
 }

@@ -8,8 +8,9 @@ use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use sterna_gateway_net::budget::Payer;
 use sterna_node_operations::log_views::scope::CallerScope;
+use sterna_node_provision::administration::{ActingAccount, Actor};
 use sterna_storage_directory::{Account, AdminRole, Directory, WebSession};
-use sterna_storage_types::{Address, DomainId, DomainName, Timestamp};
+use sterna_storage_types::{DomainId, DomainName, Timestamp};
 
 use super::error::{ApiError, ApiResult};
 use super::state::ApiState;
@@ -56,12 +57,20 @@ pub(in crate::http) enum Proof {
 }
 
 impl Caller {
+    /// Returns the caller as the rules for administrators know it.
+    pub(in crate::http) fn actor(&self) -> Actor<'_> {
+        let Some(signed_in) = self.signed_in() else { return Actor::AdminToken };
+        Actor::Account(ActingAccount {
+            account: &signed_in.account,
+            role: &signed_in.role,
+            session: self.session(),
+            source: signed_in.source,
+        })
+    }
+
     /// Returns whether the caller may administer everything.
     pub(in crate::http) fn is_server_admin(&self) -> bool {
-        match self {
-            Self::Token => true,
-            Self::Account(signed_in) => signed_in.role.server,
-        }
+        self.actor().is_server_admin()
     }
 
     /// Returns whether the caller may administer anything besides its own account.
@@ -74,15 +83,12 @@ impl Caller {
 
     /// Returns whether the caller may administer the domain.
     pub(in crate::http) fn administers(&self, domain: DomainId) -> bool {
-        match self {
-            Self::Token => true,
-            Self::Account(signed_in) => signed_in.role.server || signed_in.role.domains.contains(&domain),
-        }
+        self.actor().administers(domain)
     }
 
     /// Returns whether the caller may make changes that give it access to the mail of other accounts.
     pub(in crate::http) fn has_mail_access(&self) -> bool {
-        self.signed_in().is_none_or(|signed_in| signed_in.role.mail_access)
+        self.actor().has_mail_access()
     }
 
     /// Returns the party that the caller's requests are charged to.
@@ -92,10 +98,7 @@ impl Caller {
 
     /// Returns the domains that the caller administers, or `None` if it administers the whole server.
     pub(in crate::http) fn domains(&self) -> Option<&BTreeSet<DomainId>> {
-        self.signed_in()
-            .map(|signed_in| &signed_in.role)
-            .filter(|role| !role.server)
-            .map(|role| &role.domains)
+        self.actor().domains()
     }
 
     /// Returns the caller's scope in the logs, or `None` if the caller may see everything.
@@ -106,10 +109,7 @@ impl Caller {
 
     /// Returns whether the caller has every right of `role`.
     pub(in crate::http) fn covers(&self, role: &AdminRole) -> bool {
-        match self {
-            Self::Token => true,
-            Self::Account(signed_in) => signed_in.role.covers(role),
-        }
+        self.actor().covers(role)
     }
 
     /// Returns the caller's account, or `None` if the caller uses the admin token.
@@ -128,37 +128,9 @@ impl Caller {
         }
     }
 
-    /// Fails unless the caller may administer the domain `name`, which may be a domain alias. An unknown
-    /// domain gives the same error as a domain that the caller may not administer.
+    /// Fails unless the caller may administer the domain `name`.
     pub(in crate::http) async fn check_domain(&self, state: &ApiState, name: &DomainName) -> ApiResult<()> {
-        if self.is_server_admin() {
-            return Ok(());
-        }
-        match state.directory.domain(name).await? {
-            Some(domain) if self.administers(domain.id) => Ok(()),
-            _ => Err(ApiError::forbidden(format!("you do not administer the domain {name}"))),
-        }
-    }
-
-    /// Checks the addresses to which mail will be forwarded. Fails if one of them is in a local domain that
-    /// the caller does not administer. Addresses in `before` are exempt, because they were already set.
-    pub(in crate::http) async fn check_targets<'a>(
-        &self,
-        state: &ApiState,
-        targets: impl IntoIterator<Item = &'a Address>,
-        before: &[Address],
-    ) -> ApiResult<()> {
-        if self.is_server_admin() {
-            return Ok(());
-        }
-        for target in targets.into_iter().filter(|target| !before.contains(target)) {
-            let domain = state.directory.receiving_domain(target.domain()).await?;
-            if domain.is_some_and(|domain| !self.administers(domain.id)) {
-                let text = format!("{target} is in a local domain that you do not administer");
-                return Err(ApiError::forbidden(text));
-            }
-        }
-        Ok(())
+        Ok(state.administration.check_domain(self.actor(), name).await?)
     }
 }
 

@@ -4,15 +4,15 @@
 use std::net::IpAddr;
 use std::sync::Arc;
 
-use axum::http::StatusCode;
 use sterna_gateway_login::LoginError;
+use sterna_node_provision::administration::confirmed_until;
 use sterna_storage_directory::{Account, CodeResult};
 use sterna_storage_types::{Credential, Secret};
 
 use super::caller::Caller;
 use super::error::{ApiError, ApiResult, InField as _};
+use super::second_factor;
 use super::state::ApiState;
-use super::{second_factor, session};
 
 /// What a user enters again to create a credential.
 pub(in crate::http) struct Confirmation {
@@ -34,7 +34,7 @@ impl Confirmation {
         caller: &Caller,
         account: &Account,
     ) -> ApiResult<()> {
-        if caller.signed_in().is_none() || caller.session().and_then(session::confirmed_until).is_some() {
+        if caller.signed_in().is_none() || caller.session().and_then(confirmed_until).is_some() {
             return Ok(());
         }
         self.verify(state, caller, account).await
@@ -95,19 +95,7 @@ impl Caller {
     /// Fails if the caller is a browser session that is not confirmed. Call this before a change that gives someone
     /// access which outlasts the session, and after the checks of rights.
     pub(in crate::http) fn check_confirmed(&self, state: &ApiState) -> ApiResult<()> {
-        match self.session() {
-            Some(session) if state.confirm_changes && session::confirmed_until(session).is_none() => {
-                let text =
-                    "confirm that it is you: enter your password again, or log in again at the provider";
-                Err(ApiError::new(StatusCode::FORBIDDEN, "confirmation_needed", text))
-            }
-            _ => Ok(()),
-        }
-    }
-
-    /// Returns whether the caller is this account, or one of its tokens.
-    pub(in crate::http) fn is_account(&self, account: &Account) -> bool {
-        self.signed_in().is_some_and(|signed_in| signed_in.account.id == account.id)
+        Ok(state.administration.check_confirmed(self.actor())?)
     }
 
     /// Returns whether the caller's session was ended while its request ran. A handler asks this after it has
@@ -115,42 +103,5 @@ impl Caller {
     pub(in crate::http) async fn was_logged_out(&self, state: &ApiState) -> ApiResult<bool> {
         let (Some(signed_in), Some(session)) = (self.signed_in(), self.session()) else { return Ok(false) };
         Ok(state.directory.web_session(signed_in.account.id, session.id).await?.is_none())
-    }
-
-    /// Returns whether the caller uses an account's API token.
-    pub(in crate::http) fn is_api_token(&self) -> bool {
-        self.signed_in().is_some() && self.session().is_none()
-    }
-
-    /// Fails if the account is an administrator, and the caller a token or another account's session that is not
-    /// confirmed. By changing how that account logs in, the caller would gain its role for good.
-    pub(in crate::http) async fn check_login_change(
-        &self,
-        state: &ApiState,
-        account: &Account,
-    ) -> ApiResult<()> {
-        if self.signed_in().is_none() || !state.directory.effective_admin_role(account.id).await?.is_any() {
-            return Ok(());
-        }
-        if self.is_api_token() {
-            return Err(ApiError::forbidden("a token cannot change how an administrator logs in"));
-        }
-        if self.is_account(account) { Ok(()) } else { self.check_confirmed(state) }
-    }
-
-    /// Like [`Self::check_login_change`], for a password that is set without the current one. Administrators
-    /// may not do that for their own account, and a session must be confirmed for every other.
-    pub(in crate::http) async fn check_password_reset(
-        &self,
-        state: &ApiState,
-        account: &Account,
-    ) -> ApiResult<()> {
-        self.check_login_change(state, account).await?;
-        match self.is_account(account) {
-            true => Err(ApiError::forbidden(
-                "your own account needs the current password: use PUT /accounts/{address}/password",
-            )),
-            false => self.check_confirmed(state),
-        }
     }
 }

@@ -9,6 +9,7 @@ use axum::response::{IntoResponse, Response};
 use axum::{Extension, Json};
 use sterna_gateway_login::password::PasswordError;
 use sterna_node_api::{ErrorReply, ErrorView};
+use sterna_node_provision::administration::{AdminError, Cause};
 use sterna_storage_types::Error;
 
 /// An API error with its HTTP status.
@@ -110,6 +111,27 @@ impl From<PasswordError> for ApiError {
             PasswordError::Unusable => Self::invalid(error.to_string()),
             PasswordError::Busy | PasswordError::Unchecked => Self::unavailable(error.to_string()),
             PasswordError::Cost => Self::internal(error),
+        }
+    }
+}
+
+impl From<AdminError> for ApiError {
+    fn from(AdminError { cause, field }: AdminError) -> Self {
+        let error = match cause {
+            Cause::Invalid(text) => Self::invalid(text),
+            Cause::Forbidden(text) => Self::forbidden(text),
+            Cause::Unconfirmed => {
+                let text =
+                    "confirm that it is you: enter your password again, or log in again at the provider";
+                Self::new(StatusCode::FORBIDDEN, "confirmation_needed", text)
+            }
+            Cause::Unavailable(text) => Self::unavailable(text),
+            Cause::Store(error) => Self::from(error),
+            Cause::Password(error) => Self::from(error),
+        };
+        match field {
+            Some(field) => error.in_field(field),
+            None => error,
         }
     }
 }

@@ -161,17 +161,7 @@ fn adds_guarded_rule(given: &Value, present: Option<&Value>, holds_junk: bool) -
 
 /// Returns whether a new account at this address would get mail that is meant for others. The answer is
 /// `false` for an address that the handler refuses.
-pub(super) async fn is_in_use(state: &ApiState, caller: &Caller, address: &Value) -> ApiResult<bool> {
-    let (Ok(address), directory) = (TypedAddress::deserialize(address), &state.directory) else {
-        return Ok(false);
-    };
-    let domain = directory.domain(address.domain()).await?;
-    let Some(domain) = domain.filter(|domain| caller.administers(domain.id)) else { return Ok(false) };
-    if directory.is_implied(&address).await? {
-        return Ok(true);
-    }
-    // The search for references is slow, and would tell a caller with the right nothing more than the reply.
-    Ok(!caller.has_mail_access()
-        && !directory.is_assigned(&address).await?
-        && !directory.references_to(domain.id, &address).await?.is_empty())
+async fn is_in_use(state: &ApiState, caller: &Caller, address: &Value) -> ApiResult<bool> {
+    let Ok(address) = TypedAddress::deserialize(address) else { return Ok(false) };
+    Ok(state.administration.is_in_use(caller.actor(), &address).await?)
 }

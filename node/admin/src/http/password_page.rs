@@ -18,7 +18,6 @@ use sterna_storage_types::Secret;
 
 use super::api::access::password_link;
 use super::api::access::session::check_encryption;
-use super::api::account;
 use super::audit::client_name;
 use super::error::{ApiError, ApiResult};
 use super::session::enabled_account;
@@ -66,7 +65,10 @@ async fn ask(
     }
     match find(&state, &token, client.peer.ip()).await {
         Ok(link) => {
-            let text = format!("Choose a password of at least {} characters.", state.password_characters);
+            let text = format!(
+                "Choose a password of at least {} characters.",
+                state.administration.password_characters
+            );
             page(StatusCode::OK, &text, &form(&link.account))
         }
         Err(error) => refusal(error, ""),
@@ -124,7 +126,8 @@ async fn set_password(state: &ApiState, link: &Link, body: &str) -> ApiResult<()
     let entered = format!("/?{body}").parse().ok().and_then(|uri| Query::<Entered>::try_from_uri(&uri).ok());
     let entered = entered.filter(|entered| entered.password == entered.repeated);
     let Query(entered) = entered.ok_or_else(|| ApiError::invalid("enter the same password twice"))?;
-    let stored = account::store(state, &link.account.address, Secret::new(entered.password)).await?;
+    let stored =
+        state.administration.hash_password(&link.account.address, Secret::new(entered.password)).await?;
     Ok(state.directory.use_password_link(link.account.id, &link.secret, stored.hash, stored.scram).await?)
 }
 

@@ -19,9 +19,6 @@ use super::state::ApiState;
 /// How long an account stays logged in to the admin API.
 const WEB_SESSION_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
 
-/// How long a confirmation lasts: the password that a user has entered again, or a login at a provider or by a link.
-const CONFIRMATION_LIFETIME: Duration = Duration::from_secs(5 * 60);
-
 /// Name of the session cookie.
 const COOKIE: &str = "sterna_session";
 /// Header that carries the CSRF token.
@@ -166,13 +163,6 @@ pub(in crate::http) fn is_valid(session: &WebSession, account: &Account, domain:
 /// Returns whether a temporary password has opened the session.
 pub(in crate::http) fn is_temporary(session: &WebSession) -> bool {
     session.login.is_some_and(|login| login.credential == Credential::TemporaryPassword)
-}
-
-/// Returns until when the session is confirmed, or `None` if it does not now.
-pub(in crate::http) fn confirmed_until(session: &WebSession) -> Option<Timestamp> {
-    let authenticated = session.single_sign_on.as_ref().and_then(|login| login.authenticated);
-    let until = authenticated.max(session.confirmed)?.plus(CONFIRMATION_LIFETIME);
-    (until > Timestamp::now()).then_some(until)
 }
 
 /// Notes that the user of a session has entered the password again. Fails if the session has ended meanwhile.

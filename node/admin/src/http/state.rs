@@ -24,6 +24,7 @@ use sterna_node_operations::dkim::KeyManager;
 use sterna_node_operations::doctor::Doctor;
 use sterna_node_operations::host_records::HostRecords;
 use sterna_node_provision::SyncService;
+use sterna_node_provision::administration::Administration;
 use sterna_storage_auxiliary::reports::ReportStore;
 use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_auxiliary::statistics::StatisticsStore;
@@ -44,7 +45,9 @@ pub struct ApiState(Box<dyn Borrow<ApiServices> + Send + Sync>);
 pub struct ApiServices {
     /// Domains, accounts, aliases.
     pub directory: Directory,
-    /// Hashes new passwords.
+    /// Checks and makes the changes of accounts, aliases and groups.
+    pub administration: Administration,
+    /// Verifies logins.
     pub authenticator: Authenticator,
     /// Serves JMAP clients; `None` in tests of the API.
     pub jmap: Option<Arc<JmapContext>>,
@@ -114,14 +117,10 @@ pub struct ApiServices {
     pub trusted_networks: Vec<Network>,
     /// What SCIM providers may do.
     pub scim: ScimSection,
-    /// Shortest password that may be set, in characters.
-    pub password_characters: usize,
     /// Whether accounts may log in with a password.
     pub console_passwords: bool,
     /// Whether `mail_access` is also needed to destroy or change mail, and to see what derives from its content.
     pub strict_mail_access: bool,
-    /// Whether a browser session must confirm the changes whose effect outlasts it.
-    pub confirm_changes: bool,
     /// Whether API tokens get the rights that their account gains later.
     pub tokens_gain_rights: bool,
     /// The imports of mail that this node runs.

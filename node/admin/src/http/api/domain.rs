@@ -8,16 +8,16 @@ use sterna_node_api::{
     WithPropagation,
 };
 use sterna_node_operations::dkim::generate;
+use sterna_node_provision::administration::changed_fields;
 use sterna_storage_directory::{
     AdminRole, Directory, DkimAlgorithm, Domain, NewDomain, check_footer, check_personal_aliases,
     check_quarantine_days, check_trash_days,
 };
 use sterna_storage_types::{Address, DomainName, Error, Result};
 
-use super::account::{ADMIN_PAGE_ITEMS, check_not_held};
+use super::account::ADMIN_PAGE_ITEMS;
 use super::list_search::{SearchText, select};
 use super::relay;
-use crate::http::audit::changed_fields;
 use crate::http::caller::Caller;
 use crate::http::entity_tag::{IfMatch, Tagged};
 use crate::http::error::{ApiError, ApiResult, InField as _};
@@ -152,11 +152,14 @@ pub(in crate::http) async fn update(
     let contact = change.contact.map(|typed| typed.map(TypedAddress::into_inner));
     let journal = change.journal.map(|typed| typed.map(TypedAddress::into_inner));
     let domain = load_or_404(&state, &name.0).await?;
-    let networks =
-        super::login_networks::of_domain(&state, &caller, &domain, change.login_networks.as_deref()).await?;
+    let networks = state
+        .administration
+        .domain_login_networks(caller.actor(), &domain, change.login_networks.as_deref())
+        .await?;
     let before: Vec<Address> = domain.catch_all.iter().chain(&domain.contact).cloned().collect();
     for (field, target) in [("catch_all", &catch_all), ("contact", &contact)] {
-        caller.check_targets(&state, target.iter().flatten(), &before).await.in_field(field)?;
+        let targets = target.as_ref().map(Option::as_slice).unwrap_or_default();
+        state.administration.check_targets(caller.actor(), targets, &before).await.in_field(field)?;
     }
     let apply = |domain: &mut Domain| -> Result<()> {
         domain.enabled = change.enabled.unwrap_or(domain.enabled);
@@ -315,7 +318,7 @@ async fn check_none_held(state: &ApiState, name: &DomainName) -> ApiResult<()> {
     loop {
         let page = state.directory.accounts(name, after.as_deref(), ADMIN_PAGE_ITEMS).await?;
         for account in &page.items {
-            check_not_held(state, account).await?;
+            state.administration.check_not_held(account).await?;
         }
         after = page.next;
         if after.is_none() {
@@ -333,7 +336,7 @@ async fn delete_accounts(state: &ApiState, name: &DomainName, progress: &Progres
             return Ok(deleted);
         }
         for account in page.items {
-            check_not_held(state, &account).await?;
+            state.administration.check_not_held(&account).await?;
             state.directory.delete_account(account.id).await?;
             deleted += 1;
         }

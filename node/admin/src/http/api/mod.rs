@@ -9,7 +9,6 @@ pub(crate) mod flow;
 pub(crate) mod installation;
 mod list_search;
 pub(crate) mod log_page;
-mod login_networks;
 pub(crate) mod mail;
 pub(crate) mod people;
 mod references;

@@ -1,5 +1,6 @@
 //! Why a SCIM request has not succeeded.
 
+use sterna_node_provision::administration::AdminError;
 use sterna_node_scim::error::ScimError;
 use sterna_storage_types::Error;
 
@@ -38,6 +39,12 @@ impl From<ScimError> for Failure {
 impl From<ApiError> for Failure {
     fn from(error: ApiError) -> Self {
         Self::new(error.status().as_u16(), error.into_view().message)
+    }
+}
+
+impl From<AdminError> for Failure {
+    fn from(error: AdminError) -> Self {
+        ApiError::from(error).into()
     }
 }
 

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use sterna_node_api::TypedAddress;
 use sterna_node_operations::audit_log::RecordedChange;
 use sterna_node_provision::plan::{Action, Kind, Step};
 use sterna_node_provision::{AuditLog, Plan, Problem, ProblemKind, Provisioner, Source, Wanted};
@@ -13,7 +14,6 @@ use sterna_storage_types::{Address, DomainName};
 use super::endpoint::Endpoint;
 use super::failure::{Failure, Outcome};
 use crate::http::author::Author;
-use crate::http::mail_access::is_in_use;
 use crate::http::provisioning::recorded;
 use crate::http::state::ApiState;
 
@@ -90,18 +90,19 @@ impl Endpoint {
 
     /// Fails unless the caller may change the existing accounts of a plan in this way.
     async fn check_accounts(&self, plan: &Plan, steps: &[Step]) -> Outcome<()> {
-        let caller = &self.author.caller;
+        let administration = &self.state.administration;
+        let actor = self.author.caller.actor();
         let has = |action| steps.iter().any(|step| step.kind == Kind::Account && step.action == action);
         for id in plan.accounts() {
             let Some(account) = self.state.directory.account(id).await? else { continue };
             let address = &account.address;
-            if !caller.covers(&self.state.directory.effective_admin_role(id).await?) {
+            if !administration.covers_account(actor, id).await? {
                 return Err(Failure::new(403, format!("{address} has more rights than this token")));
             }
             if has(Action::Rename) {
-                caller.check_login_change(&self.state, &account).await?;
+                administration.check_login_change(actor, &account).await?;
             }
-            if has(Action::Suspend) && caller.signed_in().is_some_and(|own| own.account.id == id) {
+            if has(Action::Suspend) && actor.is_account(&account) {
                 let text = format!(
                     "the token belongs to {address}: give the provider a token of another account first"
                 );
@@ -113,10 +114,10 @@ impl Endpoint {
 
     async fn needs_mail_access(&self, step: &Step) -> Outcome<bool> {
         Ok(match (step.kind, step.action) {
-            (Kind::Account, Action::Create) => match step.name.parse::<Address>() {
+            (Kind::Account, Action::Create) => match step.name.parse::<TypedAddress>() {
                 // An assigned address is the former address of another account.
                 Ok(address) if !self.state.directory.is_assigned(&address).await? => {
-                    is_in_use(&self.state, &self.author.caller, &step.name.as_str().into()).await?
+                    self.state.administration.is_in_use(self.author.caller.actor(), &address).await?
                 }
                 _ => true,
             },

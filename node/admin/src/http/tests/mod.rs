@@ -112,9 +112,19 @@ impl Server {
         let region = RegionState { cluster: cluster.clone(), backup: None, directory: directory.clone() };
         let provisioner = crate::http::provisioner(directory.clone(), mail.clone(), None);
         let status = sterna_storage_auxiliary::sync_status::SyncStore::new(database.clone());
+        let administration = sterna_node_provision::administration::Administration {
+            directory: directory.clone(),
+            mail: mail.clone(),
+            queue: Queue::open(database.clone(), bodies.clone(), QueueConfig::default())
+                .await
+                .expect("opens"),
+            authenticator: Authenticator::new(directory.clone(), &config).expect("valid costs"),
+            password_characters: 12,
+            confirm_changes: true,
+        };
         let state = ApiState::new(ApiServices {
             sync: sterna_node_provision::SyncService::new(provisioner, status, Vec::new()),
-            authenticator: Authenticator::new(directory.clone(), &config).expect("valid costs"),
+            authenticator: administration.authenticator.clone(),
             jmap: None,
             mail,
             trace: TraceStore::new(database.clone()),
@@ -139,7 +149,8 @@ impl Server {
             recorder: Trace::default(),
             spam: SpamStore::new(database.clone(), database.clone(), ClusterKey::random()),
             policy: Config::default().policy,
-            queue: Queue::open(database, bodies.clone(), QueueConfig::default()).await.expect("opens"),
+            queue: administration.queue.clone(),
+            administration,
             bodies,
             backups: None,
             merge: None,
@@ -166,9 +177,7 @@ impl Server {
             trusted_networks: Vec::new(),
             scim: ScimSection::default(),
             strict_mail_access: true,
-            password_characters: 12,
             console_passwords: true,
-            confirm_changes: true,
             tokens_gain_rights: false,
             token: Secret::new(TOKEN.to_owned()),
         });

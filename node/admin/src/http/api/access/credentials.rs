@@ -2,7 +2,6 @@
 
 use axum::Json;
 use sterna_node_api::{Empty, IdentityView, RoleView, WithPropagation};
-use sterna_storage_directory::{Account, AdminRole};
 use sterna_storage_types::Address;
 
 use crate::http::api::account::load_or_404;
@@ -36,24 +35,11 @@ pub(in crate::http) async fn show_identity(
     Ok(Json(IdentityView { issuer, subject, role }))
 }
 
-/// Removes the binding and the role of the user's groups, and so ends all sessions. The next login with a
-/// token binds the account again.
 pub(in crate::http) async fn reset_identity(
     state: Context,
     caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    let account = load_or_404(&state, &address.0).await?;
-    caller.check_login_change(&state, &account).await?;
-    caller.check_confirmed(&state)?;
-    let reset = |account: &mut Account| {
-        account.identity = None;
-        Ok(())
-    };
-    state.directory.update_account(account.id, reset).await?;
-    for provider in state.directory.admin_role_parts(account.id).await?.providers.into_keys() {
-        state.directory.set_provider_role(account.id, &provider, &AdminRole::default()).await?;
-    }
-    tracing::info!(account = %account.address, "binding to a user of an identity provider removed");
+    state.administration.reset_identity(caller.actor(), &address.0).await?;
     Ok(state.changed(Empty {}).await)
 }

@@ -7,7 +7,7 @@ use sterna_node_api::{Empty, PasswordChange, WithPropagation};
 use sterna_storage_directory::Account;
 use sterna_storage_types::{Address, Error, Secret};
 
-use crate::http::api::account::{load_or_404, store};
+use crate::http::api::account::load_or_404;
 use crate::http::caller::Caller;
 use crate::http::confirmation::Confirmation;
 use crate::http::error::{ApiError, ApiResult, InField as _};
@@ -37,7 +37,8 @@ pub(in crate::http) async fn change(
     let confirmation =
         Confirmation { password: Some(current), code: None, source: client.peer.ip(), is_setup: true };
     let confirmed = confirmation.check_password(&state, &account).await.in_field("current")?;
-    let stored = store(&state, &account.address, Secret::new(new)).await.in_field("new")?;
+    let stored =
+        state.administration.hash_password(&account.address, Secret::new(new)).await.in_field("new")?;
     let change = |account: &mut Account| {
         // Check again for an external password: an administrator may have removed the local password in the
         // meantime, so that the LDAP or SQL password now applies.

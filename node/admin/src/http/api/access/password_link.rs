@@ -27,7 +27,7 @@ pub(in crate::http) async fn create(
     address: ApiPath<Address>,
 ) -> ApiResult<Created<PasswordLinkView>> {
     let account = load_or_404(&state, &address.0).await?;
-    caller.check_password_reset(&state, &account).await?;
+    state.administration.check_password_reset(caller.actor(), &account).await?;
     if state.authenticator.has_external_password(&account) {
         return Err(ApiError::invalid("LDAP or SQL checks the password of this account: set it there"));
     }

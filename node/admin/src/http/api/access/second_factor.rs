@@ -91,8 +91,8 @@ pub(in crate::http) async fn remove(
     query: ApiQuery<CodeQuery>,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
     let account = load_or_404(&state, &address.0).await?;
-    caller.check_login_change(&state, &account).await?;
-    if account.second_factor && !caller.is_account(&account) {
+    state.administration.check_login_change(caller.actor(), &account).await?;
+    if account.second_factor && !caller.actor().is_account(&account) {
         caller.check_confirmed(&state)?;
     } else if account.second_factor {
         let code = query.0.code.unwrap_or_default();

@@ -11,6 +11,7 @@ use sterna_gateway_login::{LoginError, metrics};
 use sterna_gateway_net::http_client::Client;
 use sterna_node_api::{ConfirmationView, Empty, LoginView, RoleView, SessionView};
 use sterna_node_operations::audit_log::{RecordedChange, store};
+use sterna_node_provision::administration::confirmed_until;
 use sterna_storage_directory::{Account, CodeResult};
 use sterna_storage_types::Secret;
 
@@ -172,7 +173,7 @@ async fn view(state: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> 
         csrf_token,
         second_factor_needed: signed_in.needs_second_factor,
         provider: single_sign_on.and_then(|login| login.provider.clone()),
-        confirmed_until: session.and_then(session::confirmed_until),
+        confirmed_until: session.and_then(confirmed_until),
         may_destroy_mail: signed_in.role.is_any()
             && (signed_in.role.mail_access || !state.strict_mail_access),
         groups_missing: single_sign_on.is_some_and(|login| login.lacks_groups),

@@ -2,14 +2,13 @@
 
 use std::collections::HashSet;
 
-use sterna_node_api::{AliasView, ImportEntryView, ImportedAccountView, TypedAddress, into_addresses};
+use sterna_node_api::{AliasView, ImportEntryView, TypedAddress};
 use sterna_node_import::directory_files::account_line::{AccountLine, FileAccount};
 use sterna_node_import::directory_files::remarks::Remarks;
-use sterna_storage_directory::{AccountCreation, NewAccount, check_display_name};
+use sterna_storage_directory::{AccountCreation, NewAccount};
 
 use super::aliases::add_further_address;
 use super::job::{Job, shown};
-use crate::http::api::account::check_password_hash;
 use crate::http::error::{ApiError, ApiResult};
 
 /// Lines between two reports of progress. Each may have a password to hash.
@@ -25,7 +24,7 @@ struct Checked {
 }
 
 pub(super) async fn import(job: &mut Job, lines: Vec<AccountLine>) -> ApiResult<()> {
-    let mut remarks = Remarks::new(job.state.password_characters);
+    let mut remarks = Remarks::new(job.state.administration.password_characters);
     let mut seen = HashSet::new();
     let mut further = Vec::new();
     let mut done = 0;
@@ -73,44 +72,31 @@ async fn check(
     seen: &mut HashSet<String>,
 ) -> ApiResult<Checked> {
     let FileAccount { view, password, aliases, .. } = account;
-    let ImportedAccountView { address, name, password_hash, quota_octets, forward, enabled } = view;
-    let targets = shown(&forward);
-    let forward = into_addresses(forward);
-    job.check(&address, &forward).await?;
-    check_display_name(&name)?;
-    let mut password_hash = check_password_hash(password_hash)?;
+    let address = view.address.clone();
+    let mut entry = ImportEntryView {
+        line,
+        address: address.to_string(),
+        name: view.name.clone(),
+        has_password: password.is_some() || view.password_hash.is_some(),
+        quota_octets: view.quota_octets,
+        suspended: !view.enabled,
+        targets: shown(&view.forward),
+        aliases: shown(&aliases),
+        exists: false,
+    };
+    let mut new = job.state.administration.check_imported(job.author.caller.actor(), view).await?;
     let present = job.state.directory.account_by_address(&address).await?;
-    if present.is_none() && job.is_taken(&address).await? {
-        return Err(ApiError::invalid(format!("{address} is an alias or a group")));
-    }
-    if !enabled && present.as_ref().is_some_and(|present| present.enabled) {
+    if entry.suspended && present.is_some_and(|present| present.enabled) {
         job.warn(format!("line {line}: {address} is locked in the file, but exists and stays enabled"));
     }
     if !seen.insert(address.lookup_key()) {
         return Err(ApiError::invalid(format!("an earlier line has {address} too")));
     }
-    let exists = present.is_some();
-    let has_password = password.is_some() || password_hash.is_some();
-    let mut scram = Vec::new();
-    if let Some(password) = password.filter(|_| !exists && !job.is_dry_run) {
-        let stored = job.state.authenticator.store(&address, password.expose()).await?;
-        password_hash = Some(stored.hash);
-        scram.extend(stored.scram);
+    if let (Some(new), Some(password), false) = (&mut new, &password, job.is_dry_run) {
+        job.state.administration.keep_password(new, password).await?;
     }
-    job.show(ImportEntryView {
-        line,
-        address: address.to_string(),
-        name: name.clone(),
-        has_password,
-        quota_octets,
-        suspended: !enabled,
-        targets,
-        aliases: shown(&aliases),
-        exists,
-    });
-    let at = NewAccount::at(address.clone().into_inner());
-    let new =
-        (!exists).then_some(NewAccount { name, password_hash, quota_octets, forward, enabled, scram, ..at });
+    entry.exists = new.is_none();
+    job.show(entry);
     Ok(Checked { line, address, new, aliases })
 }
 
@@ -124,10 +110,7 @@ async fn create(job: &mut Job, batch: Vec<Checked>) -> ApiResult<Vec<Checked>> {
         present.extend(missing);
         return Ok(present);
     }
-    let state = job.state.clone();
-    let mail = &state.mail;
-    let mailboxes = |accounts: Vec<_>| async move { mail.add_accounts(&accounts).await };
-    let outcomes = state.directory.create_accounts(new, mailboxes).await?;
+    let outcomes = job.state.administration.import_accounts(new).await?;
     let mut made = Vec::new();
     for (one, outcome) in missing.into_iter().zip(outcomes) {
         match job.accept(one.line, outcome.map_err(ApiError::from))? {

@@ -4,11 +4,10 @@ use std::sync::Arc;
 
 use sterna_node_api::{FileImportView, ImportEntryView, RefusedLineView, TypedAddress};
 use sterna_node_operations::audit_log::RecordedChange;
-use sterna_storage_directory::check_targets;
 use sterna_storage_types::Address;
 
 use crate::http::author::Author;
-use crate::http::error::{ApiError, ApiResult};
+use crate::http::error::ApiResult;
 use crate::http::progress::Progress;
 use crate::http::state::ApiState;
 
@@ -63,26 +62,12 @@ impl Job {
 
     /// Fails unless the caller may create something at `address` that leads mail to `targets`.
     pub(super) async fn check(&self, address: &Address, targets: &[Address]) -> ApiResult<()> {
-        let name = address.domain();
-        self.author.caller.check_domain(&self.state, name).await?;
-        match self.state.directory.domain(name).await? {
-            None => return Err(ApiError::not_found(format!("domain {name}"))),
-            Some(domain) if domain.name != *name => {
-                return Err(ApiError::invalid(format!(
-                    "{name} is another name of the domain {}",
-                    domain.name
-                )));
-            }
-            Some(_) => {}
-        }
-        check_targets(address, targets)?;
-        self.author.caller.check_targets(&self.state, targets, &[]).await
+        Ok(self.state.administration.check_entry(self.author.caller.actor(), address, targets).await?)
     }
 
     /// Returns whether an account, alias or group has the address. A recipient of a relay domain gives way.
     pub(super) async fn is_taken(&self, address: &Address) -> ApiResult<bool> {
-        let directory = &self.state.directory;
-        Ok(directory.is_assigned(address).await? && !directory.is_implied(address).await?)
+        Ok(self.state.administration.is_taken(address).await?)
     }
 
     /// Writes the audit log for the objects that the import has created.

@@ -1,10 +1,10 @@
 //! Handler that creates many accounts in one request.
 
 use axum::Json;
-use sterna_node_api::{ImportView, ImportedAccountView, RefusedView, WithPropagation, into_addresses};
-use sterna_storage_directory::{AccountCreation, NewAccount};
+use sterna_node_api::{ImportView, ImportedAccountView, RefusedView, WithPropagation};
+use sterna_node_provision::administration::imported_account;
+use sterna_storage_directory::AccountCreation;
 
-use crate::http::api::account::check_password_hash;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiJson;
 use crate::http::reply::{AuditObjects, Naming};
@@ -20,28 +20,16 @@ pub(in crate::http) async fn accounts(
     let mut places = Vec::new();
     let mut new = Vec::new();
     for (place, one) in given.0.into_iter().enumerate() {
-        let ImportedAccountView { address, name, password_hash, quota_octets, forward, enabled } = one;
-        match check_password_hash(password_hash) {
-            Ok(password_hash) => {
+        match imported_account(one) {
+            Ok(account) => {
                 places.push(place);
-                let address = address.into_inner();
-                let forward = into_addresses(forward);
-                new.push(NewAccount {
-                    name,
-                    password_hash,
-                    quota_octets,
-                    forward,
-                    enabled,
-                    ..NewAccount::at(address)
-                });
+                new.push(account);
             }
-            Err(failure) => view.refused.push(refused(place, failure)),
+            Err(error) => view.refused.push(refused(place, error.into())),
         }
     }
-    let mail = &state.mail;
-    let mailboxes = |accounts: Vec<_>| async move { mail.add_accounts(&accounts).await };
     let addresses: Vec<String> = new.iter().map(|new| new.address.to_string()).collect();
-    let outcomes = state.directory.create_accounts(new, mailboxes).await?;
+    let outcomes = state.administration.import_accounts(new).await?;
     let made = addresses
         .into_iter()
         .zip(&outcomes)

@@ -6,14 +6,14 @@ use sterna_node_api::{
     WithPropagation, into_addresses,
 };
 use sterna_storage_directory as directory;
-use sterna_storage_directory::{Alias, Resolution, check_targets};
+use sterna_storage_directory::{Alias, Resolution};
 use sterna_storage_types::{Address, DomainName};
 
 use crate::http::api::account::load_or_404;
 use crate::http::api::list_search::{SearchText, select};
 use crate::http::caller::Caller;
 use crate::http::entity_tag::{IfMatch, Tagged};
-use crate::http::error::{ApiError, ApiResult, InField as _};
+use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath, ApiQuery};
 use crate::http::reply::{Created, Naming};
 use crate::http::state::{ApiState, Context};
@@ -80,12 +80,7 @@ pub(in crate::http) async fn create(
     given: ApiJson<AliasView>,
 ) -> ApiResult<Naming<Created<WithPropagation<AliasView>>>> {
     let alias = Alias::from(given.0);
-    caller.check_domain(&state, alias.address.domain()).await.in_field("address")?;
-    caller.check_targets(&state, &alias.targets, &[]).await.in_field("targets")?;
-    check_targets(&alias.address, &alias.targets).in_field("targets")?;
-    let field = if alias.targets.is_empty() { "targets" } else { "address" };
-    state.directory.create_alias(&alias).await.in_field(field)?;
-    tracing::info!(alias = %alias.address, "alias created");
+    state.administration.create_alias(caller.actor(), &alias).await?;
     Ok(Naming::one(&alias.address.clone(), Created(state.changed(AliasView::from(alias)).await)))
 }
 
@@ -106,20 +101,17 @@ pub(in crate::http) async fn update(
     targets: ApiJson<Vec<TypedAddress>>,
 ) -> ApiResult<Tagged<Json<WithPropagation<AliasView>>>> {
     let alias = Alias { address: address.0, targets: into_addresses(targets.0) };
-    let before = state.directory.alias(&alias.address).await?.map_or(Vec::new(), |alias| alias.targets);
-    caller.check_targets(&state, &alias.targets, &before).await?;
-    state.directory.only_if(if_match.0).update_alias(&alias).await?;
-    tracing::info!(alias = %alias.address, "alias changed");
+    state.administration.change_alias(caller.actor(), &alias, if_match.0).await?;
     Ok(Tagged::new(&alias, state.changed(AliasView::from(alias.clone())).await))
 }
 
 pub(in crate::http) async fn delete(
     state: Context,
+    caller: Caller,
     address: ApiPath<Address>,
     if_match: IfMatch,
 ) -> ApiResult<Json<WithPropagation<Empty>>> {
-    state.directory.only_if(if_match.0).delete_alias(&address.0).await?;
-    tracing::info!(alias = %address.0, "alias deleted");
+    state.administration.delete_alias(caller.actor(), &address.0, if_match.0).await?;
     Ok(state.changed(Empty {}).await)
 }
 

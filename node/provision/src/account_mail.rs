@@ -1,0 +1,36 @@
+//! Keeps the mail store in step with the accounts of the directory. Administrators and sources share these rules.
+
+use sterna_storage_directory::{AccountCreation, Directory, NewAccount};
+use sterna_storage_mail::mailstore::MailStore;
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Result, boxed};
+
+/// Creates a batch of accounts with their mailboxes, and returns a result for each.
+#[boxed]
+pub(crate) async fn create_accounts(
+    directory: &Directory,
+    mail: &MailStore,
+    new: Vec<NewAccount>,
+) -> Result<Vec<Result<AccountCreation>>> {
+    let mailboxes = |accounts: Vec<(AccountId, DomainId)>| async move { mail.add_accounts(&accounts).await };
+    directory.create_accounts(new, mailboxes).await
+}
+
+/// Returns whether the mail of an account that is about to join a domain exceeds the rest of that domain's quota.
+pub(crate) async fn exceeds_domain_quota(
+    directory: &Directory,
+    mail: &MailStore,
+    account: AccountId,
+    name: &DomainName,
+) -> Result<bool> {
+    let Some(domain) = directory.domain(name).await? else { return Ok(false) };
+    let Some(quota) = domain.quota_octets else { return Ok(false) };
+    let free = quota.saturating_sub(mail.domain_usage(domain.id).await?);
+    Ok(mail.usage(account).await?.octets > free)
+}
+
+/// Applies a change of the directory to the account's mail. After an error, the cleanup does so.
+pub(crate) async fn settle(directory: &Directory, mail: &MailStore, account: AccountId, address: &Address) {
+    if let Err(error) = mail.settle_account(directory, account).await {
+        tracing::warn!(account = %address, %error, "cannot update the account's mail, will retry");
+    }
+}

@@ -1,0 +1,91 @@
+//! Who makes a change, and which rights that party has.
+
+use std::collections::BTreeSet;
+use std::net::IpAddr;
+use std::time::Duration;
+
+use sterna_storage_directory::{Account, AdminRole, WebSession};
+use sterna_storage_types::{DomainId, Timestamp};
+
+/// How long a confirmation lasts: the password that a user has entered again, or a login at a provider or by a link.
+const CONFIRMATION_LIFETIME: Duration = Duration::from_secs(5 * 60);
+
+/// The party that makes a change.
+#[derive(Debug, Clone, Copy)]
+pub enum Actor<'a> {
+    /// A program with the admin token, which allows everything.
+    AdminToken,
+    /// An account, with a session or one of its API tokens.
+    Account(ActingAccount<'a>),
+}
+
+/// An account that makes a change.
+#[derive(Debug, Clone, Copy)]
+pub struct ActingAccount<'a> {
+    /// The account, as it was when its credential was checked.
+    pub account: &'a Account,
+    /// The rights of its session or token, which may be fewer than those of the account.
+    pub role: &'a AdminRole,
+    /// Its browser session; `None` if it uses an API token.
+    pub session: Option<&'a WebSession>,
+    /// The IP address from which it acts, if that is known.
+    pub source: Option<IpAddr>,
+}
+
+impl<'a> Actor<'a> {
+    /// Returns the account, or `None` for the admin token.
+    pub fn acting(self) -> Option<ActingAccount<'a>> {
+        match self {
+            Self::AdminToken => None,
+            Self::Account(acting) => Some(acting),
+        }
+    }
+
+    /// Returns the browser session, if the actor has one.
+    pub fn session(self) -> Option<&'a WebSession> {
+        self.acting()?.session
+    }
+
+    /// Returns whether the actor uses an account's API token.
+    pub fn is_api_token(self) -> bool {
+        self.acting().is_some_and(|acting| acting.session.is_none())
+    }
+
+    /// Returns whether the actor is this account, or one of its tokens.
+    pub fn is_account(self, account: &Account) -> bool {
+        self.acting().is_some_and(|acting| acting.account.id == account.id)
+    }
+
+    /// Returns the domains that the actor administers, or `None` if it administers the whole server.
+    pub fn domains(self) -> Option<&'a BTreeSet<DomainId>> {
+        let role = self.acting()?.role;
+        (!role.server).then_some(&role.domains)
+    }
+
+    /// Returns whether the actor may administer everything.
+    pub fn is_server_admin(self) -> bool {
+        self.domains().is_none()
+    }
+
+    /// Returns whether the actor may administer the domain.
+    pub fn administers(self, domain: DomainId) -> bool {
+        self.domains().is_none_or(|domains| domains.contains(&domain))
+    }
+
+    /// Returns whether the actor may make changes that give it access to the mail of other accounts.
+    pub fn has_mail_access(self) -> bool {
+        self.acting().is_none_or(|acting| acting.role.mail_access)
+    }
+
+    /// Returns whether the actor has every right of `role`.
+    pub fn covers(self, role: &AdminRole) -> bool {
+        self.acting().is_none_or(|acting| acting.role.covers(role))
+    }
+}
+
+/// Returns until when the session is confirmed, or `None` if it is not confirmed now.
+pub fn confirmed_until(session: &WebSession) -> Option<Timestamp> {
+    let authenticated = session.single_sign_on.as_ref().and_then(|login| login.authenticated);
+    let until = authenticated.max(session.confirmed)?.plus(CONFIRMATION_LIFETIME);
+    (until > Timestamp::now()).then_some(until)
+}

@@ -1,0 +1,129 @@
+//! Creates, changes and deletes groups and mailing lists.
+
+use std::collections::HashSet;
+
+use sterna_node_api::{GroupChange, MembersChange, MembersChanged, NewGroupView, into_addresses};
+use sterna_storage_directory::{
+    AddressGroup, GROUP_MEMBERS_BATCH, NewGroup, Precondition, check_display_name,
+};
+use sterna_storage_types::{Address, Error, boxed};
+
+use super::actor::Actor;
+use super::changed_fields::changed_fields;
+use super::error::{AdminResult, InField as _};
+use super::services::Administration;
+
+#[boxed]
+impl Administration {
+    /// Creates a group without members.
+    pub async fn create_group(&self, actor: Actor<'_>, given: NewGroupView) -> AdminResult<AddressGroup> {
+        let NewGroupView { address, list, owners } = given;
+        let field = if owners.is_empty() || owners.contains(&address) { "owners" } else { "address" };
+        let new = NewGroup { address: address.into_inner(), is_list: list, owners: into_addresses(owners) };
+        self.check_domain(actor, new.address.domain()).await.in_field("address")?;
+        self.check_receivers(actor, &new.address, &new.owners).await.in_field("owners")?;
+        let group = self.directory.create_group(new).await.in_field(field)?;
+        tracing::info!(group = %group.address, "group created");
+        Ok(group)
+    }
+
+    /// Changes the settings of a group.
+    pub async fn change_group(
+        &self,
+        actor: Actor<'_>,
+        address: &Address,
+        change: GroupChange,
+        precondition: Precondition,
+    ) -> AdminResult<AddressGroup> {
+        self.check_group(actor, address).await?;
+        let fields = changed_fields(&change);
+        let GroupChange { name, owners, senders, named_senders, send_as } = change;
+        name.as_deref().map(check_display_name).transpose().in_field("name")?;
+        let owners = owners.map(into_addresses);
+        let named_senders = named_senders.map(into_addresses);
+        if let Some(owners) = &owners {
+            let before: HashSet<String> =
+                self.group(address).await?.owners.iter().map(Address::lookup_key).collect();
+            let new: Vec<Address> =
+                owners.iter().filter(|owner| !before.contains(&owner.lookup_key())).cloned().collect();
+            self.check_receivers(actor, address, &new).await.in_field("owners")?;
+        }
+        let apply = |group: &mut AddressGroup| {
+            group.name = name.clone().unwrap_or_else(|| group.name.clone());
+            group.owners = owners.clone().unwrap_or_else(|| group.owners.clone());
+            group.senders = senders.unwrap_or(group.senders);
+            group.named_senders = named_senders.clone().unwrap_or_else(|| group.named_senders.clone());
+            group.send_as = send_as.unwrap_or(group.send_as);
+        };
+        let group = match self.directory.only_if(precondition).update_group(address, apply).await {
+            // The name was checked above, so the error must concern the owners.
+            refused @ Err(Error::Invalid(_)) => refused.in_field("owners")?,
+            changed => changed?,
+        };
+        tracing::info!(group = %group.address, fields, "group changed");
+        Ok(group)
+    }
+
+    /// Removes members of a group, and then adds others.
+    pub async fn change_members(
+        &self,
+        actor: Actor<'_>,
+        address: &Address,
+        change: MembersChange,
+    ) -> AdminResult<MembersChanged> {
+        self.check_group(actor, address).await?;
+        let add = into_addresses(change.add);
+        let remove = into_addresses(change.remove);
+        let group = self.group(address).await?;
+        // Anybody may be on a mailing list, which sends in its own name and which its members can leave. A longer
+        // batch is refused below.
+        if !group.is_list {
+            for member in add.iter().take(GROUP_MEMBERS_BATCH) {
+                let checked = self.check_receivers(actor, &group.address, std::slice::from_ref(member)).await;
+                if checked.is_err() && !self.directory.is_group_member(&group, member).await? {
+                    checked.in_field("add")?;
+                }
+            }
+        }
+        let removed = match remove.is_empty() {
+            true => 0,
+            false => self.directory.remove_group_members(address, &remove).await?,
+        };
+        let added = match add.is_empty() {
+            true => 0,
+            false => self.directory.add_group_members(address, &add).await?,
+        };
+        tracing::info!(group = %address, added, removed, "members changed");
+        Ok(MembersChanged { added, removed })
+    }
+
+    /// Deletes a group, with its list of members.
+    pub async fn delete_group(
+        &self,
+        actor: Actor<'_>,
+        address: &Address,
+        precondition: Precondition,
+    ) -> AdminResult<()> {
+        self.check_group(actor, address).await?;
+        self.directory.only_if(precondition).delete_group(address).await?;
+        tracing::info!(group = %address, "group deleted");
+        Ok(())
+    }
+
+    /// Checks addresses that are to get the mail of a group, like the targets of an alias. The group's own domain
+    /// is always allowed.
+    async fn check_receivers(
+        &self,
+        actor: Actor<'_>,
+        group: &Address,
+        receivers: &[Address],
+    ) -> AdminResult<()> {
+        let own = self.directory.domain(group.domain()).await?.map(|domain| domain.id);
+        for receiver in receivers {
+            if self.directory.domain(receiver.domain()).await?.map(|domain| domain.id) != own {
+                self.check_targets(actor, std::slice::from_ref(receiver), &[]).await?;
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,30 @@
+//! The rules for administrators: who may create, change, rename or delete an account, alias or group, and what is
+//! checked, hashed and lifted then. The admin API, the import of files and SCIM call them. They know nothing of HTTP.
+//!
+//! The right `mail_access` is not checked here, since it depends on the request as a whole: the table of routes and
+//! SCIM check it, and ask [`Administration::is_in_use`] about a new account.
+//!
+//! Reading order: `error`, `actor` (who acts), `services`, `rights` (checks that several changes share), `passwords`,
+//! `login_networks`, `changed_fields`; then the changes: `accounts`, `account_change`, `roles`, `aliases`, `groups`,
+//! `import`.
+
+mod account_change;
+mod accounts;
+mod actor;
+mod aliases;
+mod changed_fields;
+mod error;
+mod groups;
+mod import;
+mod login_networks;
+mod passwords;
+mod rights;
+mod roles;
+mod services;
+
+pub use accounts::ReferencedAccount;
+pub use actor::{ActingAccount, Actor, confirmed_until};
+pub use changed_fields::changed_fields;
+pub use error::{AdminError, AdminResult, Cause, InField};
+pub use import::imported_account;
+pub use services::Administration;

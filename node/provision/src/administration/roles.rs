@@ -1,0 +1,81 @@
+//! Changes what an account may administer, and its binding to a user of an identity provider.
+
+use sterna_gateway_login::LoginError;
+use sterna_node_api::RoleView;
+use sterna_storage_directory::{Account, AdminRole, Precondition};
+use sterna_storage_types::{Address, boxed};
+
+use super::actor::Actor;
+use super::error::{AdminError, AdminResult, Cause, InField as _};
+use super::services::Administration;
+
+#[boxed]
+impl Administration {
+    /// Replaces the role of an account, and returns it as it is stored and as it is shown. An actor cannot grant
+    /// more rights than it has. A token can only keep or reduce a role, because a role outlasts the token.
+    pub async fn set_role(
+        &self,
+        actor: Actor<'_>,
+        address: &Address,
+        given: &RoleView,
+        precondition: Precondition,
+    ) -> AdminResult<(AdminRole, RoleView)> {
+        let account = self.account_to_change(actor, address).await?;
+        let before = self.directory.admin_role_parts(account.id).await?.manual;
+        let usual = if before.is_any() { before.mail_access } else { actor.has_mail_access() };
+        let mail_access = given.mail_access.unwrap_or(usual);
+        let mut role = AdminRole { server: given.server, mail_access, ..AdminRole::default() };
+        for name in &given.domains {
+            self.check_domain(actor, name).await.in_field("domains")?;
+            role.domains.insert(self.domain(name).await.in_field("domains")?.id);
+        }
+        if !actor.covers(&role) {
+            return Err(AdminError::forbidden("you cannot grant more rights than you have"));
+        }
+        if !before.covers(&role) {
+            // The account would keep the role of its groups after it has left them.
+            if actor.is_account(&account) {
+                return Err(AdminError::forbidden("you cannot grant a role to your own account"));
+            }
+            self.check_may_grant(actor).await?;
+        }
+        self.directory.only_if(precondition).set_admin_role(account.id, &role).await?;
+        let view = RoleView::new(&self.directory, &role).await?;
+        tracing::info!(account = %account.address, server = role.server, domains = ?view.domains, mail_access, "role changed");
+        Ok((role, view))
+    }
+
+    /// Fails if the actor's own access is about to end: it uses a token or a session that is not confirmed, or its user
+    /// is gone from LDAP or SQL.
+    async fn check_may_grant(&self, actor: Actor<'_>) -> AdminResult<()> {
+        let Some(acting) = actor.acting() else { return Ok(()) };
+        if actor.is_api_token() {
+            return Err(AdminError::forbidden(
+                "a token cannot grant a role: log in, or use the command line",
+            ));
+        }
+        self.authenticator.check_external_user(acting.account).await.map_err(|error| match error {
+            LoginError::Unavailable => Cause::Unavailable(error.to_string()),
+            _ => Cause::Forbidden(error.to_string()),
+        })?;
+        self.check_confirmed(actor)
+    }
+
+    /// Removes the binding and the role of the user's groups, and so ends all sessions. The next login with a
+    /// token binds the account again.
+    pub async fn reset_identity(&self, actor: Actor<'_>, address: &Address) -> AdminResult<()> {
+        let account = self.account_to_change(actor, address).await?;
+        self.check_login_change(actor, &account).await?;
+        self.check_confirmed(actor)?;
+        let reset = |account: &mut Account| {
+            account.identity = None;
+            Ok(())
+        };
+        self.directory.update_account(account.id, reset).await?;
+        for provider in self.directory.admin_role_parts(account.id).await?.providers.into_keys() {
+            self.directory.set_provider_role(account.id, &provider, &AdminRole::default()).await?;
+        }
+        tracing::info!(account = %account.address, "binding to a user of an identity provider removed");
+        Ok(())
+    }
+}
