@@ -154,6 +154,15 @@ def helpdesk_rights() -> None:
     provider.set_active(200, ann, True)
     assert not log_in("ann@desk.example", password)
 
+    # The former address of a deleted user still gets that user's mail, also if it needs quotes.
+    provider = Provider.of_new_customer("quotes.example")
+    helpdesk = Provider(provider.domain, new_token("it@quotes.example"))
+    for name, new_name in [("cid", "cid2"), ('"d e"', "dan2")]:
+        user = provider.add_user(name)
+        provider.call(200, "PUT", user, {"userName": new_name})
+        provider.call(204, "DELETE", user)
+        assert "mail_access" in helpdesk.call(403, "POST", "/Users", {"userName": name})["detail"]
+
 
 def helpdesk_holds_up_nothing() -> None:
     provider = Provider.of_new_customer("block.example")
