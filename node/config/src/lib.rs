@@ -4,8 +4,9 @@
 //! Reading order: `settings` (the whole file), `sections`, `tls`, `acme`, `proxy_protocol`, `public`,
 //! `outbound_route`, `bucket`, `bodies`, `standby`, `failover`, `backup`, `search`, `sharing`, `push`, `reports`,
 //! `dkim`, `doctor`, `ldap`, `sql`, `oidc`, `opentelemetry`, `audit` and `trace` (the modules from `sections` to
-//! `trace` define the sections of the file), `load` (reads a file), `environment` (variables that replace
-//! settings), `validate` (ranges, combinations, warnings), `trial` (what a trial copy ignores), `error`.
+//! `trace` define the sections of the file), `toml_text` and `load` (read a file), `environment` (variables
+//! that replace settings), `validate` (ranges, combinations, warnings), `trial` (what a trial copy ignores),
+//! `error`.
 
 mod acme;
 mod audit;
@@ -48,6 +49,7 @@ pub mod body_storage;
 pub mod cluster_key;
 pub mod data_folder;
 pub mod mail_servers;
+pub mod toml_text;
 pub mod trial;
 
 pub use acme::{AcmeDnsSection, AcmeDomain, AcmeSection, CertificateName, ChallengeKind};

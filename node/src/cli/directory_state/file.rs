@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail};
 use serde::Serialize;
 use serde_json::{Map, Value};
+use sterna_node_config::toml_text;
 use sterna_node_import::directory_files::utf8::read_text;
 use sterna_node_mailbox::printable;
 use sterna_node_provision::model::{AccountState, DirectoryState, DomainState, GroupState};
@@ -56,7 +57,7 @@ fn read_one(file: &Path) -> anyhow::Result<DirectoryState> {
     let text = read_text(open(file)?)?;
     let mut state: DirectoryState = match text.trim_start().starts_with('{') {
         true => serde_json::from_str(&text)?,
-        false => toml::from_str(&text)?,
+        false => toml_text::parse(&text)?,
     };
     for (address, group) in &mut state.groups {
         if group.owners.is_empty() {
