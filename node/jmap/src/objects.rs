@@ -95,7 +95,12 @@ impl Comparator {
 
 /// Returns an object with these members. Unlike `json!`, it does not copy the values.
 pub(crate) fn object_of<const N: usize>(members: [(&str, Value); N]) -> Value {
-    members.into_iter().collect()
+    // `collect` would compile a sort for each `N`.
+    let mut object = Map::new();
+    for (name, value) in members {
+        object.insert(name.to_owned(), value);
+    }
+    object.into()
 }
 
 /// Arguments of `/get`.

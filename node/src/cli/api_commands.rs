@@ -1,6 +1,7 @@
 //! Code shared by all commands that use the admin API: the client, lists, and the results of changes.
 
 use serde::{Deserialize as _, Serialize};
+use serde_json::Value;
 use sterna_node_api::client::{Client, Reply, Request, requests};
 use sterna_node_api::{Page, ProgressLine, PropagationView, field};
 use sterna_storage_types::DomainName;
@@ -79,9 +80,12 @@ impl ApiCommands {
     /// Prints the result of a change as JSON or as a sentence. In a cluster, a second sentence says which
     /// nodes have applied the change.
     pub(super) fn changed(&self, text: &str, result: &impl Serialize) -> anyhow::Result<()> {
-        let value = serde_json::to_value(result)?;
+        self.changed_json(text, &serde_json::to_value(result)?)
+    }
+
+    fn changed_json(&self, text: &str, value: &Value) -> anyhow::Result<()> {
         if self.output.json {
-            return Ok(self.output.value(&value)?);
+            return Ok(self.output.value(value)?);
         }
         self.output.say(text)?;
         match value.get("in_force") {

@@ -104,7 +104,10 @@ impl Output {
 
     /// Prints a value as JSON, or as one line per field.
     pub(super) fn value(&self, value: &impl Serialize) -> io::Result<()> {
-        let value = &serde_json::to_value(value)?;
+        self.json_value(&serde_json::to_value(value)?)
+    }
+
+    fn json_value(&self, value: &Value) -> io::Result<()> {
         HAS_PRINTED.store(self.json, Ordering::Relaxed);
         let mut out = io::stdout().lock();
         match (self.json, value) {
@@ -122,17 +125,11 @@ impl Output {
 
     /// Prints a list as a JSON array, or as a table.
     pub(super) fn table<T: Serialize>(&self, items: &[T], columns: &[Column<T>]) -> io::Result<()> {
-        HAS_PRINTED.store(self.json, Ordering::Relaxed);
-        let mut out = io::stdout().lock();
         if self.json {
-            return write_json(&mut out, &serde_json::to_value(items)?);
+            return self.value(&items);
         }
-        let column = |&(title, cell): &Column<T>| {
-            let shown = |item: &T| printable::line(&with_unicode_domains(title, cell(item))).into_owned();
-            TextColumn { title, cells: items.iter().map(shown).collect() }
-        };
-        let lines = table_layout::lines(columns.iter().map(column).collect(), terminal_width());
-        lines.iter().try_for_each(|line| writeln!(out, "{line}"))
+        let titles: Vec<&'static str> = columns.iter().map(|column| column.0).collect();
+        print_table(&titles, items.len(), &|row, column| (columns[column].1)(&items[row]))
     }
 
     /// Shows the progress of a long operation, on a terminal only. Overwrites the previous line.
@@ -146,6 +143,22 @@ impl Output {
         let mut out = io::stderr();
         if out.is_terminal() { writeln!(out) } else { Ok(()) }
     }
+}
+
+/// Prints a table. `cell` takes the numbers of a row and a column.
+fn print_table(
+    titles: &[&'static str],
+    rows: usize,
+    cell: &dyn Fn(usize, usize) -> String,
+) -> io::Result<()> {
+    HAS_PRINTED.store(false, Ordering::Relaxed);
+    let column = |(column, &title): (usize, &&'static str)| {
+        let shown = |row| printable::line(&with_unicode_domains(title, cell(row, column))).into_owned();
+        TextColumn { title, cells: (0..rows).map(shown).collect() }
+    };
+    let lines = table_layout::lines(titles.iter().enumerate().map(column).collect(), terminal_width());
+    let mut out = io::stdout().lock();
+    lines.iter().try_for_each(|line| writeln!(out, "{line}"))
 }
 
 /// Returns the width of the terminal, or `None` if standard output is a file or a pipe.

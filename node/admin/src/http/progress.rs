@@ -1,13 +1,15 @@
 //! Responses that report the progress of a long operation (NDJSON).
 
 use std::convert::Infallible;
+use std::sync::Arc;
 
 use axum::Extension;
 use axum::body::Body;
 use axum::http::header;
-use axum::response::IntoResponse;
+use axum::response::{IntoResponse, Response};
 use bytes::Bytes;
 use futures::FutureExt as _;
+use futures::future::BoxFuture;
 use serde::Serialize;
 use sterna_gateway_net::budget;
 use sterna_node_api::ProgressLine;
@@ -28,7 +30,7 @@ pub(super) struct Progress {
 impl Progress {
     /// Reports how many items are done. If the client has disconnected, the operation continues without it.
     pub(super) async fn done(&self, things: u64) {
-        self.line(&ProgressLine::<()>::Done(things)).await;
+        self.send(encode(&ProgressLine::<()>::Done(things))).await;
     }
 
     /// Waits until the client has disconnected.
@@ -55,45 +57,59 @@ impl Progress {
         }
     }
 
-    async fn line<T: Serialize>(&self, line: &ProgressLine<T>) {
-        if let Ok(mut octets) = serde_json::to_vec(line) {
-            octets.push(b'\n');
+    async fn send(&self, line: Option<Bytes>) {
+        if let Some(line) = line {
             // An error only means that the client has disconnected.
-            let _ = self.lines.send(octets.into()).await;
+            let _ = self.lines.send(line).await;
         }
     }
+}
+
+fn encode<T: Serialize>(line: &ProgressLine<T>) -> Option<Bytes> {
+    let mut octets = serde_json::to_vec(line).ok()?;
+    octets.push(b'\n');
+    Some(octets.into())
 }
 
 /// Responds with NDJSON: lines of progress, then the result or the error. The work runs in a task of its own,
 /// at the cost of the caller, and holds the slot and the memory of the request until it ends. The handler must
 /// not await anything between this call and its return.
-pub(super) fn progress_response<T, F>(work: impl FnOnce(std::sync::Arc<Progress>) -> F) -> Lines<T>
+pub(super) fn progress_response<T, F>(work: impl FnOnce(Arc<Progress>) -> F) -> Lines<T>
 where
     T: Serialize + Send + Sync + 'static,
     F: Future<Output = ApiResult<T>> + Send + 'static,
 {
     let (lines, receiver) = mpsc::channel(ADMIN_PROGRESS_LINES);
-    let progress = std::sync::Arc::new(Progress { lines });
-    let mut work = budget::long_work(work(progress.clone()));
+    let progress = Arc::new(Progress { lines });
+    let last_line = work(progress.clone()).map(|outcome| match outcome {
+        Ok(result) => encode(&ProgressLine::Result(result)),
+        Err(failure) => encode(&ProgressLine::<()>::Error(failure.into_view())),
+    });
+    Lines::new(start(Box::pin(last_line), progress, receiver))
+}
+
+/// Starts the work, which ends with the last line, and returns the response that reads from `receiver`.
+fn start(
+    work: BoxFuture<'static, Option<Bytes>>,
+    progress: Arc<Progress>,
+    receiver: mpsc::Receiver<Bytes>,
+) -> Response {
+    let mut work = budget::long_work(work);
     // The first poll binds the work to the payer of the request.
     let finished = (&mut work).now_or_never();
     let job = RunningJob::default();
     let running = job.clone();
     tokio::spawn(async move {
-        let outcome = match finished {
-            Some(outcome) => outcome,
+        let last_line = match finished {
+            Some(line) => line,
             None => work.await,
         };
-        let last = match outcome {
-            Ok(result) => ProgressLine::Result(result),
-            Err(failure) => ProgressLine::Error(failure.into_view()),
-        };
-        progress.line(&last).await;
+        progress.send(last_line).await;
         drop(running);
     });
     let stream = futures::stream::unfold(receiver, |mut receiver| async {
         receiver.recv().await.map(|line| (Ok::<_, Infallible>(line), receiver))
     });
     let headers = [(header::CONTENT_TYPE, "application/x-ndjson")];
-    Lines::new((headers, Extension(job), Body::from_stream(stream)).into_response())
+    (headers, Extension(job), Body::from_stream(stream)).into_response()
 }
