@@ -298,6 +298,8 @@ fn hidden_text_and_padding_do_not_save_junk() {
     let parts = "--b\r\nContent-Type: image/png\r\n\r\n\r\n".repeat(30_000);
     for rest in [
         format!("Content-Type: text/html\r\n\r\n<div style=\"font-size:0\">{hidden}</div>{offer}"),
+        format!("Content-Type: text/html\r\n\r\n<div title='>' hidden>{hidden}</div>{offer}"),
+        format!("Content-Type: text/html\r\n\r\n<div style='mso-hide:all'>{hidden}</div>{offer}"),
         format!("Content-Type: multipart/mixed; boundary=b\r\n\r\n--b\r\n\r\n{offer}\r\n{parts}--b--"),
     ] {
         assert!(send(&server, STRANGER, &["ann"], &rest).filed(&server, "ann").is_junk);

@@ -3,11 +3,11 @@
 
 use std::ops::Range;
 
-use sterna_gateway_message::search::{displayed_text, folded, tolerant_decoder};
+use sterna_gateway_message::html::{self, Appearance, Token, Visibility};
+use sterna_gateway_message::search::{folded, tolerant_decoder};
 use sterna_gateway_message::{Kind, Part, Structure, charset, encoded_word, header, outline};
 
 use super::features::{Features, SECTIONS};
-use super::html;
 
 /// Octets at the start of a message that are read. The rest costs nothing, however large it is.
 pub const CLASSIFIED_OCTETS: usize = 256 * 1024;
@@ -120,13 +120,30 @@ impl Body {
         decoder.finish(&mut octets);
         let text = charset::decode(part.parameter("charset").unwrap_or_default(), &octets);
         if part.is_type("text", "html") {
-            let page = html::read(&text);
-            self.text.push_str(&displayed_text(&page.visible));
-            self.markup.push_str(&page.tags);
+            self.add_html(&text);
         } else {
             self.text.push_str(&text);
         }
         self.text.push(' ');
+    }
+
+    /// Leaves out hidden text, so that it cannot make junk look like good mail.
+    fn add_html(&mut self, document: &str) {
+        let start = self.markup.len();
+        let mut visibility = Visibility::default();
+        for token in html::tokens(document) {
+            let appearance = visibility.appearance();
+            if let Token::Tag(tag) = token {
+                if !tag.is_end && appearance != Appearance::Removed {
+                    self.markup.extend([tag.source, " "]);
+                }
+                visibility.follow(tag);
+            } else if appearance != Appearance::Shown {
+                continue;
+            }
+            self.text.push_str(&token.text());
+        }
+        self.markup[start..].make_ascii_lowercase();
     }
 }
 

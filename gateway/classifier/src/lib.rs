@@ -1,12 +1,11 @@
 //! Tells junk from good mail by its content: a linear model over hashed sequences of characters. Does no I/O
 //! (`docs/develop/decisions/0033`).
 //!
-//! Reading order: `html`, `content` (what is read of a message), `features`, `model`, `training`, `committee`.
+//! Reading order: `content` (what is read of a message), `features`, `model`, `training`, `committee`.
 
 mod committee;
 mod content;
 mod features;
-mod html;
 mod model;
 #[cfg(test)]
 mod tests;

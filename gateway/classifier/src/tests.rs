@@ -123,6 +123,8 @@ fn hidden_text_is_not_read() {
     for hidden in [
         "<div style='display: none'><b style=display:block>agenda</b></div>",
         "<p hidden>agenda</p>",
+        "<p title='>' hidden>agenda</p>",
+        "<p style=mso-hide:all>agenda</p>",
         "<span style=\"color:red; FONT-SIZE:0px\">agenda</span>",
         "<span style='opacity:0.0 !important'>agenda</span>",
         "<font color=#FFFFFE>agenda</font>",
@@ -139,6 +141,15 @@ fn hidden_text_is_not_read() {
     }
     let parts = "--b\r\n\r\nagenda\r\n--b\r\nContent-Type: text/html\r\n\r\ncasino\r\n--b--\r\n";
     assert_eq!(content("multipart/alternative; boundary=b", parts).sections[1], "casino ");
+}
+
+#[test]
+fn markup_keeps_its_trained_form() {
+    let html =
+        "<!DOCTYPE html><Style>p{}</Style><P Class='A'>One<BR/>t<b>w</b>o&amp;<i hidden><u>no</u></i></P>";
+    let [_, text, markup] = content("text/html", html).sections;
+    assert_eq!(text, "One two& ");
+    assert!(markup.ends_with(" style p class='a' br/ b i hidden "), "{markup}");
 }
 
 #[test]

@@ -2,10 +2,11 @@
 
 use std::borrow::Cow;
 
+use super::charset;
+use super::html::{Syntax, Token, Tokenizer};
 use super::search::has_no_width;
 use super::structure::{Kind, Part, Structure};
 use super::transfer_encoding::decode_part;
-use super::{charset, html_entity};
 
 /// Maximum length of PREVIEW, in characters (RFC 8970 §3.2).
 pub(super) const PREVIEW_CHARACTERS: usize = 200;
@@ -118,74 +119,19 @@ impl Words {
     }
 }
 
-/// HTML elements that contain no displayed text.
-const HIDDEN: [&str; 5] = ["head", "style", "script", "template", "title"];
-
+/// Text that attributes hide is kept, because newsletters put the text for previews there.
 fn html_words(html: &str) -> Words {
     let mut words = Words::default();
-    let mut rest = html;
-    while !words.is_full() {
-        let Some(at) = rest.find(['<', '&']) else {
-            words.push_all(rest);
+    let mut is_in_head = false;
+    for token in Tokenizer::new(Syntax::Search).whole(html) {
+        match token {
+            Token::Tag(tag) if tag.is("head") => is_in_head = !tag.is_end,
+            Token::Tag(tag) if tag.is("body") => is_in_head = false,
+            _ => {}
+        }
+        if !is_in_head && !words.push_all(&token.text()) {
             break;
-        };
-        words.push_all(&rest[..at]);
-        rest = &rest[at..];
-        rest = if rest.starts_with('&') { entity(rest, &mut words) } else { after_tag(rest, &mut words) };
+        }
     }
     words
-}
-
-fn entity<'h>(rest: &'h str, words: &mut Words) -> &'h str {
-    match html_entity::first(rest) {
-        Some((text, after)) => {
-            words.push_all(&text);
-            after
-        }
-        None => {
-            words.push('&');
-            &rest[1..]
-        }
-    }
-}
-
-/// Skips the tag or comment at the start of `rest`. If the tag opens an element that is not displayed, skips
-/// the element's content too.
-fn after_tag<'h>(rest: &'h str, words: &mut Words) -> &'h str {
-    if rest.starts_with("<!--") {
-        return rest.find("-->").map_or("", |end| &rest[end + 3..]);
-    }
-    let Some(end) = rest.find('>') else { return "" };
-    let name: &str = rest[1..end].split(|c: char| !c.is_ascii_alphanumeric()).next().unwrap_or_default();
-    let after = &rest[end + 1..];
-    if let Some(hidden) = HIDDEN.iter().find(|hidden| name.eq_ignore_ascii_case(hidden)) {
-        return find_close(after, hidden);
-    }
-    // Inline tags may occur within a word. All other opening tags separate words, and so do closing tags that
-    // start with `</p`, `</div` or `</t`.
-    if !["b", "i", "u", "a", "em", "span", "strong", "font"]
-        .iter()
-        .any(|inline| name.eq_ignore_ascii_case(inline))
-        && !name.is_empty()
-        || rest.starts_with("</p")
-        || rest.starts_with("</div")
-        || rest.starts_with("</t")
-    {
-        words.space();
-    }
-    after
-}
-
-/// Returns the text that starts at the element's closing tag, or an empty string if the element is not
-/// closed.
-fn find_close<'h>(html: &'h str, name: &str) -> &'h str {
-    let mut from = 0;
-    while let Some(at) = html[from..].find("</") {
-        let tag = &html.as_bytes()[from + at + 2..];
-        if tag.len() >= name.len() && tag[..name.len()].eq_ignore_ascii_case(name.as_bytes()) {
-            return &html[from + at..];
-        }
-        from += at + 2;
-    }
-    ""
 }

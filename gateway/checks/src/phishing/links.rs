@@ -59,8 +59,9 @@ impl Links {
 
     fn add_anchor(&mut self, anchor: &Anchor) {
         let Some(host) = self.add(&anchor.target).filter(|_| self.mismatch.is_none()) else { return };
-        let named = named_host(&anchor.text).filter(|named| site(named.as_str()) != site(host.as_str()));
-        self.mismatch = named.map(|named| (named, host));
+        let mut named = anchor.texts().filter_map(|text| named_host(text));
+        let other = named.find(|named| site(named.as_str()) != site(host.as_str()));
+        self.mismatch = other.map(|named| (named, host));
     }
 
     fn add_plain(&mut self, text: &str) {

@@ -341,6 +341,8 @@ fn preview_shows_first_words() {
     let html = "Content-Type: text/html\r\n\r\n<html><head><style>p{x}</style></head><body><!-- no -->\
                 <p>One &amp; t<b>w</b>o</p><p>three&nbsp;<br>four</body>";
     assert_eq!(preview(html), "One & two three four");
+    let html = "Content-Type: text/html\r\n\r\n<head><xml>96</xml><body><p hidden title='a>b'>1 < 2</p>";
+    assert_eq!(preview(html), "1 < 2");
     assert_eq!(preview(&format!("\r\n{}", "ä".repeat(500))).chars().count(), 200);
     assert_eq!(preview("Content-Type: image/png\r\n\r\nxxx"), "");
 }

@@ -3,17 +3,19 @@
 /// Maximum length of an entity, with `&` and `;`.
 pub(super) const OCTETS: usize = 34;
 
-/// Returns the text of the entity at the start of `html`, and the rest of `html`. Returns `None` if the `&`
-/// at the start is not followed by a name or number and `;`, within [`OCTETS`] octets.
-pub(super) fn first(html: &str) -> Option<(String, &str)> {
+/// Returns the entity at the start of `html`. Returns `None` if the `&` at the start is not followed by a name
+/// or number and `;`, within [`OCTETS`] octets.
+pub(super) fn first(html: &str) -> Option<&str> {
     let is_in_name = |octet: &u8| octet.is_ascii_alphanumeric() || *octet == b'#';
     let end = 1 + html.bytes().take(OCTETS - 1).skip(1).take_while(is_in_name).count();
-    if html.as_bytes().get(end) != Some(&b';') {
-        return None;
-    }
+    (html.as_bytes().get(end) == Some(&b';')).then(|| &html[..=end])
+}
+
+/// Returns the text of an entity.
+pub(super) fn decode(entity: &str) -> String {
     let mut text = String::new();
-    mail_parser::decoders::html::add_html_token(&mut text, &html.as_bytes()[..=end], false);
-    Some((text, &html[end + 1..]))
+    mail_parser::decoders::html::add_html_token(&mut text, entity.as_bytes(), false);
+    text
 }
 
 #[cfg(test)]
@@ -23,7 +25,7 @@ mod tests {
     #[test]
     fn entities_become_text() {
         for (html, text) in [("&uuml;ber", "ü"), ("&#223;e", "ß"), ("&#xfc;", "ü"), ("&amp;", "&")] {
-            assert_eq!(first(html).expect(html).0, text);
+            assert_eq!(decode(first(html).expect(html)), text);
         }
         for html in ["&", "& b", "& b;", "&T<br>&nbsp;", "&a&amp;"] {
             assert_eq!(first(html), None, "{html}");
