@@ -23,7 +23,8 @@ fn local(time: Timestamp) -> String {
     format!("{:04}-{:02}-{:02}T{hour:02}:{minute:02}:{second:02}", day.year, day.month, day.day)
 }
 
-/// Reads a time in any zone. Returns `None` if it is invalid.
+/// Reads a time in any zone. Returns `None` if it is invalid. Unlike the parser of the crate `time`, it accepts
+/// numbers of any width and a 60th second in any minute, and demands a `T` between day and time.
 pub fn parse(text: &str) -> Option<Timestamp> {
     let (day, time) = text.split_once(['T', 't'])?;
     let number = |text: &str| {
@@ -86,6 +87,16 @@ mod tests {
         ] {
             assert_eq!(parse(wrong), None, "{wrong}");
         }
+    }
+
+    #[test]
+    fn lenient_forms_are_accepted() {
+        for text in ["2014-10-30t6:12:0z", "02014-10-30T06:11:60Z", "2014-10-30T06:12:00.Z"] {
+            assert_eq!(parse(text), Some(Timestamp::from_secs(1_414_649_520)), "{text}");
+        }
+        assert_eq!(parse("2014-10-30 06:12:00Z"), None);
+        let last = parse("9999-12-31T23:59:60-00:01");
+        assert_eq!(last.map(utc).as_deref(), Some("10000-01-01T00:01:00Z"));
     }
 
     #[test]

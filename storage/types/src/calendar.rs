@@ -1,8 +1,17 @@
-//! The Gregorian calendar in UTC, for all date formats: header fields, IMAP, output of the command line.
+//! The Gregorian calendar in UTC, for all date formats: header fields, IMAP, output of the command line. The
+//! crate `time` knows only the years up to 9999, and a `Timestamp` has many more. The calendar repeats every 400
+//! years, so each day is computed in an early cycle.
+
+use time::{Date, Month};
 
 use super::time::Timestamp;
 
 const SECONDS_PER_DAY: i64 = 86_400;
+/// Length of the calendar's cycle.
+const CYCLE_YEARS: i32 = 400;
+const CYCLE_DAYS: i64 = 146_097;
+/// The Julian day of 1970-01-01.
+const EPOCH_JULIAN_DAY: i32 = 2_440_588;
 const WEEKDAYS: [&str; 7] = ["Thu", "Fri", "Sat", "Sun", "Mon", "Tue", "Wed"];
 
 /// English month names in three letters, as RFC 5322 and RFC 9051 write them.
@@ -23,38 +32,26 @@ pub struct Day {
 impl Day {
     /// Returns the day, or `None` if it does not exist.
     pub fn new(year: i32, month: u8, day: u8) -> Option<Self> {
-        ((1..=12).contains(&month) && (1..=days_in_month(year, month)).contains(&day)).then_some(Self {
-            year,
-            month,
-            day,
-        })
+        Some(Self { year, month, day }).filter(|day| day.in_first_cycle().is_some())
     }
 
-    /// Converts a number of days since 1970-01-01 (Howard Hinnant's `civil_from_days`).
+    /// Converts a number of days since 1970-01-01.
     pub fn from_epoch_days(days: i64) -> Self {
-        let shifted = days + 719_468;
-        let era = shifted.div_euclid(146_097);
-        let day_of_era = shifted.rem_euclid(146_097);
-        let year_of_era = (day_of_era - day_of_era / 1460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
-        let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-        let shifted_month = (5 * day_of_year + 2) / 153;
-        let day = (day_of_year - (153 * shifted_month + 2) / 5 + 1) as u8;
-        let month = if shifted_month < 10 { shifted_month + 3 } else { shifted_month - 9 } as u8;
-        let year = (year_of_era + era * 400 + i64::from(month <= 2)) as i32;
-        Self { year, month, day }
+        let date = Date::from_julian_day(EPOCH_JULIAN_DAY + days.rem_euclid(CYCLE_DAYS) as i32);
+        let (year, month, day) = date.expect("a day before 2370").to_calendar_date();
+        let year = i64::from(year) + days.div_euclid(CYCLE_DAYS) * i64::from(CYCLE_YEARS);
+        Self { year: year as i32, month: month.into(), day }
     }
 
     /// Returns the number of days since 1970-01-01.
     pub fn to_epoch_days(self) -> i64 {
-        // Years start in March, so that a leap day is the last day of its year.
-        let year = i64::from(self.year);
-        let month = i64::from(self.month);
-        let shifted = if month <= 2 { year - 1 } else { year };
-        let era = shifted.div_euclid(400);
-        let year_of_era = shifted.rem_euclid(400);
-        let day_of_year = (153 * ((month + 9) % 12) + 2) / 5 + i64::from(self.day) - 1;
-        let day_of_era = year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-        era * 146_097 + day_of_era - 719_468
+        let days = self.in_first_cycle().expect("the day exists").to_julian_day() - EPOCH_JULIAN_DAY;
+        i64::from(days) + i64::from(self.year.div_euclid(CYCLE_YEARS)) * CYCLE_DAYS
+    }
+
+    fn in_first_cycle(self) -> Option<Date> {
+        let month = Month::try_from(self.month).ok()?;
+        Date::from_calendar_date(self.year.rem_euclid(CYCLE_YEARS), month, self.day).ok()
     }
 
     /// Returns the day on which a timestamp falls.
@@ -102,16 +99,6 @@ impl DateTime {
     }
 }
 
-fn days_in_month(year: i32, month: u8) -> u8 {
-    let is_leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    match month {
-        2 if is_leap => 29,
-        2 => 28,
-        4 | 6 | 9 | 11 => 30,
-        _ => 31,
-    }
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
@@ -124,6 +111,21 @@ mod tests {
             assert_eq!(Day::new(year, month, day), None, "{year}-{month}-{day}");
         }
         assert_eq!(Day::new(2000, 2, 29).map(Day::start), Some(Timestamp::from_secs(951_782_400)));
+    }
+
+    #[test]
+    fn every_timestamp_has_a_day() {
+        for (millis, year, month, day) in [
+            (i64::MIN, -292_275_055, 5, 16),
+            (-62_167_219_200_001, -1, 12, 31),
+            (-1, 1969, 12, 31),
+            (253_402_300_800_000, 10_000, 1, 1),
+            (i64::MAX, 292_278_994, 8, 17),
+        ] {
+            let found = Day::from_timestamp(Timestamp::from_millis(millis));
+            assert_eq!(Some(found), Day::new(year, month, day));
+            assert_eq!(found.to_epoch_days(), millis.div_euclid(86_400_000));
+        }
     }
 
     proptest! {

@@ -17,6 +17,7 @@ mod uid_set;
 pub mod error;
 pub mod spans;
 
+pub use self::time::Timestamp;
 pub use address::{Address, AddressError, DomainName};
 pub use backoff::Backoff;
 pub use cache::{Cache, CacheBuilder};
@@ -31,5 +32,4 @@ pub use ids::{
 pub use schemars;
 pub use secret::Secret;
 pub use sterna_storage_boxed::boxed;
-pub use time::Timestamp;
 pub use uid_set::UidSet;
