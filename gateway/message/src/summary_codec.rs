@@ -2,7 +2,7 @@
 //! octets.
 
 use bytes::Bytes;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, varint};
 
 use super::address::{HeaderAddress, HeaderText};
 use super::imap_envelope::ImapEnvelope;
@@ -44,7 +44,7 @@ impl<'a> Summary<'a> {
         if self.has_irregular_fields {
             out[marks] |= IRREGULAR_FIELDS;
         }
-        put_number(&mut out, self.structure.parts.len() as u64);
+        varint::put(&mut out, self.structure.parts.len() as u64);
         for part in &self.structure.parts {
             put_part(&mut out, part);
             if out.len() > octets {
@@ -94,7 +94,7 @@ fn put_envelope(out: &mut Vec<u8>, envelope: &ImapEnvelope<'_>) {
         lists.iter().enumerate().fold(0, |mask, (bit, list)| mask | u8::from(!list.is_empty()) << bit);
     out.push(present);
     for list in lists.into_iter().filter(|list| !list.is_empty()) {
-        put_number(out, list.len() as u64);
+        varint::put(out, list.len() as u64);
         for entry in list {
             put_texts(out, &[&entry.name, &entry.route, &entry.mailbox, &entry.host]);
         }
@@ -136,7 +136,7 @@ fn read_texts<'a, const N: usize>(reader: &mut Reader<'a>) -> Option<[Option<Hea
 }
 
 fn put_parameters(out: &mut Vec<u8>, parameters: &[Parameter<'_>]) {
-    put_number(out, parameters.len() as u64);
+    varint::put(out, parameters.len() as u64);
     for (name, value) in parameters {
         put_octets(out, name);
         put_octets(out, value);
@@ -158,7 +158,7 @@ fn put_part(out: &mut Vec<u8>, part: &Part<'_>) {
         put_octets(out, kind);
         put_parameters(out, parameters);
     }
-    put_number(out, part.language.len() as u64);
+    varint::put(out, part.language.len() as u64);
     part.language.iter().for_each(|tag| put_octets(out, tag));
     for number in [
         part.header.start,
@@ -167,7 +167,7 @@ fn put_part(out: &mut Vec<u8>, part: &Part<'_>) {
         part.lines,
         u64::from(part.descendants),
     ] {
-        put_number(out, number);
+        varint::put(out, number);
     }
     match &part.kind {
         Kind::Text => out.push(0),
@@ -250,18 +250,9 @@ fn read_encoding<'a>(reader: &mut Reader<'a>) -> Option<Encoding<'a>> {
     })
 }
 
-/// Appends a number in LEB128: seven bits per octet, lowest first.
-fn put_number(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-}
-
 /// Appends a length and the octets.
 fn put_octets(out: &mut Vec<u8>, octets: &[u8]) {
-    put_number(out, octets.len() as u64);
+    varint::put(out, octets.len() as u64);
     out.extend_from_slice(octets);
 }
 
@@ -277,15 +268,7 @@ impl<'a> Reader<'a> {
     }
 
     fn number(&mut self) -> Option<u64> {
-        let mut value = 0u64;
-        for shift in (0..64).step_by(7) {
-            let octet = self.octet()?;
-            value |= u64::from(octet & 0x7f) << shift;
-            if octet < 0x80 {
-                return Some(value);
-            }
-        }
-        None
+        varint::take(&mut self.0)
     }
 
     /// Reads the number of items in a list. Each item takes at least one octet, so a number greater than the

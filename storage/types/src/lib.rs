@@ -16,6 +16,7 @@ mod uid_set;
 
 pub mod error;
 pub mod spans;
+pub mod varint;
 
 pub use self::time::Timestamp;
 pub use address::{Address, AddressError, DomainName};

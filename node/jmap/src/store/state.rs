@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use sterna_storage_types::MailboxId;
+use sterna_storage_types::{MailboxId, varint};
 
 use super::folders::Folders;
 
@@ -133,12 +133,8 @@ pub(super) struct Writer(pub(super) Vec<u8>);
 
 impl Writer {
     /// Appends a number, seven bits in each octet.
-    pub(super) fn number(&mut self, mut number: u64) {
-        while number >= 0x80 {
-            self.0.push(number as u8 | 0x80);
-            number >>= 7;
-        }
-        self.0.push(number as u8);
+    pub(super) fn number(&mut self, number: u64) {
+        varint::put(&mut self.0, number);
     }
 
     pub(super) fn text(self) -> String {
@@ -150,16 +146,7 @@ pub(super) struct Reader<'a>(pub(super) &'a [u8]);
 
 impl Reader<'_> {
     pub(super) fn number(&mut self) -> Option<u64> {
-        let mut number = 0u64;
-        for shift in (0..64).step_by(7) {
-            let (first, rest) = self.0.split_first()?;
-            self.0 = rest;
-            number |= u64::from(first & 0x7f) << shift;
-            if first & 0x80 == 0 {
-                return Some(number);
-            }
-        }
-        None
+        varint::take(&mut self.0)
     }
 
     pub(super) fn small(&mut self) -> Option<u32> {

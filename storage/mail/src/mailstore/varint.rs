@@ -1,16 +1,9 @@
 //! Variable-length numbers (LEB128) for the mail store's own record formats. Small values take one octet, and
 //! reading does not allocate.
 
+pub(in crate::mailstore) use sterna_storage_types::varint::put;
+use sterna_storage_types::varint::take;
 use sterna_storage_types::{Error, Result};
-
-/// Appends a number, seven bits per octet, least significant first.
-pub(in crate::mailstore) fn put(out: &mut Vec<u8>, mut value: u64) {
-    while value >= 0x80 {
-        out.push(value as u8 | 0x80);
-        value >>= 7;
-    }
-    out.push(value as u8);
-}
 
 /// Appends a signed number in zigzag encoding, which keeps small magnitudes short.
 pub(in crate::mailstore) fn put_signed(out: &mut Vec<u8>, value: i64) {
@@ -37,15 +30,7 @@ impl<'a> Reader<'a> {
     }
 
     pub(in crate::mailstore) fn number(&mut self) -> Result<u64> {
-        let mut value = 0;
-        for shift in (0..64).step_by(7) {
-            let octet = self.u8()?;
-            value |= u64::from(octet & 0x7f) << shift;
-            if octet & 0x80 == 0 {
-                return Ok(value);
-            }
-        }
-        Err(corrupt())
+        take(&mut self.0).ok_or_else(corrupt)
     }
 
     pub(in crate::mailstore) fn small<T: TryFrom<u64>>(&mut self) -> Result<T> {
