@@ -4,6 +4,7 @@ mod address;
 mod backoff;
 mod cache;
 pub mod calendar;
+pub mod circuit;
 mod cluster_key;
 mod credential;
 mod flags;

@@ -5,6 +5,7 @@
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
+use sterna_storage_types::circuit::{Circuit, Permit};
 
 /// Number of consecutive failures of a filter after which mail no longer waits for that filter.
 pub(super) const FILTER_FAILURES: u32 = 3;
@@ -12,57 +13,27 @@ pub(super) const FILTER_FAILURES: u32 = 3;
 pub(super) const FILTER_TEST_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Tracks the consecutive failures of one filter.
-#[derive(Debug, Default)]
-pub(super) struct CircuitBreaker {
-    state: Mutex<State>,
-}
+#[derive(Debug)]
+pub(super) struct CircuitBreaker(Mutex<Circuit>);
 
-#[derive(Debug, Default)]
-struct State {
-    /// Number of failures since the last success.
-    failures: u32,
-    /// When the next test message may be sent; `None` while the breaker is closed.
-    test_at: Option<Instant>,
-}
-
-/// What to do with a message.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Permit {
-    /// Scan the message.
-    Scan,
-    /// Scan a test message first.
-    Test,
-    /// Skip the filter, because it is unavailable.
-    Skip,
+impl Default for CircuitBreaker {
+    fn default() -> Self {
+        Self(Mutex::new(Circuit::new(FILTER_FAILURES, FILTER_TEST_INTERVAL)))
+    }
 }
 
 impl CircuitBreaker {
-    /// Returns what to do now. Only one caller at a time gets [`Permit::Test`].
     pub(super) fn permit(&self, now: Instant) -> Permit {
-        let mut state = self.state.lock();
-        match state.test_at {
-            None => Permit::Scan,
-            Some(test_at) if now < test_at => Permit::Skip,
-            Some(_) => {
-                state.test_at = Some(now + FILTER_TEST_INTERVAL);
-                Permit::Test
-            }
-        }
+        self.0.lock().permit(now)
     }
 
     pub(super) fn succeeded(&self) {
-        *self.state.lock() = State::default();
+        self.0.lock().succeeded();
     }
 
     /// Counts a failure. Returns `true` if this failure opens the breaker.
     pub(super) fn failed(&self, now: Instant) -> bool {
-        let mut state = self.state.lock();
-        state.failures += 1;
-        let opens = state.failures >= FILTER_FAILURES && state.test_at.is_none();
-        if state.failures >= FILTER_FAILURES {
-            state.test_at = Some(now + FILTER_TEST_INTERVAL);
-        }
-        opens
+        self.0.lock().failed(now)
     }
 }
 
@@ -78,8 +49,8 @@ mod tests {
         assert_eq!(failures.iter().filter(|opens| **opens).count(), 1);
         assert_eq!(breaker.permit(start), Permit::Skip);
         let later = start + FILTER_TEST_INTERVAL;
-        assert_eq!((breaker.permit(later), breaker.permit(later)), (Permit::Test, Permit::Skip));
+        assert_eq!((breaker.permit(later), breaker.permit(later)), (Permit::Probe, Permit::Skip));
         breaker.succeeded();
-        assert_eq!(breaker.permit(later), Permit::Scan);
+        assert_eq!(breaker.permit(later), Permit::Pass);
     }
 }

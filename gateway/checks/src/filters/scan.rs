@@ -6,11 +6,12 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use futures::future::join_all;
 use sterna_storage_types::boxed;
+use sterna_storage_types::circuit::Permit;
 use sterna_storage_types::spans::span;
 use tokio::time::timeout;
 use tracing::Instrument;
 
-use super::breaker::{CircuitBreaker, Permit};
+use super::breaker::CircuitBreaker;
 use super::config::{FilterAddress, FilterConfig, FiltersConfig, UnavailableAction};
 use super::learning::SPAMD_OCTETS;
 use super::request::{Scan, ScanRequest, ScanResult};
@@ -104,9 +105,9 @@ impl Filter {
             defers: self.unavailable == UnavailableAction::Defer,
         };
         match self.breaker.permit(Instant::now()) {
-            Permit::Scan => {}
+            Permit::Pass => {}
             Permit::Skip => return unavailable,
-            Permit::Test => {
+            Permit::Probe => {
                 let message = Bytes::from_static(b"From: test@localhost\r\nSubject: test\r\n\r\ntest\r\n");
                 if self.ask(ScanRequest { message: &message, ..request }).await.is_none() {
                     return unavailable;

@@ -1,4 +1,5 @@
-//! Circuit breaker for lookups while no name server answers.
+//! Circuit breaker for lookups while no name server answers. It is no `Circuit`, because it has no probes: a test
+//! query opens it, and it closes by itself after a fixed time.
 
 use std::time::Instant;
 

@@ -13,12 +13,13 @@ use sterna_gateway_smtp::codec::parameter::{BodyKind, MailParameters};
 use sterna_gateway_smtp::codec::{ForwardPath, Reply, ReversePath};
 use sterna_gateway_smtp::driver::MEMORY_TIMEOUT;
 use sterna_storage_types::boxed;
+use sterna_storage_types::circuit::Permit;
 use tokio::time::timeout;
 
 use super::connection::Connection;
 use super::edit::MessageEdits;
 use super::packet::{DEFERRED, EnvelopeEdit, Response, Stage};
-use crate::filters::breaker::{CircuitBreaker, Permit};
+use crate::filters::breaker::CircuitBreaker;
 use crate::filters::config::{FilterAddress, FilterConfig, UnavailableAction};
 
 /// Overhead that is charged to the memory budget for each change that a milter requests, in octets. The
@@ -486,7 +487,7 @@ mod tests {
                 for answer in answers.chars() {
                     assert_eq!(
                         permit_after(stage as u8, answer as u8).await,
-                        Permit::Scan,
+                        Permit::Pass,
                         "{stage} {answer}"
                     );
                 }
