@@ -1,6 +1,7 @@
 //! The operators of a filter, for objects that are compared in memory (RFC 8620 §5.5).
 
 use serde_json::Value;
+use sterna_node_mailbox::query::Expression;
 
 use super::error::{MethodError, MethodResult};
 use super::error_type::ErrorType;
@@ -11,12 +12,7 @@ const FILTER_LEVELS: usize = 16;
 const FILTER_NODES: usize = 200;
 
 /// A filter whose conditions have the type `C`.
-pub(crate) enum Filter<C> {
-    All(Vec<Self>),
-    Any(Vec<Self>),
-    None(Vec<Self>),
-    Condition(C),
-}
+pub(crate) struct Filter<C>(Expression<C>);
 
 pub(crate) fn unsupported() -> MethodError {
     MethodError::new(ErrorType::UnsupportedFilter)
@@ -34,8 +30,8 @@ impl<C> Filter<C> {
         condition: fn(&str, &Value) -> MethodResult<C>,
     ) -> MethodResult<Self> {
         match filter {
-            None | Some(Value::Null) => Ok(Self::All(Vec::new())),
-            Some(filter) => Self::parse_at(filter, condition, 0, &mut 0),
+            None | Some(Value::Null) => Ok(Self(Expression::All(Vec::new()))),
+            Some(filter) => Self::parse_at(filter, condition, 0, &mut 0).map(Self),
         }
     }
 
@@ -44,44 +40,34 @@ impl<C> Filter<C> {
         condition: fn(&str, &Value) -> MethodResult<C>,
         level: usize,
         nodes: &mut usize,
-    ) -> MethodResult<Self> {
+    ) -> MethodResult<Expression<C>> {
         *nodes += 1;
         if level >= FILTER_LEVELS || *nodes > FILTER_NODES {
             return Err(unsupported());
         }
         let members = filter.as_object().ok_or_else(|| wrong_type("filter"))?;
         let Some(operator) = members.get("operator") else {
-            let conditions = members.iter().map(|(name, value)| condition(name, value).map(Self::Condition));
-            return conditions.collect::<MethodResult<_>>().map(Self::All);
+            let conditions = members.iter().map(|(name, value)| condition(name, value).map(Expression::Test));
+            return conditions.collect::<MethodResult<_>>().map(Expression::All);
         };
         let operands = filter["conditions"].as_array().ok_or_else(|| wrong_type("conditions"))?;
         let operands = operands.iter().map(|operand| Self::parse_at(operand, condition, level + 1, nodes));
         let operands = operands.collect::<MethodResult<_>>()?;
         match operator.as_str() {
-            Some("AND") => Ok(Self::All(operands)),
-            Some("OR") => Ok(Self::Any(operands)),
-            Some("NOT") => Ok(Self::None(operands)),
+            Some("AND") => Ok(Expression::All(operands)),
+            Some("OR") => Ok(Expression::Any(operands)),
+            Some("NOT") => Ok(Expression::Any(operands).negated()),
             _ => Err(wrong_type("operator")),
         }
     }
 
     /// Returns whether an object matches, given a function that tests it against one condition.
     pub(crate) fn matches(&self, test: &impl Fn(&C) -> bool) -> bool {
-        match self {
-            Self::All(operands) => operands.iter().all(|operand| operand.matches(test)),
-            Self::Any(operands) => operands.iter().any(|operand| operand.matches(test)),
-            Self::None(operands) => !operands.iter().any(|operand| operand.matches(test)),
-            Self::Condition(condition) => test(condition),
-        }
+        self.0.evaluate(&|condition| Some(test(condition))) == Some(true)
     }
 
     /// Returns all conditions.
     pub(crate) fn conditions(&self) -> Vec<&C> {
-        match self {
-            Self::All(operands) | Self::Any(operands) | Self::None(operands) => {
-                operands.iter().flat_map(Self::conditions).collect()
-            }
-            Self::Condition(condition) => vec![condition],
-        }
+        self.0.tests()
     }
 }

@@ -48,6 +48,15 @@ impl<T> Expression<T> {
         }
     }
 
+    /// Returns the tests, from left to right.
+    pub fn tests(&self) -> Vec<&T> {
+        match self {
+            Self::Test(one) => vec![one],
+            Self::Not(inner) => inner.tests(),
+            Self::Any(list) | Self::All(list) => list.iter().flat_map(Self::tests).collect(),
+        }
+    }
+
     /// Returns the number of tests and operators.
     pub(crate) fn count(&self) -> usize {
         1 + match self {
