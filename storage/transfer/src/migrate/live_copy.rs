@@ -165,10 +165,7 @@ impl LiveCopy {
     async fn compare_page(&self, range: &KeyRange) -> Result<Page> {
         let (mut wanted, mut found) =
             tokio::try_join!(Page::read(&self.source, range), Page::read(&self.target, range))?;
-        let end = wanted.end.clone().min(found.end.clone());
-        wanted.cut(&end);
-        found.cut(&end);
-        self.write(Difference::between(&wanted.pairs, &found.pairs)).await?;
+        self.write(Page::compare(&mut wanted, &mut found)).await?;
         Ok(wanted)
     }
 

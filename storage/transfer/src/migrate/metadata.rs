@@ -168,22 +168,19 @@ impl MetadataMigration {
         );
         let mut wanted = wanted?;
         let mut found = found?;
-        let end = wanted.end.clone().min(found.end.clone());
-        wanted.cut(&end);
-        found.cut(&end);
+        let difference = Page::compare(&mut wanted, &mut found);
         pass.source.add(&wanted.pairs);
         pass.target.add(&found.pairs);
-        let difference = Difference::between(&wanted.pairs, &found.pairs);
         pass.progress.pairs += wanted.pairs.len() as u64;
         pass.progress.octets +=
             wanted.pairs.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum::<u64>();
         pass.progress.set += difference.set.len() as u64;
         pass.progress.cleared += difference.cleared.len() as u64;
         for difference in difference.into_batches(target) {
-            self.filling.next = end.to_vec();
+            self.filling.next = wanted.end.to_vec();
             self.note(difference, Some(keeper)).await?;
         }
-        Ok(end)
+        Ok(wanted.end)
     }
 
     /// Writes a difference to the target and records the migration's progress.

@@ -5,6 +5,8 @@ use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::{Database, KeyRange, RangeOptions, TRANSACTION_OCTETS, VALUE_OCTETS};
 use sterna_storage_types::Result;
 
+use super::diff::Difference;
+
 /// Maximum pairs on a page that a migration compares. Together with [`MIGRATION_PAGE_OCTETS`], this limits
 /// the memory for one page of the source and one page of the target. Fewer in unit tests, which have small
 /// installations.
@@ -47,10 +49,14 @@ impl Page {
         .await
     }
 
-    /// Drops the pairs from `end` on.
-    pub(super) fn cut(&mut self, end: &Bytes) {
-        let kept = self.pairs.partition_point(|(key, _)| key < end);
-        self.pairs.truncate(kept);
-        self.end = end.clone();
+    /// Ends two pages with the same start at the earlier of their ends. Returns the writes that make `found`
+    /// equal to `wanted`.
+    pub(super) fn compare(wanted: &mut Self, found: &mut Self) -> Difference {
+        let end = wanted.end.clone().min(found.end.clone());
+        for page in [&mut *wanted, &mut *found] {
+            page.pairs.truncate(page.pairs.partition_point(|(key, _)| *key < end));
+            page.end = end.clone();
+        }
+        Difference::between(&wanted.pairs, &found.pairs)
     }
 }
