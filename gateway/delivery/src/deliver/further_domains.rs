@@ -31,7 +31,7 @@ pub(crate) async fn check<Memory>(
     for id in checked {
         further.remove(id);
     }
-    let domains = concerned(directory, envelope, further).await?;
+    let domains = concerned(directory, further, &|id| envelope.verdict_for(id).cloned()).await?;
     if domains.is_empty() {
         return Ok(());
     }
@@ -53,7 +53,7 @@ pub(crate) async fn object_to(
     changed: impl Future<Output = Bytes>,
 ) -> Result<bool> {
     let Some(checks) = checks else { return Ok(false) };
-    let domains = concerned(directory, envelope, ids).await?;
+    let domains = concerned(directory, ids, &|id| envelope.verdict_for(id).cloned()).await?;
     if domains.is_empty() {
         return Ok(false);
     }
@@ -62,15 +62,15 @@ pub(crate) async fn object_to(
 }
 
 /// Returns those of the domains that have asked for a check, each with its verdict so far.
-async fn concerned(
+pub(crate) async fn concerned(
     directory: &Directory,
-    envelope: &Envelope,
     ids: BTreeSet<DomainId>,
+    verdict_for: &(dyn Fn(DomainId) -> Option<Verdict> + Sync),
 ) -> Result<Vec<(Arc<Domain>, Verdict)>> {
     let mut domains = Vec::new();
     for id in ids {
         if let Some(domain) = directory.domain_by_id(id).await?.filter(|one| DomainChecks::concern(one)) {
-            domains.push((domain, envelope.verdict_for(id).cloned().unwrap_or_else(Verdict::of_submitted)));
+            domains.push((domain, verdict_for(id).unwrap_or_else(Verdict::of_submitted)));
         }
     }
     Ok(domains)

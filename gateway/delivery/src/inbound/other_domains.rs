@@ -4,7 +4,7 @@ use bytes::Bytes;
 use sterna_gateway_checks::{Action, DomainChecks, Judged, PassedMessage, Verdict};
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply, SmtpAddress};
 use sterna_storage_directory::{Directory, is_role};
-use sterna_storage_types::DomainName;
+use sterna_storage_types::{DomainId, DomainName};
 
 use super::receive::PendingMessage;
 use super::recipients::recipient_domains;
@@ -21,13 +21,11 @@ pub(super) async fn check(
 ) -> Result<(), Reply> {
     let own = message.submitter.map(|submitter| submitter.domain);
     let ids = recipient_domains(&message.transaction);
-    let mut domains = Vec::new();
-    for id in ids.iter().filter(|id| Some(**id) != own) {
-        let domain = directory.domain_by_id(*id).await.map_err(|error| reply_for(&error))?;
-        let verdict = message.judged.as_ref().map(|judged| judged.verdict_for(*id).clone());
-        let domain = domain.filter(|one| DomainChecks::concern(one));
-        domains.extend(domain.map(|domain| (domain, verdict.unwrap_or_else(Verdict::of_submitted))));
-    }
+    let others = ids.iter().copied().filter(|id| Some(*id) != own).collect();
+    let judged = message.judged.as_ref();
+    let verdict_for = |id: DomainId| judged.map(|judged| judged.verdict_for(id).clone());
+    let domains = further_domains::concerned(directory, others, &verdict_for).await;
+    let domains = domains.map_err(|error| reply_for(&error))?;
     if domains.is_empty() {
         return Ok(());
     }
