@@ -3,15 +3,14 @@
 //! domain gets a new key before its next body is written.
 
 use std::collections::HashMap;
-use std::sync::Arc;
-use std::time::Duration;
 
+use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_kv::key_arrival::wait_for_rotation;
-use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{BodyId, Cache, ClusterKey, DomainId, Error, Result, Timestamp};
+use sterna_storage_kv::key_ring::{KeyRing, KeyRings, PlainKey, RingFormat};
+use sterna_storage_kv::{Database, KeyRange};
+use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, Result, Timestamp};
 
-use super::config::BODIES_BATCH;
 use super::encryption::keys::{BodyKey, DomainKey, WrappedKey, open_with_any};
 use super::records::object_name::ObjectName;
 use super::records::wrapped_keys::{WrappedKeys, no_key};
@@ -19,66 +18,57 @@ use crate::objects::ObjectClient;
 use crate::records::keys;
 use crate::records::pending_object::PendingObject;
 
-/// Maximum domains in the cache, about 100 octets each, and 32 more for each rotation.
-const DOMAIN_KEYS_CACHED: u64 = 10_000;
-
-/// How long an unwrapped key is cached. After a key is erased, other nodes can still use it for this long.
-const KEPT: Duration = Duration::from_secs(60);
-
 /// Domain id of the check value. The check value is a wrapped key that is stored only to detect a wrong
 /// cluster key. No real domain has this id.
 const NO_DOMAIN: DomainId = DomainId(u64::MAX);
+
+/// Stores a ring as [`WrappedKeys`]. A damaged one is an error, because a new ring would not open the stored bodies.
+struct BodyRings;
+
+impl RingFormat for BodyRings {
+    fn key(&self, domain: DomainId) -> Bytes {
+        keys::domain_key(domain)
+    }
+
+    fn all(&self) -> KeyRange {
+        keys::domain_keys()
+    }
+
+    fn rotations(&self, domain: DomainId, value: &[u8]) -> Result<u16> {
+        Ok(WrappedKeys::decode(domain, value)?.rotations)
+    }
+
+    fn open(&self, cluster_key: &ClusterKey, domain: DomainId, value: &[u8]) -> Result<Vec<PlainKey>> {
+        WrappedKeys::decode(domain, value)?.open(cluster_key, domain)
+    }
+
+    fn seal(&self, cluster_key: &ClusterKey, ring: &KeyRing) -> Bytes {
+        WrappedKeys::new(cluster_key, ring.domain, &ring.keys).encode()
+    }
+}
 
 /// Creates, caches and erases domain keys.
 pub(crate) struct DomainKeys {
     db: Database,
     cluster_key: ClusterKey,
-    opened: Cache<DomainId, Arc<OpenedKeys>>,
+    rings: KeyRings,
     /// [`WrappedKeys::rotations`] of the copies that this process has written.
     copied: Mutex<HashMap<DomainId, u16>>,
-}
-
-/// The plain keys of a domain.
-struct OpenedKeys {
-    rotations: u16,
-    /// Newest first; never empty.
-    keys: Vec<DomainKey>,
 }
 
 impl DomainKeys {
     /// Checks the cluster key against the store. Fails with `Invalid` if the store needs another cluster key.
     pub(crate) async fn open(db: Database, cluster_key: ClusterKey) -> Result<Self> {
         check(&db, &cluster_key).await?;
-        let opened = Cache::builder().max_capacity(DOMAIN_KEYS_CACHED).time_to_live(KEPT).build();
-        Ok(Self { db, cluster_key, opened, copied: Mutex::default() })
+        let rings = KeyRings::new(db.clone(), cluster_key.clone(), &BodyRings);
+        Ok(Self { db, cluster_key, rings, copied: Mutex::default() })
     }
 
     /// Creates a key for a body, and wraps it with a domain key that no replaced cluster key has ever
     /// wrapped. Fails with `NotFound` if the domain's keys were erased.
     pub(crate) async fn new_body_key(&self, domain: DomainId, body: BodyId) -> Result<(BodyKey, WrappedKey)> {
-        let cached = self.opened.get(&domain).filter(|it| it.rotations >= self.cluster_key.rotations());
-        let opened = match cached {
-            Some(opened) => opened,
-            None => {
-                let key = keys::domain_key(domain);
-                let wrapped = self.db.run_idempotent(async |tx| self.renew(tx, &key, domain).await).await?;
-                self.keep(domain, &wrapped).await?
-            }
-        };
-        Ok(opened.keys[0].new_body_key(body))
-    }
-
-    /// Returns the keys that are stored under `key`. First adds a new one if there is none since the last
-    /// rotation.
-    async fn renew(&self, tx: &mut Transaction, key: &[u8], domain: DomainId) -> Result<WrappedKeys> {
-        let earlier = match tx.get(key).await?.map(|value| WrappedKeys::decode(domain, &value)).transpose()? {
-            Some(stored) if stored.rotations >= self.cluster_key.rotations() => return Ok(stored),
-            Some(stored) => stored.open(&self.cluster_key, domain)?,
-            None => Vec::new(),
-        };
-        let wrapped = WrappedKeys::with_new_key(&self.cluster_key, domain, earlier);
-        tx.set(key.to_vec(), wrapped.encode());
-        Ok(wrapped)
+        let ring = self.rings.for_writing(domain).await?;
+        Ok(DomainKey(ring.keys[0].clone()).new_body_key(body))
     }
 
     /// Unwraps a body's key. Fails with `NotFound` if the domain's keys were erased or never created.
@@ -88,12 +78,12 @@ impl DomainKeys {
         body: BodyId,
         wrapped: &WrappedKey,
     ) -> Result<BodyKey> {
-        // The cache may lack a key that another node has added.
-        if let Some(Ok(key)) = self.opened.get(&domain).map(|it| open_with_any(&it.keys, body, wrapped)) {
+        if let Some(Ok(key)) = self.rings.cached(domain).map(|ring| open_with_any(&ring.keys, body, wrapped))
+        {
             return Ok(key);
         }
-        let opened = self.keep(domain, &self.load(domain).await?).await?;
-        open_with_any(&opened.keys, body, wrapped)
+        let ring = self.rings.load(&self.db, domain).await?.ok_or_else(|| no_key(domain))?;
+        open_with_any(&ring.keys, body, wrapped)
     }
 
     async fn load(&self, domain: DomainId) -> Result<WrappedKeys> {
@@ -101,14 +91,6 @@ impl DomainKeys {
             Some(value) => WrappedKeys::decode(domain, &value),
             None => Err(no_key(domain)),
         }
-    }
-
-    async fn keep(&self, domain: DomainId, wrapped: &WrappedKeys) -> Result<Arc<OpenedKeys>> {
-        wait_for_rotation(&self.cluster_key, wrapped.rotations).await?;
-        let keys = wrapped.open(&self.cluster_key, domain)?;
-        let opened = Arc::new(OpenedKeys { rotations: wrapped.rotations, keys });
-        self.opened.insert(domain, opened.clone());
-        Ok(opened)
     }
 
     /// Copies the wrapped keys to the object store, once per domain, rotation and process. Must be called
@@ -134,24 +116,8 @@ impl DomainKeys {
     /// Gives each domain a new key, and wraps its keys with the newest cluster key, unless that was done
     /// before. From then on the store opens only with that cluster key. Returns the domains that have keys.
     pub(crate) async fn renew_all(&self) -> Result<Vec<DomainId>> {
-        let check = keys::key_check_value();
-        self.db.run_idempotent(async |tx| self.renew(tx, &check, NO_DOMAIN).await).await?;
-        let mut domains = Vec::new();
-        let mut rest = keys::domain_keys();
-        loop {
-            let options = RangeOptions { limit: Some(BODIES_BATCH), ..RangeOptions::SNAPSHOT };
-            let page = self.db.run(async |tx| tx.range(rest.clone(), options).collect().await).await?;
-            let Some((last, _)) = page.last() else { return Ok(domains) };
-            rest.begin = KeyRange::key(last).end;
-            for (key, _) in &page {
-                let domain = keys::domain_of(key)?;
-                match self.db.run_idempotent(async |tx| self.renew(tx, key, domain).await).await {
-                    Ok(_) => domains.push(domain),
-                    Err(Error::NotFound(_)) => {}
-                    Err(error) => return Err(error),
-                }
-            }
-        }
+        self.rings.renew(keys::key_check_value(), NO_DOMAIN).await?;
+        self.rings.renew_all().await
     }
 
     /// Erases the domain's keys in the metadata and in the object store, which makes its bodies unreadable for
@@ -172,7 +138,7 @@ impl DomainKeys {
                 Ok(())
             })
             .await?;
-        self.opened.invalidate(&domain);
+        self.rings.evict(domain);
         self.copied.lock().remove(&domain);
         objects.delete(name).await
     }
@@ -183,7 +149,7 @@ async fn check(db: &Database, cluster_key: &ClusterKey) -> Result<()> {
         if let Some(value) = tx.get(&keys::key_check_value()).await? {
             return WrappedKeys::decode(NO_DOMAIN, &value);
         }
-        let wrapped = WrappedKeys::with_new_key(cluster_key, NO_DOMAIN, Vec::new());
+        let wrapped = WrappedKeys::new(cluster_key, NO_DOMAIN, &[DomainKey::random().0]);
         tx.set(keys::key_check_value(), wrapped.encode());
         Ok(wrapped)
     });

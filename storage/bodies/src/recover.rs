@@ -7,10 +7,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{Stream, StreamExt, TryStreamExt, stream};
+use sterna_storage_kv::key_ring::PlainKey;
 use sterna_storage_types::{BodyId, ClusterKey, DomainId, Error, Result};
 
 use super::encryption::frame::{self, plain_octets};
-use super::encryption::keys::{BodyKey, DomainKey, FrameNumber, open_with_any};
+use super::encryption::keys::{BodyKey, FrameNumber, open_with_any};
 use super::objects::{Bucket, ObjectClient};
 use super::records::body::Owner;
 use super::records::object_name::ObjectName;
@@ -20,7 +21,7 @@ use super::records::wrapped_keys::{DOMAIN_KEY_COPY_OCTETS, WrappedKeys};
 /// An object store that is read without its metadata.
 pub struct BucketRecovery {
     objects: Arc<ObjectClient>,
-    domains: HashMap<DomainId, Vec<DomainKey>>,
+    domains: HashMap<DomainId, Vec<PlainKey>>,
 }
 
 /// A body that can be recovered.

@@ -21,6 +21,7 @@ pub mod cache_requests;
 pub mod clock_sync;
 pub mod key;
 pub mod key_arrival;
+pub mod key_ring;
 pub mod merge;
 pub mod range;
 pub mod record;

@@ -13,6 +13,7 @@ use std::fmt;
 use aws_lc_rs::aead::{AES_256_GCM, Aad, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use aws_lc_rs::key_wrap::{AES_256, AesKek, KeyWrap};
 use aws_lc_rs::rand;
+use sterna_storage_kv::key_ring::PlainKey;
 use sterna_storage_types::{BodyId, DomainId, Error, Result, Secret};
 use zeroize::Zeroizing;
 
@@ -81,7 +82,7 @@ impl WrappingKey {
     }
 }
 
-pub(crate) struct DomainKey(Secret<[u8; KEY_OCTETS]>);
+pub(crate) struct DomainKey(pub(crate) PlainKey);
 
 impl DomainKey {
     pub(crate) fn random() -> Self {
@@ -109,8 +110,10 @@ impl DomainKey {
 }
 
 /// Unwraps a body's key with whichever of its domain's keys has wrapped it. AES-KW detects a wrong key.
-pub(crate) fn open_with_any(keys: &[DomainKey], body: BodyId, wrapped: &WrappedKey) -> Result<BodyKey> {
-    keys.iter().find_map(|key| key.open_body_key(body, wrapped).ok()).ok_or_else(|| damaged_key(body))
+pub(crate) fn open_with_any(keys: &[PlainKey], body: BodyId, wrapped: &WrappedKey) -> Result<BodyKey> {
+    keys.iter()
+        .find_map(|key| DomainKey(key.clone()).open_body_key(body, wrapped).ok())
+        .ok_or_else(|| damaged_key(body))
 }
 
 fn damaged_key(body: BodyId) -> Error {

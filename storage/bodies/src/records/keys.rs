@@ -149,13 +149,6 @@ pub(crate) fn domain_keys() -> KeyRange {
     KeyRange::prefix(&[subspace::BODY_PIECE, DOMAIN_KEY])
 }
 
-/// Returns the domain in a `b d` key.
-pub(crate) fn domain_of(key: &[u8]) -> Result<DomainId> {
-    let mut reader = KeyReader::new(key, subspace::BODY_PIECE)?;
-    reader.u8()?;
-    reader.u64().map(DomainId)
-}
-
 /// `b k`: a wrapped key that is stored only to detect a wrong cluster key.
 pub(crate) fn key_check_value() -> Bytes {
     own(CLUSTER_CHECK).finish()

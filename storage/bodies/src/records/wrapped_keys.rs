@@ -2,6 +2,7 @@
 //! domain has one key at first, and gets another one with each rotation of the cluster key.
 
 use bytes::Bytes;
+use sterna_storage_kv::key_ring::PlainKey;
 use sterna_storage_types::{ClusterKey, DomainId, Error, Result};
 
 use super::body::{corrupt, take};
@@ -29,21 +30,21 @@ pub(crate) struct WrappedKeys {
 }
 
 impl WrappedKeys {
-    /// Wraps a new key and the `earlier` keys of a domain with the newest cluster key.
-    pub(crate) fn with_new_key(cluster_key: &ClusterKey, domain: DomainId, earlier: Vec<DomainKey>) -> Self {
+    /// Wraps the keys of a domain with the newest cluster key.
+    pub(crate) fn new(cluster_key: &ClusterKey, domain: DomainId, keys: &[PlainKey]) -> Self {
         let cluster_key = cluster_key.snapshot();
         let wrapping = WrappingKey::new(&cluster_key.newest());
-        let keys = [DomainKey::random()].into_iter().chain(earlier);
-        let keys = keys.map(|key| wrapping.wrap(domain, &key)).collect();
+        let keys = keys.iter().map(|key| wrapping.wrap(domain, &DomainKey(key.clone()))).collect();
         Self { rotations: cluster_key.rotations(), keys }
     }
 
     /// Returns the plain keys, newest first. Fails with `Corrupt` if another cluster key has wrapped them.
-    pub(crate) fn open(&self, cluster_key: &ClusterKey, domain: DomainId) -> Result<Vec<DomainKey>> {
+    pub(crate) fn open(&self, cluster_key: &ClusterKey, domain: DomainId) -> Result<Vec<PlainKey>> {
         let mut opened = Err(corrupt("key of a domain"));
         for key in cluster_key.all().iter().rev() {
             let wrapping = WrappingKey::new(key);
-            opened = self.keys.iter().map(|wrapped| wrapping.unwrap(domain, wrapped)).collect();
+            opened =
+                self.keys.iter().map(|wrapped| wrapping.unwrap(domain, wrapped).map(|key| key.0)).collect();
             if opened.is_ok() {
                 break;
             }
