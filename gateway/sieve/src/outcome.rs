@@ -6,8 +6,8 @@ use super::targets::Mailto;
 /// Maximum size of the texts in one script's actions, and likewise of the ids that `duplicate` remembers, in
 /// octets. They stay in memory after the run, for each recipient of the message.
 pub(super) const SIEVE_ACTIONS_OCTETS: usize = 256 * 1024;
-/// An outcome also exists as the copy that undoes a failed script, and as the script's result. Its texts may
-/// have spare capacity.
+/// Factor by which the size of an outcome is charged to the budget. The outcome is copied twice, to undo a
+/// failed script and as the script's result, and the fourth share covers the spare capacity of its texts.
 pub(super) const OUTCOME_COPIES: usize = 4;
 
 /// Result of a script. Without any [`Action::File`], the message is not stored.
@@ -154,7 +154,8 @@ impl HeaderEdit {
             Self::Add { name, value, .. } => name.len() + value.len(),
             Self::Delete(_) => 0,
         };
-        // The header keeps two more copies.
+        // The run also applies the change to its view of the header, which holds two more copies. They are
+        // charged too.
         (OUTCOME_COPIES + 2) * (size_of::<Self>() + texts)
     }
 }

@@ -77,9 +77,11 @@ impl StepBuilder {
     }
 }
 
-/// Returns the terms by which the accounts that a step concerns, and their administrators, find the message.
+/// Returns search terms for the local accounts that a step names: the address of each, and its domain. With
+/// them, an account and the administrators of its domain find the message in the trace.
 pub(super) fn party_terms(step: &Step) -> impl Iterator<Item = Term> {
-    // Recipients at other servers are no parties.
+    // Only these steps are certain to name a local recipient. In other steps, `recipient` may be an address at
+    // another server, and so gives no term.
     let is_local = matches!(step.name.as_str(), "filed" | "quarantined" | "discarded" | "journaled");
     let is_party = move |name: &str| matches!(name, "login" | "account") || (is_local && name == "recipient");
     let addresses =

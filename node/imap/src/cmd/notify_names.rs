@@ -69,7 +69,7 @@ impl<'n> NameChanges<'n> {
         self.before.get(name).unwrap_or(&self.absent)
     }
 
-    /// Returns the earlier state of the mailbox that has this name now, or else that of the name.
+    /// Returns the state before the changes. If a mailbox was renamed to `name`, that state is under its old name.
     pub(super) fn origin(&self, name: &MailboxName) -> &KnownMailbox {
         self.before(self.old_name(name).unwrap_or(name))
     }
@@ -83,7 +83,8 @@ impl<'n> NameChanges<'n> {
         self.now(name).events.union(self.before(name).events).union(self.origin(name).events)
     }
 
-    /// Whether the client learns of a rename through that of a superior, or has made it itself.
+    /// Returns whether the mailbox was renamed only because a superior was, and the client knows of that rename:
+    /// it gets a response for the superior, or has renamed the superior itself.
     fn moved_along(&self, name: &MailboxName, old: &MailboxName) -> bool {
         name.superiors().any(|superior| {
             let rest = name.as_str().strip_prefix(superior.as_str());
@@ -113,7 +114,7 @@ impl<'n> NameChanges<'n> {
         }
         let new_name = was.mailbox.and_then(|mailbox| self.new_names.get(&mailbox));
         if new_name.is_some() && now.mailbox.is_none() {
-            // OLDNAME reports the old name.
+            // The mailbox was renamed. The response for its new name has this name in OLDNAME, so it needs none.
             return None;
         }
         // §5.4: the INBOX that replaces a renamed one is not reported.

@@ -23,7 +23,8 @@ pub struct Claim {
     pub entry: Entry,
     /// Number of times that a node stopped while it had claimed the entry, since the last complete attempt.
     pub crashes: u8,
-    /// The blame that earlier runs have left ([`Queue::set_blame`]).
+    /// How strongly earlier crashes point to this entry as their cause; 0 if none does. The worker stores this
+    /// score before it retries the entry ([`Queue::set_blame`]), so that the score remains if the node crashes.
     pub blame: u8,
     incarnation: Incarnation,
     epoch: u64,

@@ -11,8 +11,8 @@ use super::store::Queue;
 
 #[boxed]
 impl Queue {
-    /// Sets the blame that the entry keeps if this node crashes before [`Queue::clear_blame`]. Fails with
-    /// `NotFound` if the claim is no longer valid.
+    /// Stores [`Claim::blame`] before an attempt that may crash this node. If the node survives the attempt, it
+    /// calls [`Queue::clear_blame`]. Fails with `NotFound` if the claim is no longer valid.
     pub async fn set_blame(&self, claim: &Claim, blame: u8) -> Result<()> {
         let set = self.inner.db.run_idempotent(async |tx| {
             let before = claimed_header(tx, claim).await?;
