@@ -3,7 +3,7 @@
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
-use sterna_gateway_net::dns::Resolver;
+use sterna_gateway_net::dns::{Resolver, RouteError};
 use sterna_gateway_net::{Drain, TlsError};
 use sterna_gateway_smtp::codec::parameter::SenderTls;
 use sterna_storage_types::boxed;
@@ -200,32 +200,57 @@ impl Outbound {
                 .run(route)
                 .await;
         }
-        // A host's usable TLSA records take precedence over an MTA-STS policy (RFC 8461 §2).
-        let (mut host_rules, route) = match inner.dane.get() {
-            Some(dane) => dane.apply(&request.destination, rule, route).await,
+        let after_dane = self.apply_dane(request, rule, route).await;
+        let (after_sts, sts_state) = self.apply_mta_sts(request, after_dane).await;
+        let required = self.apply_require_tls(request, rule, after_sts).await;
+        let attempt = DestinationAttempt::new(&inner.servers, &provider, required.rule, request)
+            .with_policies(required.host_rules, sts_state);
+        attempt.run(required.route).await
+    }
+
+    /// Gives each host with TLSA records a rule of its own. The other hosts keep the `configured` rule.
+    async fn apply_dane(
+        &self,
+        request: &DeliveryRequest,
+        configured: &Arc<RouteRule>,
+        route: Result<MailRoute, RouteError>,
+    ) -> PolicyRoute {
+        let (host_rules, route) = match self.inner.dane.get() {
+            Some(dane) => dane.apply(&request.destination, configured, route).await,
             None => (HostRules::new(), route),
         };
+        PolicyRoute { rule: configured.clone(), host_rules, route }
+    }
+
+    /// Applies the domain's MTA-STS policy, except to hosts with usable TLSA records (RFC 8461 §2).
+    async fn apply_mta_sts(&self, request: &DeliveryRequest, before: PolicyRoute) -> (PolicyRoute, StsState) {
         let verifies = |own: &Arc<RouteRule>| own.required_by == Some(TlsRequirement::Dane);
-        let is_verified = |found: &MailRoute| {
-            found.hosts.iter().all(|host| host_rules.get(&host.name).is_some_and(verifies))
+        let are_all_verified = before.route.as_ref().is_ok_and(|found| {
+            found.hosts.iter().all(|host| before.host_rules.get(&host.name).is_some_and(verifies))
+        });
+        let Some(sts) = self.inner.sts.get().filter(|_| !are_all_verified) else {
+            return (before, StsState::None);
         };
-        let StsRoute { rule: strict, route, state } = match inner.sts.get() {
-            Some(sts) if !route.as_ref().is_ok_and(is_verified) => {
-                sts.apply(&request.destination, rule.clone(), route).await
-            }
-            _ => StsRoute { rule: rule.clone(), route, state: StsState::None },
-        };
-        if strict.required_by == Some(TlsRequirement::MtaSts) {
+        let mut host_rules = before.host_rules;
+        let StsRoute { rule, route, state } =
+            sts.apply(&request.destination, before.rule, before.route).await;
+        if rule.required_by == Some(TlsRequirement::MtaSts) {
             // A host with only unusable TLSA records gets the policy's certificate check instead.
             host_rules.retain(|_, own| verifies(own));
         }
-        let mut followed = PolicyRoute { rule: strict, host_rules, route };
-        if request.transaction.needs_require_tls() {
-            followed = inner.required_tls.apply(&request.destination, rule, followed, inner.dane.get()).await;
+        (PolicyRoute { rule, host_rules, route }, state)
+    }
+
+    /// Restricts the route of a message with REQUIRETLS (RFC 8689).
+    async fn apply_require_tls(
+        &self,
+        request: &DeliveryRequest,
+        configured: &Arc<RouteRule>,
+        before: PolicyRoute,
+    ) -> PolicyRoute {
+        if !request.transaction.needs_require_tls() {
+            return before;
         }
-        let PolicyRoute { rule, host_rules, route } = followed;
-        let attempt = DestinationAttempt::new(&inner.servers, &provider, rule, request)
-            .with_policies(host_rules, state);
-        attempt.run(route).await
+        self.inner.required_tls.apply(&request.destination, configured, before, self.inner.dane.get()).await
     }
 }
