@@ -64,7 +64,7 @@ pub struct RpcServer {
     strangers: Arc<ServerConfig>,
     lobby: Arc<PendingConnections>,
     door: Arc<JoinServer>,
-    twins: ConnectedNodes,
+    connected: ConnectedNodes,
     drain: Drain,
 }
 
@@ -75,10 +75,15 @@ impl RpcServer {
         let nodes = Arc::new(tls::server_config(&parts.live, &parts.peers)?);
         let strangers = Arc::new(tls::join_server_config(&parts.live)?);
         let door = JoinServer::new(parts.registrar.clone());
-        let (twins, leavers) = ConnectedNodes::new(parts.duplicate_grace);
-        tokio::spawn(report_disconnects(leavers, twins.clone(), parts.answers.clone(), drain.clone()));
+        let (connected, disconnects) = ConnectedNodes::new(parts.duplicate_grace);
+        tokio::spawn(report_disconnects(
+            disconnects,
+            connected.clone(),
+            parts.answers.clone(),
+            drain.clone(),
+        ));
         let lobby = PendingConnections::new(PENDING_CONNECTIONS);
-        Ok(Arc::new(Self { parts, nodes, strangers, lobby, door, twins, drain }))
+        Ok(Arc::new(Self { parts, nodes, strangers, lobby, door, connected, drain }))
     }
 
     /// Opens the cluster port. `drain` closes it.
@@ -164,7 +169,7 @@ impl RpcServer {
             from: facts.identity,
             peer,
             incarnation: self.parts.incarnation,
-            twins: self.twins.clone(),
+            connected: self.connected.clone(),
             peers: self.parts.peers.clone(),
             answers: self.parts.answers.clone(),
             turns: Default::default(),
@@ -195,18 +200,18 @@ impl RpcServer {
 /// Reports disconnected nodes to the handler, unless they reconnect within `DISCONNECT_GRACE`. Ends
 /// when the shutdown starts.
 async fn report_disconnects(
-    mut leavers: mpsc::UnboundedReceiver<NodeId>,
-    twins: ConnectedNodes,
+    mut disconnects: mpsc::UnboundedReceiver<NodeId>,
+    connected: ConnectedNodes,
     answers: Arc<dyn RequestHandler>,
     drain: Drain,
 ) {
     loop {
         let node = tokio::select! {
-            left = leavers.recv() => left,
+            node = disconnects.recv() => node,
             () = drain.started() => None,
         };
         let Some(node) = node else { return };
-        let twins = twins.clone();
+        let connected = connected.clone();
         let answers = answers.clone();
         tokio::spawn(async move {
             let is_missed = async {
@@ -214,7 +219,7 @@ async fn report_disconnects(
                 answers.peer_lost(node).await;
             };
             tokio::select! {
-                () = twins.comes(node) => {}
+                () = connected.wait_for(node) => {}
                 () = is_missed => {}
             }
         });

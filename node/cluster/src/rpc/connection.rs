@@ -39,7 +39,7 @@ pub(crate) struct NodeConnection {
     pub(crate) from: Identity,
     pub(crate) peer: SocketAddr,
     pub(crate) incarnation: Incarnation,
-    pub(crate) twins: ConnectedNodes,
+    pub(crate) connected: ConnectedNodes,
     pub(crate) peers: NodeTable,
     pub(crate) answers: Arc<dyn RequestHandler>,
     pub(crate) turns: CallOrder,
@@ -80,7 +80,7 @@ impl NodeConnection {
             // the text says which node is speaking.
             (StatusCode::UPGRADE_REQUIRED, format!("incompatible protocol versions; the called node says about node {}: {reason}", self.from.node))
         })?;
-        match self.twins.enter(self.from.node, theirs.incarnation, self.peer.ip(), Instant::now()) {
+        match self.connected.register(self.from.node, theirs.incarnation, self.peer.ip(), Instant::now()) {
             Ok(presence) => {
                 self.presence
                     .set(presence)
@@ -96,16 +96,16 @@ impl NodeConnection {
                 let own = Hello::new(self.incarnation).with_data(stated.statement_to(self.from.node));
                 Ok(answer(StatusCode::OK, own.write()))
             }
-            Err(twin) if !twin.is_certain => {
-                let told = format!("an earlier run of node {} is still connected", self.from.node);
-                Err((StatusCode::SERVICE_UNAVAILABLE, told))
+            Err(duplicate) if !duplicate.is_certain => {
+                let reason = format!("an earlier run of node {} is still connected", self.from.node);
+                Err((StatusCode::SERVICE_UNAVAILABLE, reason))
             }
-            Err(twin) => {
-                let told = handshake::rivalry(self.from, &twin.first.to_string());
-                if twin.is_news {
-                    tracing::error!(second = %self.peer, "{told}");
+            Err(duplicate) => {
+                let reason = handshake::rivalry(self.from, &duplicate.first.to_string());
+                if duplicate.should_log {
+                    tracing::error!(second = %self.peer, "{reason}");
                 }
-                Err((StatusCode::CONFLICT, told))
+                Err((StatusCode::CONFLICT, reason))
             }
         }
     }
@@ -155,10 +155,10 @@ impl NodeConnection {
             return Ok(answer(StatusCode::INTERNAL_SERVER_ERROR, "the response is too long"));
         }
         let mut answer = answer(StatusCode::OK, octets);
-        if let Some(rival) =
-            presence.rival(Instant::now()).and_then(|rival| rival.to_string().try_into().ok())
+        if let Some(address) =
+            presence.duplicate_address(Instant::now()).and_then(|address| address.to_string().try_into().ok())
         {
-            answer.headers_mut().insert(handshake::RIVAL, rival);
+            answer.headers_mut().insert(handshake::RIVAL, address);
         }
         Ok(answer)
     }
@@ -299,8 +299,11 @@ mod tests {
         (0..LINKS).for_each(|_| drop(turns.next()));
         let mut last = turns.next();
         let Some(Before(before)) = &mut last.before else { panic!("expected a predecessor") };
-        let told = before.try_recv().expect("the previous ticket was cancelled");
-        assert!(told.is_some_and(|mut told| told.0.try_recv().is_err()), "the first ticket is awaited next");
+        let reason = before.try_recv().expect("the previous ticket was cancelled");
+        assert!(
+            reason.is_some_and(|mut reason| reason.0.try_recv().is_err()),
+            "the first ticket is awaited next"
+        );
         drop((first, last));
         // Dropped in reverse: each ticket passes its predecessor to a successor that no longer exists.
         let mut given_up: Vec<OrderTicket> = (0..LINKS).map(|_| turns.next()).collect();
