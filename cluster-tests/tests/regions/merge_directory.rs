@@ -212,6 +212,63 @@ fn access_taken_away_in_gap_stays_away() {
     assert_eq!(json(&north, &["region", "merges"])["items"], json!([]));
 }
 
+/// Merges the folder of the stopped node by hand. Returns what the command prints.
+fn merge(north: &TestServer, south: &TestServer) -> String {
+    north.cli(&["region", "merge", south.data().to_str().expect("a path")]).all()
+}
+
+#[test]
+fn undelete_after_merge_keeps_revocations_of_gap() {
+    let places = Places::new();
+    let (mut south, [mut north]) = places.start();
+    ["leaver", "reset", "both", "there"].into_iter().for_each(|name| south.add_account(name));
+    cli(&south, "group add team@ --owner ann@ --owner leaver@ --member leaver@ --member reset@");
+    begin_gap(&mut north);
+    ["reset", "both", "there"]
+        .into_iter()
+        .for_each(|name| set_password(&south, name, "the password of the gap"));
+    for line in [
+        "account set leaver@ --disable",
+        "group set team@ --owner ann@",
+        "group delete-member team@ leaver@",
+        "account set reset@ --quota 5GB",
+        "account delete both@ --yes",
+        "account delete there@ --yes",
+    ] {
+        cli(&south, line);
+    }
+    take_over(&mut south, &mut north);
+    for name in ["leaver", "reset", "both"] {
+        cli(&north, &format!("account delete {name}@ --yes"));
+    }
+    let shown = merge(&north, &south);
+
+    for name in ["leaver", "reset", "both", "there"] {
+        cli(&north, &format!("account undelete {name}@"));
+        assert!(!logs_in(&north, name, PASSWORD), "{name} has its access back");
+        assert_eq!(logs_in(&north, name, "the password of the gap"), name != "leaver", "{name}");
+    }
+    let team = cli(&north, "group show team@") + &cli(&north, "group members team@");
+    assert!(team.contains("reset@") && !team.contains("leaver@"), "{team}");
+    assert!(shown.contains(&format!("account {}: changed: quota", address("reset"))), "{shown}");
+}
+
+#[test]
+fn owner_renamed_in_both_regions_stays_removed() {
+    let places = Places::new();
+    let (mut south, [mut north]) = places.start();
+    cli(&south, "group add team@ --owner ann@ --owner bob@");
+    begin_gap(&mut north);
+    cli(&south, "account rename bob@ robert@");
+    cli(&south, "group set team@ --owner ann@");
+    take_over(&mut south, &mut north);
+    cli(&north, "account rename bob@ bobby@");
+    assert!(cli(&north, "group show team@").contains("bobby@"));
+    merge(&north, &south);
+    let team = cli(&north, "group show team@");
+    assert!(team.contains("ann@") && !team.contains("bobby@"), "{team}");
+}
+
 #[test]
 fn key_rotated_in_gap_is_taken_over() {
     let places = Places::new();

@@ -22,20 +22,33 @@ pub(crate) enum FormerPlace {
     Alias(Address, Option<Timestamp>),
 }
 
-#[derive(Serialize, Deserialize)]
+#[derive(Clone, Serialize, Deserialize)]
 pub(crate) struct FormerGroup {
-    address: Address,
-    id: u64,
-    is_owner: bool,
+    pub(crate) address: Address,
+    pub(crate) id: u64,
+    pub(crate) is_owner: bool,
     /// If so, the postmaster has taken the account's place.
     is_only_owner: bool,
-    is_sender: bool,
+    pub(crate) is_sender: bool,
     /// The address under which the account was a member, which may have a detail.
-    member: Option<Address>,
+    pub(crate) member: Option<Address>,
 }
 
 impl Record for FormerPlace {
     const VERSION: u8 = 1;
+}
+
+impl FormerPlace {
+    /// Returns this place without the rights that `other`, a place at the same address, lacks.
+    pub(crate) fn shared_with(mut self, other: &Self) -> Self {
+        if let (Self::Group(own), Self::Group(other)) = (&mut self, other) {
+            own.is_owner &= other.is_owner;
+            own.is_only_owner &= other.is_owner;
+            own.is_sender &= other.is_sender;
+            own.member.take_if(|_| other.member.is_none());
+        }
+        self
+    }
 }
 
 impl FormerGroup {

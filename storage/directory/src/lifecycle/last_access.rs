@@ -132,6 +132,13 @@ impl LastAccess {
         account.keep_copy |= account.forward.len() < forwards;
     }
 
+    /// Makes a restore bring the account back suspended, without its password and its forwarding.
+    pub(crate) fn distrust(&mut self) {
+        self.enabled = false;
+        self.password = None;
+        self.forward.clear();
+    }
+
     /// Returns whether the account still had this ordinary alias, with the same targets.
     pub fn had_alias(&self, alias: &Alias) -> bool {
         self.had(address_digest([&alias.address].into_iter().chain(&alias.targets)))

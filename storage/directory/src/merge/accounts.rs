@@ -1,13 +1,15 @@
 //! Applies what the former primary region has taken from accounts and domains. A field that was also changed here
 //! keeps its value, and is reported.
 
-use sterna_storage_kv::Transaction;
 use sterna_storage_kv::merge::baseline::{earlier_forms, note_new_form};
 use sterna_storage_kv::merge::compare::Change;
 use sterna_storage_kv::merge::facts::digest;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Error, OperationId, Result, Secret, boxed};
+use sterna_storage_kv::{Database, Transaction};
+use sterna_storage_types::{AccountId, Error, OperationId, Result, Secret, Timestamp, boxed};
 
+use super::closed;
+use super::credentials::confirmed;
 use super::facts::{
     ENABLED, FORWARD, FORWARD_PAUSED, HAS_LEFT, IDENTITY, NEEDS_SECOND_FACTOR, NETWORKS, PASSWORD,
     REVOCATIONS, SESSIONS, SHARED, STATE, TEMPORARY_PASSWORD, WITHDRAWN, password_of, state_of,
@@ -17,6 +19,7 @@ use crate::accounts::tenure;
 use crate::change_log;
 use crate::change_log::CacheKey;
 use crate::keys;
+use crate::lifecycle::last_access::{self, Fate};
 use crate::links;
 use crate::links::Link;
 use crate::model::{Account, Domain};
@@ -71,36 +74,126 @@ fn restrict_account(account: &mut Account, former: &Account, change: &Change, re
     account.forward.retain(|target| !change.removes(FORWARD, target));
 }
 
-pub(super) async fn apply_account(directory: &Directory, change: &Change) -> Result<()> {
-    let Some(here) = &change.here else { return Ok(()) };
-    let here = Account::from(AccountRecord::decode(here)?);
-    if change.is_deletion() {
-        return close(directory, &here).await;
-    }
-    let former = Account::from(AccountRecord::decode(change.value())?);
-    let password = password_digest(password_of(&here));
-    let mut forms = earlier_forms(&mut directory.shared.database.begin(), password).await?;
+/// Returns the digest of the account's password hash, if only the former region has changed that password.
+async fn revoked_password(database: &Database, here: &Account, change: &Change) -> Result<Option<u64>> {
+    let password = password_digest(password_of(here));
+    let mut forms = earlier_forms(&mut database.begin(), password).await?;
     forms.insert(password);
-    let revoked = forms.into_iter().any(|form| change.removes_digest(form)).then_some(password);
-    let restrict = |account: &mut Account| {
-        restrict_account(account, &former, change, revoked);
+    Ok(forms.into_iter().any(|form| change.removes_digest(form)).then_some(password))
+}
+
+pub(super) async fn apply_account(
+    directory: &Directory,
+    former_db: &Database,
+    change: &Change,
+) -> Result<()> {
+    if change.here.is_none() && (change.former.is_none() || change.is_creation()) {
+        return Ok(());
+    }
+    let account = Account::from(AccountRecord::decode(change.value())?);
+    if !change.is_deletion() {
+        return restrict_with_heirs(directory, former_db, &account, change).await;
+    }
+    if !closed::is_in(former_db, &account).await? {
+        // The former region has purged the account, so what it took away before is unknown.
+        suspend(directory, account.id).await?;
+    }
+    close(directory, &account).await
+}
+
+/// Restricts an account. If it is deleted here, also restricts what a restore from a backup makes of it.
+pub(super) async fn restrict_with_heirs(
+    directory: &Directory,
+    former_db: &Database,
+    former: &Account,
+    change: &Change,
+) -> Result<()> {
+    let database = &directory.shared.database;
+    if restrict(directory, former.id, former, change).await? {
+        return Ok(());
+    }
+    let Some(last) = directory.last_access(former).await? else { return Ok(()) };
+    if last.fate == Fate::Purged {
+        return database.run_idempotent(async |tx| distrust(tx, former).await).await;
+    }
+    let is_restored = last.account != former.id && restrict(directory, last.account, former, change).await?;
+    // A second factor is merged only under the id that it has in the former region.
+    if is_restored
+        && change.adds(REVOCATIONS, former.revocations)
+        && factor_of(former_db, former.id).await? != factor_of(database, last.account).await?
+    {
+        suspend(directory, last.account).await?;
+    }
+    Ok(())
+}
+
+async fn distrust(tx: &mut Transaction, account: &Account) -> Result<()> {
+    let key = last_access::key_of(tx, account).await?;
+    if let Some(mut last) = last_access::read(tx, &key).await? {
+        last.distrust();
+        tx.set(key, last.encode());
+    }
+    Ok(())
+}
+
+/// Returns the time that identifies an account's second factor.
+async fn factor_of(database: &Database, id: AccountId) -> Result<Option<Timestamp>> {
+    let value = database.begin().get_snapshot(&keys::second_factor(id)).await?;
+    Ok(confirmed(value.as_deref())?.map(|factor| factor.created))
+}
+
+/// Restricts an open or a closed account. Returns whether it is open.
+async fn restrict(directory: &Directory, id: AccountId, former: &Account, change: &Change) -> Result<bool> {
+    let database = &directory.shared.database;
+    let value = database.begin().get_snapshot(&keys::account(id)).await?;
+    let Some(value) = value else {
+        return restrict_closed(database, id, former, change).await.map(|()| false);
+    };
+    let here = Account::from(AccountRecord::decode(&value)?);
+    let revoked = revoked_password(database, &here, change).await?;
+    let update = |account: &mut Account| {
+        restrict_account(account, former, change, revoked);
         Ok(())
     };
-    directory.update_account(here.id, restrict).await?;
+    directory.update_account(id, update).await?;
     // Removing one target must not resume the forwarding to the others.
     let is_paused = here.is_forward_paused || change.adds(FORWARD_PAUSED, true);
-    directory.change(async |tx| end_sessions(tx, &former, change, is_paused).await).await
+    directory.change(async |tx| end_sessions(tx, id, former, change, is_paused).await).await?;
+    Ok(true)
+}
+
+async fn restrict_closed(
+    database: &Database,
+    id: AccountId,
+    former: &Account,
+    change: &Change,
+) -> Result<()> {
+    let Some(key) = closed::key_of(database, id).await? else { return Ok(()) };
+    let here = closed::read(&mut database.begin(), &key).await?;
+    let revoked = revoked_password(database, &here, change).await?;
+    let write = database.run_idempotent(async |tx| {
+        let mut account = closed::read(tx, &key).await?;
+        restrict_account(&mut account, former, change, revoked);
+        account.drop_old_scram_keys();
+        account.is_forward_paused |= change.adds(FORWARD_PAUSED, true) && !account.enabled;
+        // Above the former region's values, to which a session or a link may be bound.
+        account.revocations = account.revocations.max(former.revocations + 1);
+        account.session_epoch = account.session_epoch.max(former.session_epoch + 1);
+        closed::write(tx, &key, &account);
+        Ok(())
+    });
+    write.await
 }
 
 /// Ends what the former region has ended. That includes sessions that have begun here since, because a revoked
 /// credential may have opened them.
 async fn end_sessions(
     tx: &mut Transaction,
+    id: AccountId,
     former: &Account,
     change: &Change,
     is_forward_paused: bool,
 ) -> Result<Vec<CacheKey>> {
-    let id = former.id;
     let Some(value) = tx.get(&keys::account(id)).await? else { return Ok(Vec::new()) };
     let mut account = Account::from(AccountRecord::decode(&value)?);
     let is_revoked = change.adds(REVOCATIONS, former.revocations);

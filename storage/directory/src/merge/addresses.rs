@@ -37,12 +37,16 @@ impl Addresses<'_> {
     ) -> Result<Vec<Address>> {
         let mut removed = Vec::new();
         for address in here {
-            let renamed = match self.directory.account_by_address(address).await? {
-                Some(account) => address_in(self.former, account.id).await?,
+            let account = self.directory.account_by_address(address).await?.map(|account| account.id);
+            let renamed = match account {
+                Some(account) => address_in(self.former, account).await?,
                 None => None,
             };
             let there = renamed.as_ref().unwrap_or(address);
-            if (change.removes(name, address) || change.removes(name, there)) && !contains(former, there) {
+            let is_removed = change.removes(name, address)
+                || change.removes(name, there)
+                || account.is_some_and(|account| change.removes(name, account.0));
+            if is_removed && !contains(former, there) {
                 removed.push(address.clone());
             }
         }

@@ -4,6 +4,7 @@ use sterna_storage_kv::merge::compare::Change;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Result};
 
+use super::closed;
 use super::facts::{DOMAINS, MAIL_ACCESS, RECOVERY_CODE, SECRET, SERVER, parts_of};
 use crate::access::admin_role::{AdminRole, StoredRole, decode_parts};
 use crate::access::api_token::ApiToken;
@@ -11,9 +12,10 @@ use crate::access::second_factor::SecondFactorRecord;
 use crate::accounts::revocation::change_and_end_sessions;
 use crate::keys;
 use crate::keys::MergedAs;
+use crate::model::Account;
 use crate::store::Directory;
 
-fn confirmed(value: Option<&[u8]>) -> Result<Option<SecondFactorRecord>> {
+pub(super) fn confirmed(value: Option<&[u8]>) -> Result<Option<SecondFactorRecord>> {
     Ok(value.map(SecondFactorRecord::decode).transpose()?.filter(|factor| factor.is_confirmed))
 }
 
@@ -21,6 +23,9 @@ fn confirmed(value: Option<&[u8]>) -> Result<Option<SecondFactorRecord>> {
 pub(super) async fn apply_second_factor(directory: &Directory, id: AccountId, change: &Change) -> Result<()> {
     let former = confirmed(change.former.as_deref())?;
     let key = keys::second_factor(id);
+    let database = &directory.shared.database;
+    let is_open = database.begin().get_snapshot(&keys::account(id)).await?.is_some();
+    let closed_key = if is_open { None } else { closed::key_of(database, id).await? };
     directory
         .change(async |tx| {
             let value = tx.get(&key).await?;
@@ -42,6 +47,11 @@ pub(super) async fn apply_second_factor(directory: &Directory, id: AccountId, ch
                 None => tx.clear(key.clone()),
             }
             let has_factor = former.is_some();
+            if let Some(closed_key) = &closed_key {
+                let account = Account { second_factor: has_factor, ..closed::read(tx, closed_key).await? };
+                closed::write(tx, closed_key, &account);
+                return Ok(Vec::new());
+            }
             change_and_end_sessions(tx, id, None, |account| account.second_factor = has_factor).await
         })
         .await

@@ -104,7 +104,7 @@ pub(super) fn temporary_password_of(account: &Account) -> Option<&String> {
     account.temporary_password.as_ref().map(|password| password.hash.expose())
 }
 
-fn of_account(account: &Account) -> Facts {
+pub(super) fn of_account(account: &Account) -> Facts {
     Facts::existing()
         .with(ENABLED, account.enabled)
         .with(SHARED, account.shared)
@@ -155,7 +155,14 @@ fn of_domain(domain: &Domain) -> Facts {
 }
 
 fn of_group(group: &AddressGroup) -> Facts {
-    Facts::existing()
+    let mut facts = Facts::existing();
+    // An account among the owners or named senders stays the same, however often it is renamed.
+    for (name, list) in [(OWNERS, &group.owners), (NAMED_SENDERS, &group.named_senders)] {
+        for account in list.iter().filter_map(|address| group.accounts.as_ref()?.get(address)) {
+            facts = facts.with_unreported(name, account.0);
+        }
+    }
+    facts
         .with_each(OWNERS, &group.owners)
         .with_each(NAMED_SENDERS, &group.named_senders)
         .with(SENDERS, group.senders)

@@ -3,13 +3,16 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_kv::Database;
+use sterna_storage_kv::merge::baseline::Baseline;
 use sterna_storage_kv::merge::compare::{Change, Merger};
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, DomainId, Result, boxed};
 
 use super::accounts::{apply_account, apply_domain, apply_link};
 use super::addresses::{Addresses, address_in};
+use super::closed;
 use super::credentials::{apply_role, apply_second_factor, apply_session, apply_token_limit};
+use super::deleted::Deleted;
 use super::facts::after_kind;
 use crate::access::api_token::ApiToken;
 use crate::access::app_password::{AppPassword, AppPasswordRecord};
@@ -34,6 +37,10 @@ pub struct DirectoryMerger<'a> {
 impl DirectoryMerger<'_> {
     fn addresses(&self) -> Addresses<'_> {
         Addresses { directory: self.directory, former: self.former }
+    }
+
+    fn deleted(&self) -> Deleted<'_> {
+        Deleted { directory: self.directory, former: self.former }
     }
 
     /// Reads a value in the former region, or else here.
@@ -140,7 +147,7 @@ impl Merger for DirectoryMerger<'_> {
         let directory = self.directory;
         let is_revoked = change.is_deletion() && change.here.is_some();
         match keys::merged_as(&change.key) {
-            MergedAs::Account => apply_account(directory, change).await,
+            MergedAs::Account => apply_account(directory, self.former, change).await,
             MergedAs::Domain => apply_domain(directory, change).await,
             MergedAs::Link => apply_link(directory, change).await,
             MergedAs::Scim => apply_scim(directory, self.former, change).await,
@@ -159,6 +166,24 @@ impl Merger for DirectoryMerger<'_> {
             MergedAs::ApiToken => apply_token_limit(directory, change).await,
             _ => Ok(()),
         }
+    }
+
+    async fn retained(&self, key: &Bytes) -> Result<Option<Bytes>> {
+        if keys::merged_as(key) != MergedAs::Account {
+            return Ok(None);
+        }
+        let database = &self.directory.shared.database;
+        let id = AccountId(after_kind(key)?.u64()?);
+        let Some(key) = closed::key_of(database, id).await? else { return Ok(None) };
+        database.begin().get_snapshot(&key).await
+    }
+
+    async fn apply_first(&self, baseline: &Baseline) -> Result<()> {
+        self.deleted().restrict_accounts(baseline).await
+    }
+
+    async fn apply_last(&self) -> Result<()> {
+        self.deleted().restrict_places().await
     }
 
     async fn describe(&self, change: &Change) -> Result<Option<String>> {

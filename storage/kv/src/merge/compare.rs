@@ -19,13 +19,21 @@ pub struct Change {
     pub key: Bytes,
     /// Its value in the former region.
     pub former: Option<Bytes>,
-    /// Its value here. It may change before it is used.
+    /// Its value here. It may change before it is used. For a report, it may be a [`Merger::retained`] one.
     pub here: Option<Bytes>,
     former_digests: BTreeSet<u64>,
     base_digests: BTreeSet<u64>,
 }
 
+#[boxed]
 impl Change {
+    /// Returns the change of a record that the former region has moved away from `key`, and that has the facts
+    /// `former` there. The result has no values.
+    pub async fn since(baseline: &Baseline, key: Bytes, former: &Facts) -> Result<Self> {
+        let base_digests = baseline.digests(&key).await?;
+        Ok(Self { key, former: None, here: None, former_digests: former.digests(), base_digests })
+    }
+
     /// Returns whether the record had this fact at the promotion, and has lost it in the former region. For the
     /// present value of a field, that means that only the former region has changed the field.
     pub fn removes(&self, name: &str, value: impl Debug) -> bool {
@@ -56,7 +64,7 @@ impl Change {
         self.former.as_deref().or(self.here.as_deref()).unwrap_or_default()
     }
 
-    /// Returns the names of the changed facts that differ here. A record that was deleted here has none.
+    /// Returns the names of the changed facts that differ here. A record that is gone here has none.
     fn unmerged(&self, former: &Facts, here: &Facts) -> BTreeSet<&'static str> {
         if here.list.is_empty() && !self.is_creation() {
             return BTreeSet::new();
@@ -86,6 +94,32 @@ pub trait Merger: Sync {
 
     /// Names the record in a report. Returns `None` if its change needs no line.
     async fn describe(&self, change: &Change) -> Result<Option<String>>;
+
+    /// Returns the value that a record that was deleted here would have after an undelete.
+    async fn retained(&self, _key: &Bytes) -> Result<Option<Bytes>> {
+        Ok(None)
+    }
+
+    /// Applies changes that no record of the table shows, before those that do. Must be safe to repeat.
+    async fn apply_first(&self, _baseline: &Baseline) -> Result<()> {
+        Ok(())
+    }
+
+    /// Like [`Self::apply_first`], after the records.
+    async fn apply_last(&self) -> Result<()> {
+        Ok(())
+    }
+}
+
+/// Logs and drops an error that another attempt would meet again, so that one change does not stop the merge.
+pub fn unless_permanent(applied: Result<()>) -> Result<()> {
+    match applied {
+        Err(error) if !error.is_temporary() => {
+            tracing::warn!(%error, "cannot apply a change of the former primary region");
+            Ok(())
+        }
+        applied => applied,
+    }
 }
 
 /// The comparison of one database with that of the former primary region.
@@ -101,12 +135,16 @@ pub struct Comparison<'a> {
 impl Comparison<'_> {
     /// Merges a table, and returns what stays unmerged.
     pub async fn run(&self, table: Table, merger: &dyn Merger) -> Result<Vec<Unmerged>> {
+        let applied = self.baseline.filter(|_| self.applies);
+        if let Some(baseline) = applied {
+            unless_permanent(merger.apply_first(baseline).await)?;
+        }
         let mut former = Pairs::new(self.former, table.range());
         let mut here = Pairs::new(self.here, table.range());
         let mut unmerged = Vec::new();
         loop {
             let next = [former.peek().await?, here.peek().await?];
-            let Some(key) = next.into_iter().flatten().min() else { return Ok(unmerged) };
+            let Some(key) = next.into_iter().flatten().min() else { break };
             let value = former.take(&key);
             let present = here.take(&key);
             if value != present
@@ -116,6 +154,10 @@ impl Comparison<'_> {
                 unmerged.extend(self.merge_record(table, merger, key, value).await?);
             }
         }
+        if applied.is_some() {
+            unless_permanent(merger.apply_last().await)?;
+        }
+        Ok(unmerged)
     }
 
     async fn merge_record(
@@ -128,7 +170,7 @@ impl Comparison<'_> {
         // The merge of an earlier record may have changed this one.
         let present = self.here.begin().get_snapshot(&key).await?;
         let former = table.facts(&key, value.as_ref());
-        let mut here = table.facts(&key, present.as_ref());
+        let here = table.facts(&key, present.as_ref());
         let identity = former.identity.as_ref().or(here.identity.as_ref()).unwrap_or(&key).clone();
         let base_digests = match self.baseline {
             Some(baseline) => baseline.digests(&identity).await?,
@@ -139,14 +181,16 @@ impl Comparison<'_> {
             return Ok(None);
         }
         let mut change = Change { key, former: value, here: present, former_digests, base_digests };
-        if let Some(baseline) = self.baseline.filter(|_| self.applies) {
-            match merger.apply(&change).await {
-                Err(error) if error.is_temporary() => return Err(error),
-                Err(error) => tracing::warn!(%error, "cannot apply a change of the former primary region"),
-                Ok(()) => {}
-            }
+        let applied = self.baseline.filter(|_| self.applies);
+        if applied.is_some() {
+            unless_permanent(merger.apply(&change).await)?;
             change.here = self.here.begin().get_snapshot(&change.key).await?;
-            here = table.facts(&change.key, change.here.as_ref());
+        }
+        if change.here.is_none() && change.former.is_some() && !change.is_creation() {
+            change.here = merger.retained(&change.key).await?;
+        }
+        let here = table.facts(&change.key, change.here.as_ref());
+        if let Some(baseline) = applied {
             baseline.advance(&identity, &change.advanced(&former, &here)).await?;
         }
         let names = change.unmerged(&former, &here);

@@ -1,0 +1,44 @@
+//! Finds and changes the records of closed accounts, whose keys do not begin with their ids.
+
+use bytes::Bytes;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{Database, Transaction};
+use sterna_storage_types::{AccountId, Error, Result, Timestamp};
+
+use crate::keys;
+use crate::lifecycle::last_access::{self, Fate};
+use crate::model::Account;
+use crate::records::AccountRecord;
+use crate::store::next_batch;
+
+/// Returns the key of a closed account's record. Searches the index of all closed accounts.
+pub(super) async fn key_of(database: &Database, id: AccountId) -> Result<Option<Bytes>> {
+    let mut rest = keys::accounts_expired_at(Timestamp::from_millis(i64::MAX));
+    loop {
+        let entries = next_batch(&mut database.begin(), &mut rest).await?;
+        if entries.is_empty() {
+            return Ok(None);
+        }
+        if let Some((_, key)) = entries.into_iter().find(|(entry, _)| entry.ends_with(&id.0.to_be_bytes())) {
+            return Ok(Some(key));
+        }
+    }
+}
+
+/// Fails with `NotFound` if the account was restored or purged meanwhile.
+pub(super) async fn read(tx: &mut Transaction, key: &Bytes) -> Result<Account> {
+    let value = tx.get(key).await?.ok_or_else(|| Error::NotFound("deleted account".into()))?;
+    Ok(AccountRecord::decode(&value)?.into())
+}
+
+pub(super) fn write(tx: &mut Transaction, key: &Bytes, account: &Account) {
+    tx.set(key.clone(), AccountRecord::from(account).encode());
+}
+
+/// Returns whether an account that is not open in a database is closed there, and not purged or unknown.
+pub(super) async fn is_in(database: &Database, account: &Account) -> Result<bool> {
+    let mut tx = database.begin();
+    let key = last_access::key_of(&mut tx, account).await?;
+    let last = last_access::read(&mut tx, &key).await?;
+    Ok(last.is_some_and(|last| last.account == account.id && matches!(last.fate, Fate::Closed(_))))
+}
