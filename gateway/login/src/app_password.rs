@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use sterna_storage_directory::{Account, AppPassword, Directory, Restrictions, ScramKeys};
-use sterna_storage_types::{AccountId, Secret, Timestamp};
+use sterna_storage_types::{AccountId, Secret, Timestamp, spawn_detached};
 
 use super::error::LoginError;
 use super::protocol::Protocol;
@@ -109,7 +109,7 @@ pub(super) fn record_use(
     }
     let directory = directory.clone();
     let id = password.id;
-    tokio::spawn(async move {
+    spawn_detached(async move {
         if let Err(error) = directory.app_password_used(account, id, now, keys).await {
             tracing::debug!(%error, "use of an app password not recorded");
         }

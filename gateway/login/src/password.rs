@@ -7,7 +7,7 @@ use argon2::password_hash::{Output, PasswordHash, PasswordHasher, PasswordVerifi
 use argon2::{Algorithm, Argon2, Params, Version};
 use icu_normalizer::ComposingNormalizerBorrowed;
 use sterna_storage_directory::ScramVerifier;
-use sterna_storage_types::{Secret, boxed};
+use sterna_storage_types::{Secret, boxed, spawn_blocking};
 use tokio::sync::Semaphore;
 use zeroize::Zeroizing;
 
@@ -226,7 +226,7 @@ impl PasswordPool {
             }
         };
         let running = self.running.clone().acquire_owned().await.map_err(|_| PasswordError::Busy)?;
-        let task = tokio::task::spawn_blocking(move || {
+        let task = spawn_blocking(move || {
             let result = work();
             drop((running, admitted));
             result

@@ -5,6 +5,7 @@ use std::future::Future;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
 use parking_lot::Mutex;
 use sterna_storage_types::boxed;
 use tokio::time::Instant;
@@ -72,6 +73,10 @@ impl Drain {
 
     /// Runs a task until it ends or the grace period is over. [`Drain::shut_down`] waits for it.
     pub fn spawn(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_boxed(Box::pin(task));
+    }
+
+    fn spawn_boxed(&self, task: BoxFuture<'static, ()>) {
         let forced = self.inner.forced.clone();
         self.inner.tasks.spawn(async move {
             tokio::select! {
@@ -83,6 +88,10 @@ impl Drain {
 
     /// Runs a background task until it ends or the shutdown starts.
     pub fn spawn_until_shutdown(&self, task: impl Future<Output = ()> + Send + 'static) {
+        self.spawn_boxed_until_shutdown(Box::pin(task));
+    }
+
+    fn spawn_boxed_until_shutdown(&self, task: BoxFuture<'static, ()>) {
         let started = self.inner.started.clone();
         self.spawn(async move {
             tokio::select! {

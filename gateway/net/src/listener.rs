@@ -6,8 +6,10 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::FutureExt;
 use futures::future::BoxFuture;
 use socket2::{SockRef, TcpKeepalive};
+use sterna_storage_types::boxed;
 use tokio::net::{TcpListener, TcpSocket, TcpStream};
 
 use super::connection::canonical;
@@ -22,6 +24,9 @@ const ACCEPT_BACKOFF: Duration = Duration::from_millis(100);
 const KEEPALIVE_IDLE: Duration = Duration::from_secs(240);
 /// Interval between TCP keepalive probes.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_secs(60);
+
+/// Serves one connection.
+type Handler = Arc<dyn Fn(Connection) -> BoxFuture<'static, ()> + Send + Sync>;
 
 /// Whether TLS starts as soon as the client connects.
 #[derive(Debug, Clone)]
@@ -99,7 +104,11 @@ impl Listener {
         H: Fn(Connection) -> F + Send + Sync + 'static,
         F: Future<Output = ()> + Send + 'static,
     {
-        let handler = Arc::new(handler);
+        self.accept_all(drain, Arc::new(move |connection: Connection| handler(connection).boxed())).await;
+    }
+
+    #[boxed]
+    async fn accept_all(self, drain: Drain, handler: Handler) {
         loop {
             let accepted = tokio::select! {
                 biased;
@@ -122,11 +131,7 @@ impl Listener {
         }
     }
 
-    fn start_handler<H, F>(&self, accepted: Accepted, drain: &Drain, handler: &Arc<H>)
-    where
-        H: Fn(Connection) -> F + Send + Sync + 'static,
-        F: Future<Output = ()> + Send + 'static,
-    {
+    fn start_handler(&self, accepted: Accepted, drain: &Drain, handler: &Handler) {
         let mode = self.admission.mode.clone();
         let handler = Arc::clone(handler);
         drain.spawn(async move {

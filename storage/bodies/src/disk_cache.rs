@@ -14,7 +14,7 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_kv::cache_requests::CacheRequests;
 use sterna_storage_kv::durable_fs;
-use sterna_storage_types::BodyId;
+use sterna_storage_types::{BodyId, spawn_blocking, spawn_detached};
 use tokio::sync::Semaphore;
 
 use super::config::DiskCacheConfig;
@@ -62,7 +62,7 @@ impl DiskCache {
                 .map(|(id, frames)| frames.map_while(|number| frame(id, number)).collect())
                 .collect()
         };
-        tokio::task::spawn_blocking(read).await.unwrap_or_default()
+        spawn_blocking(read).await.unwrap_or_default()
     }
 
     /// Adds a frame in the background, unless too many wait.
@@ -70,12 +70,10 @@ impl DiskCache {
         let octets = on_disk(sealed.len() as u64) as u32;
         let Ok(memory) = self.waiting.clone().try_acquire_many_owned(octets) else { return };
         let cache = self.clone();
-        tokio::spawn(async move {
+        spawn_detached(async move {
             let _permits = (memory, cache.writers.acquire().await);
             let writer = cache.clone();
-            if let Ok(Err(error)) =
-                tokio::task::spawn_blocking(move || writer.write(id, number, &sealed)).await
-            {
+            if let Ok(Err(error)) = spawn_blocking(move || writer.write(id, number, &sealed)).await {
                 tracing::debug!(%error, "cannot write to the cache of bodies");
             }
         });

@@ -9,6 +9,7 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_kv::Version;
+use sterna_storage_types::spawn_detached;
 use tokio::sync::oneshot;
 
 use crate::recent_changes::{ChangedKeys, RecentChanges, fingerprint, fingerprints_in};
@@ -78,7 +79,7 @@ impl ChangeFeed {
     fn register(self: &Arc<Self>, watcher: Watcher) -> Option<Registration<'_>> {
         let mut state = self.state.lock();
         let recent = state.recent.get_or_insert_with(|| {
-            tokio::spawn(self.clone().follow(watcher.at));
+            spawn_detached(self.clone().follow(watcher.at));
             RecentChanges::new(watcher.at)
         });
         if recent.after(watcher.at)?.any(|changed| changed.may_include(&watcher.key)) {

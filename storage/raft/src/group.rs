@@ -9,7 +9,7 @@ use openraft::Raft;
 use openraft::async_runtime::WatchReceiver;
 use parking_lot::Mutex;
 use sterna_storage_kv::lsm::workers::{join, spawn};
-use sterna_storage_types::{Error, Result, boxed};
+use sterna_storage_types::{Error, Result, boxed, spawn_blocking};
 use tokio::runtime::Handle;
 use tokio::task::JoinHandle as Task;
 
@@ -90,7 +90,7 @@ impl Group {
     /// Lets this node compress its tables from its next start on. An earlier release then cannot open them.
     pub async fn allow_compression(&self) -> Result<()> {
         let folder = self.config.path.clone();
-        tokio::task::spawn_blocking(move || allow_compression(&folder)).await.unwrap_or(Err(Error::Closed))
+        spawn_blocking(move || allow_compression(&folder)).await.unwrap_or(Err(Error::Closed))
     }
 
     /// Returns the leader that this node knows.
@@ -159,7 +159,7 @@ impl Group {
         self.transfer_to_best().await;
         self.state.inbox.close();
         let thread = self.pipeline.lock().take();
-        let mut joined = tokio::task::spawn_blocking(move || thread.into_iter().for_each(join));
+        let mut joined = spawn_blocking(move || thread.into_iter().for_each(join));
         // Without a majority, proposals in flight never finish by themselves.
         let is_over = tokio::select! {
             _ = &mut joined => true,

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use sterna_storage_kv::local::REOPEN_FREE_SEGMENTS;
 use sterna_storage_kv::lsm::workers::WorkerConfig;
 use sterna_storage_kv::{durable_fs, wal};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, spawn_blocking};
 use tokio::runtime::Handle;
 
 use super::config::GroupConfig;
@@ -52,7 +52,7 @@ impl Group {
         log: wal::Config,
     ) -> Result<Arc<Self>> {
         let opening = config.clone();
-        let opened = tokio::task::spawn_blocking(move || OpenedGroup::open(&opening, log)).await;
+        let opened = spawn_blocking(move || OpenedGroup::open(&opening, log)).await;
         let opened =
             opened.map_err(|error| Error::Unavailable(format!("opening a group: {error}").into()))??;
         match Self::start(config, transport, &opened).await {

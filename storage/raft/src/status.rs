@@ -7,7 +7,7 @@ use openraft::async_runtime::WatchReceiver;
 use sterna_storage_kv::local::REOPEN_FREE_SEGMENTS;
 use sterna_storage_kv::lsm::commit_queue::Maintenance;
 use sterna_storage_kv::{Version, durable_fs};
-use sterna_storage_types::{Error, Result, boxed};
+use sterna_storage_types::{Error, Result, boxed, spawn_blocking};
 
 use super::group::Group;
 use super::storage::state_machine;
@@ -143,7 +143,7 @@ impl Group {
     /// state return the same hash.
     pub async fn hash(&self) -> Result<(Version, [u8; 32])> {
         let store = self.state.store();
-        let hashed = tokio::task::spawn_blocking(move || state_machine::hash(&store)).await;
+        let hashed = spawn_blocking(move || state_machine::hash(&store)).await;
         hashed.unwrap_or(Err(sterna_storage_types::Error::Closed))
     }
 }

@@ -9,7 +9,7 @@ use std::time::Duration;
 use parking_lot::Mutex;
 use sterna_storage_directory::{DIRECTORY_PAGE_ITEMS, Directory, Domain};
 use sterna_storage_kv::in_background;
-use sterna_storage_types::{DomainId, Result};
+use sterna_storage_types::{DomainId, Result, spawn_detached};
 use tokio::sync::watch;
 use tokio::time::{Instant, timeout};
 
@@ -88,7 +88,7 @@ impl OwnNamesCache {
         let is_due = entry.read_at.elapsed() >= NAMES_LIFETIME + LIFETIME_PER_ACCOUNT * accounts;
         if is_new || is_due && entry.names.sender_count() == 1 {
             entry.read_at = Instant::now();
-            tokio::spawn(in_background(refresh(directory.clone(), domain.clone(), entry.names.clone())));
+            spawn_detached(in_background(refresh(directory.clone(), domain.clone(), entry.names.clone())));
         }
         entry.names.subscribe()
     }

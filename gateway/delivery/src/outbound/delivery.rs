@@ -8,6 +8,7 @@ use std::sync::{Arc, OnceLock};
 use sterna_gateway_net::dns::RouteError;
 use sterna_gateway_smtp::client::{ClientError, RecipientReply};
 use sterna_gateway_smtp::codec::{MailDomain, PeerReply};
+use sterna_storage_types::spawn_detached;
 use tokio::time::Instant;
 
 use super::attempt_results::{AttemptResults, is_ipv6};
@@ -260,7 +261,7 @@ impl<'r> DestinationAttempt<'r> {
         if self.is_this_server(&connection) {
             let text = format!("{label} is this server itself: correct the domain's mailbox server");
             self.results.fail_pending(&RecipientFailure::temporary("4.4.6", text, None));
-            tokio::spawn(connection.quit());
+            spawn_detached(connection.quit());
             return Ok(Some(Next::Stop));
         }
         let message = ServerMessage::new(self.request, connection.extensions()).await?;
@@ -293,7 +294,7 @@ impl<'r> DestinationAttempt<'r> {
             }
             if wants_tls {
                 self.servers.connector.hosts.try_tls_again(connection.address);
-                tokio::spawn(connection.quit());
+                spawn_detached(connection.quit());
                 return Ok(Some(Next::Address));
             }
             // Recipients beyond the server's limit are sent in another transaction (RFC 5321 §4.5.3.1.10).
@@ -426,7 +427,7 @@ impl<'r> DestinationAttempt<'r> {
         };
         if let Some(connection) = surplus {
             // QUIT runs in the background, so that the delivery does not wait for it. It has its own timeout.
-            tokio::spawn(connection.quit());
+            spawn_detached(connection.quit());
         }
     }
 }

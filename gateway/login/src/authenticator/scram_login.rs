@@ -9,7 +9,7 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sterna_gateway_net::Drain;
 use sterna_storage_directory::{Account, ScramKeys};
-use sterna_storage_types::{AccountId, Address, Credential, Secret, boxed};
+use sterna_storage_types::{AccountId, Address, Credential, Secret, boxed, spawn_detached};
 use tokio::time::timeout;
 
 use super::{
@@ -226,7 +226,7 @@ impl Shared {
         let prepared = prepared.clone();
         let id = account.id;
         let address = account.address.clone();
-        tokio::spawn(async move {
+        spawn_detached(async move {
             let stored_hash = hash.expose().as_bytes();
             let Some(keys) = shared.scram_keys(&address, &prepared, stored_hash).await else { return };
             let add = |account: &mut Account| {

@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use futures::FutureExt;
 use futures::future::BoxFuture;
 use rustix::time::{ClockId, clock_gettime};
+use sterna_storage_types::spawn_blocking;
 use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::JoinError;
 
@@ -82,7 +83,7 @@ pub async fn compute<T>(work: impl FnOnce() -> T) -> T {
 pub async fn spawn_compute<T: Send + 'static>(
     work: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, JoinError> {
-    let Some(task) = Task::running() else { return tokio::task::spawn_blocking(work).await };
+    let Some(task) = Task::running() else { return spawn_blocking(work).await };
     let share = task.with_share(|share| Arc::clone(&share.processor));
     let mut waiting = None;
     let turn = poll_fn(|context| poll_turn(&share, &mut waiting, context)).await;
@@ -90,7 +91,7 @@ pub async fn spawn_compute<T: Send + 'static>(
         let _turn = turn;
         task.enter(work)
     };
-    tokio::task::spawn_blocking(in_turn).await
+    spawn_blocking(in_turn).await
 }
 
 impl<F: Future> Future for Metered<F> {

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use hickory_resolver::proto::rr::rdata::TLSA;
 use hickory_resolver::proto::rr::{Name, RData, RecordType};
-use sterna_storage_types::boxed;
+use sterna_storage_types::{boxed, spawn_detached};
 
 use super::Resolver;
 use super::name_servers::is_silence;
@@ -174,7 +174,7 @@ impl Resolver {
         }
         let servers = Arc::clone(&self.servers);
         let silence = Arc::clone(&self.silence);
-        tokio::spawn(async move {
+        spawn_detached(async move {
             let answer = servers.lookup(&Name::root(), RecordType::NS).await;
             let is_silent = answer.is_err_and(|error| is_silence(&error));
             if is_silent {

@@ -9,7 +9,7 @@ use async_trait::async_trait;
 use object_store::CredentialProvider;
 use object_store::aws::AwsCredential;
 use parking_lot::Mutex;
-use sterna_storage_types::{Error, Result, Secret};
+use sterna_storage_types::{Error, Result, Secret, spawn_blocking};
 use tokio::time::Instant;
 
 /// How long the content of a credentials file is cached. After a key rotation, the old key may be used for
@@ -94,7 +94,7 @@ impl ReloadingKeyFile {
             return pair;
         }
         let path = self.path.clone();
-        let reading = tokio::task::spawn_blocking(move || {
+        let reading = spawn_blocking(move || {
             from_file(&path).and_then(|secrets| key_pair(&secrets, &path.display().to_string()))
         });
         let pair = match reading.await {

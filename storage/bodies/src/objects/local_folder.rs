@@ -20,7 +20,7 @@ use object_store::{
     PutMultipartOptions, PutOptions, PutPayload, PutResult, Result,
 };
 use sterna_storage_kv::durable_fs;
-use sterna_storage_types::boxed;
+use sterna_storage_types::{boxed, spawn_blocking};
 
 use super::capabilities::ABANDONED_OBJECT_CLEANUP;
 use crate::records::object_name::ObjectName;
@@ -35,7 +35,7 @@ struct LocalFolder {
 #[boxed]
 pub async fn open(path: &FilePath) -> sterna_storage_types::Result<Arc<dyn ObjectStore>> {
     let path = path.to_owned();
-    let made = tokio::task::spawn_blocking(move || {
+    let made = spawn_blocking(move || {
         // Creates and syncs the subfolders now, so that no later write depends on a folder that a power loss
         // could remove.
         durable_fs::create_folder(&path)?;
@@ -55,7 +55,7 @@ pub async fn open(path: &FilePath) -> sterna_storage_types::Result<Arc<dyn Objec
 #[boxed]
 pub async fn open_existing(path: &FilePath) -> sterna_storage_types::Result<Arc<dyn ObjectStore>> {
     let path = path.to_owned();
-    let opened = tokio::task::spawn_blocking(move || {
+    let opened = spawn_blocking(move || {
         let inner = LocalFileSystem::new_with_prefix(&path).map_err(std::io::Error::other)?.with_fsync(true);
         Ok::<_, std::io::Error>(LocalFolder { inner, path })
     });
@@ -103,7 +103,7 @@ async fn deleted(root: PathBuf, outcome: Result<Path>) -> Result<Path> {
         Err(Error::NotFound { path, .. }) => path.into(),
         Err(_) => return outcome,
     };
-    let synced = tokio::task::spawn_blocking(move || durable_fs::sync_folder(durable_fs::parent(&file)));
+    let synced = spawn_blocking(move || durable_fs::sync_folder(durable_fs::parent(&file)));
     let synced = synced.await.map_err(std::io::Error::other).flatten();
     synced.map_err(|source| Error::Generic { store: "LocalFolder", source: source.into() })?;
     outcome

@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_types::{BodyId, Result};
+use sterna_storage_types::{BodyId, Result, spawn_detached};
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 
@@ -55,7 +55,7 @@ impl BodyStore {
         waiting.push(body);
         if waiting.len() == 1 {
             let bodies = self.clone();
-            tokio::spawn(async move {
+            spawn_detached(async move {
                 if let Err(error) = bodies.upload_gathered().await {
                     tracing::debug!(%error, "a shared segment is left to garbage collection");
                 }

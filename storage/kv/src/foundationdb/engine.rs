@@ -10,7 +10,7 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use futures::FutureExt;
 use futures::future::BoxFuture;
-use sterna_storage_types::{Error, Result, boxed};
+use sterna_storage_types::{Error, Result, boxed, spawn_blocking};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
@@ -65,7 +65,7 @@ impl FoundationDbEngine {
         let library = config.client_library.clone();
         let folder = config.client_library_folder.clone();
         let load = move || sterna_fdb_client::start(library.as_deref(), folder.as_deref());
-        let started = tokio::task::spawn_blocking(load).await;
+        let started = spawn_blocking(load).await;
         let started = started.map_err(|error| unavailable(format!("loading the client library: {error}")))?;
         started.map_err(|error| unavailable(error.to_string()))?;
         let connect = || -> FdbResult<Database> {

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::future::try_join_all;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, spawn_detached};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
@@ -59,7 +59,7 @@ impl LongScans {
             Some(follower) => follower,
             None => {
                 let version = engine.read_version().await?;
-                tokio::spawn(self.clone().follow());
+                spawn_detached(self.clone().follow());
                 slot.insert(Follower {
                     engine: engine.clone(),
                     version,

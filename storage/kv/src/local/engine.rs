@@ -9,7 +9,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use parking_lot::Mutex;
-use sterna_storage_types::{Error, Result, boxed};
+use sterna_storage_types::{Error, Result, boxed, spawn_blocking};
 
 use super::pipeline::{AppendResult, CommitPipeline};
 use crate::durable_fs;
@@ -81,7 +81,7 @@ impl LocalEngine {
     /// Fails with `Unavailable` if another process has the folder open, and with `Corrupt` if acknowledged
     /// data is missing.
     pub async fn open(config: LocalConfig) -> Result<Arc<Self>> {
-        let opened = tokio::task::spawn_blocking(move || Self::open_blocking(config)).await;
+        let opened = spawn_blocking(move || Self::open_blocking(config)).await;
         opened.map_err(|error| Error::Unavailable(format!("opening the store: {error}").into()))?
     }
 
@@ -205,7 +205,7 @@ impl Engine for LocalEngine {
 
     async fn close(&self) {
         let parts = self.parts.clone();
-        if tokio::task::spawn_blocking(move || parts.stop()).await.is_err() {
+        if spawn_blocking(move || parts.stop()).await.is_err() {
             tracing::error!("closing the store panicked");
         }
     }

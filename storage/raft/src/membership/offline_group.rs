@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sterna_storage_kv::wal;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, spawn_blocking};
 
 use crate::config::GroupConfig;
 use crate::open::OpenedGroup;
@@ -27,7 +27,7 @@ impl OfflineGroup {
     pub(super) async fn open(config: &GroupConfig) -> Result<Self> {
         let folder = ReplicaFolder::of(config);
         let config = config.clone();
-        let opened = tokio::task::spawn_blocking(move || {
+        let opened = spawn_blocking(move || {
             if !config.path.join("identity").exists() {
                 return Err(Error::NotFound(format!("a group in {}", config.path.display()).into()));
             }

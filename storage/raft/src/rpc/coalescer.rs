@@ -5,7 +5,7 @@ use std::future::Future;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, spawn_detached};
 use tokio::sync::oneshot;
 
 /// Maximum reads that wait for one ReadIndex response of the leader.
@@ -49,7 +49,7 @@ impl<T: Clone + Send + 'static> Coalescer<T> {
         };
         if is_first {
             let mut running = Running { rounds: self.clone(), is_over: false };
-            tokio::spawn(async move {
+            spawn_detached(async move {
                 while let Some(waiting) = running.next() {
                     let outcome = round().await;
                     // A caller that has stopped waiting needs no response.

@@ -7,6 +7,7 @@ use lsm_tree::AbstractTree;
 use openraft::Raft;
 use openraft::async_runtime::WatchReceiver;
 use sterna_storage_kv::durable_fs;
+use sterna_storage_types::spawn_blocking;
 
 use super::log_store::LogStore;
 use super::snapshot::transfers::SnapshotTransfers;
@@ -64,7 +65,7 @@ impl LogRetention {
             return;
         }
         let (state, Ok(pass)) = (self.state.clone(), self.log.enter()) else { return };
-        let removed = tokio::task::spawn_blocking(move || {
+        let removed = spawn_blocking(move || {
             let _pass = pass;
             state.replaced.remove_unread();
         });

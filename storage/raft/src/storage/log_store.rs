@@ -9,7 +9,7 @@ use std::sync::Arc;
 use openraft::storage::IOFlushed;
 use parking_lot::Mutex;
 use sterna_storage_kv::wal::{self, Entry, Log, OnFatal, Position};
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, spawn_blocking};
 use tokio::sync::{oneshot, watch};
 
 use super::entry_cache::{EntryCache, octets_of};
@@ -129,7 +129,7 @@ impl LogStore {
     pub(crate) async fn change(&self, change: impl FnOnce(&mut HardState) + Send + 'static) -> Result<()> {
         let shared = self.0.clone();
         let pass = self.enter()?;
-        let changed = tokio::task::spawn_blocking(move || {
+        let changed = spawn_blocking(move || {
             let _pass = pass;
             let mut anchor = shared.anchor.lock();
             let changed = anchor.change(change);

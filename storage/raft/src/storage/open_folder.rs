@@ -5,6 +5,7 @@ use std::fs::File;
 use std::sync::Arc;
 
 use sterna_storage_kv::lsm::workers::spawn;
+use sterna_storage_types::spawn_blocking;
 
 use super::log_store::LogStore;
 use super::state_machine::ReplicaState;
@@ -42,7 +43,7 @@ impl OpenFolder {
 
     /// Closes the folder. Closing continues even if the caller stops waiting.
     pub(crate) async fn end(self) {
-        if tokio::task::spawn_blocking(move || self.close_blocking()).await.is_err() {
+        if spawn_blocking(move || self.close_blocking()).await.is_err() {
             tracing::error!("closing a group panicked");
         }
     }

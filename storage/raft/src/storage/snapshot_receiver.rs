@@ -6,7 +6,7 @@ use openraft::alias::SnapshotOf;
 use openraft::async_runtime::WatchReceiver;
 use openraft::{Raft, SnapshotMeta};
 use sterna_storage_kv::durable_fs;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, spawn_blocking};
 use tokio::sync::OwnedMutexGuard;
 
 use super::partial_snapshot::{PartOutcome, PartialSnapshot};
@@ -63,7 +63,7 @@ impl SnapshotReceiver {
                 }
                 let Ok(pass) = log.enter() else { return };
                 let path = trees.path(log.held().tree + 1);
-                tokio::task::spawn_blocking(move || {
+                spawn_blocking(move || {
                     let _pass = pass;
                     receiving.incoming = None;
                     if let Err(error) = remove_folder(&path) {
@@ -123,7 +123,7 @@ impl PartHandler {
         let before = self.receiving.incoming.take();
         let pass = self.log.enter()?;
         let log = self.log.clone();
-        let taken = tokio::task::spawn_blocking(move || {
+        let taken = spawn_blocking(move || {
             let _pass = pass;
             let path = trees.path(tree);
             let taken = match durable_fs::disk_has_free(&trees.folder, trees.reserve_octets) {

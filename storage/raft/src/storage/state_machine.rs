@@ -19,7 +19,7 @@ use sterna_storage_kv::lsm::workers::TreeWorkers;
 use sterna_storage_kv::replica_observer::ReplicaObserver;
 use sterna_storage_kv::wal::Position;
 use sterna_storage_kv::watches::WatchRegistry;
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, spawn_blocking};
 use tokio::sync::watch;
 
 use super::event::Event;
@@ -232,11 +232,7 @@ impl StateMachine {
             let term = id.leader_id.term;
             tree.apply(EntryToApply { index, term, batch: &batch, position, internal_pair: beside })
         };
-        let batch = if is_long {
-            tokio::task::spawn_blocking(apply).await.map_err(|_| Error::Closed)??
-        } else {
-            apply()?
-        };
+        let batch = if is_long { spawn_blocking(apply).await.map_err(|_| Error::Closed)?? } else { apply()? };
         self.state.applied.lock().is_unsaved = false;
         if store.applied().sealed != sealed {
             self.state.keeper.load().signal.wake_flush();
@@ -310,7 +306,7 @@ impl RaftStateMachine<Types> for StateMachine {
         held.map_err(io_error)?;
         let state = self.state.clone();
         let log = self.log.clone();
-        let replaced = tokio::task::spawn_blocking(move || state.replace(complete, &log)).await;
+        let replaced = spawn_blocking(move || state.replace(complete, &log)).await;
         replaced.unwrap_or(Err(Error::Closed)).map_err(io_error)
     }
 

@@ -7,7 +7,7 @@ use std::time::Duration;
 use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::write_tracker::WriteTracker;
 use sterna_storage_kv::{Database, KeyRange, PairScan, RangeOptions, Transaction};
-use sterna_storage_types::{Backoff, Error, Result};
+use sterna_storage_types::{Backoff, Error, Result, spawn_blocking};
 use tokio::time::Instant;
 
 use super::table::Pair;
@@ -77,7 +77,7 @@ impl MetadataReader {
             Self::Pages(pages) => pages.next().await,
             Self::Scan(scan) => {
                 let reader = scan.take().ok_or(Error::Closed)?;
-                let page = tokio::task::spawn_blocking(move || read_page(reader)).await;
+                let page = spawn_blocking(move || read_page(reader)).await;
                 let (pairs, rest) = page.map_err(|error| Error::Unavailable(error.to_string().into()))??;
                 *scan = Some(rest);
                 Ok(pairs)

@@ -25,7 +25,7 @@ use sterna_storage_kv::Database;
 use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::write_tracker::WriteTracker;
-use sterna_storage_types::{BodyId, ClusterKey, Error, Result, Timestamp, boxed};
+use sterna_storage_types::{BodyId, ClusterKey, Error, Result, Timestamp, boxed, spawn_blocking};
 
 use super::inventory::Inventory;
 use super::records::{ChunkEntry, Manifest, TableIndex};
@@ -98,7 +98,7 @@ impl BackupTarget {
     /// Opens a folder, and creates it if necessary.
     pub async fn folder(path: &FilePath, cluster_key: impl Into<ClusterKey>) -> Result<Self> {
         let folder = path.to_owned();
-        let made = tokio::task::spawn_blocking(move || {
+        let made = spawn_blocking(move || {
             [METADATA, BACKUPS, UNFINISHED]
                 .into_iter()
                 .try_for_each(|name| durable_fs::create_folder(&folder.join(name)))

@@ -6,7 +6,9 @@ use std::time::Duration;
 
 use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_kv::{Transaction, idempotency};
-use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
+use sterna_storage_types::{
+    AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed, spawn_detached,
+};
 use tokio::sync::oneshot;
 
 use crate::mailstore::delivery_batches::{DELIVERY_BATCH_OCTETS, LaneKey, PendingDelivery};
@@ -73,7 +75,7 @@ impl MailStore {
         let (answer, result) = oneshot::channel();
         let key = (delivery.account, delivery.target);
         if self.inner.lanes.enqueue(key, PendingDelivery { delivery, answer })? {
-            tokio::spawn(DeliveryWorker { store: self.clone(), key, emptied: false }.run());
+            spawn_detached(DeliveryWorker { store: self.clone(), key, emptied: false }.run());
         }
         result.await.map_err(|_| Error::Closed)?
     }

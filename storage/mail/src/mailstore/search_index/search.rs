@@ -9,7 +9,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use memchr::memmem;
 use sterna_storage_bodies::BODY_READ_AHEAD_OCTETS;
 use sterna_storage_bodies::BodyReader;
-use sterna_storage_types::{BodyId, Error, MailboxKey, Result, Uid, UidSet, boxed};
+use sterna_storage_types::{BodyId, Error, MailboxKey, Result, Uid, UidSet, boxed, spawn_blocking};
 
 use super::origins::read_origins;
 use super::records::{self, IndexPart};
@@ -213,7 +213,7 @@ impl MailStore {
         let load = async {
             let body = self.inner.bodies.open_body(id).await?;
             let octets = read_parallel(&body, part.record.text_octets..part.record.octets).await?;
-            let decoded = tokio::task::spawn_blocking(move || WordTable::decode(&octets)).await;
+            let decoded = spawn_blocking(move || WordTable::decode(&octets)).await;
             decoded.map_err(std::io::Error::other)?
         };
         self.inner.word_tables.get_or_load(id, load).await

@@ -6,7 +6,7 @@ use futures::TryStreamExt as _;
 use sterna_storage_bodies::{BodyWriter, Owner};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{Error, MailboxKey, Result, Uid, UidSet, boxed};
+use sterna_storage_types::{Error, MailboxKey, Result, Uid, UidSet, boxed, spawn_blocking};
 
 use super::records::{self, IndexPart, PartRecord};
 use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
@@ -51,7 +51,7 @@ impl IndexPartWriter {
                 table.push(uid, &header, &body);
                 (table, header, body)
             };
-            let pushed = tokio::task::spawn_blocking(push).await;
+            let pushed = spawn_blocking(push).await;
             (self.table, header, body) = pushed.map_err(std::io::Error::other)?;
         }
         self.body.write(header.as_bytes()).await?;
@@ -76,8 +76,7 @@ impl IndexPartWriter {
     pub async fn commit(mut self, uids: RangeInclusive<Uid>, replaced: &[IndexPart]) -> Result<()> {
         let messages = self.table.messages();
         let text_octets = self.table.text_octets();
-        let table =
-            tokio::task::spawn_blocking(|| self.table.finish()).await.map_err(std::io::Error::other)?;
+        let table = spawn_blocking(|| self.table.finish()).await.map_err(std::io::Error::other)?;
         self.body.write(&table).await?;
         let body = self.body.finish().await?;
         let store = self.store;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use sterna_storage_types::{Error, Result};
+use sterna_storage_types::{Error, Result, spawn_detached};
 use tokio::sync::watch;
 
 use super::view::View;
@@ -23,7 +23,7 @@ impl View {
     pub fn subscribe(self: &Arc<Self>) -> watch::Receiver<u64> {
         let told = self.modseq_updates.subscribe();
         if !self.single_node && !self.follows_others.swap(true, Ordering::AcqRel) {
-            tokio::spawn(watch_remote_commits(Arc::clone(self)));
+            spawn_detached(watch_remote_commits(Arc::clone(self)));
         }
         told
     }
