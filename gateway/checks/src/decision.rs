@@ -3,6 +3,7 @@
 use std::cmp::Reverse;
 
 use sterna_storage_directory::RuleAction;
+use sterna_storage_types::CompactSort;
 
 use super::dmarc::{DmarcResult, Policy};
 use super::domain_names::is_same_or_below;
@@ -131,7 +132,7 @@ fn weigh(facts: &Facts, policy: &PolicyConfig, advice: &Advice) -> Judgement {
         subject: Subject::Learned,
     };
     signals.extend(advice.scores(policy.junk_score_tenths()).into_iter().map(learned));
-    signals.sort_by_key(|signal| Reverse(signal.score_tenths));
+    signals.compact_sort_by_key(|signal| Reverse(signal.score_tenths));
     let mut score_tenths: u32 = signals.iter().map(|signal| signal.score_tenths).sum();
     for list in facts.allowances.iter().filter(|_| virus_scan(facts) != VirusScan::Infected) {
         score_tenths = score_tenths.saturating_sub(list.score_tenths);

@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use sterna_storage_types::CompactSort;
 use tokio::time::Instant;
 
 /// After a failover, one request in this interval uses the configured order again.
@@ -27,7 +28,7 @@ impl Failover {
             Some(substitute) if substitute.failback_at <= Instant::now() => {
                 substitute.failback_at = Instant::now() + FAILBACK_INTERVAL;
             }
-            Some(substitute) => order.sort_by_key(|server| *server != substitute.server),
+            Some(substitute) => order.compact_sort_by_key(|server| *server != substitute.server),
             None => {}
         }
         order

@@ -12,6 +12,7 @@ mod ids;
 mod schema;
 pub mod sealed;
 mod secret;
+mod sort;
 mod task;
 mod time;
 mod uid_set;
@@ -34,6 +35,7 @@ pub use ids::{
 #[doc(hidden)]
 pub use schemars;
 pub use secret::Secret;
+pub use sort::CompactSort;
 pub use sterna_storage_boxed::boxed;
 pub use task::{BlockingTask, spawn_blocking, spawn_detached};
 pub use uid_set::UidSet;

@@ -3,7 +3,7 @@
 use percent_encoding::percent_decode_str;
 use sterna_gateway_message::search::folded;
 use sterna_gateway_message::{Kind, charset, outline, transfer_encoding};
-use sterna_storage_types::DomainName;
+use sterna_storage_types::{CompactSort, DomainName};
 
 use super::html_links::{Anchor, each_anchor};
 use super::lookalike::site;
@@ -38,7 +38,7 @@ impl Links {
         let mut links = Self::default();
         let Some(structure) = outline(message, 8, &|_| true) else { return links };
         let mut parts: Vec<_> = structure.parts().iter().filter(|part| part.kind == Kind::Text).collect();
-        parts.sort_by_key(|part| !part.is_type("text", "html"));
+        parts.compact_sort_by_key(|part| !part.is_type("text", "html"));
         let mut left = LINKED_TEXT_OCTETS;
         for part in parts {
             let body = message.get(part.body.start as usize..part.body.end as usize).unwrap_or_default();

@@ -7,7 +7,7 @@ use mail_auth::common::crypto::Algorithm;
 use mail_auth::dkim::Canonicalization;
 use sterna_gateway_message::{header, offload};
 use sterna_gateway_net::dns::Resolver;
-use sterna_storage_types::{Timestamp, boxed};
+use sterna_storage_types::{CompactSort, Timestamp, boxed};
 use tokio::time::Instant;
 
 use super::message::{RawField, SignedMessage, without_signature};
@@ -202,7 +202,7 @@ pub(crate) fn parse_any(message: &[u8], now: Timestamp) {
 
 fn by_instance<'a>(fields: &[RawField<'a>]) -> Vec<RawField<'a>> {
     let mut sorted = fields.to_vec();
-    sorted.sort_by_key(|field| instance(field.1));
+    sorted.compact_sort_by_key(|field| instance(field.1));
     sorted
 }
 

@@ -11,7 +11,7 @@ use sterna_gateway_net::budget::{self, Budget, Exhausted};
 use sterna_storage_auxiliary::spam::{ExampleClass, Learner, Mark, NewExample, SpamStore};
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::{MailStore, Mailbox, MailboxName, MessageMetadata, SpecialUse};
-use sterna_storage_types::{AccountId, Error, MailboxKey, Result, SystemFlag, Uid, boxed};
+use sterna_storage_types::{AccountId, CompactSort, Error, MailboxKey, Result, SystemFlag, Uid, boxed};
 
 use super::example::{LIMITS, Label, example};
 use super::sender::contact_marks;
@@ -79,7 +79,7 @@ impl Teacher {
                     newest.retain(is_read);
                 }
                 records.extend(newest);
-                records.sort_by_key(|record| record.internal_date);
+                records.compact_sort_by_key(|record| record.internal_date);
                 records.drain(..records.len().saturating_sub(sample));
             }
             let label = |record: &MessageMetadata| Label {

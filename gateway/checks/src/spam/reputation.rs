@@ -5,6 +5,7 @@ use std::cmp::Reverse;
 use std::collections::HashMap;
 
 use sterna_storage_auxiliary::spam::{ExampleClass, ExampleEntry, ExampleIndex, Mark, Reputation};
+use sterna_storage_types::CompactSort;
 
 /// Maximum senders in the reputation of an account or a domain. Those with the fewest examples are left out.
 const REPUTATION_SENDERS: usize = 8000;
@@ -86,7 +87,7 @@ fn clearest(tallies: HashMap<Mark, Tally>, is_junk: impl Fn(Mark, Tally) -> Opti
 /// before all others, so that users can change their mind.
 pub(super) fn of_account(index: &ExampleIndex) -> Reputation {
     let mut examples: Vec<_> = received(index).collect();
-    examples.sort_by_key(|(entry, is_junk)| Reverse((entry.is_moved, entry.time_s, !is_junk)));
+    examples.compact_sort_by_key(|(entry, is_junk)| Reverse((entry.is_moved, entry.time_s, !is_junk)));
     let mut addresses: HashMap<Mark, Vec<(&ExampleEntry, bool)>> = HashMap::new();
     for (entry, is_junk) in examples {
         entry.senders[0]

@@ -7,7 +7,7 @@ use sterna_gateway_net::budget;
 use sterna_storage_auxiliary::spam::{
     Contributors, ExampleClass, ExampleEntry, ExampleIndex, Learner, Owner,
 };
-use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
+use sterna_storage_types::{AccountId, CompactSort, DomainId, Error, Result, boxed};
 
 use super::example::LIMITS;
 use super::mailboxes::{LEARNING_MEMORY_TIMEOUT, Teacher, out_of_memory};
@@ -67,7 +67,7 @@ impl Teacher {
             memory.grow_to(needed, LEARNING_MEMORY_TIMEOUT).await.map_err(out_of_memory)?;
             accounts.extend((good + junk > 0).then_some((*id, index)));
         }
-        accounts.sort_by_key(|(_, index)| counts(index).junk == 0);
+        accounts.compact_sort_by_key(|(_, index)| counts(index).junk == 0);
         accounts.truncate(DOMAIN_ACCOUNTS);
         let mut models = Vec::new();
         for group in group_accounts(&accounts.iter().map(|(_, index)| counts(index)).collect::<Vec<_>>()) {

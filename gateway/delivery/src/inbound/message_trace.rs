@@ -9,7 +9,7 @@ use sterna_gateway_smtp::session::Transaction;
 use sterna_storage_auxiliary::statistics::Measure;
 use sterna_storage_auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_directory::Account;
-use sterna_storage_types::{QueueId, Timestamp};
+use sterna_storage_types::{CompactSort, QueueId, Timestamp};
 
 use super::receive::PendingMessage;
 use super::recipients::Admission;
@@ -58,7 +58,7 @@ impl MessageTrace {
         let mut terms = transaction_terms(transaction);
         terms.extend(authors.iter().flat_map(|author| steps::address_terms(author, Term::Sender)));
         terms.extend(message_id.clone().map(Term::MessageId));
-        terms.sort_by_key(|term| matches!(term, Term::Recipient(_)));
+        terms.compact_sort_by_key(|term| matches!(term, Term::Recipient(_)));
         let author = authors.first().filter(|author| Some(*author) != transaction.sender.as_ref());
         let details = steps::step_at("accepted", message.received)
             .with("client", peer.address.ip().to_string())

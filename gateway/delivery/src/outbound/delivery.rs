@@ -8,7 +8,7 @@ use std::sync::{Arc, OnceLock};
 use sterna_gateway_net::dns::RouteError;
 use sterna_gateway_smtp::client::{ClientError, RecipientReply};
 use sterna_gateway_smtp::codec::{MailDomain, PeerReply};
-use sterna_storage_types::spawn_detached;
+use sterna_storage_types::{CompactSort, spawn_detached};
 use tokio::time::Instant;
 
 use super::attempt_results::{AttemptResults, is_ipv6};
@@ -167,7 +167,7 @@ impl<'r> DestinationAttempt<'r> {
         let hosts = &self.servers.connector.hosts;
         let mut addresses = host.addresses.clone();
         self.results.host_has_ipv4 = addresses.iter().any(|address| !is_ipv6(*address));
-        addresses.sort_by_key(|address| hosts.incomplete_attempts(*address));
+        addresses.compact_sort_by_key(|address| hosts.incomplete_attempts(*address));
         let mut tried = 0;
         for address in addresses {
             if tried == OUTBOUND_HOST_CONNECTS {

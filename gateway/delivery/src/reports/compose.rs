@@ -16,6 +16,7 @@ use mail_auth::report::{
 };
 use serde_json::Value;
 use sterna_gateway_checks::{Disposition, ObservedMessage};
+use sterna_storage_types::CompactSort;
 
 use super::observer::{AppliedTlsPolicy, ObservedConnection};
 
@@ -62,7 +63,7 @@ pub(super) fn add_up<T: Eq + Hash>(rows: Vec<(T, u64)>) -> Vec<(T, u64)> {
         }
     }
     let mut sums: Vec<(T, u64)> = sums.into_iter().collect();
-    sums.sort_by_key(|(_, count)| Reverse(*count));
+    sums.compact_sort_by_key(|(_, count)| Reverse(*count));
     sums
 }
 

@@ -9,7 +9,7 @@ use quick_xml::Reader;
 use quick_xml::escape::resolve_predefined_entity;
 use quick_xml::events::Event;
 use sterna_gateway_checks::Disposition;
-use sterna_storage_types::DomainName;
+use sterna_storage_types::{CompactSort, DomainName};
 
 use super::records::{Content, DmarcReport, DmarcRow, REPORT_RECORDS, Report, Subject, short};
 
@@ -132,7 +132,7 @@ impl Feedback {
             disposition,
         };
         let mut rows: Vec<DmarcRow> = self.sums.into_iter().map(row).collect();
-        rows.sort_by_key(|row| Reverse(row.messages));
+        rows.compact_sort_by_key(|row| Reverse(row.messages));
         let content = Content::Dmarc(DmarcReport { reporter: self.reporter, rows, is_foreign: false });
         Some(Report { id: self.id, subject: self.domain.map_or(Subject::Unstated, Subject::Domain), content })
     }

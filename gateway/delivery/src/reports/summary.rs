@@ -8,7 +8,7 @@ use std::time::Duration;
 use sterna_gateway_checks::Disposition;
 use sterna_storage_auxiliary::reports::{ReportKind, ReportStore};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{DomainId, Result};
+use sterna_storage_types::{CompactSort, DomainId, Result};
 
 use super::records::{DmarcReport, TlsReport};
 
@@ -102,7 +102,7 @@ pub async fn dmarc_sources(
     })
     .await?;
     let mut sources: Vec<_> = sources.into_values().collect();
-    sources.sort_by_key(|source| Reverse(source.messages));
+    sources.compact_sort_by_key(|source| Reverse(source.messages));
     Ok(sources)
 }
 
@@ -133,7 +133,7 @@ pub async fn tls_results(
     .await?;
     let result = |((result, host), (sessions, reporters))| TlsResult { result, host, sessions, reporters };
     let mut results: Vec<_> = results.into_iter().map(result).collect();
-    results.sort_by_key(|result| Reverse(result.sessions));
+    results.compact_sort_by_key(|result| Reverse(result.sessions));
     Ok(results)
 }
 

@@ -7,6 +7,7 @@ use std::fmt;
 
 use serde::de::Visitor;
 use serde::{Deserialize, Deserializer};
+use sterna_storage_types::CompactSort;
 
 use super::records::{Content, REPORT_RECORDS, Report, Subject, TlsFailure, TlsReport, short};
 
@@ -154,6 +155,6 @@ fn add_up(reporter: &str, policies: Vec<Sessions>) -> TlsReport {
         .into_iter()
         .map(|([result, host], sessions)| TlsFailure { result, host, sessions })
         .collect();
-    failures.sort_by_key(|failure| Reverse(failure.sessions));
+    failures.compact_sort_by_key(|failure| Reverse(failure.sessions));
     TlsReport { reporter: short(reporter), successes, failures, is_foreign: false }
 }

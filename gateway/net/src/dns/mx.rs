@@ -2,6 +2,7 @@
 
 use rand::Rng;
 use rand::seq::SliceRandom;
+use sterna_storage_types::CompactSort;
 
 /// Maximum mail hosts per domain that are tried; real domains have fewer than ten.
 pub(super) const MX_HOSTS: usize = 16;
@@ -82,7 +83,7 @@ pub fn order_hosts(
         return Err(RouteError::permanent("5.4.6", text));
     }
     exchanges.shuffle(random);
-    exchanges.sort_by_key(|exchange| exchange.preference);
+    exchanges.compact_sort_by_key(|exchange| exchange.preference);
     let mut hosts: Vec<String> = Vec::with_capacity(exchanges.len());
     for exchange in exchanges {
         if !hosts.contains(&exchange.host) {

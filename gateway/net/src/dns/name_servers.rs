@@ -15,6 +15,7 @@ use hickory_resolver::net::NetError;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::{Name, RecordType};
 use parking_lot::Mutex;
+use sterna_storage_types::CompactSort;
 
 /// How long the content of `/etc/resolv.conf` is used before the file is read again.
 const DNS_FILE_AGE: Duration = Duration::from_secs(1);
@@ -126,7 +127,7 @@ impl NameServers {
         let mut asked: Vec<&NameServer> = list.servers.iter().collect();
         // Servers that recently failed to answer are asked last. The sort is stable, so the configured order
         // is otherwise kept.
-        asked.sort_by_key(|server| server.is_silent());
+        asked.compact_sort_by_key(|server| server.is_silent());
         let mut failure = NetError::NoConnections;
         for _ in 0..=self.retries {
             let mut silent = Vec::new();

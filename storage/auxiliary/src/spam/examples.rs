@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, DomainId, Result, Secret, boxed};
+use sterna_storage_types::{AccountId, CompactSort, DomainId, Result, Secret, boxed};
 
 use super::keys;
 use super::records::{Contributors, ExampleClass, ExampleEntry, IndexRecord, Learner, Mark, Owner};
@@ -81,7 +81,7 @@ impl SpamStore {
                 added.insert(example.entry.id, &example.features);
             }
             for (class, mut entries) in ExampleClass::ALL.into_iter().zip(index.0) {
-                entries.sort_by_key(|entry| Reverse(entry.time_s));
+                entries.compact_sort_by_key(|entry| Reverse(entry.time_s));
                 for dropped in entries.split_off(entries.len().min(limits[class as usize])) {
                     added.remove(&dropped.id);
                     tx.clear(keys::example(account, dropped.id));

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::{Shard, ShardSet};
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{OperationId, QueueId, Result, boxed};
+use sterna_storage_types::{CompactSort, OperationId, QueueId, Result, boxed};
 
 use super::keys;
 use super::step::{Step, StoredSteps};
@@ -102,7 +102,7 @@ impl TraceStore {
                 entry.steps.push(FeedStep { id, is_new, step: step.into_owned() });
             }
         }
-        entry.steps.sort_by_key(|fed| fed.step.at);
+        entry.steps.compact_sort_by_key(|fed| fed.step.at);
         Ok(octets)
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures::{StreamExt, stream};
 use sterna_storage_kv::{RangeOptions, Read, Transaction};
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, CompactSort, Error, Result};
 use tokio::time::Instant;
 
 use super::unreferenced::schedule_deletion;
@@ -111,7 +111,7 @@ impl BodyStore {
                     living.push((offset, *id, record, owners(&mut tx, *id).await?));
                 }
             }
-            living.sort_by_key(|(offset, ..)| *offset);
+            living.compact_sort_by_key(|(offset, ..)| *offset);
             let range = |offset: u64, record: &BodyRecord| offset..offset + record.header.sealed_octets();
             let ranges: Vec<_> = living.iter().map(|(offset, _, record, _)| range(*offset, record)).collect();
             let sealed = self.inner.objects.get_ranges(ObjectName::Segment(segment), &ranges).await?;

@@ -4,7 +4,7 @@ use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_kv::shards::Duty;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{BodyId, Error, Result, boxed};
+use sterna_storage_types::{BodyId, CompactSort, Error, Result, boxed};
 
 use super::pack::{PackableBody, owners, read_owners_ahead};
 use crate::records::body::BodyLocation;
@@ -76,7 +76,7 @@ impl BodyStore {
         let found: Vec<Vec<PackableBody>> =
             stream::iter(reads).buffered(PACKED_CONCURRENCY).try_collect().await?;
         let mut found: Vec<_> = found.into_iter().flatten().collect();
-        found.sort_by_key(|body| body.owners.iter().find_map(|owner| owner.mailbox()));
+        found.compact_sort_by_key(|body| body.owners.iter().find_map(|owner| owner.mailbox()));
         Ok(found)
     }
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use futures::stream::{self, Stream, StreamExt};
 use sterna_storage_kv::Transaction;
-use sterna_storage_types::{BodyId, Error, Result};
+use sterna_storage_types::{BodyId, CompactSort, Error, Result};
 use tokio::task::JoinError;
 use tokio_util::task::AbortOnDropHandle;
 use tracing::Instrument as _;
@@ -300,7 +300,7 @@ impl BodyStore {
 
     /// Reads bodies of one segment, with one request for adjacent bodies.
     async fn read_packed(self, segment: SegmentId, mut bodies: Vec<Opened>) -> Vec<Sealed> {
-        bodies.sort_by_key(|body| range_of(&body.stored).start);
+        bodies.compact_sort_by_key(|body| range_of(&body.stored).start);
         let ranges = merged(bodies.iter().map(|body| range_of(&body.stored)));
         let read = self.inner.objects.get_ranges(ObjectName::Segment(segment), &ranges).await;
         let octets = |body: &Opened| {

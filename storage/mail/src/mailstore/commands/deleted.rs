@@ -8,7 +8,8 @@ use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{
-    AccountId, Error, MailboxId, MailboxKey, Result, SystemFlag, SystemFlags, Timestamp, Uid, UidSet, boxed,
+    AccountId, CompactSort, Error, MailboxId, MailboxKey, Result, SystemFlag, SystemFlags, Timestamp, Uid,
+    UidSet, boxed,
 };
 
 use super::copy_move::{BATCH_OCTETS, TRANSFER_STEP_MESSAGES};
@@ -103,7 +104,7 @@ impl MailStore {
                 last,
             });
         }
-        found.sort_by(|one, other| one.name.cmp(&other.name));
+        found.compact_sort_by(|one, other| one.name.cmp(&other.name));
         Ok(found)
     }
 

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Credential, Error, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, CompactSort, Credential, Error, Result, Timestamp, boxed};
 
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::{MailStore, keys};
@@ -55,7 +55,7 @@ impl RecentLogin {
     /// Returns the latest login for each combination of protocol, address and credential, newest first. The
     /// list has at most [`RECENT_LOGINS`] entries, and none is older than `RECENT_LOGIN_RETENTION`.
     pub fn newest(mut all: Vec<Self>, now: Timestamp) -> Vec<Self> {
-        all.sort_by_key(|login| Reverse(login.at));
+        all.compact_sort_by_key(|login| Reverse(login.at));
         let mut kept: Vec<Self> = Vec::new();
         for login in all.into_iter().filter(|login| login.at > now.minus(RECENT_LOGIN_RETENTION)) {
             let is_same = |other: &Self| {

@@ -7,7 +7,9 @@ use futures::{StreamExt as _, TryStreamExt as _};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions};
-use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, Result, Timestamp, Uid, boxed};
+use sterna_storage_types::{
+    AccountId, CompactSort, DomainId, Error, MailboxKey, Result, Timestamp, Uid, boxed,
+};
 
 use crate::mailstore::commands::subscriptions::read_subscriptions;
 use crate::mailstore::records::flag_ranges::FlagRanges;
@@ -88,7 +90,7 @@ impl MailStore {
             let mailbox = record.listed(keys::mailbox_of(key)?, is_subscribed);
             found.push(RetainedMailbox { account, mailbox, deleted });
         }
-        found.sort_by(|one, other| one.mailbox.name.cmp(&other.mailbox.name));
+        found.compact_sort_by(|one, other| one.mailbox.name.cmp(&other.mailbox.name));
         Ok(found)
     }
 
