@@ -2,6 +2,7 @@
 
 mod account_files;
 mod accounts;
+mod both_ways;
 mod exports;
 mod gaps;
 mod hmailserver;
