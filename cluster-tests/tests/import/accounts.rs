@@ -45,11 +45,12 @@ fn account_import_reports_errors_by_line() {
     };
     let first = import(&[path.to_str().expect("a path")], b"").failed();
     assert!(
-        first.stdout.contains("Accounts created: 700; already existing: 2; rejected: 6."),
+        first.stdout.contains("Accounts created: 700; already existing: 1; rejected: 7."),
         "{}",
         first.stdout
     );
     for (line, told) in [
+        (703, "an earlier line"),
         (704, "alias"),
         (705, "elsewhere.test not found"),
         (706, "address"),

@@ -9,7 +9,7 @@ use super::typed_address::TypedAddress;
 
 /// An account to create. In an import with the command-line tool, each line of the input file describes one
 /// such account.
-#[derive(Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct ImportedAccountView {
     /// Its address; the domain must exist.

@@ -76,6 +76,12 @@ impl ApiError {
     }
 }
 
+impl std::fmt::Display for ApiError {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.write_str(&self.view.message)
+    }
+}
+
 /// Adds the name of the offending field to the error of a result.
 pub(super) trait InField<T> {
     /// See [`ApiError::in_field`].

@@ -135,7 +135,7 @@ routes! {
     create_account() body(NewAccountView) -> Changed<WithReferences<AccountView>> = POST "/accounts";
     import_accounts() body(Vec<ImportedAccountView> as [ImportedAccountView]) -> Changed<ImportView>
         = POST "/accounts/import";
-    import_file query(FileImportQuery) raw(Bytes) -> ProgressLine<FileImportView> = POST "/imports";
+    import_file() query(FileImportQuery) raw(Bytes) -> ProgressLine<FileImportView> = POST "/imports";
     account(address: &Address) -> AccountDetails = GET "/accounts/{address}";
     change_account(address: &Address) body(AccountChange) -> Changed<AccountView>
         = PATCH "/accounts/{address}";

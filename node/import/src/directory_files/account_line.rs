@@ -28,6 +28,22 @@ pub struct FileAccount {
     pub aliases: Vec<TypedAddress>,
 }
 
+impl FileAccount {
+    /// Returns whether it has a plaintext password of fewer than `least_characters`.
+    pub fn has_short_password(&self, least_characters: usize) -> bool {
+        self.password.as_ref().is_some_and(|password| password.expose().chars().count() < least_characters)
+    }
+
+    /// Returns it as an entry of a JSON file, which is read as the same account, without the further addresses.
+    pub fn in_own_format(&self) -> ImportedAccountView {
+        let mut view = self.view.clone();
+        if let Some(password) = &self.password {
+            view.password_hash = Some(format!("{{PLAIN}}{}", password.expose()));
+        }
+        view
+    }
+}
+
 /// What a file says about an account.
 pub(super) struct Fields<'a> {
     pub(super) address: TypedAddress,

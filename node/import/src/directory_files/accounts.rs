@@ -106,6 +106,25 @@ mod tests {
             .collect()
     }
 
+    #[test]
+    fn own_format_is_read_as_same_account() {
+        let table = "address,name,password,quota,forward,active\n\
+            ann@example.org,\"A \"\"B\"\"\",\"!\"\"x\\ y\",5GB,far@remote.example,0\n\
+            bob@example.org,,{CLEAR}5f4dcc3b5aa765d61d8327deb882cf99,,,1\n\
+            cid@example.org,,{PLAIN}{PLAIN}$x M\u{fc}ller,,,1\n";
+        let valid = |text: &str| -> Vec<FileAccount> {
+            lines(text).into_iter().map(|line| line.account.expect("valid")).collect()
+        };
+        let first = valid(table);
+        let own: Vec<_> = first.iter().map(FileAccount::in_own_format).collect();
+        let second = valid(&serde_json::to_string(&own).expect("JSON"));
+        let content = |account: &FileAccount| {
+            serde_json::json!([account.view, account.password.as_ref().expect("plaintext").expose()])
+        };
+        assert_eq!(first.len(), 3);
+        assert_eq!(Vec::from_iter(first.iter().map(content)), Vec::from_iter(second.iter().map(content)));
+    }
+
     /// Describes the accounts of a file.
     fn facts(text: &str) -> Vec<String> {
         let fact = |line: AccountLine| match line.account {

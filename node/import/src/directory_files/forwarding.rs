@@ -6,7 +6,7 @@ use sterna_storage_types::Address;
 
 /// Removes the alias's own address from its targets. Returns whether it was one, which means that the account
 /// at this address keeps a copy of forwarded mail.
-pub fn take_own_address(alias: &mut AliasView) -> bool {
+pub(crate) fn take_own_address(alias: &mut AliasView) -> bool {
     let count = alias.targets.len();
     let own = alias.address.lookup_key();
     alias.targets.retain(|target| target.lookup_key() != own);
@@ -15,7 +15,7 @@ pub fn take_own_address(alias: &mut AliasView) -> bool {
 
 /// Returns whether the alias changes the forwarding of an account that has this many `messages`. Fails if the
 /// account would stop keeping mail that is in use.
-pub fn changes_account(
+pub(crate) fn changes_account(
     alias: &AliasView,
     keep_copy: bool,
     account: &AccountView,

@@ -16,7 +16,7 @@ mod alias_map;
 mod alias_table;
 pub mod aliases;
 mod expiry;
-pub mod forwarding;
+pub(crate) mod forwarding;
 mod further_addresses;
 mod json;
 mod json_table;

@@ -14,6 +14,15 @@ struct Lines {
     first: Vec<String>,
 }
 
+impl Lines {
+    fn add(&mut self, number: u64) {
+        self.count += 1;
+        if self.first.len() < NAMED_LINES {
+            self.first.push(number.to_string());
+        }
+    }
+}
+
 /// A remark that applies to some lines.
 pub struct Remark {
     /// Its name in JSON output.
@@ -36,7 +45,6 @@ pub struct Remarks {
     repeated: Lines,
     /// Lines whose address an earlier line has too.
     duplicates: Lines,
-    addresses: HashSet<String>,
     /// Digests of the plaintext passwords so far.
     seen: HashSet<blake3::Hash>,
 }
@@ -47,32 +55,26 @@ impl Remarks {
         Self { least_characters, ..Self::default() }
     }
 
-    /// Returns whether the account has a plaintext password that is too short.
-    pub fn has_short_password(&self, account: &FileAccount) -> bool {
-        account
-            .password
-            .as_ref()
-            .is_some_and(|password| password.expose().chars().count() < self.least_characters)
-    }
-
     /// Takes note of the account in line `number`.
     pub fn add(&mut self, number: u64, account: &FileAccount) {
-        let is_short = self.has_short_password(account);
+        let is_short = account.has_short_password(self.least_characters);
         let digest = account.password.as_ref().map(|password| blake3::hash(password.expose().as_bytes()));
         let is_repeated = digest.is_some_and(|digest| !self.seen.insert(digest));
-        let is_duplicate = !self.addresses.insert(account.view.address.lookup_key());
         for (lines, applies) in [
             (&mut self.suspended, !account.view.enabled),
             (&mut self.placeholders, account.has_placeholder),
             (&mut self.short, is_short),
             (&mut self.repeated, is_repeated),
-            (&mut self.duplicates, is_duplicate),
         ] {
-            lines.count += u64::from(applies);
-            if applies && lines.first.len() < NAMED_LINES {
-                lines.first.push(number.to_string());
+            if applies {
+                lines.add(number);
             }
         }
+    }
+
+    /// Takes note of a line that is rejected because an earlier one has its address.
+    pub(crate) fn add_repeated_address(&mut self, number: u64) {
+        self.duplicates.add(number);
     }
 
     /// Returns each remark that applies to any line.

@@ -24,6 +24,7 @@ mod import_mail;
 mod import_preview;
 mod import_public_folders;
 mod import_rules;
+mod import_target;
 mod key_rotation;
 pub(in crate::cli) mod migrate;
 pub(in crate::cli) mod moving;

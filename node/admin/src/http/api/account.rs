@@ -49,12 +49,14 @@ pub(in crate::http) async fn show(
     address: ApiPath<Address>,
 ) -> ApiResult<Tagged<Json<AccountDetails>>> {
     let account = load_or_404(&state, &address.0).await?;
+    Ok(Tagged::new(&*account, Json(details(&state, &account).await?)))
+}
+
+/// Returns an account with its storage use and its source.
+pub(super) async fn details(state: &ApiState, account: &Arc<Account>) -> ApiResult<AccountDetails> {
     let Usage { octets: used_octets, messages } = state.mail.usage(account.id).await?;
     let source = state.directory.link_of(Linked::Account(account.id)).await?.map(|link| link.source);
-    Ok(Tagged::new(
-        &*account,
-        Json(AccountDetails { account: AccountView::from(&account), used_octets, messages, source }),
-    ))
+    Ok(AccountDetails { account: AccountView::from(account), used_octets, messages, source })
 }
 
 pub(in crate::http) async fn load_or_404(state: &ApiState, address: &Address) -> ApiResult<Arc<Account>> {

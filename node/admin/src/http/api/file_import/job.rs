@@ -1,16 +1,16 @@
-//! A running import: its results so far, and the checks that accounts and aliases share.
+//! A running import: its results so far, and its entries in the audit log.
 
 use std::sync::Arc;
 
 use sterna_node_api::{FileImportView, ImportEntryView, RefusedLineView, TypedAddress};
 use sterna_node_operations::audit_log::RecordedChange;
-use sterna_storage_types::Address;
 
 use crate::http::author::Author;
-use crate::http::error::ApiResult;
 use crate::http::progress::Progress;
 use crate::http::state::ApiState;
 
+/// Lines between two reports of progress. Each may have a password to hash.
+pub(super) const BATCH_LINES: usize = 30;
 const SHOWN_ENTRIES: usize = 10;
 const SHOWN_ADDRESSES: usize = 20;
 const SHOWN_REFUSALS: usize = 1_000;
@@ -25,6 +25,8 @@ pub(super) struct Job {
     pub(super) progress: Arc<Progress>,
     pub(super) is_dry_run: bool,
     pub(super) view: FileImportView,
+    /// New aliases that the audit log lacks so far.
+    pub(super) unrecorded_aliases: Vec<String>,
 }
 
 impl Job {
@@ -33,18 +35,6 @@ impl Job {
         self.view.refused += 1;
         if self.view.refused_lines.len() < SHOWN_REFUSALS {
             self.view.refused_lines.push(RefusedLineView { line, message: reason(text) });
-        }
-    }
-
-    /// Returns the value, or counts the line as rejected. An error of the server ends the import.
-    pub(super) fn accept<T>(&mut self, line: u64, result: ApiResult<T>) -> ApiResult<Option<T>> {
-        match result {
-            Ok(value) => Ok(Some(value)),
-            Err(error) if error.status().is_client_error() => {
-                self.refuse(line, &error.into_view().message);
-                Ok(None)
-            }
-            Err(error) => Err(error),
         }
     }
 
@@ -60,14 +50,10 @@ impl Job {
         }
     }
 
-    /// Fails unless the caller may create something at `address` that leads mail to `targets`.
-    pub(super) async fn check(&self, address: &Address, targets: &[Address]) -> ApiResult<()> {
-        Ok(self.state.administration.check_entry(self.author.caller.actor(), address, targets).await?)
-    }
-
-    /// Returns whether an account, alias or group has the address. A recipient of a relay domain gives way.
-    pub(super) async fn is_taken(&self, address: &Address) -> ApiResult<bool> {
-        Ok(self.state.administration.is_taken(address).await?)
+    /// Writes the audit log for the aliases that it lacks.
+    pub(super) async fn record_aliases(&mut self) {
+        let aliases = std::mem::take(&mut self.unrecorded_aliases);
+        self.record("Imports aliases", aliases).await;
     }
 
     /// Writes the audit log for the objects that the import has created.

@@ -1,12 +1,11 @@
 //! Imports an uploaded file with accounts or aliases. A dry run takes the same steps, without the writes.
 //!
-//! Reading order: `upload` (receives and reads the file), `job` (results and rights), `accounts`, `aliases`,
-//! `handler`.
+//! Reading order: `upload` (receives and reads the file), `job` (results and audit log), `target` (what
+//! the importer of `sterna_node_import` calls), `handler`.
 
-mod accounts;
-mod aliases;
 mod handler;
 mod job;
+mod target;
 mod upload;
 
 pub(in crate::http) use handler::run;

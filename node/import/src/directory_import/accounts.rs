@@ -1,0 +1,120 @@
+//! Imports accounts in batches, and then their further addresses. Existing accounts stay as they are.
+
+use std::collections::HashSet;
+
+use sterna_node_api::client::Refusal;
+use sterna_node_api::{AliasView, TypedAddress};
+use sterna_storage_types::boxed;
+
+use super::aliases::import_further_address;
+use super::target::{Created, Event, Target, ValidLine};
+use crate::directory_files::account_line::AccountLine;
+use crate::directory_files::remarks::Remarks;
+
+/// A running import of accounts.
+#[derive(Default)]
+pub struct AccountImport {
+    /// Accounts that are new.
+    pub made: u64,
+    /// Accounts that existed.
+    pub existed: u64,
+    /// New aliases for further addresses; `None` if no accepted line has such an address.
+    pub aliases_made: Option<u64>,
+    /// What an administrator must know about the accepted lines.
+    pub remarks: Remarks,
+    /// Lookup keys of the accepted accounts, and of the new aliases.
+    taken: HashSet<String>,
+    /// Line, address and further addresses of the accepted accounts that have any. An alias is built only when it is
+    /// created, because a copy of the account's address for each would exceed the memory that an upload reserves.
+    further: Vec<(u64, TypedAddress, Vec<TypedAddress>)>,
+}
+
+#[boxed]
+impl AccountImport {
+    /// Starts an import. Plaintext passwords of fewer than `least_characters` are imported, and get a remark.
+    pub fn new(least_characters: usize) -> Self {
+        Self { remarks: Remarks::new(least_characters), ..Self::default() }
+    }
+
+    /// Imports the next lines of the file. Rejects a line whose address an earlier, accepted line has.
+    pub async fn add(&mut self, target: &mut dyn Target, lines: Vec<AccountLine>) -> anyhow::Result<()> {
+        let mut waiting = Vec::new();
+        for AccountLine { number, account } in lines {
+            match account {
+                Ok(account) => waiting.push(ValidLine { number, account }),
+                Err(reason) => target.report(number, Event::Rejected(&reason))?,
+            }
+        }
+        // A repetition waits for the next round, because the target may reject the earlier line.
+        while !waiting.is_empty() {
+            let mut batch = Vec::new();
+            let mut keys = HashSet::new();
+            for line in std::mem::take(&mut waiting) {
+                let address = &line.account.view.address;
+                let key = address.lookup_key();
+                if self.taken.contains(&key) {
+                    self.remarks.add_repeated_address(line.number);
+                    target.report(
+                        line.number,
+                        Event::Rejected(&format!("an earlier line has {address} too")),
+                    )?;
+                } else if keys.insert(key) {
+                    batch.push(line);
+                } else {
+                    waiting.push(line);
+                }
+            }
+            if !batch.is_empty() {
+                self.create(target, batch).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn create(&mut self, target: &mut dyn Target, batch: Vec<ValidLine>) -> anyhow::Result<()> {
+        let Created { made, existed, refused } = target.create_accounts(&batch).await?;
+        self.made += made;
+        self.existed += existed;
+        for (place, ValidLine { number, account }) in batch.into_iter().enumerate() {
+            if let Some(reason) = refused.get(&place) {
+                target.report(number, Event::Rejected(reason))?;
+                continue;
+            }
+            self.remarks.add(number, &account);
+            let address = account.view.address;
+            self.taken.insert(address.lookup_key());
+            if existed > 0
+                && !account.view.enabled
+                && target.account(&address).await?.is_some_and(|found| found.account.enabled)
+            {
+                target.report(number, Event::StaysEnabled(&address))?;
+            }
+            if !account.aliases.is_empty() {
+                self.further.push((number, address, account.aliases));
+            }
+        }
+        Ok(())
+    }
+
+    /// Creates the aliases for the further addresses. Call this after the last line, so that no alias takes the
+    /// address of an account.
+    pub async fn add_further_addresses(&mut self, target: &mut dyn Target) -> anyhow::Result<()> {
+        for (number, account, addresses) in std::mem::take(&mut self.further) {
+            let made = self.aliases_made.get_or_insert(0);
+            for address in addresses {
+                let alias = AliasView { address, targets: vec![account.clone()] };
+                let key = alias.address.lookup_key();
+                match import_further_address(target, &alias, self.taken.contains(&key)).await {
+                    Ok(true) => {
+                        *made += 1;
+                        self.taken.insert(key);
+                    }
+                    Ok(false) => {}
+                    Err(error) => target
+                        .report(number, Event::LeftOut(&alias.address, &error.downcast::<Refusal>()?))?,
+                }
+            }
+        }
+        Ok(())
+    }
+}
