@@ -74,6 +74,7 @@ impl BodyStore {
         Self::open_owned(db, bucket, cluster_key, config, None).await
     }
 
+    #[boxed]
     async fn open_owned(
         db: Database,
         bucket: Bucket,

@@ -112,6 +112,15 @@ impl BodyStore {
         options: VerifyOptions,
         progress: impl Fn(&VerifyReport) + Send + Sync,
     ) -> Result<VerifyReport> {
+        self.verify_erased(options, &progress).await
+    }
+
+    #[boxed]
+    async fn verify_erased(
+        &self,
+        options: VerifyOptions,
+        progress: &(dyn Fn(&VerifyReport) + Send + Sync),
+    ) -> Result<VerifyReport> {
         let report = VerifyReport::default();
         let sizes = Mutex::default();
         let mut walk = VerifyRun { bodies: self, options, progress, report, sizes };
@@ -151,15 +160,15 @@ impl BodyStore {
 }
 
 /// State of a running verification.
-struct VerifyRun<'a, P> {
+struct VerifyRun<'a> {
     bodies: &'a BodyStore,
     options: VerifyOptions,
-    progress: P,
+    progress: &'a (dyn Fn(&VerifyReport) + Send + Sync),
     report: VerifyReport,
     sizes: Mutex<Sizes>,
 }
 
-impl<P: Fn(&VerifyReport) + Send + Sync> VerifyRun<'_, P> {
+impl VerifyRun<'_> {
     /// Checks many bodies at once, since most of the time is spent waiting for other nodes and the bucket.
     async fn walk_bodies(&mut self) -> Result<()> {
         let mut left = keys::bodies();

@@ -168,6 +168,15 @@ impl Directory {
         id: AccountId,
         update: impl Fn(&mut Account) -> Result<()> + Send + Sync,
     ) -> Result<Arc<Account>> {
+        self.update_account_erased(id, &update).await
+    }
+
+    #[boxed]
+    async fn update_account_erased(
+        &self,
+        id: AccountId,
+        update: &(dyn Fn(&mut Account) -> Result<()> + Send + Sync),
+    ) -> Result<Arc<Account>> {
         let missing = || Error::NotFound(format!("account {id}").into());
         self.change(async |tx| {
             let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;

@@ -138,6 +138,15 @@ impl Directory {
         name: &DomainName,
         update: impl Fn(&mut Domain) -> Result<()> + Send + Sync,
     ) -> Result<Arc<Domain>> {
+        self.update_domain_erased(name, &update).await
+    }
+
+    #[boxed]
+    async fn update_domain_erased(
+        &self,
+        name: &DomainName,
+        update: &(dyn Fn(&mut Domain) -> Result<()> + Send + Sync),
+    ) -> Result<Arc<Domain>> {
         self.change(async |tx| {
             let id = domain_in(tx, name).await?;
             let value = tx.get(&keys::domain(id)).await?.ok_or_else(|| missing(name))?;
