@@ -20,12 +20,12 @@ const DELETED: &str = "former state is merged and deleted";
 const FOREIGN_HASH: &str = "{SSHA}gVo0yCOuyMbdYUdEQLBgnpwPTl2nALep";
 
 /// Stops the standby once it has everything. From then on, only the primary region has its changes.
-fn begin_gap(north: &mut TestServer) {
+pub(super) fn begin_gap(north: &mut TestServer) {
     await_copies(north);
     north.stop();
 }
 
-fn take_over(south: &mut TestServer, north: &mut TestServer) {
+pub(super) fn take_over(south: &mut TestServer, north: &mut TestServer) {
     south.kill();
     north.cli(&["region", "promote", "--accept-loss"]);
     north.run();
@@ -47,13 +47,13 @@ fn get(node: &TestServer, account: &str, part: &str) -> Value {
 }
 
 /// Waits until the returned node has a report, or has deleted its former state.
-fn await_pass(south: &TestServer) {
+pub(super) fn await_pass(south: &TestServer) {
     let has_ended = |log: String| log.contains(DELETED) || log.contains("is not fully merged");
     wait_within(2 * TIMEOUT, "the merge", || has_ended(south.log()).then_some(()));
 }
 
 /// Returns the id and the lines of the only report.
-fn report(node: &TestServer) -> (String, Vec<String>) {
+pub(super) fn report(node: &TestServer) -> (String, Vec<String>) {
     let merge = json(node, &["region", "merges"])["items"][0].take();
     let text = |value: &Value| value.as_str().expect("a text").replace(&format!("@{DOMAIN}"), "@");
     let line = |line: &Value| format!("{}: {}", text(&line["object"]), text(&line["change"]));
@@ -213,7 +213,7 @@ fn access_taken_away_in_gap_stays_away() {
 }
 
 /// Merges the folder of the stopped node by hand. Returns what the command prints.
-fn merge(north: &TestServer, south: &TestServer) -> String {
+pub(super) fn merge(north: &TestServer, south: &TestServer) -> String {
     north.cli(&["region", "merge", south.data().to_str().expect("a path")]).all()
 }
 

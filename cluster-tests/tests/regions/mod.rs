@@ -8,6 +8,7 @@ mod loss;
 mod majority;
 mod merge;
 mod merge_directory;
+mod merge_report;
 mod merged_mail;
 mod pair;
 mod promotion;

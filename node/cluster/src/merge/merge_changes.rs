@@ -6,17 +6,20 @@ use std::sync::Arc;
 use sterna_node_config::{Config, cluster_key};
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_auxiliary::webhooks::WebhookStore;
+use sterna_storage_kv::merge::position::{self, Treatment};
 use sterna_storage_kv::merge::{EraVersion, Unmerged, note_promotion};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::{data_loss, durable_fs};
 use sterna_storage_mail::former_changes;
 use sterna_storage_mail::former_changes::{DatabasePair, FormerChanges};
 use sterna_storage_raft::ReplicaFolder;
+use sterna_storage_raft::cluster::Roster;
 use sterna_storage_raft::membership::quorum_loss::era_of_version;
 use sterna_storage_types::{ClusterKey, Result, boxed};
 
 use crate::groups::{CONFIG_GROUP, MAIL_GROUP, group_config};
 use crate::keys::key_rotation::KeyRotation;
+use crate::merge::left_behind::removed_nodes;
 use crate::stores::Stores;
 use crate::{ClusterNode, FormerNode};
 
@@ -25,6 +28,12 @@ const ROTATING_FILE: &str = "cluster.key.merging";
 
 fn in_era(version: u64) -> EraVersion {
     EraVersion { era: era_of_version(version), version }
+}
+
+/// Returns whether a former node's mail store has commits that the promoted region lacked, as far as that is known.
+pub(super) async fn has_later_mail(node: &FormerNode, stores: &Stores) -> Result<bool> {
+    let version = in_era(node.versions()[1]);
+    Ok(position::begin(&stores.directory_db, DatabaseRole::Mail, version, false).await? != Treatment::Skip)
 }
 
 /// Records what later merges need to know of a promotion. Must be called at each start, before the stores recover
@@ -89,6 +98,8 @@ impl ChangesMerge<'_> {
             is_dry_run: self.is_dry_run,
         };
         let mut unmerged = Box::pin(changes.run()).await?;
+        let roster = Roster::new(former.config.clone(), stores.cluster_key.clone());
+        unmerged.extend(removed_nodes(&roster, self.cluster.registrar().roster()).await?);
         // The keys come second, so that the rotation also encrypts the merged secrets again. Mail must not wait for
         // a rotation that fails.
         match Box::pin(self.merge_keys(data)).await {

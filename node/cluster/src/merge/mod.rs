@@ -1,6 +1,7 @@
 //! Merges the state of a former primary region.
 
 pub(crate) mod former_node;
+mod left_behind;
 pub mod merge_changes;
 pub mod own_past;
 pub mod region_merge;

@@ -1,5 +1,5 @@
 //! A node that has returned after a promotion merges its former state. It deletes that state once everything in it
-//! is merged, or named in a report that the operator has confirmed.
+//! is merged, or named in a report that the operator has confirmed. Only flags are given up without one.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -139,9 +139,14 @@ impl OwnPast {
         let merged = self.merge.run(&data, false, &|_| {}).await?;
         let mut lines = merged.lines();
         let report = MergeReports::id(ClusterFolder::below(&data).epoch()?, &lines);
+        // Users read mail in every gap, and go on here. So flags neither need a confirmation nor outdate one.
+        if lines.is_empty() && !merged.flags.is_empty() {
+            tracing::info!(accounts = merged.flags.len(), "the gap's flags of older messages are not merged");
+        }
         if lines.is_empty() || self.reports.is_confirmed(&report).await? {
             return self.delete(&data, former_node).await.map(|()| None);
         }
+        lines.extend(merged.flags);
         let loses_mail = lines.iter().any(|line| line.is_mail);
         if lines.len() > PUBLISHED_LINES {
             let file = data.join(REPORT_FILE);

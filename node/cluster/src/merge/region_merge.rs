@@ -12,7 +12,8 @@ use sterna_storage_transfer::standby::{FormerPrimary, MergedMailbox, Refill, ref
 use sterna_storage_types::{Address, Error, Result, boxed};
 use tokio::sync::Mutex;
 
-use crate::merge::merge_changes::ChangesMerge;
+use crate::merge::left_behind::LeftBehind;
+use crate::merge::merge_changes::{ChangesMerge, has_later_mail};
 use crate::stores::Stores;
 use crate::{ClusterNode, FormerNode};
 
@@ -43,12 +44,14 @@ pub struct MergeReport {
     pub queue: MergedQueue,
     /// Objects of older messages that the standby had not copied. A dry run does not look for them.
     pub objects: Refill,
+    /// The accounts whose older messages got other flags in the former primary region. These need no operator.
+    pub flags: Vec<Unmerged>,
     /// Everything else that stays in the former primary region.
     pub unmerged: Vec<Unmerged>,
 }
 
 impl MergeReport {
-    /// Returns everything that stays in the former primary region, mail first.
+    /// Returns everything that stays in the former primary region except for flags, mail first.
     pub fn lines(&self) -> Vec<Unmerged> {
         let mut lines = self.unmerged.clone();
         for (account, messages) in &self.missing {
@@ -130,6 +133,11 @@ impl RegionMerge {
         report.missing = mail.missing;
         report.queue = mail.queue;
         report.unmerged.extend(mail.unmerged);
+        if has_later_mail(node, stores).await? {
+            let LeftBehind { changes, flags } = Box::pin(LeftBehind::of_accounts(&former, stores)).await?;
+            report.unmerged.extend(changes);
+            report.flags = flags;
+        }
         if !is_dry_run {
             let messages: u64 = report.mailboxes.iter().map(|(_, mailbox)| mailbox.new).sum();
             let (queued, objects) = (report.queue.new, report.objects.copied);

@@ -20,9 +20,6 @@ const COLUMNS: &[ApiColumn<MergedMailboxView>] = &[
     ("FAILED", |item| shown!(item, messages.failed)),
 ];
 
-const NEVER_MERGED: &str = "Never merged: flags, moves and deletions of older messages, and changes of folders, \
-    of JMAP identities and of the cluster's nodes.";
-
 impl ApiCommands {
     fn say_unmerged(&self, lines: &[UnmergedView]) -> std::io::Result<()> {
         lines.iter().try_for_each(|line| self.output.say(format!("  {}: {}", line.object, line.change)))
@@ -55,7 +52,6 @@ impl ApiCommands {
                 (Some(id), None) => {
                     self.output.say(format!("Node {node} keeps its former state. Not merged:"))?;
                     self.say_unmerged(unmerged)?;
-                    self.output.say(NEVER_MERGED)?;
                     self.output.say(match *loses_mail {
                         true => {
                             format!("MAIL WAITS. To give it up: sterna region confirm {id} --accept-loss")
@@ -105,7 +101,6 @@ impl ApiCommands {
         if unmerged_total > unmerged.len() as u64 {
             self.output.say(format!("  and {} more", unmerged_total - unmerged.len() as u64))?;
         }
-        self.output.say(NEVER_MERGED)?;
         match messages.failed + queued.failed {
             0 if is_dry_run => Ok(()),
             0 if missing_accounts.is_empty() => match unmerged.iter().find(|line| line.is_mail) {

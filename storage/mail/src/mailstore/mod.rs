@@ -79,6 +79,7 @@ pub use email_index::view::{EmailView, IndexedEmail, MessageCopy, SharedView};
 pub use email_records::keys::{EmailKey, EmailList};
 pub use email_records::records::{DescribeEmail, EmailCounts, EmailFacts};
 pub use former::add::MergedCopy;
+pub use former::left::LeftChanges;
 pub use former::origin::{CopyOrigin, Separation};
 pub use former::read::{RetainedCopy, RetainedMailbox};
 pub use former::withheld::OpenRecalls;

@@ -6,11 +6,12 @@ use bytes::Bytes;
 use sterna_storage_kv::data_loss::{self, IdAllocator, PendingSkip};
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Timestamp, Uid, boxed};
 
+use super::commands::identities::revision_key;
 use super::commands::mailboxes::pass_over_mailboxes;
-use super::records::at_loss;
+use super::records::at_loss::{self, MailboxAtLoss};
 use super::records::deferred_task::DeferredTask;
 use super::records::loss_epoch::{SKIPPED_MODSEQ_BITS, loss_epoch};
 use super::records::mailbox::{CountersRecord, MailAccountRecord, UidReservation};
@@ -134,10 +135,10 @@ async fn pass_over_some(tx: &mut Transaction) -> Result<bool> {
     let options =
         RangeOptions { limit: Some(SKIPPED_STEP_RECORDS), snapshot: true, ..RangeOptions::default() };
     let pairs = tx.range(rest.clone(), options).collect().await?;
+    record_for_merge(tx, pending.loss(), &pairs).await?;
     for (key, value) in &pairs {
-        if let Some(mailbox) = keys::counters_of(key) {
+        if keys::counters_of(key).is_some() {
             let mut record = CountersRecord::decode(value)?;
-            at_loss::record(tx, pending.loss(), mailbox, record.counters.uid_next);
             record.counters.pass_over_lost();
             tx.set(key.clone(), record.encode());
         } else if keys::is_account(key) {
@@ -152,6 +153,32 @@ async fn pass_over_some(tx: &mut Transaction) -> Result<bool> {
     };
     pending.save_progress(tx, Some(next.to_vec()));
     Ok(true)
+}
+
+/// Records the state of the mailboxes and accounts among these pairs, before their ids are skipped.
+async fn record_for_merge(tx: &mut Transaction, loss: u64, pairs: &[(Bytes, Bytes)]) -> Result<()> {
+    let mut mailboxes = Vec::new();
+    let mut accounts = Vec::new();
+    for (key, value) in pairs {
+        if let Some(mailbox) = keys::counters_of(key) {
+            mailboxes.push((mailbox, CountersRecord::decode(value)?.counters));
+        } else if keys::is_account(key) {
+            accounts.push(AccountId(KeyReader::new(key, subspace::ACCOUNT)?.u64()?));
+        }
+    }
+    let mut wanted: Vec<_> = mailboxes.iter().map(|(mailbox, _)| keys::mailbox(*mailbox)).collect();
+    wanted.extend(accounts.iter().copied().map(revision_key));
+    let mut values = tx.get_many(&wanted, true).await?.into_iter();
+    for (mailbox, Counters { uid_next, highest_modseq, .. }) in mailboxes {
+        let digest = at_loss::digest(&values.next().flatten().unwrap_or_default());
+        at_loss::record(tx, loss, mailbox, MailboxAtLoss { uid_next, modseq: highest_modseq.0, digest });
+    }
+    for (account, revision) in accounts.into_iter().zip(values) {
+        if let Some(revision) = revision {
+            at_loss::record_identities(tx, loss, account, revision);
+        }
+    }
+    Ok(())
 }
 
 impl Counters {

@@ -54,7 +54,7 @@ fn key(account: AccountId, id: IdentityId) -> Bytes {
     object_keys::key(account, Kind::Identity).fixed(&id).finish()
 }
 
-fn revision_key(account: AccountId) -> Bytes {
+pub(in crate::mailstore) fn revision_key(account: AccountId) -> Bytes {
     object_keys::key(account, Kind::IdentityRevision).finish()
 }
 

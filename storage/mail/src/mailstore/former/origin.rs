@@ -9,7 +9,7 @@ use crate::mailstore::records::message::ExpungedMessage;
 use crate::mailstore::{MailStore, MessageMetadata, keys};
 
 /// Maximum references of each kind that are read to find an account's copies of a body.
-const MERGED_BODY_OWNERS: usize = 100;
+pub(super) const MERGED_BODY_OWNERS: usize = 100;
 
 /// Where a copy comes from that the former primary region has stored after the separation.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,11 +1,13 @@
 //! Records UIDNEXT of each mailbox during recovery from a data loss. A lost node may have stored messages
 //! with UIDs at or above that value. Such messages exist only on that node.
-//! `sterna_storage_transfer::standby::AccountMerge` can later merge them into this store.
+//! `sterna_storage_transfer::standby::AccountMerge` can later merge them into this store. The other
+//! values tell that merge what else the lost node has changed.
 //!
 //! | key | value |
 //! | --- | --- |
 //! | `l u loss` | empty: all mailboxes are recorded |
-//! | `l u loss account mailbox` | UIDNEXT |
+//! | `l u loss account mailbox` | [`MailboxAtLoss`] |
+//! | `l u loss account 0` | the revision of the account's identities, if it has one |
 //! | `l t loss` | the time of the store clock when the recovery began |
 //! | `l r domain queue-id since` | empty: this recall was listed at a loss, or a merge has taken it over |
 //!
@@ -15,10 +17,14 @@
 //! that have no record of the first loss, the records of the later loss are used. They are valid because no
 //! client is served until a recovery finishes, so UIDNEXT cannot have advanced in between.
 
+use std::collections::HashMap;
+
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, DomainId, MailboxKey, QueueId, Result, Timestamp, Uid};
+use sterna_storage_types::{AccountId, DomainId, MailboxId, MailboxKey, QueueId, Result, Timestamp, Uid};
+
+use crate::mailstore::keys::WHOLE_ACCOUNT;
 
 /// Second octet of these keys. It must differ from the second octet of the keys in
 /// [`sterna_storage_kv::data_loss`], which use the same subspace. In those keys, the second octet identifies
@@ -35,9 +41,51 @@ fn key(loss: u64, mailbox: MailboxKey) -> Bytes {
     of_loss(loss).u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()
 }
 
-/// Records UIDNEXT of a mailbox.
-pub(in crate::mailstore) fn record(tx: &mut Transaction, loss: u64, mailbox: MailboxKey, uid_next: u32) {
-    tx.set(key(loss, mailbox), Bytes::copy_from_slice(&uid_next.to_be_bytes()));
+/// The state of a mailbox at a loss, stored as big-endian numbers. Earlier releases write and read only the first;
+/// the others are then 0, so that everything counts as changed since.
+#[derive(Debug, Clone, Copy, Default)]
+pub(in crate::mailstore) struct MailboxAtLoss {
+    pub(in crate::mailstore) uid_next: u32,
+    /// HIGHESTMODSEQ.
+    pub(in crate::mailstore) modseq: u64,
+    /// The [`digest`] of the mailbox's record.
+    pub(in crate::mailstore) digest: u64,
+}
+
+impl MailboxAtLoss {
+    fn decode(value: &[u8]) -> Self {
+        let number = |at: usize| value.get(at..)?.first_chunk().copied().map(u64::from_be_bytes);
+        let uid_next = value.first_chunk().copied().map_or(0, u32::from_be_bytes);
+        Self { uid_next, modseq: number(4).unwrap_or(0), digest: number(12).unwrap_or(0) }
+    }
+}
+
+/// Hashes the stored record of a mailbox. Its name must not outlast its account.
+pub(in crate::mailstore) fn digest(record: &[u8]) -> u64 {
+    u64::from_be_bytes(*blake3::hash(record).as_bytes().first_chunk().expect("a hash has 32 octets"))
+}
+
+/// Records the state of a mailbox.
+pub(in crate::mailstore) fn record(
+    tx: &mut Transaction,
+    loss: u64,
+    mailbox: MailboxKey,
+    state: MailboxAtLoss,
+) {
+    let mut value = state.uid_next.to_be_bytes().to_vec();
+    value.extend(state.modseq.to_be_bytes());
+    value.extend(state.digest.to_be_bytes());
+    tx.set(key(loss, mailbox), value);
+}
+
+/// Records the revision of an account's identities.
+pub(in crate::mailstore) fn record_identities(
+    tx: &mut Transaction,
+    loss: u64,
+    account: AccountId,
+    revision: Bytes,
+) {
+    tx.set(key(loss, MailboxKey { account, mailbox: WHOLE_ACCOUNT }), revision);
 }
 
 /// Marks the records of this loss as complete: they cover all mailboxes.
@@ -75,9 +123,42 @@ pub(in crate::mailstore) async fn next_recorded(tx: &mut Transaction, mut loss: 
 /// the loss.
 pub(in crate::mailstore) async fn first_lost_uid(
     tx: &mut Transaction,
-    mut loss: u64,
+    loss: u64,
     mailbox: MailboxKey,
 ) -> Result<Uid> {
+    let state = read(tx, loss, mailbox).await?.map(|value| MailboxAtLoss::decode(&value));
+    Ok(state.and_then(|state| Uid::new(state.uid_next)).unwrap_or(Uid::MIN))
+}
+
+/// Returns the states of those of an account's mailboxes that existed at the loss.
+pub(in crate::mailstore) async fn mailboxes(
+    tx: &mut Transaction,
+    loss: u64,
+    account: AccountId,
+    ids: &[MailboxId],
+) -> Result<HashMap<MailboxId, MailboxAtLoss>> {
+    let stored: Vec<_> = ids.iter().map(|id| key(loss, MailboxKey { account, mailbox: *id })).collect();
+    let mut states = HashMap::new();
+    for (mailbox, value) in ids.iter().zip(tx.get_many(&stored, true).await?) {
+        let value = match value {
+            None => read(tx, loss, MailboxKey { account, mailbox: *mailbox }).await?,
+            value => value,
+        };
+        states.extend(value.map(|value| (*mailbox, MailboxAtLoss::decode(&value))));
+    }
+    Ok(states)
+}
+
+/// Returns the revision that an account's identities had at the loss.
+pub(in crate::mailstore) async fn identities(
+    tx: &mut Transaction,
+    loss: u64,
+    account: AccountId,
+) -> Result<Option<Bytes>> {
+    read(tx, loss, MailboxKey { account, mailbox: WHOLE_ACCOUNT }).await
+}
+
+async fn read(tx: &mut Transaction, mut loss: u64, mailbox: MailboxKey) -> Result<Option<Bytes>> {
     // Use the mailbox's earliest record. UIDNEXT in later records is too high, because the interrupted
     // recovery has already skipped UIDs.
     let mut value = tx.get_snapshot(&key(loss, mailbox)).await?;
@@ -86,8 +167,7 @@ pub(in crate::mailstore) async fn first_lost_uid(
         loss = next;
         value = tx.get_snapshot(&key(loss, mailbox)).await?;
     }
-    let uid = value.and_then(|value| value.first_chunk().map(|octets| u32::from_be_bytes(*octets)));
-    Ok(uid.and_then(Uid::new).unwrap_or(Uid::MIN))
+    Ok(value)
 }
 
 /// Returns whether the account had mailboxes after the loss.

@@ -5,7 +5,7 @@ use sterna_storage_types::ModSeq;
 
 use super::*;
 use crate::mailstore::commands::mailboxes::SKIPPED_MAILBOXES;
-use crate::mailstore::records::at_loss;
+use crate::mailstore::records::at_loss::{self, MailboxAtLoss};
 use crate::mailstore::records::loss_epoch::SKIPPED_MODSEQ_BITS;
 use crate::mailstore::recovery::{SKIPPED_STEP_RECORDS, SKIPPED_UIDS};
 
@@ -105,10 +105,11 @@ async fn later_loss_completes_interrupted_records() {
     let inbox = mailbox_key(fixture.inbox);
     let archive = mailbox_key(fixture.archive);
     let mut tx = fixture.db.begin();
-    at_loss::record(&mut tx, 1, inbox, 5);
-    at_loss::record(&mut tx, 2, inbox, 5 + SKIPPED_UIDS);
+    let at = |uid_next: u32| MailboxAtLoss { uid_next, ..MailboxAtLoss::default() };
+    at_loss::record(&mut tx, 1, inbox, at(5));
+    at_loss::record(&mut tx, 2, inbox, at(5 + SKIPPED_UIDS));
     assert_eq!(at_loss::next_recorded(&mut tx, 0).await.expect("reads"), None);
-    at_loss::record(&mut tx, 2, archive, 7);
+    at_loss::record(&mut tx, 2, archive, at(7));
     at_loss::finish(&mut tx, 2);
     let loss = at_loss::next_recorded(&mut tx, 0).await.expect("reads").expect("a loss is recorded");
     assert_eq!(at_loss::first_lost_uid(&mut tx, loss, inbox).await.expect("reads"), uid(5));
@@ -116,7 +117,7 @@ async fn later_loss_completes_interrupted_records() {
 
     // A mailbox that was created after the complete recovery has no old messages.
     let created = fixture.store.create_mailbox(ACCOUNT, &named("new"), None).await.expect("creates");
-    at_loss::record(&mut tx, 3, mailbox_key(created.id), 9);
+    at_loss::record(&mut tx, 3, mailbox_key(created.id), at(9));
     at_loss::finish(&mut tx, 3);
     assert_eq!(at_loss::first_lost_uid(&mut tx, loss, mailbox_key(created.id)).await.expect("reads"), uid(1));
 }

@@ -81,7 +81,7 @@ fn line_view(Unmerged { object, change, is_mail }: Unmerged) -> UnmergedView {
 }
 
 fn view(report: MergeReport) -> MergeView {
-    let unmerged: Vec<_> = report.lines().into_iter().map(line_view).collect();
+    let unmerged: Vec<_> = report.lines().into_iter().chain(report.flags).map(line_view).collect();
     let MergeReport { mailboxes, missing, queue, objects, .. } = report;
     let mut messages = MergedCountsView { failed: objects.failed, ..MergedCountsView::default() };
     let mailboxes = mailboxes.into_iter().map(|(account, mailbox)| {
