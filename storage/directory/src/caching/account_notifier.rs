@@ -18,12 +18,12 @@ pub(crate) struct AccountNotifier(Arc<[watch::Sender<()>]>);
 
 /// A set of channels to notify. Each channel in it is notified once.
 #[derive(Default)]
-pub(crate) struct Shards(BTreeSet<usize>);
+pub(crate) struct ChannelSet(BTreeSet<usize>);
 
-impl Shards {
+impl ChannelSet {
     /// Adds the account's channel.
     pub(crate) fn add(&mut self, account: AccountId) {
-        self.0.insert(bell_of(account));
+        self.0.insert(channel_of(account));
     }
 
     /// Returns the set of all channels.
@@ -39,14 +39,14 @@ impl AccountNotifier {
 
     /// Subscribes to future notifications for the account.
     pub(crate) fn subscribe(&self, account: AccountId) -> watch::Receiver<()> {
-        self.0[bell_of(account)].subscribe()
+        self.0[channel_of(account)].subscribe()
     }
 
-    pub(crate) fn notify(&self, chord: &Shards) {
-        chord.0.iter().for_each(|signal| self.0[*signal].send_modify(|()| {}));
+    pub(crate) fn notify(&self, channels: &ChannelSet) {
+        channels.0.iter().for_each(|channel| self.0[*channel].send_modify(|()| {}));
     }
 }
 
-fn bell_of(account: AccountId) -> usize {
+fn channel_of(account: AccountId) -> usize {
     (account.0 % ACCOUNT_NOTIFIER_SHARDS as u64) as usize
 }

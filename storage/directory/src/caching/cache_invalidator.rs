@@ -10,7 +10,7 @@ use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 use tracing::warn;
 
-use super::account_notifier::{AccountNotifier, Shards};
+use super::account_notifier::{AccountNotifier, ChannelSet};
 use super::cache::Cache;
 use crate::change_log::{CacheKey, Change, announce, latest, stamp, trim, version_of};
 use crate::keys;
@@ -97,7 +97,7 @@ impl CacheInvalidator {
             self.seen = latest;
             self.cache.forget_all();
             self.version.send_replace(version_of(latest));
-            self.notifier.notify(&Shards::full());
+            self.notifier.notify(&ChannelSet::full());
         }
         if latest == self.seen {
             self.cache.mark_synced(begun);
@@ -106,7 +106,7 @@ impl CacheInvalidator {
         let start = stamp(tx.get_snapshot(&keys::trimmed_through()).await?);
         let touched = if start > self.seen {
             self.cache.forget_all();
-            Shards::full()
+            ChannelSet::full()
         } else {
             self.apply(&mut tx).await?
         };
@@ -118,8 +118,8 @@ impl CacheInvalidator {
     }
 
     /// Applies new log entries, and returns the notifier shards of the changed accounts.
-    async fn apply(&self, tx: &mut Transaction) -> Result<Shards> {
-        let mut chord = Shards::default();
+    async fn apply(&self, tx: &mut Transaction) -> Result<ChannelSet> {
+        let mut channels = ChannelSet::default();
         let mut domains = Vec::new();
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
         let mut entries = tx.range(keys::log(self.seen), options);
@@ -128,7 +128,7 @@ impl CacheInvalidator {
             self.cache.forget(&touched);
             for one in touched {
                 match one {
-                    CacheKey::Account(account) => chord.add(account),
+                    CacheKey::Account(account) => channels.add(account),
                     CacheKey::Domain(domain) => domains.push(domain),
                     _ => {}
                 }
@@ -140,9 +140,9 @@ impl CacheInvalidator {
             if let Some(value) = tx.get_snapshot(&keys::domain(domain)).await?
                 && DomainRecord::decode(&value)?.may_end_sessions()
             {
-                chord = Shards::full();
+                channels = ChannelSet::full();
             }
         }
-        Ok(chord)
+        Ok(channels)
     }
 }
