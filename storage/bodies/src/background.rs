@@ -1,17 +1,14 @@
-//! Background tasks of the body store. Each node packs staged bodies and collects garbage in its shards,
+//! Background workers of the body store. Each node packs staged bodies and collects garbage in its shards,
 //! and retries the startup check of the bucket until the check succeeds.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use bytes::Bytes;
-use sterna_storage_kv::in_background;
 use sterna_storage_kv::lease::Lease;
-use sterna_storage_kv::shards::{Duty, Shards, WorkSharing};
-use sterna_storage_types::{Backoff, Error};
-use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
+use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shards, Work, WorkSharing, Worker};
+use sterna_storage_types::{Backoff, Error, Result};
 
 use super::config::BodyStoreConfig;
 use super::gc_state::GcTotals;
@@ -29,43 +26,78 @@ const BACKOFF_MIN: Duration = Duration::from_secs(1);
 /// time. It resumes earlier if an unrelated request shows that the object store has recovered.
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 
-/// A failed packing run.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct PackFailure {
-    /// Delay before the next run, including jitter. The wait ends early if the object store recovers.
-    pub(super) pause: Duration,
-    /// The counters of failed object store requests, as they were when the run started. Any request that
-    /// failed after the start may have caused the run to fail, so a recovery from such a failure ends the
-    /// wait.
-    pub(super) known_failures: Failures,
+/// Packs staged bodies.
+struct Packer {
+    store: BodyStore,
+    /// After a failed run, the counters of failed object store requests as they were when it started. Any request
+    /// that failed after the start may have caused the run to fail, so a recovery from such a failure ends the wait.
+    known_failures: Option<Failures>,
+}
+
+#[async_trait]
+impl Work for Packer {
+    async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
+        if !shards.owned().is_empty() {
+            self.known_failures = Some(self.store.inner.objects.failures());
+            let packed = self.store.pack_once().await?;
+            if packed.bodies > 0 {
+                tracing::debug!(?packed, "packed staged bodies");
+            }
+        }
+        self.known_failures = None;
+        Ok(Outcome::CAUGHT_UP)
+    }
+
+    async fn woken(&mut self) {
+        self.store.wait_for_next_pack(self.known_failures).await;
+    }
 }
 
 impl BodyStore {
-    /// Starts the background tasks. Staged bodies are packed as soon as they fill a segment or reach
-    /// `max_staged_age`. Garbage is collected at the configured interval. On shutdown, running work is
-    /// finished first.
-    pub fn spawn_workers(&self, sharing: &WorkSharing, tasks: &TaskTracker, stop: CancellationToken) {
+    /// Returns the workers, which `sharing` must run. Staged bodies are packed as soon as they fill a segment or
+    /// reach `max_staged_age`. Garbage is collected at the configured interval.
+    pub fn workers(&self, sharing: &WorkSharing) -> Vec<Worker> {
         self.inner.sharing.get_or_init(|| sharing.clone());
-        tasks.spawn(self.clone().check_until(stop.clone()));
-        tasks.spawn(in_background(self.clone().pack_until(stop.clone(), sharing.shards(Duty::Packing))));
-        tasks.spawn(in_background(self.clone().collect_until(stop, sharing.shards(Duty::GarbageCollection))));
+        let BodyStoreConfig { max_staged_age, collect_interval, .. } = self.inner.config;
+        let packer = Packer { store: self.clone(), known_failures: None };
+        vec![
+            Worker::calling("bucket_check", CHECKED_EVERY, self.clone(), |store, _| {
+                Box::pin(store.check_again())
+            })
+            .waiting_first()
+            .on_failure(FailureLog::Warn("bucket check failed, will be retried")),
+            Worker::new("packing", max_staged_age, Box::new(packer))
+                .on_duty(Duty::Packing)
+                .in_background()
+                .waiting_first()
+                .finishing_round()
+                .with_backoff(Backoff::new(BACKOFF_MIN, BACKOFF_MAX).with_jitter(0.5))
+                .on_failure(FailureLog::Warn("packing failed, bodies stay staged")),
+            Worker::calling("garbage_collection", collect_interval, self.clone(), |store, shards| {
+                Box::pin(store.collect_garbage(shards))
+            })
+            .on_duty(Duty::GarbageCollection)
+            .in_background()
+            .waiting_first()
+            .finishing_round()
+            .on_failure(FailureLog::Warn("garbage collection failed, will be retried")),
+        ]
     }
 
-    /// Repeats the bucket check until it succeeds.
-    async fn check_until(self, stop: CancellationToken) {
-        while !self.inner.is_checked.load(Ordering::Relaxed) {
-            if stop.run_until_cancelled(tokio::time::sleep(CHECKED_EVERY)).await.is_none() {
-                return;
-            }
-            match stop.run_until_cancelled(self.check_bucket()).await {
-                Some(Ok(Some(report))) => tracing::info!(?report, "bucket check succeeded"),
-                Some(Err(Error::Invalid(reason))) => {
-                    tracing::error!(%reason, "bucket failed its check, bodies stay in the metadata")
-                }
-                Some(Err(error)) => tracing::warn!(%error, "bucket check failed, will be retried"),
-                Some(Ok(None)) | None => {}
-            }
+    /// Repeats the bucket check, unless it has succeeded.
+    async fn check_again(&self) -> Result<Outcome> {
+        if self.inner.is_checked.load(Ordering::Relaxed) {
+            return Ok(Outcome::ENDED);
         }
+        match self.check_bucket().await {
+            Ok(Some(report)) => tracing::info!(?report, "bucket check succeeded"),
+            Ok(None) => {}
+            Err(Error::Invalid(reason)) => {
+                tracing::error!(%reason, "bucket failed its check, bodies stay in the metadata")
+            }
+            Err(error) => return Err(error),
+        }
+        Ok(Outcome::CAUGHT_UP)
     }
 
     /// Returns the lease under which earlier releases pack and collect garbage.
@@ -79,46 +111,14 @@ impl BodyStore {
         Lease::new(self.inner.db.clone(), key, node_id, single_node)
     }
 
-    async fn pack_until(self, stop: CancellationToken, shards: Shards) {
-        let mut failed: Option<PackFailure> = None;
-        let mut backoff = Backoff::new(BACKOFF_MIN, BACKOFF_MAX).with_jitter(0.5);
-        while stop.run_until_cancelled(self.wait_for_next_pack(failed)).await.is_some() {
-            if shards.owned().is_empty() {
-                failed = None;
-                backoff.reset();
-                continue;
-            }
-            let known_failures = self.inner.objects.failures();
-            let begun = Instant::now();
-            match self.pack_once().await {
-                Ok(packed) => {
-                    shards.caught_up(begun);
-                    failed = None;
-                    backoff.reset();
-                    if packed.bodies > 0 {
-                        tracing::debug!(?packed, "packed staged bodies");
-                    }
-                }
-                Err(error) => {
-                    tracing::warn!(%error, "packing failed, bodies stay staged");
-                    failed = Some(PackFailure { pause: backoff.next_delay(), known_failures });
-                }
-            }
+    /// Waits until enough bodies for a segment are staged. After a failed packing run, waits until the object store
+    /// recovers instead. If reads had failed, any answer from the object store counts as recovery. If only writes had
+    /// failed, a write must succeed.
+    pub(super) async fn wait_for_next_pack(&self, known_failures: Option<Failures>) {
+        match known_failures {
+            Some(known_failures) => self.inner.objects.is_back_after(known_failures).await,
+            None => self.segment_staged().await,
         }
-    }
-
-    /// Waits until enough bodies for a segment are staged or `max_staged_age` has passed. After a failed
-    /// packing run, ignores both conditions and waits until the backoff ends or the object store recovers. If
-    /// reads had failed, any answer from the object store counts as recovery. If only writes had failed, a
-    /// write must succeed.
-    pub(super) async fn wait_for_next_pack(&self, failed: Option<PackFailure>) {
-        // The result is ignored: the caller continues after a timeout too.
-        let _ = match failed {
-            Some(PackFailure { pause, known_failures }) => {
-                tokio::time::timeout(pause, self.inner.objects.is_back_after(known_failures)).await
-            }
-            None => tokio::time::timeout(self.inner.config.max_staged_age, self.segment_staged()).await,
-        };
     }
 
     /// Waits until this node or other nodes have staged enough bodies for a segment.
@@ -138,20 +138,13 @@ impl BodyStore {
         }
     }
 
-    async fn collect_until(self, stop: CancellationToken, shards: Shards) {
-        let interval = self.inner.config.collect_interval;
-        while stop.run_until_cancelled(tokio::time::sleep(interval)).await.is_some() {
-            if shards.owned().is_empty() {
-                continue;
-            }
-            let begun = Instant::now();
-            match self.run_gc().await.inspect(|_| shards.caught_up(begun)) {
-                Ok(collected) if collected != GcTotals::default() => {
-                    tracing::debug!(?collected, "garbage collected")
-                }
-                Ok(_) => {}
-                Err(error) => tracing::warn!(%error, "garbage collection failed, will be retried"),
+    async fn collect_garbage(&self, shards: &Shards) -> Result<Outcome> {
+        if !shards.owned().is_empty() {
+            let collected = self.run_gc().await?;
+            if collected != GcTotals::default() {
+                tracing::debug!(?collected, "garbage collected");
             }
         }
+        Ok(Outcome::CAUGHT_UP)
     }
 }

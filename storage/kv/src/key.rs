@@ -41,7 +41,7 @@ pub mod subspace {
     pub const TRACE: u8 = b'T';
     /// Records of expunged messages, kept so that they can be restored.
     pub const EXPUNGED: u8 = b'Y';
-    /// Outbox: one key per mailbox commit, for readers that follow all mailboxes.
+    /// Outbox of the first releases: one key per mailbox commit. A conversion deletes it.
     pub const OUTBOX: u8 = b'X';
     /// One heartbeat per node incarnation.
     pub const NODE: u8 = b'N';

@@ -90,8 +90,9 @@ async fn main() {
     }
     let tracker = TaskTracker::new();
     let stop = CancellationToken::new();
-    bodies.spawn_workers(&WorkSharing::alone(&Duty::ALL), &tracker, stop.clone());
-    store.spawn_workers(&WorkSharing::alone(&Duty::ALL), &tracker, stop.clone());
+    let sharing = WorkSharing::alone(&Duty::ALL);
+    sharing.spawn(bodies.workers(&sharing), &tracker, &stop);
+    sharing.spawn(store.workers(), &tracker, &stop);
 
     let before = written();
     let all_before = all_written();

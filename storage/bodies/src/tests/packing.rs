@@ -14,7 +14,6 @@ use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_types::{BodyId, Error};
 use tokio::time::Instant;
 
-use crate::background::PackFailure;
 use crate::packing::backlog::PACKED_CONCURRENCY;
 use crate::records::body::BodyLocation;
 use crate::records::keys;
@@ -34,7 +33,8 @@ async fn workers_pack_and_delete_automatically() {
     let fixture = Fixture::with(config).await;
     let tasks = tokio_util::task::TaskTracker::new();
     let stop = tokio_util::sync::CancellationToken::new();
-    fixture.bodies.spawn_workers(&WorkSharing::alone(&Duty::ALL), &tasks, stop.clone());
+    let sharing = WorkSharing::alone(&Duty::ALL);
+    sharing.spawn(fixture.bodies.workers(&sharing), &tasks, &stop);
     let id = fixture.put(&noise(1, 60_000), owner(1)).await;
     let until = async |files: usize| {
         let reached = async {
@@ -84,7 +84,7 @@ async fn packing_resumes_when_bucket_answers_again() {
     let fail = async || {
         let known_failures = bodies.inner.objects.failures();
         bodies.pack_once().await.expect_err("the bucket is unavailable");
-        PackFailure { pause: Duration::from_secs(24 * 60 * 60), known_failures }
+        known_failures
     };
     let read = async || read_whole(&bodies.open_body(packed).await?).await;
 
@@ -108,7 +108,7 @@ async fn packing_resumes_when_bucket_answers_again() {
     let mut pause = Box::pin(bodies.wait_for_next_pack(Some(failed)));
     assert!(poll!(&mut pause).is_ready(), "a request was answered before the pause began");
 
-    let failed = PackFailure { known_failures: bodies.inner.objects.failures(), ..failed };
+    let failed = bodies.inner.objects.failures();
     let mut pause = Box::pin(bodies.wait_for_next_pack(Some(failed)));
     read().await.expect("reads");
     assert!(poll!(&mut pause).is_pending(), "the failure was not caused by the object store");

@@ -5,8 +5,9 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::shards::Conversion;
 use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Read, Transaction};
-use sterna_storage_types::{AccountId, Address, DomainId, Result, boxed};
+use sterna_storage_types::{AccountId, Address, DomainId, Result};
 
 use crate::change_log::CacheKey;
 use crate::keys;
@@ -55,26 +56,35 @@ async fn account_at(tx: &mut Transaction, address: &Address) -> Result<Option<Ac
     })
 }
 
-#[boxed]
 impl Directory {
-    /// Indexes the aliases that earlier releases have stored, once all nodes keep the index current. Costs one read
-    /// when that is done.
-    pub async fn index_aliases(&self) -> Result<()> {
-        let mut tx = self.shared.database.begin();
-        if !tx.may_write(DataFormat::ALIAS_INDEX)
-            || tx.get_snapshot(&keys::aliases_indexed()).await?.is_some()
-        {
-            return Ok(());
+    /// Returns the conversion that indexes the aliases which earlier releases have stored.
+    pub fn alias_index_conversion(&self) -> Conversion {
+        let database = self.shared.database.clone();
+        Conversion::new(
+            "alias_index",
+            DataFormat::ALIAS_INDEX,
+            database,
+            self.clone(),
+            |directory, cursor| Box::pin(directory.index_aliases(cursor)),
+        )
+    }
+
+    /// Indexes a batch of aliases. Readers, also those of earlier releases, learn of the end from a key of its own.
+    async fn index_aliases(&self, cursor: Bytes) -> Result<Option<Bytes>> {
+        let database = &self.shared.database;
+        if database.begin().get_snapshot(&keys::aliases_indexed()).await?.is_some() {
+            return Ok(None);
         }
-        // An empty directory stays empty, so that it can be the target of a migration.
-        if self.for_each_alias(keys::all_addresses(), index).await? {
+        let all = keys::all_addresses();
+        let next = self.for_some_aliases(KeyRange::new(all.begin.max(cursor), all.end), index).await?;
+        if next.is_none() {
             let finish = async |tx: &mut Transaction| {
                 tx.set(keys::aliases_indexed(), Bytes::new());
                 Ok(())
             };
-            self.shared.database.run_idempotent(finish).await?;
+            database.run_idempotent(finish).await?;
         }
-        Ok(())
+        Ok(next)
     }
 
     /// Removes the aliases of a deleted domain from the index.
@@ -82,41 +92,39 @@ impl Directory {
         let unindex = |tx: &mut Transaction, domain: DomainId, alias: &Address, targets: &[Address]| {
             targets.iter().for_each(|target| tx.clear(keys::alias_by_target(target, domain, alias)));
         };
-        self.for_each_alias(keys::addresses(domain, None), unindex).await.map(drop)
+        let mut rest = keys::addresses(domain, None);
+        while let Some(next) = self.for_some_aliases(rest.clone(), unindex).await? {
+            rest.begin = next;
+        }
+        Ok(())
     }
 
-    /// Calls `write` for each alias in a range of addresses, in transactions of limited size. Returns whether the range
-    /// has any address.
-    async fn for_each_alias(
+    /// Calls `write` for the first aliases in a range of addresses, in one transaction. Returns where the rest of the
+    /// range begins, or `None` if the range is empty.
+    async fn for_some_aliases(
         &self,
-        mut rest: KeyRange,
+        range: KeyRange,
         write: fn(&mut Transaction, DomainId, &Address, &[Address]),
-    ) -> Result<bool> {
+    ) -> Result<Option<Bytes>> {
         const BATCH_KEYS: usize = 2_000;
-        let mut has_any = false;
-        loop {
-            let from = rest.clone();
-            let step = self.shared.database.run_idempotent(async |tx| {
-                let pairs = next_batch(tx, &mut from.clone()).await?;
-                let mut written = 0;
-                let mut last = None;
-                for (key, value) in pairs {
-                    if let AddressRecord::Alias(alias, targets) = AddressRecord::decode(&value)? {
-                        tx.add_read_conflict(KeyRange::key(&key));
-                        write(tx, keys::read_address_domain(&key)?, &alias, &targets);
-                        written += targets.len();
-                    }
-                    last = Some(key);
-                    if written >= BATCH_KEYS {
-                        break;
-                    }
+        let step = self.shared.database.run_idempotent(async |tx| {
+            let pairs = next_batch(tx, &mut range.clone()).await?;
+            let mut written = 0;
+            let mut next = None;
+            for (key, value) in pairs {
+                if let AddressRecord::Alias(alias, targets) = AddressRecord::decode(&value)? {
+                    tx.add_read_conflict(KeyRange::key(&key));
+                    write(tx, keys::read_address_domain(&key)?, &alias, &targets);
+                    written += targets.len();
                 }
-                Ok(last)
-            });
-            let Some(last) = step.await? else { return Ok(has_any) };
-            rest.begin = KeyRange::key(&last).end;
-            has_any = true;
-        }
+                next = Some(KeyRange::key(&key).end);
+                if written >= BATCH_KEYS {
+                    break;
+                }
+            }
+            Ok(next)
+        });
+        step.await
     }
 
     /// Returns the keys of at most about `limit` aliases that may have one of these targets. The aliases of `home`
@@ -208,7 +216,7 @@ mod tests {
         tx.commit().await.expect("commits");
         let listed = async || directory.addresses_of(&account, 10).await.expect("reads");
         assert_eq!(listed().await, [ann.clone(), aliases[0].1.clone()]);
-        directory.index_aliases().await.expect("indexed");
+        while directory.alias_index_conversion().advance().await.expect("indexed") {}
         assert_eq!(listed().await, [ann.clone(), aliases[0].1.clone(), aliases[1].1.clone()]);
         directory.delete_domain(aliases[1].1.domain()).await.expect("deleted");
         assert_eq!(database.begin().get(&aliases[1].0).await.expect("reads"), None);

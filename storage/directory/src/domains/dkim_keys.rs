@@ -1,18 +1,19 @@
 //! Encrypts the private DKIM keys in domain records with the cluster key, so that a stolen copy of the store
 //! cannot be used to sign mail. Earlier releases stored the DKIM keys in plaintext;
-//! [`Directory::encrypt_dkim_keys`] encrypts such keys.
+//! [`Directory::dkim_keys_conversion`] encrypts such keys.
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{DataFormat, Transaction};
-use sterna_storage_types::{ClusterKey, DomainId, Error, Result, Secret, boxed, sealed};
+use sterna_storage_kv::shards::Conversion;
+use sterna_storage_kv::{DataFormat, KeyRange, Transaction};
+use sterna_storage_types::{ClusterKey, DomainId, Error, Result, Secret, sealed};
 use zeroize::Zeroizing;
 
 use super::relay_recipients::not_yet;
 use crate::keys;
 use crate::model::Domain;
 use crate::records::DomainRecord;
-use crate::store::{DIRECTORY_PAGE_ITEMS, Directory, Shared, encode_bounded};
+use crate::store::{Directory, Shared, encode_bounded, next_batch};
 
 /// Prefix of an encrypted DKIM key. A plaintext key cannot be mistaken for an encrypted key, because it is
 /// either DER or random octets. DER starts with a different octet than this prefix, and random octets are
@@ -21,6 +22,9 @@ const MARK: &[u8; 8] = b"sternaI1";
 /// Prefix of a DKIM key that an installation's first cluster key has encrypted. Its associated data equals that
 /// of the domain's key for bodies, so no later cluster key is used with it.
 const FIRST_MARK: &[u8; 8] = b"sternaD1";
+
+/// Name of the conversion that encrypts plaintext keys.
+const CONVERSION: &str = "dkim_encryption";
 
 /// Returns the associated data for the encryption. It binds a key to its domain, so that the key cannot be
 /// moved to another domain.
@@ -136,7 +140,6 @@ impl Shared {
     }
 }
 
-#[boxed]
 impl Directory {
     /// Sets the key that encrypts DKIM keys, SCRAM keys and second factor secrets. Call this before the first
     /// lookup. Later calls have no effect.
@@ -146,32 +149,41 @@ impl Directory {
         self
     }
 
-    /// Encrypts the DKIM keys that are stored in plaintext, once all nodes can read encrypted keys.
-    pub async fn encrypt_dkim_keys(&self) -> Result<()> {
-        let mut after = None;
-        loop {
-            let page = self.domains(after.as_ref(), DIRECTORY_PAGE_ITEMS).await?;
-            for domain in &page.items {
-                self.encrypt_keys_of(domain).await?;
-            }
-            match page.items.last().filter(|_| page.next.is_some()) {
-                Some(last) => after = Some(last.name.clone()),
-                None => return Ok(()),
-            }
+    /// Returns the conversion that encrypts the DKIM keys which are stored in plaintext.
+    pub fn dkim_keys_conversion(&self) -> Conversion {
+        let database = self.shared.database.clone();
+        Conversion::new(
+            CONVERSION,
+            DataFormat::DKIM_ENCRYPTED,
+            database,
+            self.clone(),
+            |directory, cursor| Box::pin(directory.encrypt_dkim_keys(cursor)),
+        )
+    }
+
+    /// Restarts that conversion if `tx` has stored the domain's keys in plaintext. A node does so while it does not
+    /// know the formats of the others, as just after its start.
+    pub(crate) fn note_plaintext_keys(&self, tx: &mut Transaction, domain: &Domain) {
+        let encrypts = self.shared.cluster_key.get().is_some() && tx.may_write(DataFormat::DKIM_ENCRYPTED);
+        if !encrypts && domain.dkim_keys().count() > 0 {
+            Conversion::restart(tx, CONVERSION);
         }
     }
 
-    async fn encrypt_keys_of(&self, domain: &Domain) -> Result<()> {
-        let mut tx = self.shared.database.begin();
-        if domain.dkim.is_empty() || !tx.may_write(DataFormat::DKIM_ENCRYPTED) {
-            return Ok(());
+    /// Encrypts the plaintext keys of a batch of domains.
+    async fn encrypt_dkim_keys(&self, cursor: Bytes) -> Result<Option<Bytes>> {
+        let all = keys::all_domains();
+        let mut rest = KeyRange::new(all.begin.max(cursor), all.end);
+        let page = next_batch(&mut self.shared.database.begin(), &mut rest).await?;
+        for (_, value) in &page {
+            let mut record = DomainRecord::decode(value)?;
+            let has_plain = record.private_keys().any(|key| !is_encrypted(key));
+            if has_plain && self.shared.cluster_key.get().is_some() {
+                let name = Domain::from(record).name;
+                self.update_domain(&name, |_| Ok(())).await?;
+                tracing::info!(domain = %name, "DKIM keys encrypted");
+            }
         }
-        let Some(value) = tx.get_snapshot(&keys::domain(domain.id)).await? else { return Ok(()) };
-        let has_plain = DomainRecord::decode(&value)?.private_keys().any(|key| !is_encrypted(key));
-        if has_plain && self.shared.cluster_key.get().is_some() {
-            self.update_domain(&domain.name, |_| Ok(())).await?;
-            tracing::info!(domain = %domain.name, "DKIM keys encrypted");
-        }
-        Ok(())
+        Ok((!page.is_empty()).then_some(rest.begin))
     }
 }

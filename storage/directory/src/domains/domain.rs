@@ -115,6 +115,7 @@ impl Directory {
         self.change(async |tx| {
             claim_name(tx, &domain.name, &NameRecord::Domain(id.0)).await?;
             tx.set(keys::domain(id), self.shared.encode_domain(tx, &domain, None)?);
+            self.note_plaintext_keys(tx, &domain);
             super::domain_shards::add(tx, id).await?;
             if has_keys {
                 dkim_tasks::schedule(tx, id, DKIM_FIRST_LOOK).await?;
@@ -162,6 +163,7 @@ impl Directory {
             (domain.id, domain.name, domain.created) = (before.id, before.name, before.created);
             check(&domain)?;
             tx.set(keys::domain(id), self.shared.encode_domain(tx, &domain, Some(&value[..]))?);
+            self.note_plaintext_keys(tx, &domain);
             change_log::append(tx, vec![CacheKey::Domain(id)]).await
         })
         .await?;

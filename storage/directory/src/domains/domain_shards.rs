@@ -1,7 +1,7 @@
 //! Indexes the domains by shard, so that periodic work on domains reads only those of its node.
 
 use bytes::Bytes;
-use sterna_storage_kv::shards::{Shard, ShardSet};
+use sterna_storage_kv::shards::{Conversion, Shard, ShardSet};
 use sterna_storage_kv::{DataFormat, KeyRange, Transaction};
 use sterna_storage_types::{DomainId, Result, boxed};
 
@@ -30,15 +30,13 @@ fn ranges(shards: ShardSet) -> Vec<KeyRange> {
 
 #[boxed]
 impl Directory {
-    /// Returns the domains of these shards, or `None` while a node runs an earlier release. The first call builds
-    /// the index.
+    /// Returns the domains of these shards, or `None` until the index is built and all nodes keep it current.
     pub async fn domains_of_shards(&self, shards: ShardSet) -> Result<Option<Vec<DomainId>>> {
         let database = &self.shared.database;
-        if !database.formats().includes(DataFormat::DOMAIN_SHARDS) {
+        if !database.formats().includes(DataFormat::DOMAIN_SHARDS)
+            || database.begin().get_snapshot(&keys::domain_shards_state()).await?.as_deref() != Some(COMPLETE)
+        {
             return Ok(None);
-        }
-        if database.begin().get_snapshot(&keys::domain_shards_state()).await?.as_deref() != Some(COMPLETE) {
-            self.build_domain_shards().await?;
         }
         let mut domains = Vec::new();
         for mut rest in ranges(shards) {
@@ -53,34 +51,69 @@ impl Directory {
         Ok(Some(domains))
     }
 
-    /// Adds all domains to the index. Several nodes may do so at once.
-    async fn build_domain_shards(&self) -> Result<()> {
-        let database = &self.shared.database;
-        self.set_domain_shards_state(BUILDING).await?;
-        let mut rest = keys::all_domains();
-        while let page = next_batch(&mut database.begin(), &mut rest).await?
-            && !page.is_empty()
-        {
-            let records: Vec<Bytes> = page.into_iter().map(|(key, _)| key).collect();
-            let index = async |tx: &mut Transaction| {
-                // This read conflicts with the deletion of a domain.
-                for (key, record) in records.iter().zip(tx.get_many(&records, false).await?) {
-                    if record.is_some() {
-                        tx.set(keys::domain_in_shard(keys::read_domain(key)?), Bytes::new());
-                    }
-                }
-                Ok(())
-            };
-            database.run_idempotent(index).await?;
-        }
-        self.set_domain_shards_state(COMPLETE).await
+    /// Returns the conversion that builds the index.
+    pub fn domain_shards_conversion(&self) -> Conversion {
+        let database = self.shared.database.clone();
+        Conversion::new(
+            "domain_shards",
+            DataFormat::DOMAIN_SHARDS,
+            database,
+            self.clone(),
+            |directory, cursor| Box::pin(directory.index_domains(cursor)),
+        )
     }
 
-    async fn set_domain_shards_state(&self, state: &[u8]) -> Result<()> {
-        let set = async |tx: &mut Transaction| {
-            tx.set(keys::domain_shards_state(), state.to_vec());
+    /// Adds a batch of domains to the index.
+    async fn index_domains(&self, cursor: Bytes) -> Result<Option<Bytes>> {
+        let database = &self.shared.database;
+        let begin = async |tx: &mut Transaction| {
+            let state = tx.get(&keys::domain_shards_state()).await?;
+            if state.is_none() {
+                tx.set(keys::domain_shards_state(), BUILDING.to_vec());
+            }
+            Ok(state.as_deref() == Some(COMPLETE))
+        };
+        if database.run_idempotent(begin).await? {
+            return Ok(None);
+        }
+        let all = keys::all_domains();
+        let mut rest = KeyRange::new(all.begin.max(cursor), all.end);
+        let page = next_batch(&mut database.begin(), &mut rest).await?;
+        let records: Vec<Bytes> = page.into_iter().map(|(key, _)| key).collect();
+        let index = async |tx: &mut Transaction| {
+            if records.is_empty() {
+                tx.set(keys::domain_shards_state(), COMPLETE.to_vec());
+                return Ok(());
+            }
+            // This read conflicts with the deletion of a domain.
+            for (key, record) in records.iter().zip(tx.get_many(&records, false).await?) {
+                if record.is_some() {
+                    tx.set(keys::domain_in_shard(keys::read_domain(key)?), Bytes::new());
+                }
+            }
             Ok(())
         };
-        self.shared.database.run_idempotent(set).await
+        database.run_idempotent(index).await?;
+        Ok((!records.is_empty()).then_some(rest.begin))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_kv::{Database, MemoryEngine};
+
+    use super::*;
+    use crate::NewDomain;
+
+    #[tokio::test]
+    async fn index_gets_earlier_and_later_domains() {
+        let directory = Directory::open(Database::new(MemoryEngine::new())).await.expect("opens");
+        let named = |name: &str| NewDomain::named(name.parse().expect("a name"));
+        directory.create_domain(named("a.example")).await.expect("created");
+        assert_eq!(directory.domains_of_shards(ShardSet::ALL).await.expect("reads"), None);
+        while directory.domain_shards_conversion().advance().await.expect("indexed") {}
+        directory.create_domain(named("b.example")).await.expect("created");
+        let domains = directory.domains_of_shards(ShardSet::ALL).await.expect("reads");
+        assert_eq!(domains.expect("complete").len(), 2);
     }
 }

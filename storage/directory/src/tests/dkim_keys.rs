@@ -34,6 +34,10 @@ async fn is_stored_in_plaintext(database: &Database, directory: &Directory) -> b
     stored.windows(PRIVATE.len()).any(|part| part == PRIVATE)
 }
 
+async fn convert(directory: &Directory) {
+    while directory.dkim_keys_conversion().advance().await.expect("converts") {}
+}
+
 #[tokio::test]
 async fn stored_dkim_keys_need_cluster_key() {
     let database = Database::new(MemoryEngine::new());
@@ -54,14 +58,41 @@ async fn plaintext_dkim_keys_are_encrypted_once_all_nodes_read_them() {
     let database = Database::shared(engine, formats.clone());
     let directory = open(&database, 1).await;
     directory.create_domain(with_key("a.example")).await.expect("created");
-    directory.encrypt_dkim_keys().await.expect("succeeds");
+    convert(&directory).await;
     assert!(is_stored_in_plaintext(&database, &directory).await, "another node may have an earlier release");
     formats.set_listed([sterna_storage_kv::DataFormat::CURRENT]);
     formats.set_running([sterna_storage_kv::DataFormat::CURRENT]);
-    directory.encrypt_dkim_keys().await.expect("encrypted");
+    convert(&directory).await;
     assert!(!is_stored_in_plaintext(&database, &directory).await);
     let domain = open(&database, 1).await.domain(&name("a.example")).await.expect("reads").expect("exists");
     assert_eq!(domain.dkim[0].private_key.expose(), PRIVATE);
+}
+
+#[tokio::test]
+async fn finished_conversion_reads_no_domain() {
+    let database = Database::new(MemoryEngine::new());
+    let directory = open(&database, 1).await;
+    let id = directory.create_domain(with_key("a.example")).await.expect("created").id;
+    convert(&directory).await;
+    // A conversion that reads this record fails.
+    let mut tx = database.begin();
+    tx.set(keys::domain(id), vec![0xff_u8]);
+    tx.commit().await.expect("commits");
+    convert(&open(&database, 1).await).await;
+}
+
+#[tokio::test]
+async fn plaintext_from_starting_node_restarts_conversion() {
+    let engine = MemoryEngine::new();
+    let database = Database::new(engine.clone());
+    let directory = open(&database, 1).await;
+    convert(&directory).await;
+    let starting = Database::shared(engine, CommonFormat::of_cluster());
+    let other = open(&starting, 1).await;
+    other.create_domain(with_key("a.example")).await.expect("created");
+    assert!(is_stored_in_plaintext(&starting, &other).await);
+    convert(&open(&database, 1).await).await;
+    assert!(!is_stored_in_plaintext(&starting, &other).await);
 }
 
 fn with_pending_key() -> NewDomain {

@@ -120,7 +120,7 @@ impl Conversion {
             return Ok(Outcome::CAUGHT_UP.next_in(FORMAT_INTERVAL));
         }
         let has_more = shards.owned().contains(Shard::of_job(self.name)) && self.advance().await?;
-        Ok(if has_more { Outcome::BEHIND.next_in(Duration::ZERO) } else { Outcome::CAUGHT_UP })
+        Ok(if has_more { Outcome::MORE } else { Outcome::CAUGHT_UP })
     }
 }
 

@@ -15,5 +15,5 @@ pub use conversion::{Conversion, StepFn};
 pub use duty::{Duty, Shards, describe_metrics};
 pub use set::{Shard, ShardSet};
 pub use sharing::WorkSharing;
-pub use work::{Outcome, RoundFn, Work};
+pub use work::{Outcome, RoundFn, Work, wait_for_watch};
 pub use worker::{FailureLog, Worker};

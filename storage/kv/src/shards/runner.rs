@@ -223,7 +223,7 @@ mod tests {
     async fn failure_and_outcome_replace_interval() {
         let mut worker = Running::new(&Shards::all(), |worker| worker.retrying_after(Duration::ZERO));
         worker.next_round().await;
-        for result in [Err(Error::Closed), Ok(Outcome::BEHIND.next_in(Duration::ZERO))] {
+        for result in [Err(Error::Closed), Ok(Outcome::MORE)] {
             worker.results.send(result).expect("open");
             worker.next_round().await;
         }
@@ -240,7 +240,7 @@ mod tests {
         let start = shards.caught_up_to();
         let later = Instant::now() + Duration::from_secs(3600);
         other.end_round(Ok(Outcome::caught_up_to(later))).await;
-        for result in [Err(Error::Closed), Ok(Outcome::BEHIND.next_in(Duration::ZERO))] {
+        for result in [Err(Error::Closed), Ok(Outcome::MORE)] {
             stuck.results.send(result).expect("open");
             stuck.next_round().await;
             assert_eq!(shards.caught_up_to(), start);

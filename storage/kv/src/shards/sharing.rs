@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures::future::BoxFuture;
 use sterna_storage_types::{Result, boxed};
 use tokio::time::{Instant, sleep, timeout};
 use tokio_util::sync::CancellationToken;
@@ -65,11 +66,16 @@ impl WorkSharing {
         self.shards[duty as usize].clone()
     }
 
-    /// Starts workers, each in the shards of its duty. They end when `stop` is cancelled.
+    /// Runs a worker in the shards of its duty, until `stop` is cancelled.
+    pub fn run_worker(&self, worker: Worker, stop: CancellationToken) -> BoxFuture<'static, ()> {
+        let shards = worker.duty.map_or_else(Shards::all, |duty| self.shards(duty));
+        worker.run(shards, stop)
+    }
+
+    /// Starts a task for each worker.
     pub fn spawn(&self, workers: Vec<Worker>, tasks: &TaskTracker, stop: &CancellationToken) {
         for worker in workers {
-            let shards = worker.duty.map_or_else(Shards::all, |duty| self.shards(duty));
-            tasks.spawn(worker.run(shards, stop.clone()));
+            tasks.spawn(self.run_worker(worker, stop.clone()));
         }
     }
 

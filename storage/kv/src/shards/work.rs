@@ -4,10 +4,11 @@ use std::time::Duration;
 
 use async_trait::async_trait;
 use futures::future::BoxFuture;
-use sterna_storage_types::Result;
-use tokio::time::Instant;
+use sterna_storage_types::{Result, boxed};
+use tokio::time::{Instant, sleep};
 
 use super::duty::Shards;
+use crate::engine::Watch;
 
 /// Background work that is repeated in rounds.
 #[async_trait]
@@ -23,6 +24,16 @@ pub trait Work: Send + 'static {
     /// Runs once at shutdown, for example to store what is still in memory.
     async fn last_round(&mut self) -> Result<()> {
         Ok(())
+    }
+}
+
+/// Waits for the watch that a round has left, as a [`Work::woken`] does. Without one, it never completes. If the
+/// watch fails, it waits for `retry`.
+#[boxed]
+pub async fn wait_for_watch(watch: Option<Watch>, retry: Duration) {
+    let Some(watch) = watch else { return std::future::pending::<()>().await };
+    if watch.await.is_err() {
+        sleep(retry).await;
     }
 }
 
@@ -60,6 +71,8 @@ impl Outcome {
     pub const CAUGHT_UP: Self = Self { progress: Progress::CaughtUp, pause: None };
     /// Some due tasks are left, so the age of the oldest task keeps growing.
     pub const BEHIND: Self = Self { progress: Progress::Behind, pause: None };
+    /// Some due tasks are left, and the next round begins at once.
+    pub const MORE: Self = Self { progress: Progress::Behind, pause: Some(Duration::ZERO) };
     /// No work will ever be due again. The worker ends, without a last round.
     pub const ENDED: Self = Self { progress: Progress::Ended, pause: None };
 

@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use sterna_storage_kv::DataFormat;
-use sterna_storage_kv::shards::{Shard, ShardSet, Shards};
+use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, ShardSet, Shards, Worker};
 use sterna_storage_types::{AccountId, DomainId, Error, Result, Timestamp, boxed};
-use tokio::time::{Instant, sleep, timeout};
+use tokio::time::{Instant, timeout};
 
 use super::keys::Mark;
 use super::refresh::Portion;
@@ -23,30 +23,32 @@ const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(2);
 
 #[boxed]
 impl AccountIndex {
-    /// Keeps the accounts of this node's shards current. Runs until it is dropped.
-    pub async fn run(self, shards: Shards) {
-        let Ok(mut changes) = self.directory().map(|directory| directory.subscribe()) else { return };
-        let mut activity_due = Instant::now();
-        loop {
-            let begun = Instant::now();
-            let owned = shards.owned();
-            let with_activity = begun >= activity_due;
-            changes.mark_unchanged();
-            match self.round(owned, with_activity).await {
-                Ok(()) if with_activity => {
-                    activity_due = begun + ACTIVITY_INTERVAL;
-                    shards.caught_up(begun);
-                }
-                Ok(()) => {}
-                Err(error) => tracing::warn!(%error, "cannot update the index of accounts, will retry"),
-            }
-            tokio::select! {
-                _ = changes.changed() => {}
-                () = shards.changed_from(owned) => {}
-                () = sleep(POLL_INTERVAL) => {}
-            }
-            sleep(LEAST_PAUSE).await;
+    /// Returns the worker that keeps the accounts of this node's shards current; `None` without a directory.
+    pub fn worker(self) -> Option<Worker> {
+        let changes = self.directory().ok()?.subscribe();
+        let worker = Worker::calling(
+            "account_index",
+            POLL_INTERVAL,
+            (self, Instant::now()),
+            |(index, activity_due), shards| Box::pin(index.timed_round(shards, activity_due)),
+        )
+        .on_duty(Duty::AccountIndex)
+        .in_background()
+        .woken_by(changes)
+        .with_wake_delay(LEAST_PAUSE)
+        .on_failure(FailureLog::Warn("cannot update the index of accounts, will retry"));
+        Some(worker)
+    }
+
+    /// Handles the marks, and those of activity if that is due. Only such a round leaves no mark behind.
+    async fn timed_round(&self, shards: &Shards, activity_due: &mut Instant) -> Result<Outcome> {
+        let begun = Instant::now();
+        let with_activity = begun >= *activity_due;
+        self.round(shards.owned(), with_activity).await?;
+        if with_activity {
+            *activity_due = begun + ACTIVITY_INTERVAL;
         }
+        Ok(Outcome::caught_up_if(with_activity))
     }
 
     /// Returns whether all nodes mark the accounts that they change.

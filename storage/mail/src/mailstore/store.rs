@@ -1,6 +1,6 @@
 //! The mail store's handle and settings.
 
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -86,7 +86,6 @@ pub(super) struct Inner {
     pub(super) email_index_locks: Arc<MailboxLocks>,
     // Distinguishes this process's bulk inserts from those of an earlier process.
     pub(super) incarnation: u64,
-    pub(super) has_outbox_reader: AtomicBool,
     pub(super) lanes: DeliveryBatches,
     pub(super) messages_stored: AtomicU64,
     // An entry may be out of date, since an account can move. It only says which keys to read ahead.
@@ -115,7 +114,6 @@ impl MailStore {
             block_locks: Arc::default(),
             email_index_locks: Arc::default(),
             incarnation: rand::random::<u64>() | 1,
-            has_outbox_reader: AtomicBool::new(false),
             lanes: DeliveryBatches::default(),
             messages_stored: AtomicU64::new(0),
             domains: Cache::new(ACCOUNTS_CACHED),

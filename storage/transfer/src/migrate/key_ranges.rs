@@ -14,8 +14,7 @@ fn skipped_ranges() -> Vec<KeyRange> {
     // are taken over like the claims of any stopped node.
     let heartbeats = KeyRange::prefix(&[subspace::NODE]);
     let workers = KeyRange::prefix(&[subspace::WORKER]);
-    // The outbox is ordered by versionstamps of the old engine, which mean nothing in the new one. Nothing
-    // reads the outbox after a restart.
+    // Only the first releases have written the outbox, and nothing reads it.
     let outbox = KeyRange::prefix(&[subspace::OUTBOX]);
     // The new nodes have created a cluster of their own.
     let cluster = KeyRange::prefix(&[subspace::CLUSTER]);

@@ -157,27 +157,6 @@ impl MailStore {
         Ok((pairs.into_iter().map(summary).collect::<Result<_>>()?, next))
     }
 
-    /// Streams the local headers and summaries of a range of UIDs, as [`Self::summaries_with_expunged`] does.
-    pub fn headers_and_summaries_with_expunged(
-        &self,
-        account: AccountId,
-        mailbox: MailboxId,
-        uids: RangeInclusive<Uid>,
-    ) -> impl Stream<Item = Result<(Uid, (Bytes, Bytes))>> + Send + 'static {
-        let mailbox = MailboxKey { account, mailbox };
-        let store = self.clone();
-        let step = move |first: u32, last: u32| {
-            let store = store.clone();
-            async move {
-                let mut tx = store.inner.db.begin();
-                let (pairs, next) = read_step(&mut tx, subspace::SUMMARY, mailbox, (first, last)).await?;
-                let split = |(uid, value): (Uid, Bytes)| Ok((uid, decode_summary(&value)?));
-                Ok((pairs.into_iter().map(split).collect::<Result<_>>()?, next))
-            }
-        };
-        paged_stream(uids, step)
-    }
-
     /// Returns the summary of a message that is in the mailbox. Returns `None` if there is no such message,
     /// or if the summary must be derived from the body.
     pub async fn summary(&self, account: AccountId, mailbox: MailboxId, uid: Uid) -> Result<Option<Bytes>> {

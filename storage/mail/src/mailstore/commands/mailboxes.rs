@@ -316,8 +316,6 @@ impl MailStore {
             let octets = counters.size_octets as i64;
             let messages = i64::from(counters.messages);
             add_usage(tx, account, domain, -octets, -messages);
-            let modseq = counters.highest_modseq;
-            self.write_outbox(tx, mailbox, modseq, ModSeq(modseq.0 + 1));
             Ok((mailbox, true))
         };
         let (deleted, is_deleted) = match self.run_exactly_once(delete).await {

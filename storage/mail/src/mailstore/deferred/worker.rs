@@ -1,4 +1,4 @@
-//! Runs deferred tasks. They purge expired data, trim change logs and the outbox, rewrite checkpoints,
+//! Runs deferred tasks. They purge expired data, trim change logs, rewrite checkpoints,
 //! renumber mailboxes, and roll back abandoned bulk inserts. Each transaction is limited in size. A task's
 //! key is removed last, so that another worker can continue after a crash.
 
@@ -6,12 +6,9 @@ use std::collections::BTreeMap;
 
 use futures::{StreamExt as _, stream};
 use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::shards::{Duty, Shard, Shards, WorkSharing};
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction, in_background};
-use sterna_storage_types::{Error, MailboxKey, ModSeq, Result, Timestamp, boxed};
-use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
+use sterna_storage_kv::shards::{Conversion, Duty, FailureLog, Outcome, Shards, Worker};
+use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
+use sterna_storage_types::{MailboxKey, ModSeq, Result, Timestamp, boxed};
 
 use super::purge::step;
 use crate::mailstore::records::deferred_task::DeferredTask;
@@ -35,40 +32,50 @@ struct TaskCounts {
 
 #[boxed]
 impl MailStore {
-    /// Starts the background workers, which end soon after `stop` is cancelled. All purges of a day become
-    /// due at midnight. Purges therefore have a separate worker, so that they do not delay other work.
-    pub fn spawn_workers(&self, sharing: &WorkSharing, tasks: &TaskTracker, stop: CancellationToken) {
-        for duty in [Duty::Purges, Duty::MailboxTasks] {
-            tasks.spawn(in_background(self.clone().work_until(stop.clone(), duty, sharing.shards(duty))));
-        }
-        tasks.spawn(in_background(self.clone().index_emails_until(stop, sharing.shards(Duty::MailboxTasks))));
+    /// Returns the workers. All purges of a day become due at midnight. Purges therefore have a separate worker, so
+    /// that they do not delay other work.
+    pub fn workers(&self) -> Vec<Worker> {
+        let of_tasks = |(name, duty): (&'static str, Duty)| {
+            Worker::calling(
+                name,
+                self.inner.config.task_interval,
+                (self.clone(), duty),
+                |(store, duty), shards| Box::pin(store.run_tasks_of(*duty, shards)),
+            )
+            .on_duty(duty)
+            .in_background()
+            .waiting_first()
+            .on_failure(FailureLog::Warn("cannot run deferred mail store tasks, will retry"))
+        };
+        let workers = [("purges", Duty::Purges), ("mailbox_tasks", Duty::MailboxTasks)].map(of_tasks);
+        workers.into_iter().chain(self.email_index_worker()).collect()
     }
 
-    async fn work_until(self, stop: CancellationToken, duty: Duty, shards: Shards) {
-        while stop.run_until_cancelled(tokio::time::sleep(self.inner.config.task_interval)).await.is_some() {
-            let work = async {
-                let begun = Instant::now();
-                let now = self.inner.db.now().await?;
-                let counts = match duty {
-                    Duty::Purges => self.run_due_purges(now, &shards).await?,
-                    _ => self.run_other_tasks(now, &shards).await?,
-                };
-                duty.count_done(counts.done as u64);
-                if counts.failed == 0 {
-                    shards.caught_up(begun);
-                }
-                Ok::<_, Error>(())
-            };
-            if let Some(Err(error)) = stop.run_until_cancelled(work).await {
-                tracing::warn!(%error, "cannot run deferred mail store tasks, will retry");
-            }
-        }
+    /// Returns the conversion that deletes the outbox, in which the first releases have written a key for each commit.
+    pub fn outbox_conversion(&self) -> Conversion {
+        let database = self.inner.db.clone();
+        Conversion::new("outbox_removal", DataFormat::FIRST, database.clone(), database, |database, _| {
+            Box::pin(async move {
+                database.clear_range_in_batches(KeyRange::prefix(&[subspace::OUTBOX])).await?;
+                Ok(None)
+            })
+        })
+    }
+
+    async fn run_tasks_of(&self, duty: Duty, shards: &Shards) -> Result<Outcome> {
+        let now = self.inner.db.now().await?;
+        let counts = match duty {
+            Duty::Purges => self.run_due_purges(now, shards).await?,
+            _ => self.run_other_tasks(now, shards).await?,
+        };
+        duty.count_done(counts.done as u64);
+        Ok(Outcome::caught_up_if(counts.failed == 0))
     }
 
     /// Runs all tasks that are due at `now` on the store clock, and returns how many were completed. A task
     /// that fails is retried in the next run and does not hold up the others.
     pub async fn run_due_tasks(&self, now: Timestamp) -> Result<usize> {
-        let all = WorkSharing::alone(&Duty::ALL).shards(Duty::Purges);
+        let all = Shards::all();
         Ok(self.run_due_purges(now, &all).await?.done + self.run_other_tasks(now, &all).await?.done)
     }
 
@@ -81,11 +88,6 @@ impl MailStore {
 
     async fn run_other_tasks(&self, now: Timestamp, shards: &Shards) -> Result<TaskCounts> {
         self.inner.views.trim();
-        if shards.owned().contains(Shard::of_job("outbox"))
-            && let Err(error) = self.delete_unread_outbox().await
-        {
-            tracing::warn!(%error, "cannot trim the outbox, will retry");
-        }
         self.work_through(DeferredTask::others(), now, shards, TASKS_CONCURRENCY).await
     }
 

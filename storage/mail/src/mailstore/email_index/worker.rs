@@ -5,10 +5,9 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::shards::{Shard, Shards};
+use sterna_storage_kv::shards::{Conversion, Duty, FailureLog, Outcome, Shards, Worker};
 use sterna_storage_kv::{DataFormat, KeyRange, KeyReader, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, Result};
-use tokio_util::sync::CancellationToken;
 
 use super::survey::{Survey, exists};
 use crate::mailstore::email_records::keys::{self, IndexId};
@@ -21,48 +20,52 @@ const TIME_SLICE: Duration = Duration::from_secs(2);
 const LISTED_KEYS: RangeOptions = RangeOptions { limit: Some(512), ..RangeOptions::SNAPSHOT };
 
 impl MailStore {
-    /// Runs the worker until `stop` is cancelled.
-    pub(in crate::mailstore) async fn index_emails_until(self, stop: CancellationToken, shards: Shards) {
-        if self.inner.config.describe_email.is_none() {
-            return;
-        }
-        let work = async {
-            let mut is_scheduled = false;
-            loop {
-                tokio::time::sleep(self.inner.config.task_interval).await;
-                let round = async {
-                    if !is_scheduled && shards.owned().contains(Shard::of_job("email index")) {
-                        is_scheduled = self.schedule_earlier_accounts().await?;
-                    }
-                    while self.index_due_accounts(&shards).await? {}
-                    Ok::<_, Error>(())
-                };
-                if let Err(error) = round.await {
-                    tracing::warn!(%error, "cannot list the accounts whose Emails are due for indexing, will retry");
-                }
-            }
-        };
-        stop.run_until_cancelled(work).await;
+    /// Returns the worker, unless this store keeps no index.
+    pub(in crate::mailstore) fn email_index_worker(&self) -> Option<Worker> {
+        let config = &self.inner.config;
+        let worker = Worker::calling("email_index", config.task_interval, self.clone(), |store, shards| {
+            Box::pin(store.index_due_accounts(shards))
+        })
+        .on_duty(Duty::MailboxTasks)
+        .in_background()
+        .waiting_first()
+        .on_failure(FailureLog::Warn(
+            "cannot list the accounts whose Emails are due for indexing, will retry",
+        ));
+        config.describe_email.is_some().then_some(worker)
     }
 
-    /// Works on each account that is due for one time slice. Returns whether an account needs more time.
-    pub(in crate::mailstore) async fn index_due_accounts(&self, shards: &Shards) -> Result<bool> {
+    /// Returns the conversion that lists the accounts of earlier releases as due.
+    pub fn email_index_conversion(&self) -> Conversion {
+        let database = self.inner.db.clone();
+        Conversion::new("first_email_index", DataFormat::EMAIL_INDEX, database, self.clone(), |store, _| {
+            Box::pin(store.schedule_earlier_accounts())
+        })
+    }
+
+    /// Works on each account that is due for one time slice.
+    pub(in crate::mailstore) async fn index_due_accounts(&self, shards: &Shards) -> Result<Outcome> {
         let mut range = keys::all_due();
         let mut has_more = false;
+        let mut has_failed = false;
         loop {
             let due = self.inner.db.begin().range(range.clone(), LISTED_KEYS).collect().await?;
-            let Some((last, _)) = due.last() else { return Ok(has_more) };
+            let Some((last, _)) = due.last() else { break };
             range.begin = KeyRange::key(last).end;
             for (key, _) in &due {
                 let account = AccountId(keys::number_at_end(key)?);
                 if shards.owned().has_account(account) {
                     match self.index_account(account).await {
                         Ok(is_current) => has_more |= !is_current,
-                        Err(error) => tracing::warn!(%error, %account, "cannot index Emails, will retry"),
+                        Err(error) => {
+                            has_failed = true;
+                            tracing::warn!(%error, %account, "cannot index Emails, will retry");
+                        }
                     }
                 }
             }
         }
+        Ok(if has_more { Outcome::MORE } else { Outcome::caught_up_if(!has_failed) })
     }
 
     /// Returns whether the time slice was long enough.
@@ -92,11 +95,8 @@ impl MailStore {
         self.inner.db.run_idempotent(finish).await
     }
 
-    /// Lists all accounts as due, once, as soon as all nodes are upgraded. Returns whether that is done.
-    pub(in crate::mailstore) async fn schedule_earlier_accounts(&self) -> Result<bool> {
-        if !self.inner.db.begin().may_write(DataFormat::EMAIL_INDEX) {
-            return Ok(false);
-        }
+    /// Lists a batch of accounts as due. The cursor has a key of its own, which earlier releases use too.
+    async fn schedule_earlier_accounts(&self) -> Result<Option<Bytes>> {
         let accounts = KeyRange::prefix(&[subspace::ACCOUNT]);
         let step = async |tx: &mut Transaction| {
             let next = tx.get(&keys::scheduled()).await?.unwrap_or_else(|| accounts.begin.clone());
@@ -111,8 +111,8 @@ impl MailStore {
             tx.set(keys::scheduled(), next);
             Ok(false)
         };
-        while !self.inner.db.run_idempotent(step).await? {}
-        Ok(true)
+        let is_done = self.inner.db.run_idempotent(step).await?;
+        Ok((!is_done).then(Bytes::new))
     }
 }
 

@@ -11,7 +11,6 @@ use crate::mailstore::keys;
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::mailbox::CountersRecord;
 use crate::mailstore::views::load::CHANGE_LOG_COMMITS;
-use crate::mailstore::write::outbox::outbox_key;
 
 impl Fixture {
     /// Returns the number of keys in the subspace.
@@ -149,15 +148,14 @@ async fn deferred_work_of_any_length_completes() {
     let mailbox = fixture.store.create_mailbox(ACCOUNT, &named("busy"), None).await.expect("creates").id;
     let fill = async |tx: &mut sterna_storage_kv::Transaction| {
         for number in 1..=MANY {
-            let (key, offset) = outbox_key(mailbox_key(MailboxId(number)));
-            tx.set_versionstamped_key(key, offset, vec![1]);
+            tx.set([&b"X"[..], &number.to_be_bytes()[..]].concat(), vec![1]);
             tx.set(keys::change(mailbox_key(mailbox), ModSeq(number), 0), vec![1]);
             tx.set(keys::summary(mailbox_key(fixture.inbox), number as u32), vec![1]);
         }
         Ok(())
     };
     fixture.db.run(fill).await.expect("fills");
-    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    while fixture.store.outbox_conversion().advance().await.expect("works") {}
     assert_eq!(fixture.keys_in(b'X').await, 0);
     fixture.store.delete_mailbox(ACCOUNT, &named("busy")).await.expect("deletes");
     fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
@@ -195,7 +193,7 @@ async fn purges_do_not_delay_other_tasks() {
     fixture.db.run(fill).await.expect("fills");
     let tasks = tokio_util::task::TaskTracker::new();
     let stop = tokio_util::sync::CancellationToken::new();
-    fixture.store.spawn_workers(&WorkSharing::alone(&Duty::ALL), &tasks, stop.clone());
+    WorkSharing::alone(&Duty::ALL).spawn(fixture.store.workers(), &tasks, &stop);
     while fixture.db.begin().get(&trim).await.expect("reads").is_some() {
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
@@ -355,24 +353,18 @@ async fn outbox_entries_of_earlier_versions_are_deleted() {
     };
     fixture.db.run(write).await.expect("writes");
     assert_eq!(fixture.keys_in(b'X').await, 3);
-    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
+    while fixture.store.outbox_conversion().advance().await.expect("works") {}
     assert_eq!(fixture.keys_in(b'X').await, 0);
 }
 
 #[tokio::test]
-async fn outbox_is_written_only_for_a_reader() {
+async fn commits_write_no_outbox() {
     let fixture = Fixture::new().await;
     fixture.append(fixture.inbox, 1, &seen()).await;
     fixture.deliver("unread").await;
-    assert_eq!(fixture.keys_in(b'X').await, 0);
-    fixture.store.register_outbox_reader();
-    fixture.append(fixture.inbox, 1, &seen()).await;
-    fixture.deliver("read").await;
     fixture.store.create_mailbox(ACCOUNT, &named("gone"), None).await.expect("creates");
     fixture.store.delete_mailbox(ACCOUNT, &named("gone")).await.expect("deletes");
-    assert_eq!(fixture.keys_in(b'X').await, 3);
-    fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
-    assert_eq!(fixture.keys_in(b'X').await, 3, "only the reader deletes outbox keys");
+    assert_eq!(fixture.keys_in(b'X').await, 0);
 }
 
 #[tokio::test]

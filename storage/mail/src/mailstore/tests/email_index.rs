@@ -6,7 +6,7 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{Rng as _, SeedableRng as _};
 use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::shards::{Duty, WorkSharing};
+use sterna_storage_kv::shards::{Outcome, Shards};
 use sterna_storage_kv::{KeyRange, RangeOptions};
 use sterna_storage_types::FlagMask;
 
@@ -281,9 +281,9 @@ async fn worker_keeps_shared_index_current() {
     let fixture = fixture().await;
     fixture.shared_index().await;
     fixture.add_linked(fixture.inbox, &[1]).await;
-    assert!(fixture.store.schedule_earlier_accounts().await.expect("schedules"));
-    let shards = WorkSharing::alone(&Duty::ALL).shards(Duty::MailboxTasks);
-    while fixture.store.index_due_accounts(&shards).await.expect("indexes") {}
+    assert!(fixture.store.email_index_conversion().advance().await.expect("begins"));
+    while fixture.store.email_index_conversion().advance().await.expect("schedules") {}
+    while fixture.store.index_due_accounts(&Shards::all()).await.expect("indexes") == Outcome::MORE {}
     let indexed = fixture.index_keys().await;
     assert_eq!(fixture.shared_index().await.totals(), Some((1, 1)));
     assert_eq!(fixture.index_keys().await, indexed, "the reader has found nothing to do");
@@ -298,9 +298,9 @@ async fn worker_converts_account_and_keeps_thread_ids() {
     }
     // An earlier release has written no key of the index.
     fixture.db.clear_range_in_batches(KeyRange::prefix(&[subspace::EMAIL_INDEX])).await.expect("clears");
-    assert!(fixture.store.schedule_earlier_accounts().await.expect("schedules"));
-    let shards = WorkSharing::alone(&Duty::ALL).shards(Duty::MailboxTasks);
-    while fixture.store.index_due_accounts(&shards).await.expect("indexes") {}
+    assert!(fixture.store.email_index_conversion().advance().await.expect("begins"));
+    while fixture.store.email_index_conversion().advance().await.expect("schedules") {}
+    while fixture.store.index_due_accounts(&Shards::all()).await.expect("indexes") == Outcome::MORE {}
     let converted = fixture.index_keys().await;
     assert_eq!(fixture.thread(old[11]).await, 999);
     assert_eq!(fixture.index_keys().await, converted, "the reader has found nothing to do");

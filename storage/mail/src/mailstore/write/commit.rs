@@ -23,8 +23,7 @@ impl MailStore {
         F: AsyncFn(&mut Transaction) -> Result<(T, CommitDeltas)>
             + for<'t> TransactionFn<'t, (T, CommitDeltas)>,
     {
-        let commit = async |tx: &mut Transaction| self.run_with_outbox(tx, &body).await;
-        self.update_views_after(scope, self.inner.db.run_idempotent(commit)).await
+        self.update_views_after(scope, self.inner.db.run_idempotent(body)).await
     }
 
     /// Like [`Self::commit_idempotent`], for closures that do not record their results. Applies the closure
@@ -39,21 +38,7 @@ impl MailStore {
         F: AsyncFn(&mut Transaction) -> Result<(T, CommitDeltas)>
             + for<'t> TransactionFn<'t, (T, CommitDeltas)>,
     {
-        let commit = async |tx: &mut Transaction| self.run_with_outbox(tx, &body).await;
-        self.update_views_after(scope, self.run_exactly_once(commit)).await
-    }
-
-    /// Runs the closure, and adds what it changed to the outbox.
-    async fn run_with_outbox<T, F>(&self, tx: &mut Transaction, body: &F) -> Result<(T, CommitDeltas)>
-    where
-        T: Send,
-        F: for<'t> TransactionFn<'t, (T, CommitDeltas)>,
-    {
-        let (value, deltas) = body.call(tx).await?;
-        for delta in &deltas {
-            self.write_outbox(tx, delta.mailbox, delta.from, delta.to);
-        }
-        Ok((value, deltas))
+        self.update_views_after(scope, self.run_exactly_once(body)).await
     }
 
     async fn update_views_after<T>(

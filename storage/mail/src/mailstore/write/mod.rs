@@ -6,6 +6,5 @@ pub(in crate::mailstore) mod expunged;
 pub(crate) mod mailbox_edit;
 pub(in crate::mailstore) mod message_batch;
 pub(in crate::mailstore) mod message_cursor;
-pub(in crate::mailstore) mod outbox;
 pub(in crate::mailstore) mod own_seen_edit;
 pub(in crate::mailstore) mod own_seen_transfer;
