@@ -228,15 +228,15 @@ impl<'a> Matching<'a> {
     fn adopt(&mut self) {
         let present = self.present;
         let source = self.source;
-        let mut wishes: HashMap<String, usize> = HashMap::new();
+        let mut requests: HashMap<String, usize> = HashMap::new();
         for address in self.matched.iter().filter_map(|matched| matched.new_address) {
-            *wishes.entry(address.lookup_key()).or_default() += 1;
+            *requests.entry(address.lookup_key()).or_default() += 1;
         }
         for matched in &mut self.matched {
             if let (None, Some(address)) = (matched.holder, matched.new_address)
                 && let Occupant::Object(object) = present.occupant(address)
                 && object.kind() == matched.kind
-                && wishes[&address.lookup_key()] == 1
+                && requests[&address.lookup_key()] == 1
                 && match present.managers.get(object) {
                     Some(link) => Some(link) == matched.link,
                     None => !reserved::has_reserved_name(source, address),

@@ -22,7 +22,7 @@ use sterna_storage_types::Secret;
 use super::caller::{Caller, SignedIn};
 use super::error::ApiError;
 use super::extract::ApiPath;
-use super::state::{AdminToken, ApiState, Entrance};
+use super::state::{AdminToken, ApiState, ListenerKind};
 use super::{api_token, audit, session};
 
 /// Reads the token, or creates one of 256 random bits in a file with mode 0600.
@@ -69,12 +69,12 @@ pub(super) async fn authorize(State(token): State<AdminToken>, request: Request,
 /// Identifies the caller: a program with a token, or an account that has logged in.
 pub(super) async fn identify(
     State(state): State<Arc<ApiState>>,
-    Extension(entrance): Extension<Entrance>,
+    Extension(listener): Extension<ListenerKind>,
     request: Request,
     next: Next,
 ) -> Response {
     if let Some(given) = bearer_token(request.headers()) {
-        if entrance == Entrance::Private && is_admin_token(given, &state.token) {
+        if listener == ListenerKind::Private && is_admin_token(given, &state.token) {
             return admit(Caller::Token, request, next).await;
         }
         return match api_token::find(&state, given).await {

@@ -10,7 +10,7 @@ use super::access::Access;
 use super::mail_access::MailAccess;
 use super::problem;
 use super::routes::{self, Route, Section};
-use super::state::Entrance;
+use super::state::ListenerKind;
 
 /// Tag of the routes that need no login.
 const OPEN: &str = "Without a login";
@@ -26,7 +26,7 @@ pub fn document() -> Value {
     generator.subschema_for::<ImportedMessageView>();
     generator.subschema_for::<ExportedMessageView>();
     generator.subschema_for::<UploadView>();
-    let open = Section { title: OPEN, introduction: "", routes: routes::open(Entrance::Private) };
+    let open = Section { title: OPEN, introduction: "", routes: routes::open(ListenerKind::Private) };
     let mut paths = Map::new();
     let mut tags = Vec::new();
     for section in std::iter::once(open).chain(routes::sections()) {

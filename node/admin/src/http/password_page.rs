@@ -21,7 +21,7 @@ use super::api::access::session::check_encryption;
 use super::audit::client_name;
 use super::error::{ApiError, ApiResult};
 use super::session::enabled_account;
-use super::state::{ApiState, Context, Entrance};
+use super::state::{ApiState, Context, ListenerKind};
 
 /// Longest form, in octets: twice the longest password, percent-encoded.
 const FORM_OCTETS: usize = 8 * 1024;
@@ -45,10 +45,10 @@ struct Link {
     secret: [u8; 32],
 }
 
-pub(super) fn routes(state: &Arc<ApiState>, entrance: Entrance) -> Router {
+pub(super) fn routes(state: &Arc<ApiState>, listener: ListenerKind) -> Router {
     Router::new()
         .route(&format!("{}/{{token}}", password_link::PATH), get(ask).post(submit))
-        .layer(Extension(entrance))
+        .layer(Extension(listener))
         .layer(DefaultBodyLimit::max(FORM_OCTETS))
         .with_state(state.clone())
 }
@@ -56,11 +56,11 @@ pub(super) fn routes(state: &Arc<ApiState>, entrance: Entrance) -> Router {
 /// Shows the form. A GET must not use up the link, because some programs fetch the links in messages.
 async fn ask(
     state: Context,
-    (Extension(entrance), Extension(client)): (Extension<Entrance>, Extension<Client>),
+    (Extension(listener), Extension(client)): (Extension<ListenerKind>, Extension<Client>),
     Path(token): Path<String>,
     headers: HeaderMap,
 ) -> Response {
-    if let Err(error) = check_encryption(&state, entrance, client.peer.ip(), &headers) {
+    if let Err(error) = check_encryption(&state, listener, client.peer.ip(), &headers) {
         return refusal(error, "");
     }
     match find(&state, &token, client.peer.ip()).await {
@@ -77,13 +77,13 @@ async fn ask(
 
 async fn submit(
     state: Context,
-    (Extension(entrance), Extension(client)): (Extension<Entrance>, Extension<Client>),
+    (Extension(listener), Extension(client)): (Extension<ListenerKind>, Extension<Client>),
     Path(token): Path<String>,
     headers: HeaderMap,
     body: String,
 ) -> Response {
     let peer = client.peer.ip().to_canonical();
-    if let Err(error) = check_encryption(&state, entrance, peer, &headers) {
+    if let Err(error) = check_encryption(&state, listener, peer, &headers) {
         return refusal(error, "");
     }
     // The link is checked first, so that only its holder can make the server hash a password.

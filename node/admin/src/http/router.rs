@@ -19,7 +19,7 @@ use super::error::ApiError;
 use super::mail_access::{self, GuardedRoute};
 use super::metering::{self, ADMIN_REQUEST_OCTETS};
 use super::recorded_changes::{self, RecordedRoute};
-use super::state::{AdminToken, ApiState, Entrance, RegionState};
+use super::state::{AdminToken, ApiState, ListenerKind, RegionState};
 use super::views::ObjectView;
 use super::{access, auth, cost, health, metrics, openapi, password_page, problem, routes, scim};
 use crate::metrics::MetricsExporter;
@@ -32,55 +32,55 @@ const ADMIN_UPLOAD_TIMEOUT: Duration = Duration::from_secs(10 * 60);
 /// Returns the routes of a port that serves the whole API.
 pub(super) fn router(state: Arc<ApiState>) -> Router {
     Router::new()
-        .merge(api(&state, Entrance::Private))
+        .merge(api(&state, ListenerKind::Private))
         .merge(sterna_node_console::routes())
-        .merge(password_page::routes(&state, Entrance::Private))
+        .merge(password_page::routes(&state, ListenerKind::Private))
         .merge(health::routes(state.readiness.clone()))
         .fallback(async || ApiError::not_found("this path"))
         .layer(middleware::from_fn(request_timeout))
         .layer(middleware::from_fn(problem::negotiate))
-        .merge(jmap(&state, Entrance::Private))
-        .merge(scim(&state, Entrance::Private))
+        .merge(jmap(&state, ListenerKind::Private))
+        .merge(scim(&state, ListenerKind::Private))
 }
 
 /// Returns the routes for the public HTTPS port. That port accepts sessions and API tokens of accounts, but
 /// not the admin token.
 pub fn public_routes(state: &Arc<ApiState>) -> Router {
-    api(state, Entrance::Public)
+    api(state, ListenerKind::Public)
         .merge(sterna_node_console::routes())
         .layer(middleware::from_fn(request_timeout))
         .layer(middleware::from_fn(problem::negotiate))
-        .merge(jmap(state, Entrance::Public))
+        .merge(jmap(state, ListenerKind::Public))
 }
 
 /// Returns only JMAP, for a public HTTPS port without the console and the admin API.
 pub fn jmap_routes(state: &ApiState) -> Router {
-    jmap(state, Entrance::Public)
+    jmap(state, ListenerKind::Public)
 }
 
 /// Returns SCIM, for the public HTTPS port.
 pub fn scim_routes(state: &Arc<ApiState>) -> Router {
-    scim(state, Entrance::Public)
+    scim(state, ListenerKind::Public)
 }
 
-fn scim(state: &Arc<ApiState>, entrance: Entrance) -> Router {
-    let routes = scim::routes(state, entrance).route_layer(middleware::from_fn(request_timeout));
+fn scim(state: &Arc<ApiState>, listener: ListenerKind) -> Router {
+    let routes = scim::routes(state, listener).route_layer(middleware::from_fn(request_timeout));
     routes.route_layer(middleware::from_fn(scim::translate_errors))
 }
 
 /// Returns the page behind password links, for the public HTTPS port.
 pub fn password_routes(state: &Arc<ApiState>) -> Router {
-    password_page::routes(state, Entrance::Public).layer(middleware::from_fn(request_timeout))
+    password_page::routes(state, ListenerKind::Public).layer(middleware::from_fn(request_timeout))
 }
 
 /// Returns the routes of JMAP, which have time limits of their own.
-fn jmap(state: &ApiState, entrance: Entrance) -> Router {
+fn jmap(state: &ApiState, listener: ListenerKind) -> Router {
     let context = state.jmap.clone();
-    context.map_or_else(Router::new, |context| jmap::routes(context, entrance == Entrance::Public))
+    context.map_or_else(Router::new, |context| jmap::routes(context, listener == ListenerKind::Public))
 }
 
 /// Returns the API, which is served below `/v1` and also below the older prefix `/api/v1`.
-fn api(state: &Arc<ApiState>, entrance: Entrance) -> Router {
+fn api(state: &Arc<ApiState>, listener: ListenerKind) -> Router {
     let views: Vec<_> = routes::table().into_iter().filter(|route| route.shows_object).collect();
     let view_paths: Vec<&str> = views.iter().map(|route| route.path).collect();
     let views =
@@ -114,13 +114,13 @@ fn api(state: &Arc<ApiState>, entrance: Entrance) -> Router {
         .fallback(async || ApiError::not_found("this path"))
         .layer(middleware::from_fn_with_state(state.clone(), auth::identify))
         .route("/openapi.json", get(document));
-    let open = routes::open(entrance).into_iter();
+    let open = routes::open(listener).into_iter();
     let api = open
         .fold(api, |api, route| api.route(route.path, route.handler.layer(meter(route.body, route.cost))));
     Router::new()
         .nest("/v1", api.clone())
         .nest("/api/v1", api)
-        .layer(Extension(entrance))
+        .layer(Extension(listener))
         .layer(DefaultBodyLimit::max(ADMIN_REQUEST_OCTETS))
         .with_state(state.clone())
 }

@@ -166,9 +166,9 @@ pub struct RegionState {
     pub directory: Directory,
 }
 
-/// How a request has reached the API.
+/// The listener through which a request has reached the API.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(in crate::http) enum Entrance {
+pub(in crate::http) enum ListenerKind {
     /// Through the API's own port, which is not encrypted.
     Private,
     /// Through the public HTTPS port, which does not accept the admin token.

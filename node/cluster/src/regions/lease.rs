@@ -14,7 +14,7 @@ use super::calls::Call;
 use super::named_standbys::has_majorities;
 use crate::groups::MAIL_GROUP;
 use crate::node::ClusterNode;
-use crate::witness::protocol::{LEASE, Wish};
+use crate::witness::protocol::{LEASE, Operation};
 
 /// Pause between two renewals at one grantor.
 const RENEWAL_INTERVAL: Duration = Duration::from_secs(1);
@@ -31,7 +31,7 @@ impl ClusterNode {
             let successors = self.list_for_witness(&topology);
             let asked = Instant::now();
             let epoch = self.placement.epoch();
-            let Some(standing) = witness.ask(epoch, Wish::Lease { successors }).await else { continue };
+            let Some(standing) = witness.ask(epoch, Operation::Lease { successors }).await else { continue };
             if standing.is_granted {
                 self.extend_lease(asked);
             }

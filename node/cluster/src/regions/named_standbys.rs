@@ -9,7 +9,7 @@ use sterna_storage_raft::cluster::Topology;
 use sterna_storage_types::{Error, Result, boxed};
 
 use crate::node::ClusterNode;
-use crate::witness::protocol::{LEASE, Wish};
+use crate::witness::protocol::{LEASE, Operation};
 
 /// After this time no voter's question with an earlier list can take effect at the witness. It exceeds the sum of
 /// `QUORUM_AGE`, `WITNESS_TIMEOUT` and `QUESTION_AGE`.
@@ -58,8 +58,8 @@ impl ClusterNode {
             } else if known.last() != Some(&successors) {
                 [known.clone(), vec![successors]].concat()
             } else if known.len() > 1 && known_since.elapsed() > EARLIER_LISTS_TIME {
-                let wish = Wish::Lease { successors: successors.clone() };
-                if !witness.ask(topology.regions.epoch, wish).await.is_some_and(|it| it.is_granted) {
+                let operation = Operation::Lease { successors: successors.clone() };
+                if !witness.ask(topology.regions.epoch, operation).await.is_some_and(|it| it.is_granted) {
                     continue;
                 }
                 tracing::info!(standbys = ?successors, "the witness knows the standbys");
@@ -80,7 +80,8 @@ impl ClusterNode {
         let others: BTreeSet<u64> = topology.current().map(|it| it.id.0).filter(|it| *it != node.0).collect();
         let mut lists = self.rival_lists(&topology);
         lists.retain(|list| list.contains(&node.0));
-        if has_majorities(&lists, &others) || witness.ask(self.placement.epoch(), Wish::Look).await.is_some()
+        if has_majorities(&lists, &others)
+            || witness.ask(self.placement.epoch(), Operation::Look).await.is_some()
         {
             return Ok(());
         }

@@ -20,7 +20,7 @@ use crate::node::ClusterNode;
 use crate::pki::identity::Identity;
 use crate::recovery;
 use crate::region_files::{Plan, Promotion, Stage};
-use crate::witness::protocol::{LEASE_WAIT, Wish};
+use crate::witness::protocol::{LEASE_WAIT, Operation};
 
 /// Interval at which the nodes of a promotion ask each other.
 const PROMOTION_INTERVAL: Duration = Duration::from_millis(500);
@@ -74,7 +74,7 @@ impl ClusterNode {
         let epoch = placement.epoch();
         let mut coordinator = node;
         if let Some(witness) = &placement.witness
-            && let Some(standing) = witness.ask(epoch, Wish::TakeOver { node, successors: None }).await
+            && let Some(standing) = witness.ask(epoch, Operation::TakeOver { node, successors: None }).await
         {
             let Some(successor) = standing.successor.filter(|_| standing.epoch == epoch + 1) else {
                 let text =

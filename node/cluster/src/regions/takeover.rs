@@ -9,7 +9,7 @@ use super::calls::{Call, Report};
 use super::promotion::blocking_minority;
 use crate::node::ClusterNode;
 use crate::witness::client::WitnessClient;
-use crate::witness::protocol::{LEASE, LEASE_WAIT, Standing, Wish};
+use crate::witness::protocol::{LEASE, LEASE_WAIT, Operation, Standing};
 
 /// Pause between two questions of a standby to the witness.
 const TAKEOVER_INTERVAL: Duration = Duration::from_secs(1);
@@ -84,7 +84,7 @@ impl ClusterNode {
     async fn consider_takeover(&self, witness: &WitnessClient) -> Result<(), String> {
         let node = self.identity.node.0;
         let epoch = self.placement.epoch();
-        let standing = witness.ask(epoch, Wish::Look).await.ok_or(NO_WITNESS)?;
+        let standing = witness.ask(epoch, Operation::Look).await.ok_or(NO_WITNESS)?;
         let topology = self.replicated_topology().await.map_err(|error| error.to_string())?;
         if standing.epoch > epoch {
             return match standing.successor.filter(|_| standing.epoch == epoch + 1) {
@@ -111,8 +111,8 @@ impl ClusterNode {
         let lag = if is_due { silence.lag() } else { (copy_age + LEASE).saturating_sub(standing.idle) };
         self.check_lag(lag)?;
         if is_due && successors.contains(&node) {
-            let wish = Wish::TakeOver { node, successors: Some(successors) };
-            let answer = witness.ask(epoch, wish).await.ok_or(NO_WITNESS)?;
+            let operation = Operation::TakeOver { node, successors: Some(successors) };
+            let answer = witness.ask(epoch, operation).await.ok_or(NO_WITNESS)?;
             if answer.is_granted {
                 self.take_over(answer.epoch, lag);
             } else if answer.epoch <= epoch && answer.idle >= LEASE_WAIT {
@@ -143,7 +143,7 @@ impl ClusterNode {
             if reports.len() < nodes.len() {
                 return Err(held());
             }
-            let answer = witness.ask(self.placement.epoch(), Wish::GiveBack { node }).await;
+            let answer = witness.ask(self.placement.epoch(), Operation::GiveBack { node }).await;
             answer.filter(|answer| answer.is_granted).ok_or_else(held)?;
             tracing::warn!("the primary region serves again, takeover called off");
             return Ok(());

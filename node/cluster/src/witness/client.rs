@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use sterna_node_config::FailoverSection;
 use sterna_storage_raft::cluster::{ClusterId, NodeAddress};
 
-use super::protocol::{PATH, Proven, Question, Standing, Wish};
+use super::protocol::{Operation, PATH, Proven, Question, Standing};
 use crate::formation::client::{AskError, exchange};
 use crate::formation::secret::{SecretFile, Side};
 use crate::rpc::handshake::where_wrong;
@@ -38,8 +38,8 @@ impl WitnessClient {
     }
 
     /// Asks as a node of this epoch. Returns `None` if the witness does not answer.
-    pub(crate) async fn ask(&self, epoch: u64, wish: Wish) -> Option<Standing> {
-        let question = Question { cluster: self.cluster.to_string(), epoch, wish };
+    pub(crate) async fn ask(&self, epoch: u64, operation: Operation) -> Option<Standing> {
+        let question = Question { cluster: self.cluster.to_string(), epoch, operation };
         let answer = tokio::time::timeout(WITNESS_TIMEOUT, Box::pin(self.send(question))).await;
         let answer = answer.unwrap_or_else(|_| Err(AskError::Unavailable("no response".into())));
         let problem = answer.as_ref().err().map(|error| match error {

@@ -5,7 +5,7 @@ use std::time::Instant;
 
 use serde::{Deserialize, Serialize};
 
-use super::protocol::{LEASE, LEASE_WAIT, Standing, Wish};
+use super::protocol::{LEASE, LEASE_WAIT, Operation, Standing};
 
 /// The part that must be on the disk before the witness answers.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -41,17 +41,17 @@ impl Ledger {
     }
 
     /// Answers a node of this epoch.
-    pub(super) fn answer(&mut self, epoch: u64, wish: Wish, now: Instant) -> Standing {
+    pub(super) fn answer(&mut self, epoch: u64, operation: Operation, now: Instant) -> Standing {
         let promises = &mut self.promises;
         let is_current = epoch >= promises.epoch;
-        let is_granted = match wish {
-            Wish::Lease { successors } if is_current => {
+        let is_granted = match operation {
+            Operation::Lease { successors } if is_current => {
                 let successor = promises.successor.filter(|_| epoch == promises.epoch);
                 *promises = Promises { epoch, successor, successors, is_in_use: true };
                 self.renewed = now;
                 now >= self.grants_from
             }
-            Wish::TakeOver { node, successors }
+            Operation::TakeOver { node, successors }
                 if is_current
                     && now >= self.renewed + LEASE_WAIT
                     && successors.as_ref().is_none_or(|named| *named == promises.successors) =>
@@ -60,7 +60,7 @@ impl Ledger {
                 *promises = Promises { epoch, successor: Some(node), ..Promises::default() };
                 true
             }
-            Wish::GiveBack { node }
+            Operation::GiveBack { node }
                 if epoch.checked_add(1) == Some(promises.epoch)
                     && promises.successor == Some(node)
                     && !promises.is_in_use =>
@@ -84,12 +84,12 @@ mod tests {
 
     use super::*;
 
-    fn lease() -> Wish {
-        Wish::Lease { successors: [4, 5].into() }
+    fn lease() -> Operation {
+        Operation::Lease { successors: [4, 5].into() }
     }
 
-    fn take_over(node: u64) -> Wish {
-        Wish::TakeOver { node, successors: Some([4, 5].into()) }
+    fn take_over(node: u64) -> Operation {
+        Operation::TakeOver { node, successors: Some([4, 5].into()) }
     }
 
     #[test]
@@ -101,7 +101,7 @@ mod tests {
         assert!(ledger.answer(0, lease(), renewed).is_granted);
         assert!(!ledger.answer(0, take_over(4), renewed + LEASE).is_granted);
         let later = renewed + LEASE_WAIT;
-        let outdated = Wish::TakeOver { node: 4, successors: Some([4].into()) };
+        let outdated = Operation::TakeOver { node: 4, successors: Some([4].into()) };
         assert!(!ledger.answer(0, outdated, later).is_granted);
         assert!(ledger.answer(0, take_over(5), later).is_granted);
         let second = ledger.answer(0, take_over(4), later);
@@ -119,9 +119,9 @@ mod tests {
         assert!(ledger.answer(0, take_over(4), later).is_granted);
         let mut used = ledger.clone();
         assert!(used.answer(1, lease(), later).is_granted);
-        assert!(!used.answer(0, Wish::GiveBack { node: 4 }, later).is_granted);
-        assert!(!ledger.answer(0, Wish::GiveBack { node: 5 }, later).is_granted);
-        assert!(ledger.answer(0, Wish::GiveBack { node: 4 }, later).is_granted);
+        assert!(!used.answer(0, Operation::GiveBack { node: 4 }, later).is_granted);
+        assert!(!ledger.answer(0, Operation::GiveBack { node: 5 }, later).is_granted);
+        assert!(ledger.answer(0, Operation::GiveBack { node: 4 }, later).is_granted);
         assert!(ledger.answer(0, lease(), later).is_granted);
     }
 

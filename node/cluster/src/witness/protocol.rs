@@ -29,13 +29,15 @@ pub(super) struct Question {
     pub(super) cluster: String,
     /// Its epoch.
     pub(super) epoch: u64,
-    pub(super) wish: Wish,
+    /// Witnesses of other releases know the field by its former name.
+    #[serde(rename = "wish")]
+    pub(super) operation: Operation,
 }
 
-/// What a node wants.
+/// What a node requests from the witness.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
-pub(crate) enum Wish {
+pub(crate) enum Operation {
     /// Only the answer.
     Look,
     /// A lease. Names the standbys that may take over.
@@ -49,7 +51,7 @@ pub(crate) enum Wish {
 /// What the witness knows about a cluster after a question.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) struct Standing {
-    /// Whether the wish is granted.
+    /// Whether the operation is granted.
     pub(crate) is_granted: bool,
     /// The latest epoch.
     pub(crate) epoch: u64,
@@ -57,4 +59,17 @@ pub(crate) struct Standing {
     pub(crate) successor: Option<u64>,
     /// Time since the last request for a lease, at most since the witness started.
     pub(crate) idle: Duration,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn question_keeps_its_released_form() {
+        let question =
+            Question { cluster: "c".to_owned(), epoch: 1, operation: Operation::GiveBack { node: 4 } };
+        let text = serde_json::to_string(&question).expect("JSON");
+        assert_eq!(text, r#"{"cluster":"c","epoch":1,"wish":{"give_back":{"node":4}}}"#);
+    }
 }

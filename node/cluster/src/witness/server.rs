@@ -148,7 +148,7 @@ impl Witness {
     /// Answers a question, after saving what the answer promises. This call blocks.
     fn decide(
         &self,
-        Question { cluster, epoch, wish }: Question,
+        Question { cluster, epoch, operation }: Question,
         deadline: Instant,
     ) -> anyhow::Result<Standing> {
         cluster.parse::<ClusterId>()?;
@@ -161,7 +161,7 @@ impl Witness {
             "this witness serves {WITNESS_CLUSTERS} clusters already"
         );
         let mut ledger = before.cloned().unwrap_or_else(|| Ledger::new(now));
-        let standing = ledger.answer(epoch, wish, now);
+        let standing = ledger.answer(epoch, operation, now);
         if before.is_none_or(|before| before.promises != ledger.promises) {
             let others = ledgers.iter().map(|(cluster, ledger)| (cluster, &ledger.promises));
             let all: BTreeMap<_, _> = others.chain([(&cluster, &ledger.promises)]).collect();

@@ -182,7 +182,7 @@ impl BackupService {
     pub async fn restore(
         &self,
         at: Option<Timestamp>,
-        wish: RestoreSelection,
+        selection: RestoreSelection,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<(Timestamp, RestoreTotals)> {
         // Two concurrent restores could each add the same message.
@@ -197,9 +197,9 @@ impl BackupService {
             is_archived: is_archive_copy,
             progress,
         };
-        let totals = restore.run(&wish).await?;
+        let totals = restore.run(&selection).await?;
         let messages: u64 = totals.folders.iter().map(|folder| folder.restored).sum();
-        tracing::info!(account = %wish.address, messages, "restored from a backup");
+        tracing::info!(account = %selection.address, messages, "restored from a backup");
         Ok((backup.summary.at, totals))
     }
 }

@@ -8,10 +8,10 @@ use crate::http::access::Access::Anyone;
 use crate::http::api::access::{login_link, session, single_sign_on};
 use crate::http::auth;
 use crate::http::mail_access::MailAccess::Free;
-use crate::http::state::Entrance;
+use crate::http::state::ListenerKind;
 
 /// Returns the routes that need no login.
-pub(in crate::http) fn open(entrance: Entrance) -> Vec<Route> {
+pub(in crate::http) fn open(listener: ListenerKind) -> Vec<Route> {
     let login = row(api::log_in(), Anyone, Free, "Logs in", session::login)
         .details("The response sets the session's cookie.")
         .errors(
@@ -51,7 +51,7 @@ pub(in crate::http) fn open(entrance: Entrance) -> Vec<Route> {
             .details("The response sets the session's cookie.")
             .errors("401 if the link has expired or was used before."),
     ];
-    routes.extend((entrance == Entrance::Private).then_some(proof));
+    routes.extend((listener == ListenerKind::Private).then_some(proof));
     routes
 }
 

@@ -30,7 +30,7 @@ use crate::http::cost::Cost;
 use crate::http::describe::BodyKind;
 use crate::http::extract::ApiPath;
 use crate::http::metering::{self, grow, parsed_octets, receive, reserve_page};
-use crate::http::state::{ApiState, Context, Entrance};
+use crate::http::state::{ApiState, Context, ListenerKind};
 
 /// Largest body of a SCIM request, in octets. Okta sends all members of a group at once.
 const SCIM_REQUEST_OCTETS: usize = 4 << 20;
@@ -42,10 +42,10 @@ const MEDIA_TYPE: HeaderValue = HeaderValue::from_static("application/scim+json"
 const RETRY_AFTER: HeaderValue = HeaderValue::from_static("600");
 
 /// Returns the routes of the SCIM service.
-pub(in crate::http) fn routes(state: &Arc<ApiState>, entrance: Entrance) -> Router {
+pub(in crate::http) fn routes(state: &Arc<ApiState>, listener: ListenerKind) -> Router {
     // A request passes these layers in this order.
     let layers = (
-        Extension(entrance),
+        Extension(listener),
         middleware::from_fn_with_state(state.clone(), auth::identify),
         middleware::from_fn_with_state((state.clone(), Access::Domain), access::check),
         middleware::from_fn_with_state(
@@ -114,7 +114,7 @@ async fn read_body(method: &Method, body: Body, memory: &mut Reservation) -> Out
 fn origin(parts: &Parts) -> String {
     let text = |name: &str| parts.headers.get(name).and_then(|value| value.to_str().ok());
     let is_secure =
-        parts.extensions.get() == Some(&Entrance::Public) || text("x-forwarded-proto") == Some("https");
+        parts.extensions.get() == Some(&ListenerKind::Public) || text("x-forwarded-proto") == Some("https");
     let host = text("host").filter(|host| host.len() <= 300).unwrap_or("localhost");
     format!("{}://{host}", if is_secure { "https" } else { "http" })
 }

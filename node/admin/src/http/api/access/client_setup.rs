@@ -14,18 +14,18 @@ use crate::http::api::account::load_or_404;
 use crate::http::error::ApiResult;
 use crate::http::extract::ApiPath;
 use crate::http::qr_code;
-use crate::http::state::{Context, Entrance};
+use crate::http::state::{Context, ListenerKind};
 
 pub(in crate::http) async fn show(
     state: Context,
-    Extension(entrance): Extension<Entrance>,
+    Extension(listener): Extension<ListenerKind>,
     headers: HeaderMap,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<ClientSetupView>> {
     let address = load_or_404(&state, &address.0).await?.address.clone();
     let servers = &state.client_setup.servers;
     // On the public port, the `Host` header shows a name and port at which clients reach this server.
-    let requested = headers.get(header::HOST).filter(|_| entrance == Entrance::Public);
+    let requested = headers.get(header::HOST).filter(|_| listener == ListenerKind::Public);
     let requested = requested.and_then(|host| Authority::try_from(host.as_bytes()).ok());
     let host = requested.map_or_else(|| servers.host_name.to_string(), |host| host.to_string());
     let profile_url =

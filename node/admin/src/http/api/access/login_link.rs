@@ -22,7 +22,7 @@ use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::reply::Created;
 use crate::http::session::{Entry, enabled_account};
-use crate::http::state::{Context, Entrance};
+use crate::http::state::{Context, ListenerKind};
 
 /// How long a login link is valid.
 const LOGIN_LINK_LIFETIME: Duration = Duration::from_secs(10 * 60);
@@ -49,13 +49,13 @@ pub(in crate::http) async fn create(
 
 pub(in crate::http) async fn log_in(
     state: Context,
-    Extension(entrance): Extension<Entrance>,
+    Extension(listener): Extension<ListenerKind>,
     Extension(client): Extension<Client>,
     headers: HeaderMap,
     given: ApiJson<LinkLogin>,
 ) -> ApiResult<Opened> {
     let peer = client.peer.ip();
-    check_encryption(&state, entrance, peer, &headers)?;
+    check_encryption(&state, listener, peer, &headers)?;
     let refused = || {
         tracing::info!(%peer, "login link refused");
         metrics::count_login("http", "refused");
@@ -79,6 +79,6 @@ pub(in crate::http) async fn log_in(
         ..RecordedChange::default()
     };
     let login = SingleSignOn { provider: None, authenticated: Some(Timestamp::now()), lacks_groups: false };
-    let browser = Browser { entrance, peer, headers: &headers };
+    let browser = Browser { listener, peer, headers: &headers };
     browser.open_session(&state, account, Entry::SingleSignOn(login), change).await
 }

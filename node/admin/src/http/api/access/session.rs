@@ -23,14 +23,14 @@ use crate::http::extract::ApiJson;
 use crate::http::reply::Created;
 use crate::http::second_factor;
 use crate::http::session::{self, Entry, removed_cookie};
-use crate::http::state::{ApiState, Context, Entrance};
+use crate::http::state::{ApiState, Context, ListenerKind};
 
 /// A new session, with the header that sets its cookie.
 pub(in crate::http) type Opened = ([(HeaderName, HeaderValue); 1], Created<SessionView>);
 
 /// The request with which a browser logs in.
 pub(in crate::http::api) struct Browser<'r> {
-    pub(in crate::http::api) entrance: Entrance,
+    pub(in crate::http::api) listener: ListenerKind,
     pub(in crate::http::api) peer: IpAddr,
     pub(in crate::http::api) headers: &'r HeaderMap,
 }
@@ -44,7 +44,7 @@ impl Browser<'_> {
         entry: Entry,
         change: RecordedChange,
     ) -> ApiResult<Opened> {
-        let Self { entrance, peer, headers } = *self;
+        let Self { listener, peer, headers } = *self;
         if matches!(entry, Entry::SingleSignOn(_)) {
             session::end_replaced(state, headers).await?;
         }
@@ -55,7 +55,7 @@ impl Browser<'_> {
             let client = (peer.to_canonical().to_string(), client_name(headers));
             store(audit, RecordedChange { objects: vec![actor.clone()], actor, client, ..change }).await;
         }
-        let cookie = secret.cookie(is_secure(entrance, headers));
+        let cookie = secret.cookie(is_secure(listener, headers));
         Ok(([(header::SET_COOKIE, cookie)], Created(Json(view(state, &signed_in).await?))))
     }
 }
@@ -63,7 +63,7 @@ impl Browser<'_> {
 /// Checks the password, and sets the session cookie. Failed logins are throttled as in all other protocols.
 pub(in crate::http) async fn login(
     state: Context,
-    Extension(entrance): Extension<Entrance>,
+    Extension(listener): Extension<ListenerKind>,
     Extension(client): Extension<Client>,
     headers: HeaderMap,
     given: ApiJson<LoginView>,
@@ -75,7 +75,7 @@ pub(in crate::http) async fn login(
             "logins by password are turned off: log in at the identity provider",
         ));
     }
-    check_encryption(&state, entrance, peer, &headers)?;
+    check_encryption(&state, listener, peer, &headers)?;
     let verified = state.authenticator.verify_own_password(&login, &Secret::new(password), peer).await;
     metrics::login_ended(
         "http",
@@ -95,7 +95,7 @@ pub(in crate::http) async fn login(
         summary: "Logs in".into(),
         ..RecordedChange::default()
     };
-    let browser = Browser { entrance, peer, headers: &headers };
+    let browser = Browser { listener, peer, headers: &headers };
     browser.open_session(&state, account, Entry::Password(credential), change).await
 }
 
@@ -126,11 +126,11 @@ fn refusal(error: LoginError) -> ApiError {
 /// Fails unless the client may send a password on this connection.
 pub(in crate::http) fn check_encryption(
     state: &ApiState,
-    entrance: Entrance,
+    listener: ListenerKind,
     peer: IpAddr,
     headers: &HeaderMap,
 ) -> ApiResult<()> {
-    match is_secure(entrance, headers) || may_log_in_without_tls(state, peer) {
+    match is_secure(listener, headers) || may_log_in_without_tls(state, peer) {
         true => Ok(()),
         false => Err(ApiError::forbidden("the password would travel without encryption: use HTTPS")),
     }
@@ -144,9 +144,10 @@ fn may_log_in_without_tls(state: &ApiState, peer: IpAddr) -> bool {
 }
 
 /// Returns whether the browser has used HTTPS. If so, the cookie is marked `Secure`.
-pub(in crate::http::api) fn is_secure(entrance: Entrance, headers: &HeaderMap) -> bool {
+pub(in crate::http::api) fn is_secure(listener: ListenerKind, headers: &HeaderMap) -> bool {
     let protocol = headers.get("x-forwarded-proto").and_then(|value| value.to_str().ok());
-    entrance == Entrance::Public || protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("https"))
+    listener == ListenerKind::Public
+        || protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("https"))
 }
 
 /// Returns the account that is logged in.
@@ -201,7 +202,7 @@ pub(in crate::http) async fn confirm(
 /// Ends the session.
 pub(in crate::http) async fn logout(
     state: Context,
-    Extension(entrance): Extension<Entrance>,
+    Extension(listener): Extension<ListenerKind>,
     headers: HeaderMap,
     caller: Caller,
 ) -> ApiResult<([(HeaderName, HeaderValue); 1], Json<Empty>)> {
@@ -211,6 +212,6 @@ pub(in crate::http) async fn logout(
         ));
     };
     state.directory.delete_web_session(signed_in.account.id, session.id).await?;
-    let cookie = removed_cookie(is_secure(entrance, &headers));
+    let cookie = removed_cookie(is_secure(listener, &headers));
     Ok(([(header::SET_COOKIE, cookie)], Json(Empty {})))
 }

@@ -20,7 +20,7 @@ use super::session::{Browser, Opened, check_encryption, is_secure};
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiJson;
 use crate::http::session::{Entry, cookie, read_cookie};
-use crate::http::state::{ApiState, Context, Entrance};
+use crate::http::state::{ApiState, Context, ListenerKind};
 
 /// How long a user may take at the provider, in seconds.
 const SIGN_ON_SECONDS: u64 = 15 * 60;
@@ -42,32 +42,32 @@ pub(in crate::http) async fn options(state: Context) -> ApiResult<Json<LoginOpti
 
 pub(in crate::http) async fn start(
     state: Context,
-    Extension(entrance): Extension<Entrance>,
+    Extension(listener): Extension<ListenerKind>,
     Extension(client): Extension<Client>,
     headers: HeaderMap,
     given: ApiJson<SignOnStart>,
 ) -> ApiResult<([(HeaderName, HeaderValue); 1], Json<SignOnStarted>)> {
     let peer = client.peer.ip();
-    check_encryption(&state, entrance, peer, &headers)?;
+    check_encryption(&state, listener, peer, &headers)?;
     let provider = state.authenticator.console_provider(&given.0.provider);
     let provider = provider.ok_or_else(|| ApiError::not_found("identity provider").in_field("provider"))?;
     let (flow, url) = provider.begin(given.0.again).await.map_err(|error| refusal(peer, &error))?;
-    let is_secure = is_secure(entrance, &headers);
+    let is_secure = is_secure(listener, &headers);
     let cookie = cookie(cookie_name(is_secure), &flow.to_text(), SIGN_ON_SECONDS, is_secure);
     Ok(([(header::SET_COOKIE, cookie)], Json(SignOnStarted { url })))
 }
 
 pub(in crate::http) async fn finish(
     state: Context,
-    Extension(entrance): Extension<Entrance>,
+    Extension(listener): Extension<ListenerKind>,
     Extension(client): Extension<Client>,
     headers: HeaderMap,
     given: ApiJson<SignOnResponse>,
 ) -> ApiResult<Opened> {
     let peer = client.peer.ip();
-    check_encryption(&state, entrance, peer, &headers)?;
+    check_encryption(&state, listener, peer, &headers)?;
     let flow =
-        read_cookie(&headers, cookie_name(is_secure(entrance, &headers))).and_then(SignOnFlow::from_text);
+        read_cookie(&headers, cookie_name(is_secure(listener, &headers))).and_then(SignOnFlow::from_text);
     let flow = flow.ok_or_else(|| {
         let text = "this browser has not begun the login, or the login took too long: log in again";
         refusal(peer, &SignOnError::Refused(text.into()))
@@ -100,7 +100,7 @@ pub(in crate::http) async fn finish(
         }
     }
     let login = SingleSignOn { provider: Some(flow.provider().to_owned()), authenticated, lacks_groups };
-    let browser = Browser { entrance, peer, headers: &headers };
+    let browser = Browser { listener, peer, headers: &headers };
     browser.open_session(&state, account, Entry::SingleSignOn(login), change).await
 }
 

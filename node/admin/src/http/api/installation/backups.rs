@@ -88,13 +88,13 @@ pub(in crate::http) async fn restore(
     let RestoreQuery { account, folder, message_id, at, into } = query.0;
     let name = |text: Option<String>| text.map(|text| text.parse::<MailboxName>()).transpose();
     let filter = message_id.map(|wanted| -> HeaderFilter { Arc::new(move |text| has_id(text, &wanted)) });
-    let wish =
+    let selection =
         RestoreSelection { address: account.clone(), folder: name(folder)?, filter, into: name(into)? };
     let at = at.map(Timestamp::from_millis);
     let response = progress_response(async move |progress| {
         let (reached, seen) = watch::channel(0);
         let on_progress = move |more| reached.send_modify(|done| *done += more);
-        let work = async move { backups.restore(at, wish, &on_progress).await };
+        let work = async move { backups.restore(at, selection, &on_progress).await };
         let (at, totals) = progress.follow(seen, Box::pin(work)).await?;
         Ok(restored(at, totals))
     });
