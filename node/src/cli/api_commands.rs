@@ -107,8 +107,3 @@ pub(super) fn ensure_change(change: &impl Serialize, kind: &str) -> anyhow::Resu
 pub(super) fn has_fields(change: &impl Serialize) -> anyhow::Result<bool> {
     Ok(serde_json::to_value(change)?.as_object().is_some_and(|fields| !fields.is_empty()))
 }
-
-/// Returns `Some(true)` for the first flag, `Some(false)` for the second, and `None` if neither flag is set.
-pub(super) fn switch(on: bool, off: bool) -> Option<bool> {
-    (on || off).then_some(on)
-}

@@ -2,11 +2,12 @@
 
 use clap::{Args, Subcommand};
 use sterna_gateway_login::Protocol;
-use sterna_node_api::TypedAddress;
+use sterna_node_api::{AccountChange, TypedAddress};
 use sterna_storage_mail::mailstore::{MailboxName, Rights};
 use sterna_storage_types::{Address, DomainName};
 
 use super::account_list::AccountListArgs;
+use super::flags::{items_or_empty, switch, value_or_none};
 use super::list_file::ListFileArgs;
 use crate::cli::moment::Moment;
 use sterna_node_api::byte_size::Quota;
@@ -368,6 +369,24 @@ pub struct AccountChanges {
     /// Remove the account's networks, so that those of its domain apply
     #[arg(long)]
     pub no_login_networks: bool,
+}
+
+impl AccountChanges {
+    /// Returns the request that the flags stand for.
+    pub fn to_change(&self) -> AccountChange {
+        AccountChange {
+            name: self.name.clone(),
+            enabled: switch(self.enable, self.disable),
+            password: None,
+            temporary_password: None,
+            quota_octets: value_or_none(self.quota.map(|quota| quota.0), self.no_quota),
+            forward: items_or_empty(self.forward.clone(), self.no_forward),
+            keep_copy: switch(self.keep_copy, self.no_copy),
+            shared: switch(self.shared, self.personal),
+            recipients_per_day: value_or_none(self.recipients_per_day, self.default_recipients_per_day),
+            login_networks: items_or_empty(self.login_networks.clone(), self.no_login_networks),
+        }
+    }
 }
 
 /// `sterna account import`

@@ -5,11 +5,12 @@ use std::path::PathBuf;
 use std::str::FromStr;
 
 use clap::{Args, Subcommand, ValueEnum};
-use sterna_node_api::{AlgorithmView, RelayTarget, TypedAddress};
+use sterna_node_api::byte_size::Quota;
+use sterna_node_api::{AlgorithmView, DomainChange, RelayTarget, TypedAddress};
 use sterna_storage_directory::{AgeLimit, FailureAction, ListedAction, MailRule, StsMode};
 use sterna_storage_types::DomainName;
 
-use sterna_node_api::byte_size::Quota;
+use super::flags::{items_or_empty, switch, value_or_none};
 
 /// `sterna domain`
 #[derive(Debug, Subcommand)]
@@ -326,6 +327,39 @@ pub struct DomainChanges {
     /// Allow logins from all networks
     #[arg(long)]
     pub no_login_networks: bool,
+}
+
+impl DomainChanges {
+    /// Returns the request that the flags stand for.
+    pub fn to_change(&self) -> DomainChange {
+        DomainChange {
+            enabled: switch(self.enable, self.disable),
+            catch_all: value_or_none(self.catch_all.clone(), self.no_catch_all),
+            contact: self.contact.clone().map(Some),
+            quota_octets: value_or_none(self.quota.map(|quota| quota.0), self.no_quota),
+            dmarc_fail: self.dmarc_fail.map(FailureChoice::action),
+            own_domain_unauthenticated: self.own_domain_unauthenticated.map(FailureChoice::action),
+            junk_score: self.junk_score.map(|score| score.0),
+            listed_clients: self.listed_clients.map(ListedChoice::action),
+            rules: items_or_empty(self.rules.clone(), self.no_rules).map(Some),
+            mta_sts: self.mta_sts.map(StsChoice::mode),
+            needs_second_factor: switch(self.require_second_factor, self.optional_second_factor),
+            trash_days: value_or_none(self.trash_days, self.keep_trash),
+            journal: value_or_none(self.journal.clone(), self.no_journal),
+            personal_aliases: self.personal_aliases,
+            subdomains: switch(self.subdomains, self.no_subdomains),
+            age_limits: items_or_empty(self.age_limits.clone(), self.no_age_limits).map(Some),
+            quarantine_score: value_or_none(self.quarantine_score, self.no_quarantine_score),
+            quarantine_days: self.quarantine_days,
+            phishing_checks: switch(self.phishing_checks, self.no_phishing_checks),
+            mark_external: switch(self.mark_external, self.no_mark_external),
+            external_forwarding: switch(self.external_forwarding, self.no_external_forwarding),
+            footer: value_or_none(self.footer.clone(), self.no_footer),
+            relay_to: value_or_none(self.relay_to.clone(), self.no_relay),
+            any_recipient: switch(self.any_recipient, self.listed_recipients),
+            login_networks: items_or_empty(self.login_networks.clone(), self.no_login_networks),
+        }
+    }
 }
 
 /// Mode of a domain's MTA-STS policy.

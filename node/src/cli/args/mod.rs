@@ -14,6 +14,7 @@ mod cluster;
 mod command_line;
 mod doctor;
 mod domain;
+mod flags;
 mod group;
 mod import;
 mod list_file;
@@ -48,6 +49,7 @@ pub use doctor::DoctorArgs;
 pub use domain::{
     DomainChanges, DomainCommand, FailureChoice, JunkScore, ListedChoice, PublishArgs, StsChoice,
 };
+pub use flags::switch;
 pub use group::{GroupChanges, GroupCommand, MemberArgs};
 pub use import::{HmailserverArgs, ImapServerArgs, ImportArgs, ImportCommand};
 pub use list_file::ListFileArgs;

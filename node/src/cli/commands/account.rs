@@ -10,8 +10,8 @@ use sterna_node_api::{
 use sterna_node_config::Config;
 use sterna_storage_types::Address;
 
-use crate::cli::api_commands::{ApiCommands, ensure_change, switch};
-use crate::cli::args::{AccountChanges, AccountCommand, PasswordSource, RoleArguments, TokenArgs};
+use crate::cli::api_commands::{ApiCommands, ensure_change};
+use crate::cli::args::{AccountChanges, AccountCommand, PasswordSource, RoleArguments, TokenArgs, switch};
 use crate::cli::output::{ApiColumn, shown};
 use crate::cli::password::{self, PasswordInput};
 
@@ -227,28 +227,11 @@ impl ApiCommands {
     }
 
     async fn change_account(&self, changes: AccountChanges) -> anyhow::Result<()> {
-        let forwards = !changes.forward.is_empty() || changes.no_forward;
-        let targets = changes.forward.clone();
-        let change = AccountChange {
-            name: changes.name,
-            enabled: switch(changes.enable, changes.disable),
-            password: None,
-            temporary_password: None,
-            quota_octets: changes.quota.map(|quota| Some(quota.0)).or(changes.no_quota.then_some(None)),
-            forward: forwards.then_some(changes.forward),
-            keep_copy: switch(changes.keep_copy, changes.no_copy),
-            shared: switch(changes.shared, changes.personal),
-            login_networks: (changes.no_login_networks || !changes.login_networks.is_empty())
-                .then_some(changes.login_networks),
-            recipients_per_day: changes
-                .recipients_per_day
-                .map(Some)
-                .or(changes.default_recipients_per_day.then_some(None)),
-        };
+        let change = changes.to_change();
         ensure_change(&change, "account")?;
         let changed = self.client.send(&requests::change_account(&changes.address, &change)).await?;
         self.changed(&format!("Account {} is changed.", changes.address), &changed)?;
-        self.warn_of_missing(&targets).await
+        self.warn_of_missing(&changes.forward).await
     }
 
     async fn set_password(&self, address: &Address, source: &PasswordSource) -> anyhow::Result<()> {

@@ -9,12 +9,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sterna_gateway_delivery::dkim_import::DKIM_KEY_FILE_OCTETS;
 use sterna_node_api::client::requests;
-use sterna_node_api::{AliasDomainView, DnsRecord, DomainChange, DomainView, NewDkimView, NewDomainView};
+use sterna_node_api::{AliasDomainView, DnsRecord, DomainView, NewDkimView, NewDomainView};
 use sterna_node_config::Config;
 use sterna_storage_types::DomainName;
 
-use crate::cli::api_commands::{ApiCommands, ensure_change, has_fields, switch};
-use crate::cli::args::{DomainChanges, DomainCommand, FailureChoice, ListedChoice, StsChoice};
+use crate::cli::api_commands::{ApiCommands, ensure_change, has_fields};
+use crate::cli::args::{DomainChanges, DomainCommand};
 use crate::cli::output::{ApiColumn, shown};
 
 const DOMAIN_COLUMNS: &[ApiColumn<DomainView>] = &[
@@ -113,38 +113,7 @@ impl ApiCommands {
 
     async fn change_domain(&self, changes: DomainChanges) -> anyhow::Result<()> {
         let targets: Vec<_> = changes.catch_all.clone().into_iter().chain(changes.contact.clone()).collect();
-        let change = DomainChange {
-            enabled: switch(changes.enable, changes.disable),
-            catch_all: changes.catch_all.map(Some).or(changes.no_catch_all.then_some(None)),
-            contact: changes.contact.map(Some),
-            quota_octets: changes.quota.map(|quota| Some(quota.0)).or(changes.no_quota.then_some(None)),
-            dmarc_fail: changes.dmarc_fail.map(FailureChoice::action),
-            own_domain_unauthenticated: changes.own_domain_unauthenticated.map(FailureChoice::action),
-            junk_score: changes.junk_score.map(|score| score.0),
-            listed_clients: changes.listed_clients.map(ListedChoice::action),
-            rules: (changes.no_rules || !changes.rules.is_empty()).then_some(Some(changes.rules)),
-            mta_sts: changes.mta_sts.map(StsChoice::mode),
-            needs_second_factor: switch(changes.require_second_factor, changes.optional_second_factor),
-            trash_days: changes.trash_days.map(Some).or(changes.keep_trash.then_some(None)),
-            personal_aliases: changes.personal_aliases,
-            login_networks: (changes.no_login_networks || !changes.login_networks.is_empty())
-                .then_some(changes.login_networks),
-            subdomains: switch(changes.subdomains, changes.no_subdomains),
-            age_limits: (changes.no_age_limits || !changes.age_limits.is_empty())
-                .then_some(Some(changes.age_limits)),
-            quarantine_score: changes
-                .quarantine_score
-                .map(Some)
-                .or(changes.no_quarantine_score.then_some(None)),
-            quarantine_days: changes.quarantine_days,
-            phishing_checks: switch(changes.phishing_checks, changes.no_phishing_checks),
-            mark_external: switch(changes.mark_external, changes.no_mark_external),
-            external_forwarding: switch(changes.external_forwarding, changes.no_external_forwarding),
-            footer: changes.footer.map(Some).or(changes.no_footer.then_some(None)),
-            journal: changes.journal.map(Some).or(changes.no_journal.then_some(None)),
-            relay_to: changes.relay_to.map(Some).or(changes.no_relay.then_some(None)),
-            any_recipient: switch(changes.any_recipient, changes.listed_recipients),
-        };
+        let change = changes.to_change();
         if let Some(file) = &changes.recipients {
             let recipients = self.read_recipients(&changes.name, file)?;
             if has_fields(&change)? {
