@@ -52,9 +52,9 @@ await withBrowser(async (page) => {
 
   const { schemas } = (await api('GET', '/openapi.json')).components;
   const recorded = ['AccountView', 'AddressGroupView', 'AliasView', 'DomainView', 'FilterView', 'RoleView', 'SettingsView'];
-  const named = await page.evaluate(async () => [...(await import('/console/zh_fields.js')).chineseFields.keys()]);
+  const named = await page.evaluate(async () => [...(await import('/console/zh.js')).chineseFields.keys()]);
   const fields = recorded.flatMap((view) => Object.keys(schemas[view].properties));
-  assert.deepEqual(fields.filter((field) => !named.includes(field)), [], 'add these to zh_fields.js');
+  assert.deepEqual(fields.filter((field) => !named.includes(field)), [], 'add these to chineseFields in zh.js');
   await visit(page, `#/audit?object=${bob}`);
   await page.getByText('创建账户').click();
   await page.getByText('配额').waitFor();

@@ -75,7 +75,7 @@ impl DomainChecks {
         let rules = rules.await.map_err(|_| Error::Unavailable("cannot apply the domains' rules".into()))?;
         let mut found = Vec::new();
         for ((domain, verdict), rule) in domains.iter().zip(verdicts).zip(rules) {
-            let junk_score_tenths = self.0.policy.of_domain(&domain.policy).junk_score_tenths();
+            let junk_score_tenths = self.0.policy.of_domain(&domain.policy()).junk_score_tenths();
             let before = Judgement { verdict, signals: Vec::new(), junk_score_tenths };
             let Some(ruled) = with_rule(before, rule) else { continue };
             let judgement = phishing::apply(&signs, domain.id, ruled);

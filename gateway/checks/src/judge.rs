@@ -335,7 +335,7 @@ impl Judge {
         let decide = |(id, domain): (&DomainId, &Option<Arc<Domain>>)| {
             let policy = self
                 .policy
-                .of_domain(&domain.as_ref().map_or_else(DomainPolicy::default, |domain| domain.policy));
+                .of_domain(&domain.as_ref().map_or_else(DomainPolicy::default, |domain| domain.policy()));
             let rule = rules.next().flatten();
             let decide = |advice: &Advice| {
                 let signs = if advice.acquaintance.is_some() { &signs_of_sender[..] } else { signs };

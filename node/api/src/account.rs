@@ -1,71 +1,60 @@
 //! Accounts.
 
-use std::sync::Arc;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use sterna_storage_directory::{Account, RestorableAccount};
+use sterna_storage_directory::{Account, RestorableAccount, account_settings};
 use sterna_storage_types::{Address, DomainName, Timestamp};
 
 use super::account_filter::{AccountFilter, AccountSort};
-use super::nullable;
+use super::setting_structs::{change_with_settings, view_with_settings};
 use super::text_schemas::AddressText;
 use super::typed_address::TypedAddress;
 
-/// An account.
-#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
-pub struct AccountView {
-    /// Id of the account; never reused.
-    pub id: u64,
-    /// Address of the account, which is also its login name.
-    pub address: Address,
-    /// The person's name.
-    pub name: String,
-    /// Whether the account may log in. A disabled account still receives mail.
-    pub enabled: bool,
-    /// Whether the account has a password in Sterna. A password in LDAP or SQL does not count.
-    pub has_password: bool,
-    /// Quota of the account.
-    pub quota_octets: Option<u64>,
-    /// Addresses to which its mail is forwarded.
-    pub forward: Vec<Address>,
-    /// Whether the account keeps a copy of forwarded mail.
-    pub keep_copy: bool,
-    /// When it was created, in milliseconds since 1970.
-    pub created: Timestamp,
-    /// Maximum number of external recipients per day; absent if `smtp.recipients_per_day` applies.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub recipients_per_day: Option<u32>,
-    /// When the temporary password expires; absent if the account has none.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub temporary_password_expires: Option<Timestamp>,
-    /// Whether it is a shared mailbox, which has members and no password.
-    #[serde(default)]
-    pub shared: bool,
-    /// IP networks from which the account may log in. If the list is empty, that of its domain applies.
-    #[serde(default)]
-    pub login_networks: Vec<String>,
-}
-
-impl From<&Arc<Account>> for AccountView {
-    fn from(account: &Arc<Account>) -> Self {
-        Self {
-            id: account.id.0,
-            address: account.address.clone(),
-            name: account.name.clone(),
-            enabled: account.enabled,
-            has_password: account.password_hash.is_some(),
-            quota_octets: account.quota_octets,
-            forward: account.forward.clone(),
-            keep_copy: account.keep_copy,
-            created: account.created,
-            recipients_per_day: account.recipients_per_day,
-            temporary_password_expires: account.temporary_password.as_ref().map(|password| password.expires),
-            shared: account.shared,
-            login_networks: account.login_networks.clone(),
+macro_rules! declare_view_and_change {
+    ($name:tt $enabled:tt $quota:tt $forwarding:tt $shared:tt $limit:tt $newest:tt) => {
+        view_with_settings! {
+            /// An account.
+            AccountView(account: Account) {
+                /// Id of the account; never reused.
+                id: u64 = account.id.0,
+                /// Address of the account, which is also its login name.
+                address: Address = account.address.clone(),
+            }
+            $name $enabled
+            {
+                /// Whether the account has a password in Sterna. A password in LDAP or SQL does not count.
+                has_password: bool = account.password_hash.is_some(),
+            }
+            $quota $forwarding
+            {
+                /// When it was created, in milliseconds since 1970.
+                created: Timestamp = account.created,
+            }
+            $limit
+            {
+                /// When the temporary password expires; absent if the account has none.
+                #[serde(default, skip_serializing_if = "Option::is_none")]
+                temporary_password_expires: Option<Timestamp> =
+                    account.temporary_password.as_ref().map(|password| password.expires),
+            }
+            $shared $newest
         }
-    }
+        change_with_settings! {
+            /// Changes to an account. An absent field keeps its value, and `null` removes the value.
+            AccountChange(Account) {}
+            $name $enabled
+            {
+                /// The password. It needs at least `login.password_characters` (12) characters. `null` forbids logins.
+                password: Option<String>,
+                /// A second password for a tool that copies the account's mail. It is valid for one day. Each login with
+                /// it is logged.
+                temporary_password: Option<String>,
+            }
+            $quota $forwarding $shared $limit $newest
+        }
+    };
 }
+account_settings!(declare_view_and_change);
 
 /// An account with its storage use.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
@@ -105,45 +94,6 @@ pub struct NewAccountView {
     /// Whether to create a shared mailbox, which has members and no password.
     #[serde(default)]
     pub shared: bool,
-}
-
-/// Changes to an account. An absent field keeps its value, and `null` removes the value.
-#[derive(Default, Serialize, Deserialize, JsonSchema)]
-#[serde(default, deny_unknown_fields)]
-pub struct AccountChange {
-    /// The person's name.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub name: Option<String>,
-    /// Whether the account may log in.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub enabled: Option<bool>,
-    /// The password. It needs at least `login.password_characters` (12) characters. `null` forbids logins.
-    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
-    pub password: Option<Option<String>>,
-    /// A second password for a tool that copies the account's mail. It is valid for one day. Each login with
-    /// it is logged.
-    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
-    pub temporary_password: Option<Option<String>>,
-    /// Quota of the account.
-    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
-    pub quota_octets: Option<Option<u64>>,
-    /// Addresses to which its mail is forwarded.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    #[schemars(with = "Option<Vec<AddressText>>")]
-    pub forward: Option<Vec<TypedAddress>>,
-    /// Whether the account keeps a copy of forwarded mail.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub keep_copy: Option<bool>,
-    /// Whether the account is a shared mailbox. An account loses its password when it becomes shared.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub shared: Option<bool>,
-    /// Maximum number of external recipients per day; `null` to use `smtp.recipients_per_day`.
-    #[serde(deserialize_with = "nullable::deserialize", skip_serializing_if = "Option::is_none")]
-    pub recipients_per_day: Option<Option<u32>>,
-    /// Up to 100 IP networks, such as `192.0.2.0/24`, from which the account may log in. They replace the list
-    /// of its domain; with an empty list, that list applies.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub login_networks: Option<Vec<String>>,
 }
 
 /// Selects accounts. An account must match all given filters.

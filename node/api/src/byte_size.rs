@@ -3,6 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use serde::{Deserialize, Serialize};
+
 /// A size in octets. Parses `1048576`, `500MB` (powers of ten) and `20GiB` (powers of two).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Octets(pub u64);
@@ -29,6 +31,39 @@ impl FromStr for Quota {
             }
             Octets(limit) => Ok(Self(limit)),
         }
+    }
+}
+
+/// A storage limit in the file of `sterna apply`: a number of octets, or text such as `5GB`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(try_from = "QuotaText", into = "u64")]
+pub struct FileQuota(pub u64);
+
+#[derive(Deserialize)]
+#[serde(untagged)]
+enum QuotaText {
+    Number(u64),
+    Text(String),
+}
+
+impl TryFrom<QuotaText> for FileQuota {
+    type Error = String;
+
+    fn try_from(text: QuotaText) -> Result<Self, String> {
+        let octets = match text {
+            QuotaText::Number(octets) => octets,
+            QuotaText::Text(text) => text.parse::<Octets>()?.0,
+        };
+        match octets {
+            0 => Err("a quota of 0 would reject all mail: for no limit, leave out the quota".into()),
+            _ => Ok(Self(octets)),
+        }
+    }
+}
+
+impl From<FileQuota> for u64 {
+    fn from(FileQuota(octets): FileQuota) -> Self {
+        octets
     }
 }
 

@@ -42,6 +42,8 @@ mod scripts;
 mod search;
 mod second_factor;
 mod session;
+pub mod setting_forms;
+mod setting_structs;
 mod settings;
 mod share;
 pub mod shown_id;

@@ -4,7 +4,7 @@ use serde::de::value::UnitDeserializer;
 use serde::{Deserialize, Deserializer};
 
 /// Reads a field that is present. If `T` has no `null`, then `null` counts as absent.
-pub(super) fn deserialize<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
+pub(crate) fn deserialize<'de, D: Deserializer<'de>, T: Deserialize<'de>>(
     deserializer: D,
 ) -> Result<Option<T>, D::Error> {
     let given = Option::<T>::deserialize(deserializer)?;

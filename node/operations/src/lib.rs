@@ -1,6 +1,6 @@
 //! Services that keep an installation in order: certificates, DKIM keys and other DNS records, checks, scheduled
-//! backups, webhooks, the audit log, and the documents by which mail programs and other servers find their
-//! settings.
+//! backups, webhooks, the audit log, the rules for changing domains, and the documents by which mail programs and
+//! other servers find their settings.
 
 pub mod acme;
 pub mod audit_log;
@@ -8,6 +8,7 @@ pub mod backups;
 pub mod client_setup;
 pub mod dkim;
 pub mod doctor;
+pub mod domain_rules;
 pub mod folder_access;
 pub mod host_records;
 pub mod log_views;

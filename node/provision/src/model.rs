@@ -7,11 +7,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Deserializer, Serialize};
 use sterna_gateway_login::login_networks;
-use sterna_node_api::byte_size::Octets;
-use sterna_node_api::{RelayTarget, RoleView, TypedAddress};
+use sterna_node_api::setting_forms::{self, Form};
+use sterna_node_api::{RoleView, TypedAddress};
 use sterna_storage_directory::{
-    AgeLimit, DEFAULT_QUARANTINE_DAYS, FailureAction, GroupSenders, ListedAction, MailRule,
-    NEW_DOMAIN_TRASH_DAYS, SendAs, StsMode,
+    AccountDefaults, DomainDefaults, GroupSenders, SendAs, account_settings, domain_settings,
 };
 use sterna_storage_types::DomainName;
 
@@ -36,116 +35,70 @@ pub struct SettingsState {
     pub postmaster: Option<TypedAddress>,
 }
 
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct DomainState {
-    pub enabled: bool,
-    pub catch_all: Option<TypedAddress>,
-    pub contact: Option<TypedAddress>,
-    pub quota_octets: Option<Quota>,
-    pub dmarc_fail: Option<FailureAction>,
-    pub own_domain_unauthenticated: Option<FailureAction>,
-    pub junk_score: Option<f64>,
-    pub listed_clients: Option<ListedAction>,
-    pub rules: Vec<MailRule>,
-    pub mta_sts: Option<StsMode>,
-    pub needs_second_factor: bool,
-    /// In the file, 0 means that messages in Junk and Trash are never deleted.
-    #[serde(deserialize_with = "zero_is_never")]
-    pub trash_days: Option<u32>,
-    pub journal: Option<TypedAddress>,
-    pub personal_aliases: u32,
-    pub subdomains: bool,
-    pub age_limits: Vec<AgeLimit>,
-    pub quarantine_score: Option<f64>,
-    pub quarantine_days: u32,
-    pub phishing_checks: bool,
-    pub mark_external: bool,
-    pub external_forwarding: bool,
-    pub footer: Option<String>,
-    #[serde(deserialize_with = "stored_networks")]
-    pub login_networks: Vec<String>,
-    pub relay_to: Option<RelayTarget>,
-    pub any_recipient: bool,
-    /// Recipients of a domain that relays its mail.
-    pub recipients: BTreeSet<TypedAddress>,
+/// Declares the state of a domain or an account: a field for each row of its settings, then the given fields.
+macro_rules! state_with_settings {
+    (
+        $state:ident, $defaults:ident,
+        $([$(
+            $(#[doc = $doc:tt])+ $(#[view $view:tt])? $(#[change $change:tt])? $(#[file $file:tt])?
+            $name:ident $(in $field:ident)?: $type:ty $(as $form:ident)? { $($rest:tt)* }
+        )*])*
+        { $($(#[doc = $own_doc:tt])* $own:ident: $own_type:ty,)* }
+    ) => {
+        #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+        #[serde(default, deny_unknown_fields)]
+        pub struct $state {
+            $($($(#[serde $file])? pub $name: <$type as Form<$(setting_forms::$form)?>>::Filed,)*)*
+            $($(#[doc = $own_doc])* pub $own: $own_type,)*
+        }
+
+        impl Default for $state {
+            fn default() -> Self {
+                Self {
+                    $($($name: <$type as Form<$(setting_forms::$form)?>>::filed(&$defaults::$name()),)*)*
+                    $($own: Default::default(),)*
+                }
+            }
+        }
+    };
 }
 
-impl Default for DomainState {
-    fn default() -> Self {
-        Self {
-            enabled: true,
-            catch_all: None,
-            contact: None,
-            quota_octets: None,
-            dmarc_fail: None,
-            own_domain_unauthenticated: None,
-            junk_score: None,
-            listed_clients: None,
-            rules: Vec::new(),
-            mta_sts: None,
-            needs_second_factor: false,
-            trash_days: Some(NEW_DOMAIN_TRASH_DAYS),
-            journal: None,
-            personal_aliases: 0,
-            subdomains: false,
-            age_limits: Vec::new(),
-            quarantine_score: None,
-            quarantine_days: DEFAULT_QUARANTINE_DAYS,
-            phishing_checks: false,
-            mark_external: false,
-            external_forwarding: true,
-            footer: None,
-            login_networks: Vec::new(),
-            relay_to: None,
-            any_recipient: false,
-            recipients: BTreeSet::new(),
+macro_rules! declare_domain_state {
+    ($basics:tt $spam:tt $rules:tt $tls:tt $relay:tt $accounts:tt $mail:tt $newest:tt) => {
+        state_with_settings! {
+            DomainState, DomainDefaults, $basics $spam $rules $tls $accounts $mail $newest $relay
+            {
+                /// Recipients of a domain that relays its mail.
+                recipients: BTreeSet<TypedAddress>,
+            }
         }
-    }
+    };
 }
+domain_settings!(declare_domain_state);
+
+macro_rules! declare_account_state {
+    ($name:tt $enabled:tt $quota:tt $forwarding:tt $shared:tt $limit:tt $newest:tt) => {
+        state_with_settings! {
+            AccountState, AccountDefaults, $name $enabled $quota $forwarding $limit $newest $shared
+            {
+                role: Role,
+                /// The hash of the initial password. It is used only when the account is created. After that, the
+                /// user manages the password.
+                password_hash: Option<String>,
+            }
+        }
+    };
+}
+account_settings!(declare_account_state);
 
 /// Reads networks in the form in which the server returns them, so that an unchanged file changes nothing.
 fn stored_networks<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Vec<String>, D::Error> {
     login_networks::normalize(&Vec::<String>::deserialize(deserializer)?).map_err(serde::de::Error::custom)
 }
 
+/// In the file, 0 means that messages in Junk and Trash are never deleted.
 fn zero_is_never<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<u32>, D::Error> {
     Ok(Option::deserialize(deserializer)?.filter(|days| *days > 0))
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-pub struct AccountState {
-    pub name: String,
-    pub enabled: bool,
-    pub quota_octets: Option<Quota>,
-    pub forward: BTreeSet<TypedAddress>,
-    pub keep_copy: bool,
-    pub recipients_per_day: Option<u32>,
-    #[serde(deserialize_with = "stored_networks")]
-    pub login_networks: Vec<String>,
-    pub shared: bool,
-    pub role: Role,
-    /// The hash of the initial password. It is used only when the account is created. After that, the user
-    /// manages the password.
-    pub password_hash: Option<String>,
-}
-
-impl Default for AccountState {
-    fn default() -> Self {
-        Self {
-            name: String::new(),
-            enabled: true,
-            quota_octets: None,
-            forward: BTreeSet::new(),
-            keep_copy: true,
-            recipients_per_day: None,
-            login_networks: Vec::new(),
-            shared: false,
-            role: Role::default(),
-            password_hash: None,
-        }
-    }
 }
 
 /// What an account may administer.
@@ -183,35 +136,18 @@ pub struct GroupState {
     pub members: BTreeSet<TypedAddress>,
 }
 
-/// A number of octets, or text such as `5GB`.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "QuotaText", into = "u64")]
-pub struct Quota(pub u64);
+#[cfg(test)]
+mod tests {
+    use super::*;
 
-#[derive(Deserialize)]
-#[serde(untagged)]
-enum QuotaText {
-    Number(u64),
-    Text(String),
-}
-
-impl TryFrom<QuotaText> for Quota {
-    type Error = String;
-
-    fn try_from(text: QuotaText) -> Result<Self, String> {
-        let octets = match text {
-            QuotaText::Number(octets) => octets,
-            QuotaText::Text(text) => text.parse::<Octets>()?.0,
-        };
-        match octets {
-            0 => Err("a quota of 0 would reject all mail: for no limit, leave out the quota".into()),
-            _ => Ok(Self(octets)),
-        }
-    }
-}
-
-impl From<Quota> for u64 {
-    fn from(Quota(octets): Quota) -> Self {
-        octets
+    #[test]
+    fn absent_setting_has_declared_default() {
+        let domain: DomainState = toml::from_str("quota_octets = \"5GB\"").expect("valid");
+        assert_eq!(domain.quota_octets.map(u64::from), Some(5_000_000_000));
+        assert_eq!((domain.trash_days, domain.quarantine_days), (Some(30), 14));
+        assert!(domain.enabled && domain.external_forwarding && !domain.any_recipient);
+        assert_eq!(toml::from_str::<DomainState>("trash_days = 0").expect("valid").trash_days, None);
+        let account: AccountState = toml::from_str("").expect("valid");
+        assert!(account.enabled && account.keep_copy && account.role.mail_access && !account.shared);
     }
 }

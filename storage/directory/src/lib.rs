@@ -1,7 +1,7 @@
 //! The directory: domains, accounts and aliases, and the resolution of addresses to recipients.
 //!
 //! Reading order:
-//! - public types, stored records, their keys and their revisions
+//! - public types with the declarations of settings, stored records, their keys and their revisions
 //! - the change log, the cache that it invalidates, and notifications of changed accounts
 //! - lookups of single records, in the database or the local replica
 //! - [`Directory`] with its operations on domains, accounts, aliases, personal aliases, groups and recipients
@@ -52,7 +52,7 @@ pub use access::api_token::ApiToken;
 pub use access::app_password::{AppPassword, Restrictions};
 pub use access::second_factor::{CodeMatch, CodeResult, SecondFactor};
 pub use access::web_session::{SingleSignOn, WebSession};
-pub use accounts::account::{NewAccount, check_display_name, check_targets, held_error};
+pub use accounts::account::{NewAccount, check_targets, held_error};
 pub use accounts::create_accounts::ACCOUNTS_BATCH;
 pub use accounts::create_accounts::AccountCreation;
 pub use accounts::tenure::{Standing, Tenure};
@@ -63,8 +63,7 @@ pub use addresses::references::{Reference, ReferenceKind};
 pub use addresses::resolve::{ExternalForwards, Resolution, is_role};
 pub use age_limit::AgeLimit;
 pub use domains::dkim_tasks::{DkimTask, DkimWork};
-pub use domains::domain::{DKIM_KEYS, NEW_DOMAIN_TRASH_DAYS, check_footer, check_quarantine_days};
-pub use domains::domain::{NewDomain, check_personal_aliases, check_trash_days};
+pub use domains::domain::{DKIM_KEYS, NewDomain};
 pub use domains::relay_recipients::RELAY_RECIPIENTS_BATCH;
 pub use filters::script_set::{ScriptId, ScriptSet, StoredScript};
 pub use filters::scripts::{ACCOUNT_SCRIPTS, SCRIPT_NAME_CHARACTERS, check_script_name};
@@ -80,13 +79,16 @@ pub use linked::{LinkKind, Linked};
 pub use links::{LINK_ID_OCTETS, Link};
 pub use mail_rule::{MailRule, RuleAction, RuleTest, SenderPattern};
 pub use merge::{DIRECTORY_TABLE, DirectoryMerger};
+pub use model::account::{AccountDefaults, check_display_name};
+pub use model::domain::{DomainDefaults, NEW_DOMAIN_TRASH_DAYS};
+pub use model::setting::{ChangedBy, NeedsMailAccess, Setting, SettingError};
 pub use model::{
     Account, Alias, AliasDomain, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin,
     Domain, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity, FailureAction, FilterScript,
     FilterScriptEntry, ListedAction, MailGroup, MaybeStale, Page, ScramKeys, ScramVerifier, ScriptOwner,
     ScriptStage, Settings, StsMode, TemporaryPassword,
 };
-pub use model::{InactiveKey, InactiveState};
+pub use model::{InactiveKey, InactiveState, Tenths};
 pub use revision::of_octets as revision_of;
 pub use revision::{Precondition, Revised};
 pub use scim::{Departure, HeldSuspensions, ScimId, ScimKind, ScimResource, ScimStore, Suspension};

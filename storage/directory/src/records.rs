@@ -6,8 +6,8 @@ use serde::{Deserialize, Serialize};
 use super::mail_rule::MailRule;
 use super::model::{
     Account, Alias, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin, Domain,
-    DomainPolicy, DomainRelay, ExternalIdentity, FailureAction, InactiveKey, InactiveState, ListedAction,
-    MailGroup, ScramKeys, Settings, StsMode, TemporaryPassword,
+    DomainRelay, ExternalIdentity, FailureAction, InactiveKey, InactiveState, ListedAction, MailGroup,
+    ScramKeys, Settings, StsMode, TemporaryPassword, Tenths,
 };
 #[cfg(doc)]
 use sterna_storage_kv::DataFormat;
@@ -158,10 +158,10 @@ impl From<&Domain> for DomainRecord {
                 .map(|one| (key(&one.key), one.state.clone()))
                 .collect(),
             created: domain.created,
-            dmarc_fail: domain.policy.dmarc_fail,
-            own_domain_unauthenticated: domain.policy.own_domain_unauthenticated,
-            junk_score_tenths: domain.policy.junk_score_tenths,
-            listed_clients: domain.policy.listed_clients,
+            dmarc_fail: domain.dmarc_fail,
+            own_domain_unauthenticated: domain.own_domain_unauthenticated,
+            junk_score_tenths: domain.junk_score.map(|tenths| tenths.0),
+            listed_clients: domain.listed_clients,
             mta_sts: domain.mta_sts,
             relay: domain.relay.as_ref().map(|relay| (relay.host.clone(), relay.port, relay.any_recipient)),
             needs_second_factor: domain.needs_second_factor,
@@ -172,7 +172,7 @@ impl From<&Domain> for DomainRecord {
             session_epoch: domain.session_epoch,
             subdomains: domain.subdomains,
             age_limits: domain.age_limits.iter().map(ToString::to_string).collect(),
-            quarantine_score_tenths: domain.quarantine_score_tenths,
+            quarantine_score_tenths: domain.quarantine_score.map(|tenths| tenths.0),
             quarantine_days: Some(domain.quarantine_days),
             phishing_checks: domain.phishing_checks,
             mark_external: domain.mark_external,
@@ -208,12 +208,10 @@ impl From<DomainRecord> for Domain {
             dkim: record.dkim.into_iter().map(key).collect(),
             inactive_dkim: record.inactive_dkim.into_iter().map(inactive).collect(),
             created: record.created,
-            policy: DomainPolicy {
-                dmarc_fail: record.dmarc_fail,
-                own_domain_unauthenticated: record.own_domain_unauthenticated,
-                junk_score_tenths: record.junk_score_tenths,
-                listed_clients: record.listed_clients,
-            },
+            dmarc_fail: record.dmarc_fail,
+            own_domain_unauthenticated: record.own_domain_unauthenticated,
+            junk_score: record.junk_score_tenths.map(Tenths),
+            listed_clients: record.listed_clients,
             mta_sts: record.mta_sts,
             relay: record.relay.map(|(host, port, any_recipient)| DomainRelay { host, port, any_recipient }),
             needs_second_factor: record.needs_second_factor,
@@ -224,7 +222,7 @@ impl From<DomainRecord> for Domain {
             session_epoch: record.session_epoch,
             subdomains: record.subdomains,
             age_limits: record.age_limits.iter().filter_map(|limit| limit.parse().ok()).collect(),
-            quarantine_score_tenths: record.quarantine_score_tenths,
+            quarantine_score: record.quarantine_score_tenths.map(Tenths),
             quarantine_days: record.quarantine_days.unwrap_or(DEFAULT_QUARANTINE_DAYS),
             phishing_checks: record.phishing_checks,
             mark_external: record.mark_external,

@@ -172,40 +172,13 @@ pub fn can_skip_queue(envelope: &Envelope) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use sterna_storage_directory::MailGroup;
     use sterna_storage_types::AccountId;
 
     use super::*;
 
     fn account(id: u64) -> Arc<Account> {
-        Arc::new(Account {
-            id: AccountId(id),
-            domain: DomainId(id / 10),
-            address: format!("u{id}@x.example").parse().expect("valid"),
-            name: String::new(),
-            password_hash: None,
-            quota_octets: None,
-            enabled: true,
-            forward: Vec::new(),
-            keep_copy: true,
-            mail_group: MailGroup::default(),
-            created: Timestamp::from_secs(0),
-            temporary_password: None,
-            recipients_per_day: None,
-            session_epoch: 0,
-            revocations: 0,
-            address_since: None,
-            shared: false,
-            second_factor: false,
-            scram: Vec::new(),
-            identity: None,
-            login_networks: Vec::new(),
-            has_left: false,
-            withdrawn: None,
-            is_forward_paused: false,
-            login_source: None,
-            login: None,
-        })
+        let address = format!("u{id}@x.example").parse().expect("valid");
+        Arc::new(Account::new(AccountId(id), DomainId(id / 10), address, Timestamp::from_secs(0)))
     }
 
     fn mailbox(text: &str) -> SmtpAddress {

@@ -45,7 +45,7 @@ impl DomainMarks {
         mut verdicts: impl Iterator<Item = &'a Verdict>,
     ) -> Option<Self> {
         let is_external = domain.mark_external && is_outside;
-        let score_tenths = domain.quarantine_score_tenths;
+        let score_tenths = domain.quarantine_score.map(|tenths| tenths.0);
         let has_rule = || domain.rules.iter().any(|rule| rule.action == RuleAction::Quarantine);
         let is_used =
             verdicts.any(|one| one.action == Action::Junk) && (score_tenths.is_some() || has_rule());

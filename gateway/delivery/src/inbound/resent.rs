@@ -44,7 +44,7 @@ pub(super) async fn judge(
     let mut domain_verdicts = Vec::new();
     for id in domains {
         let Some(domain) = directory.domain_by_id(*id).await? else { continue };
-        let own = verdict(&policy.of_domain(&domain.policy));
+        let own = verdict(&policy.of_domain(&domain.policy()));
         if own != common && domain_verdicts.len() < DOMAIN_VERDICTS {
             domain_verdicts.push(DomainVerdict { domain: *id, verdict: own, spam_status: String::new() });
         }

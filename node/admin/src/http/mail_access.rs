@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize as _;
 use serde_json::{Map, Value};
 use sterna_node_api::TypedAddress;
-use sterna_storage_directory::{MailRule, RuleAction, RuleTest};
+use sterna_storage_directory::{Account, Domain, MailRule, NeedsMailAccess, RuleAction, RuleTest, Setting};
 
 use super::access::OwnObject;
 use super::caller::Caller;
@@ -30,23 +30,28 @@ pub(super) enum MailAccess {
     ForOthers,
     /// As [`Self::ForOthers`], unless the request changes only these fields.
     Except(&'static [&'static str]),
+    /// As [`Self::Except`], with the fields that never need the right according to these settings.
+    BySettings(&'static [Setting]),
     /// If mail already goes to the `address` that the request creates, other than through the catch-all.
     IfInUse,
     /// If the request deletes mail or another account's data for good: by its method, or by the `action` in its path.
     ToDelete,
 }
 
-/// The fields of a domain that destroy mail, change it, or let it leave. They are free if `http.strict_mail_access`
-/// is off.
-const STRICT_FIELDS: [&str; 7] = [
-    "trash_days",
-    "age_limits",
-    "quarantine_score",
-    "quarantine_days",
-    "footer",
-    "mark_external",
-    "external_forwarding",
-];
+impl MailAccess {
+    /// Returns the fields that a request may change without the right.
+    pub(super) fn free_fields(self) -> Vec<&'static str> {
+        match self {
+            Self::Except(fields) => fields.to_vec(),
+            Self::BySettings(settings) => {
+                let free =
+                    settings.iter().filter(|setting| setting.needs_mail_access == NeedsMailAccess::Never);
+                free.map(|setting| setting.name).collect()
+            }
+            _ => Vec::new(),
+        }
+    }
+}
 
 /// Marks a request that uses the right, for the audit log.
 #[derive(Debug, Clone, Copy)]
@@ -79,11 +84,16 @@ pub(super) async fn check(
     let is_strict = route.state.strict_mail_access;
     let need = match route.needs {
         MailAccess::Free => None,
-        MailAccess::ForOthers | MailAccess::Except(_) | MailAccess::ToDelete if is_own => None,
+        MailAccess::ForOthers | MailAccess::Except(_) | MailAccess::BySettings(_) | MailAccess::ToDelete
+            if is_own =>
+        {
+            None
+        }
         MailAccess::Always | MailAccess::ForOthers => Some(Need::Route),
-        MailAccess::Except(free) => {
+        MailAccess::Except(_) | MailAccess::BySettings(_) => {
+            let free = route.needs.free_fields();
             let path = request.uri().path().to_owned();
-            other_change(&body.0, free, route.view.read(&path).await.as_ref(), is_strict)
+            other_change(&body.0, &free, route.view.read(&path).await.as_ref(), is_strict)
         }
         MailAccess::ToDelete => {
             let cancels = parameters.iter().any(|parameter| parameter == ("action", "cancel"));
@@ -125,12 +135,18 @@ fn other_change(
         let is_free = match name {
             "rules" if is_strict && adds_guarded_rule(value, before, holds_junk) => false,
             "junk_score" if is_strict && holds_junk => false,
-            _ => free.contains(&name) || (!is_strict && STRICT_FIELDS.contains(&name)),
+            _ => free.contains(&name) || (!is_strict && is_strict_setting(name)),
         };
         !is_free && (SECRETS.contains(&name) || !before.is_some_and(|before| is_same(before, value)))
     };
     let changed = fields.iter().find(|(name, value)| needs_right(name, value));
     changed.map(|(name, _)| Need::Field(name.clone()))
+}
+
+/// Returns whether a field needs the right only if `http.strict_mail_access` is on.
+fn is_strict_setting(name: &str) -> bool {
+    let mut settings = Domain::SETTINGS.iter().chain(Account::SETTINGS);
+    settings.any(|setting| setting.name == name && setting.needs_mail_access == NeedsMailAccess::IfStrict)
 }
 
 /// Returns whether a value repeats the present one. Browsers write `5.0` as `5`, and `null` empties a list.

@@ -148,7 +148,9 @@ fn mail_access(route: &Route) -> String {
         _ if route.access == Access::Unattended => String::new(),
         MailAccess::Free => return String::new(),
         MailAccess::Always | MailAccess::ForOthers => String::new(),
-        MailAccess::Except(fields) => format!(", except for `{}`", fields.join("`, `")),
+        MailAccess::Except(_) | MailAccess::BySettings(_) => {
+            format!(", except for `{}`", route.mail_access.free_fields().join("`, `"))
+        }
         MailAccess::ToDelete if route.path.ends_with("{action}") => " for `cancel`".to_owned(),
         MailAccess::ToDelete => String::new(),
         MailAccess::IfInUse => " if mail already goes to the address".to_owned(),

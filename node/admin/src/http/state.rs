@@ -148,9 +148,12 @@ impl ApiState {
     /// Returns the names of the installation's mail servers. Fails with `Invalid` if no node of the primary
     /// region has announced a name.
     pub(in crate::http) async fn mail_hosts(&self) -> Result<MailHosts> {
-        let source =
-            MailHostSource { public_names: self.public_names.clone(), cluster: self.cluster.clone() };
-        source.hosts().await
+        self.mail_host_source().hosts().await
+    }
+
+    /// Returns what provides these names.
+    pub(in crate::http) fn mail_host_source(&self) -> MailHostSource {
+        MailHostSource { public_names: self.public_names.clone(), cluster: self.cluster.clone() }
     }
 }
 

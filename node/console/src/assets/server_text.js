@@ -2,6 +2,7 @@
 // Translates the English messages of the server, by finding the format string that has produced them.
 
 import { language } from './i18n.js';
+import { chineseFields } from './zh.js';
 import { chineseTemplates } from './zh_server.js';
 
 /** Number of messages that can be nested, as in `invalid: line 3: the address is missing`. */
@@ -52,7 +53,7 @@ function bestTranslation(message, depth) {
     const text = chinese.replace(/\{(\*?)(\w+)\}/g, (whole, isMessage, name) => {
       const inner = bestTranslation(values[names.includes(name) ? names.indexOf(name) : Number(name)] ?? whole, isMessage ? depth - 1 : 0);
       length += inner.length;
-      return inner.text;
+      return (name === 'setting' && chineseFields.get(inner.text)) || inner.text;
     });
     if (length > best.length) best = { text, length };
   }

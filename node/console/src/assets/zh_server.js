@@ -1,6 +1,7 @@
 // @ts-check
 // Chinese texts of the server's messages, keyed by the format strings in its source. A translation names a value as the
-// key does, or by its position from 0. `{*name}` marks a value that is a message too. Other values are never translated.
+// key does, or by its position from 0. `{*name}` marks a value that is a message too. `{setting}` is the
+// name of a field, which `chineseFields` translates. Other values are never translated.
 
 /** @type {Record<string, string>} */
 export const chineseTemplates = {
@@ -235,8 +236,7 @@ export const chineseTemplates = {
   "old copy": "旧副本",
   "only a sender can be accepted: headers and attachments can be forged": "只能按发件人接受邮件：邮件头和附件可以伪造",
   "only administrators may change login_networks": "只有管理员可以修改允许登录的网络",
-  "only server administrators may change recipients_per_day": "只有服务器管理员可以修改每日收件人数",
-  "only server administrators may change {field}": "只有服务器管理员可以修改 {field}",
+  "only server administrators may change {setting}": "只有服务器管理员可以修改{setting}",
   "only server administrators may import a key for a zone that the server publishes": "只有服务器管理员可以为由本服务器发布的区域导入密钥",
   "only the account itself may do this": "只有账户本人可以执行此操作",
   "only the account itself may do this, unless it is shared or suspended": "只有账户本人可以执行此操作，除非它是共享邮箱或已停用",
@@ -251,7 +251,6 @@ export const chineseTemplates = {
   "pending and retired DKIM keys need all nodes to run this release": "待启用和已停用的 DKIM 密钥需要所有节点都运行此版本",
   "personal alias {address}": "个人别名 {0}",
   "protocols: name at least one": "请至少选择一种协议",
-  "quarantine_days must be between 1 and {QUARANTINE_DAYS}": "隔离天数必须在 1 到 {0} 之间",
   "reading import.authority": "读取 import.authority",
   "reading line {number}": "读取第 {0} 行",
   "reading webhooks.authority": "读取 webhooks.authority",
@@ -446,7 +445,6 @@ export const chineseTemplates = {
   "trace of message {id}": "邮件 {id} 的追踪记录",
   "transaction conflict": "事务冲突",
   "transaction too old": "事务耗时过长",
-  "trash_days must be between 1 and {most}": "垃圾邮件和废纸篓的保留天数必须在 1 到 {most} 之间",
   "UIDVALIDITY of {} changed: run the import again": "{0} 的 UIDVALIDITY 已改变：请再次导入",
   "unavailable: {0}": "暂不可用：{*0}",
   "unconfirmed second factor": "待确认的第二验证因素",
@@ -512,6 +510,7 @@ export const chineseTemplates = {
   "{sender:?} is neither an address nor a domain": "{sender} 既不是地址也不是域名",
   "{server}: timed out": "{server}：超时",
   "{stored} scripts, at most {}": "已有 {stored} 个脚本，最多 {1} 个",
+  "{setting} must be between {least} and {most}": "{setting}必须在 {least} 到 {most} 之间",
   "{target} already has {most} alias domains": "{target} 已有 {most} 个域名别名",
   "{target} does not exist": "{target} 不存在",
   "{target} is in a local domain that you do not administer": "{target} 属于您不管理的本地域名",

@@ -5,14 +5,13 @@ use std::time::Duration;
 
 use sterna_gateway_delivery::inbound::outgoing_filter;
 use sterna_node_api::{AccountChange, into_addresses};
-use sterna_storage_directory::{
-    Account, Precondition, ScramKeys, TemporaryPassword, check_display_name, check_targets,
-};
+use sterna_storage_directory::{Account, Precondition, ScramKeys, TemporaryPassword, check_targets};
 use sterna_storage_types::{Address, Result, Secret, Timestamp, boxed};
 
 use super::actor::Actor;
 use super::changed_fields::changed_fields;
-use super::error::{AdminError, AdminResult, InField as _};
+use super::error::{AdminResult, InField as _};
+use super::rights::check_setting_of_server;
 use super::services::Administration;
 
 /// How long a temporary password is valid.
@@ -26,53 +25,39 @@ impl Administration {
         &self,
         actor: Actor<'_>,
         address: &Address,
-        change: AccountChange,
+        mut change: AccountChange,
         precondition: Precondition,
     ) -> AdminResult<Arc<Account>> {
         let account = self.account_to_change(actor, address).await?;
         let fields = changed_fields(&change);
         self.check_change(actor, &account, &change).await?;
-        let forward = change.forward.map(into_addresses);
-        let targets = forward.as_deref().unwrap_or_default();
-        check_targets(&account.address, targets).in_field("forward")?;
-        self.check_targets(actor, targets, &account.forward).await.in_field("forward")?;
-        let networks = self.account_login_networks(actor, &account, change.login_networks.as_deref()).await?;
+        let targets = into_addresses(change.forward.clone().unwrap_or_default());
+        check_targets(&account.address, &targets).in_field("forward")?;
+        self.check_targets(actor, &targets, &account.forward).await.in_field("forward")?;
+        let networks = change.login_networks.take();
+        change.login_networks = self.account_login_networks(actor, &account, networks.as_deref()).await?;
         let mut scram = Vec::new();
         let password_hash =
-            self.hash_change(&account, change.password, &mut scram).await.in_field("password")?;
+            self.hash_change(&account, change.password.take(), &mut scram).await.in_field("password")?;
         let temporary_hash = self
-            .hash_change(&account, change.temporary_password, &mut scram)
+            .hash_change(&account, change.temporary_password.take(), &mut scram)
             .await
             .in_field("temporary_password")?;
         let expires = Timestamp::now().plus(TEMPORARY_PASSWORD_LIFETIME);
         let temporary_password =
             temporary_hash.map(|hash| hash.map(|hash| TemporaryPassword { hash, expires }));
         let apply = |account: &mut Account| -> Result<()> {
-            if let Some(name) = &change.name {
-                account.name.clone_from(name);
-            }
-            if let Some(forward) = &forward {
-                account.forward.clone_from(forward);
-            }
             if let Some(hash) = &password_hash {
                 account.password_hash.clone_from(hash);
             }
             if let Some(password) = &temporary_password {
                 account.temporary_password.clone_from(password);
             }
-            if let Some(networks) = &networks {
-                account.login_networks.clone_from(networks);
-            }
             account.scram.extend(scram.iter().cloned());
             if change.shared == Some(true) && !account.shared && password_hash.is_none() {
                 account.password_hash = None;
             }
-            account.shared = change.shared.unwrap_or(account.shared);
-            account.enabled = change.enabled.unwrap_or(account.enabled);
-            account.keep_copy = change.keep_copy.unwrap_or(account.keep_copy);
-            account.quota_octets = change.quota_octets.unwrap_or(account.quota_octets);
-            account.recipients_per_day = change.recipients_per_day.unwrap_or(account.recipients_per_day);
-            Ok(())
+            Ok(change.apply(account)?)
         };
         let account = self.directory.only_if(precondition).update_account(account.id, apply).await?;
         tracing::info!(account = %account.address, fields, "account changed");
@@ -88,17 +73,14 @@ impl Administration {
         Ok(account)
     }
 
-    /// Checks the name in a change, and the actor's right to change limits and logins.
+    /// Checks the values in a change, and the actor's right to change limits and logins.
     async fn check_change(
         &self,
         actor: Actor<'_>,
         account: &Account,
         change: &AccountChange,
     ) -> AdminResult<()> {
-        if !actor.is_server_admin() && change.recipients_per_day.is_some() {
-            let text = "only server administrators may change recipients_per_day";
-            return Err(AdminError::forbidden(text).in_field("recipients_per_day"));
-        }
+        check_setting_of_server(actor, change.setting_of_server())?;
         if change.password.is_some() || matches!(change.temporary_password, Some(Some(_))) {
             let field = if change.password.is_some() { "password" } else { "temporary_password" };
             self.check_password_reset(actor, account).await.in_field(field)?;
@@ -107,8 +89,7 @@ impl Administration {
         if change.shared.is_some_and(|shared| shared != account.shared) {
             self.check_login_change(actor, account).await.in_field("shared")?;
         }
-        change.name.as_deref().map(check_display_name).transpose().in_field("name")?;
-        Ok(())
+        Ok(change.apply(&mut account.clone())?)
     }
 
     /// Replaces a new password by its hash, and adds its keys to `scram`. `Some(None)` removes the password.

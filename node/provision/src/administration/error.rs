@@ -1,6 +1,7 @@
 //! Why a change by an administrator is not made.
 
 use sterna_gateway_login::password::PasswordError;
+use sterna_storage_directory::SettingError;
 use sterna_storage_types::Error;
 
 /// The result of a change by an administrator.
@@ -63,6 +64,12 @@ impl From<Cause> for AdminError {
 impl From<Error> for AdminError {
     fn from(error: Error) -> Self {
         Cause::Store(error).into()
+    }
+}
+
+impl From<SettingError> for AdminError {
+    fn from(SettingError { name, error }: SettingError) -> Self {
+        Self::from(error).in_field(name)
     }
 }
 

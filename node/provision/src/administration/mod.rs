@@ -27,4 +27,5 @@ pub use actor::{ActingAccount, Actor, confirmed_until};
 pub use changed_fields::changed_fields;
 pub use error::{AdminError, AdminResult, Cause, InField};
 pub use import::imported_account;
+pub use rights::check_setting_of_server;
 pub use services::Administration;

@@ -125,3 +125,14 @@ impl Administration {
             && !self.directory.references_to(domain.id, address).await?.is_empty())
     }
 }
+
+/// Fails if a change has a setting that only administrators of the server may change, and the actor is none of them.
+pub fn check_setting_of_server(actor: Actor<'_>, setting: Option<&'static str>) -> AdminResult<()> {
+    match setting.filter(|_| !actor.is_server_admin()) {
+        Some(setting) => {
+            Err(AdminError::forbidden(format!("only server administrators may change {setting}"))
+                .in_field(setting))
+        }
+        None => Ok(()),
+    }
+}

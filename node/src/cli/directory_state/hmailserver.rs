@@ -8,8 +8,9 @@ use std::str::FromStr;
 
 use sterna_gateway_login::password::{HashCost, PasswordPool, is_usable_hash};
 use sterna_node_api::TypedAddress;
+use sterna_node_api::byte_size::FileQuota;
 use sterna_node_import::hmailserver::backup::{Account, Backup, Domain, List, ListSenders, Password};
-use sterna_node_provision::model::{DirectoryState, GroupState, Quota};
+use sterna_node_provision::model::{DirectoryState, GroupState};
 use sterna_node_provision::plan::{Removal, plan};
 use sterna_storage_directory::GroupSenders;
 use sterna_storage_types::{DomainName, Secret};
@@ -68,7 +69,7 @@ impl Merge {
         let Some(name) = self.valid::<DomainName>(&domain.name) else { return Ok(()) };
         let catch_all = domain.catch_all.as_ref().and_then(|address| self.valid(address));
         let state = self.state.domains.entry(name.clone()).or_default();
-        (state.enabled, state.quota_octets) = (domain.is_active, domain.quota_octets.map(Quota));
+        (state.enabled, state.quota_octets) = (domain.is_active, domain.quota_octets.map(FileQuota));
         state.catch_all = catch_all.or(state.catch_all.take());
         for alias in &domain.names {
             if let Some(alias) = self.valid(alias) {
@@ -118,7 +119,7 @@ impl Merge {
             account.forward.as_ref().and_then(|(to, keep_copy)| Some((self.valid(to)?, *keep_copy)));
         let state = self.state.accounts.entry(address).or_default();
         state.name.clone_from(&account.name);
-        (state.enabled, state.quota_octets) = (account.is_active, account.quota_octets.map(Quota));
+        (state.enabled, state.quota_octets) = (account.is_active, account.quota_octets.map(FileQuota));
         state.password_hash = password_hash.map(|hash| hash.expose().clone());
         (state.forward, state.keep_copy) = match forward {
             Some((to, keep_copy)) => (BTreeSet::from([to]), keep_copy),

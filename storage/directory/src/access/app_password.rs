@@ -7,11 +7,12 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
-use crate::accounts::account::{ACCOUNT_NAME_OCTETS, check_exists};
+use crate::accounts::account::check_exists;
 use crate::change_log;
 use crate::change_log::CacheKey;
 use crate::keys;
 use crate::model::ScramKeys;
+use crate::model::account::ACCOUNT_NAME_OCTETS;
 use crate::records::AccountRecord;
 use crate::store::{DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
 

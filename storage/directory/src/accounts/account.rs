@@ -13,15 +13,13 @@ use crate::change_log;
 use crate::change_log::CacheKey;
 use crate::domains::domain::domain_in;
 use crate::keys;
-use crate::model::{Account, MailGroup, Page, ScramKeys};
+use crate::model::{Account, Page, ScramKeys};
 use crate::records::{AccountRecord, AddressRecord};
 use crate::store::{DIRECTORY_IDS_TAKEN, DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
 
 /// Maximum targets of one alias, and maximum forward addresses of one account. Longer lists need mailing list
 /// software.
 pub(crate) const ALIAS_TARGETS: usize = 500;
-/// Longest display name of an account or group, and longest name of an app password or API token, in octets.
-pub(crate) const ACCOUNT_NAME_OCTETS: usize = 1000;
 
 /// Properties of a new account.
 #[derive(Debug, Clone)]
@@ -65,34 +63,8 @@ impl NewAccount {
 
     pub(crate) fn made(self, id: AccountId, domain: DomainId) -> Account {
         let Self { address, name, password_hash, quota_octets, forward, shared, scram, enabled } = self;
-        Account {
-            id,
-            domain,
-            address,
-            name,
-            password_hash,
-            quota_octets,
-            enabled,
-            forward,
-            keep_copy: true,
-            mail_group: MailGroup::default(),
-            created: Timestamp::now(),
-            temporary_password: None,
-            recipients_per_day: None,
-            session_epoch: 0,
-            revocations: 0,
-            address_since: None,
-            shared,
-            second_factor: false,
-            scram,
-            identity: None,
-            login_networks: Vec::new(),
-            has_left: false,
-            is_forward_paused: false,
-            withdrawn: None,
-            login_source: None,
-            login: None,
-        }
+        let new = Account::new(id, domain, address, Timestamp::now());
+        Account { name, password_hash, quota_octets, enabled, forward, shared, scram, ..new }
     }
 }
 
@@ -205,11 +177,7 @@ impl Directory {
             }
             account.drop_old_scram_keys();
             check(&account)?;
-            if !account.login_networks.is_empty()
-                && !tx.may_write(sterna_storage_kv::DataFormat::LOGIN_NETWORKS)
-            {
-                return Err(Error::Invalid("login_networks needs all nodes to run this release".into()));
-            }
+            account.check_formats(tx)?;
             tx.set(keys::account(id), encode_bounded(&AccountRecord::from(&account))?);
             change_log::append(tx, vec![CacheKey::Account(id)]).await
         })
@@ -359,17 +327,8 @@ fn taken(address: &Address) -> Error {
     Error::Exists(format!("address {address}").into())
 }
 
-/// Checks that the display name of a person or group is not too long and has no control characters.
-pub fn check_display_name(name: &str) -> Result<()> {
-    let most = ACCOUNT_NAME_OCTETS;
-    match name.len() > most || name.chars().any(char::is_control) {
-        true => Err(Error::Invalid(format!("name: at most {most} octets, no control characters").into())),
-        false => Ok(()),
-    }
-}
-
 pub(crate) fn check(account: &Account) -> Result<()> {
-    check_display_name(&account.name)?;
+    account.check_settings()?;
     if account.shared && account.password_hash.is_some() {
         return Err(Error::Invalid("a shared mailbox has no password: members use their own logins".into()));
     }

@@ -9,11 +9,10 @@ use sterna_storage_kv::{DataFormat, KeyRange, Transaction};
 use sterna_storage_types::{ClusterKey, DomainId, Error, Result, Secret, sealed};
 use zeroize::Zeroizing;
 
-use super::relay_recipients::not_yet;
 use crate::keys;
 use crate::model::Domain;
 use crate::records::DomainRecord;
-use crate::store::{Directory, Shared, encode_bounded, next_batch};
+use crate::store::{Directory, Shared, next_batch};
 
 /// Prefix of an encrypted DKIM key. A plaintext key cannot be mistaken for an encrypted key, because it is
 /// either DER or random octets. DER starts with a different octet than this prefix, and random octets are
@@ -63,57 +62,15 @@ pub(crate) fn reseal(cluster_key: &ClusterKey, id: DomainId, record: &mut Domain
 }
 
 impl Shared {
-    /// Encodes the record of a domain. Its DKIM keys are encrypted if all nodes can read encrypted keys.
-    /// `replaced` is the record's previous stored value.
-    pub(crate) fn encode_domain(
-        &self,
-        tx: &Transaction,
-        domain: &Domain,
-        replaced: Option<&[u8]>,
-    ) -> Result<Bytes> {
-        if domain.relay.is_some() && !tx.may_write(DataFormat::RELAY_DOMAINS) {
-            return Err(not_yet());
-        }
-        if domain.needs_second_factor && !tx.may_write(DataFormat::SECOND_FACTOR) {
-            return Err(Error::Invalid(
-                "cannot require a second factor until all nodes run this release".into(),
-            ));
-        }
-        // An earlier release would ignore these settings, and drop them when it changes the domain.
-        let has_newer_settings = !domain.age_limits.is_empty()
-            || domain.quarantine_score_tenths.is_some()
-            || domain.phishing_checks
-            || domain.mark_external
-            || domain.footer.is_some();
-        if has_newer_settings && !tx.may_write(DataFormat::WITHHELD_MAIL) {
-            return Err(Error::Invalid("this setting needs all nodes to run this release".into()));
-        }
-        if !domain.login_networks.is_empty() && !tx.may_write(DataFormat::LOGIN_NETWORKS) {
-            return Err(Error::Invalid("login_networks needs all nodes to run this release".into()));
-        }
-        if !domain.external_forwarding && !tx.may_write(DataFormat::FILTER_RULES) {
-            return Err(Error::Invalid("cannot forbid forwarding until all nodes run this release".into()));
-        }
-        if domain.subdomains && !tx.may_write(DataFormat::SUBDOMAINS) {
-            return Err(Error::Invalid("cannot accept subdomains until all nodes run this release".into()));
-        }
-        if !domain.inactive_dkim.is_empty() && !tx.may_write(DataFormat::DKIM_STATES) {
-            return Err(Error::Invalid(
-                "pending and retired DKIM keys need all nodes to run this release".into(),
-            ));
-        }
-        let mut record = DomainRecord::from(domain);
-        if let Some(replaced) = replaced {
-            record.keep_unknown_rules(DomainRecord::decode(replaced)?);
-        }
+    /// Encrypts the DKIM keys in the record of a domain, if all nodes can read encrypted keys.
+    pub(crate) fn seal_dkim_keys(&self, tx: &Transaction, id: DomainId, record: &mut DomainRecord) {
         if let Some(cluster_key) = self.cluster_key.get().filter(|_| tx.may_write(DataFormat::DKIM_ENCRYPTED))
         {
             for key in record.private_keys() {
                 let plain = Zeroizing::new(std::mem::take(key));
-                *key = seal(cluster_key, domain.id, &plain);
+                *key = seal(cluster_key, id, &plain);
             }
         }
-        encode_bounded(&record)
     }
 
     /// Decodes the record of a domain. Fails with `Corrupt` if a DKIM key was encrypted with another cluster

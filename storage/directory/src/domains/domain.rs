@@ -10,25 +10,14 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{Address, DomainId, DomainName, Error, Result, Timestamp, boxed};
 
 use super::dkim_tasks;
-use crate::age_limit::{AGE_LIMITS, TRASH_DAYS};
+use crate::age_limit::AGE_LIMITS;
 use crate::change_log;
 use crate::change_log::CacheKey;
 use crate::keys;
-use crate::model::{
-    AliasDomain, DEFAULT_QUARANTINE_DAYS, DkimKey, Domain, DomainPolicy, DomainRelay, Page, ScriptStage,
-};
+use crate::model::{AliasDomain, DkimKey, Domain, DomainRelay, Page, ScriptStage};
 use crate::records::{DomainRecord, NameRecord, SettingsRecord};
 use crate::store::{Directory, settings_in};
 
-/// Days after which messages in Junk and Trash are deleted. This is the initial setting of a new domain.
-pub const NEW_DOMAIN_TRASH_DAYS: u32 = 30;
-/// Longest time that can be configured for keeping messages in quarantine, in days.
-const QUARANTINE_DAYS: u32 = 30;
-/// Longest footer of a domain, in octets.
-const FOOTER_OCTETS: usize = 4_000;
-/// Highest limit that a domain can set for the number of personal aliases per account. One transaction reads
-/// all aliases of an account.
-pub(crate) const PERSONAL_ALIASES: u32 = 200;
 /// Maximum DKIM keys of a domain: current and previous ones for two algorithms, and spare ones for a
 /// rotation.
 pub const DKIM_KEYS: usize = 8;
@@ -80,33 +69,12 @@ impl Directory {
     /// `Exists` if the name is a domain or alias domain already.
     pub async fn create_domain(&self, new: NewDomain) -> Result<Arc<Domain>> {
         let mut domain = Domain {
-            id: DomainId(self.new_id().await?),
-            name: new.name,
-            enabled: true,
             catch_all: new.catch_all,
             contact: new.contact,
             quota_octets: new.quota_octets,
             dkim: new.dkim,
-            inactive_dkim: Vec::new(),
-            created: Timestamp::now(),
-            policy: DomainPolicy::default(),
-            mta_sts: None,
             relay: new.relay,
-            needs_second_factor: false,
-            trash_days: Some(NEW_DOMAIN_TRASH_DAYS),
-            journal: None,
-            rules: Vec::new(),
-            personal_aliases: 0,
-            session_epoch: 0,
-            subdomains: false,
-            age_limits: Vec::new(),
-            quarantine_score_tenths: None,
-            quarantine_days: DEFAULT_QUARANTINE_DAYS,
-            phishing_checks: false,
-            mark_external: false,
-            login_networks: Vec::new(),
-            external_forwarding: true,
-            footer: None,
+            ..Domain::new(DomainId(self.new_id().await?), new.name, Timestamp::now())
         };
         new.pending_dkim.into_iter().for_each(|key| domain.add_pending_key(key, Vec::new()));
         check(&domain)?;
@@ -355,60 +323,15 @@ async fn claim_name(tx: &mut Transaction, name: &DomainName, record: &NameRecord
     Ok(())
 }
 
-/// Checks a value of [`Domain::trash_days`].
-pub fn check_trash_days(days: u32) -> Result<()> {
-    let most = TRASH_DAYS;
-    match (1..=most).contains(&days) {
-        true => Ok(()),
-        false => Err(Error::Invalid(format!("trash_days must be between 1 and {most}").into())),
-    }
-}
-
-/// Checks a value of [`Domain::personal_aliases`].
-pub fn check_personal_aliases(count: u32) -> Result<()> {
-    let most = PERSONAL_ALIASES;
-    match count <= most {
-        true => Ok(()),
-        false => Err(Error::Invalid(format!("{count} personal aliases, at most {most}").into())),
-    }
-}
-
-/// Checks a value of [`Domain::quarantine_days`].
-pub fn check_quarantine_days(days: u32) -> Result<()> {
-    match (1..=QUARANTINE_DAYS).contains(&days) {
-        true => Ok(()),
-        false => {
-            Err(Error::Invalid(format!("quarantine_days must be between 1 and {QUARANTINE_DAYS}").into()))
-        }
-    }
-}
-
-/// Checks a value of [`Domain::footer`].
-pub fn check_footer(text: &str) -> Result<()> {
-    if text.len() > FOOTER_OCTETS {
-        return Err(Error::TooLarge(
-            format!("footer of {} octets, at most {FOOTER_OCTETS}", text.len()).into(),
-        ));
-    }
-    let has_control = text.lines().any(|line| line.contains(|one: char| one.is_control() && one != '\t'));
-    match text.trim().is_empty() || has_control {
-        true => Err(Error::Invalid("a footer must be lines of text without control characters".into())),
-        false => Ok(()),
-    }
-}
-
 fn check(domain: &Domain) -> Result<()> {
     if domain.subdomains && !domain.name.as_str().contains('.') {
         return Err(Error::Invalid("a top-level domain cannot receive the mail of its subdomains".into()));
     }
-    domain.trash_days.map(check_trash_days).transpose()?;
-    check_quarantine_days(domain.quarantine_days)?;
-    domain.footer.as_deref().map(check_footer).transpose()?;
+    domain.check_settings()?;
     if domain.age_limits.len() > AGE_LIMITS {
         let count = domain.age_limits.len();
         return Err(Error::TooLarge(format!("{count} age limits, at most {AGE_LIMITS}").into()));
     }
-    check_personal_aliases(domain.personal_aliases)?;
     if let Some(DomainRelay { host, port, .. }) = &domain.relay {
         let is_host = host.parse::<DomainName>().is_ok() || host.parse::<IpAddr>().is_ok();
         if !is_host || *port == 0 {

@@ -11,6 +11,7 @@ use crate::change_log;
 use crate::change_log::CacheKey;
 use crate::keys;
 use crate::model::Page;
+use crate::model::domain::NO_RELAY_YET;
 use crate::records::AddressRecord;
 use crate::store::{Directory, encode_bounded};
 
@@ -54,7 +55,7 @@ impl Directory {
         let changed = Mutex::new(0);
         self.change(async |tx| {
             if !tx.may_write(DataFormat::RELAY_DOMAINS) {
-                return Err(not_yet());
+                return Err(Error::Invalid(NO_RELAY_YET.into()));
             }
             let id = domain_in(tx, domain).await?;
             let mut touched = Vec::new();
@@ -93,11 +94,6 @@ impl Directory {
         let items = addresses.collect::<std::result::Result<_, _>>();
         Ok(Page { items: items.map_err(|error| Error::Corrupt(error.to_string().into()))?, next })
     }
-}
-
-/// Returns the error for a write in a data format that some nodes cannot read yet.
-pub(crate) fn not_yet() -> Error {
-    Error::Invalid("domains cannot relay their mail until all nodes run this release".into())
 }
 
 fn check(domain: &DomainName, addresses: &[Address]) -> Result<()> {

@@ -8,7 +8,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Timestamp, boxed};
 
-use crate::accounts::account::{check_display_name, claim_address};
+use crate::accounts::account::claim_address;
 use crate::change_log;
 use crate::change_log::CacheKey;
 use crate::domains::domain::domain_in;
@@ -16,6 +16,7 @@ use crate::keys;
 use crate::linked::Linked;
 use crate::links::unlink;
 use crate::lookup::Lookup;
+use crate::model::account::check_display_name;
 use crate::model::{Account, Page};
 use crate::records::{AccountRecord, AddressRecord, NameRecord};
 use crate::revision;

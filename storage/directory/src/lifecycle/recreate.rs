@@ -57,14 +57,11 @@ impl Directory {
             enabled: true,
         };
         let mut account = self.prepare_account(new, init_mailboxes).await?;
-        account.enabled = old.enabled;
+        account.copy_settings(old);
         account.has_left = old.has_left;
         account.is_forward_paused = old.is_forward_paused;
-        account.keep_copy = old.keep_copy;
-        account.recipients_per_day = old.recipients_per_day;
         account.second_factor = old.second_factor;
         account.identity.clone_from(&old.identity);
-        account.login_networks.clone_from(&old.login_networks);
         self.change(async |tx| {
             let mut account = account.clone();
             Box::pin(predecessor.pass_on(tx, &mut account)).await?;

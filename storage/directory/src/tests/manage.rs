@@ -10,9 +10,9 @@ use sterna_storage_kv::{
 use sterna_storage_types::{Error, Result, Secret, Timestamp};
 
 use super::fixture::*;
-use crate::accounts::account::ACCOUNT_NAME_OCTETS;
 use crate::domains::domain::{ALIAS_DOMAINS, DKIM_KEYS, MAIL_RULES};
 use crate::mail_rule::MAIL_RULE_OCTETS;
+use crate::model::account::ACCOUNT_NAME_OCTETS;
 use crate::store::{DIRECTORY_RECORD_OCTETS, SKIPPED_IDS};
 use crate::{DkimAlgorithm, DkimKey, DkimOrigin, Domain, keys};
 

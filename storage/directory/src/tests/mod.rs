@@ -15,3 +15,4 @@ mod rename;
 mod resolve;
 mod revisions;
 mod scripts;
+mod settings;

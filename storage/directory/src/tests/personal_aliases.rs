@@ -7,7 +7,7 @@ use sterna_storage_kv::{Database, KeyRange, RangeOptions};
 use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::fixture::*;
-use crate::domains::domain::PERSONAL_ALIASES;
+use crate::model::domain::PERSONAL_ALIASES;
 use crate::records::AddressRecord;
 use crate::{Domain, PersonalAlias, keys};
 

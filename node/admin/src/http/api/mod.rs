@@ -12,4 +12,3 @@ pub(crate) mod log_page;
 pub(crate) mod mail;
 pub(crate) mod people;
 mod references;
-mod relay;

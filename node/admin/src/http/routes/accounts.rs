@@ -9,7 +9,7 @@ use crate::http::api::installation::lookup;
 use crate::http::api::mail::import;
 use crate::http::api::people::{account_list, deleted_account, share};
 use crate::http::api::{account, file_import};
-use crate::http::mail_access::MailAccess::{Always, Except, ForOthers, Free, IfInUse};
+use crate::http::mail_access::MailAccess::{Always, BySettings, ForOthers, Free, IfInUse};
 
 pub(super) fn accounts() -> Section {
     let routes = vec![
@@ -42,7 +42,7 @@ pub(super) fn accounts() -> Section {
         row(
             api::change_account(),
             Address,
-            Except(&["name", "quota_octets", "enabled"]),
+            BySettings(sterna_storage_directory::Account::SETTINGS),
             "Changes an account",
             account::update,
         )

@@ -9,24 +9,10 @@ use crate::http::api::domains::{
     dkim, dns_publish, dns_records, domain_alias, domain_summary, relay_recipients,
 };
 use crate::http::api::installation::checks;
-use crate::http::mail_access::MailAccess::{Always, Except, Free};
-
-/// Fields of a domain that neither reveal, change nor destroy its mail. Some `rules` do: see `mail_access`.
-const DOMAIN_POLICY: &[&str] = &[
-    "enabled",
-    "quota_octets",
-    "dmarc_fail",
-    "own_domain_unauthenticated",
-    "junk_score",
-    "listed_clients",
-    "rules",
-    "mta_sts",
-    "needs_second_factor",
-    "personal_aliases",
-    "phishing_checks",
-];
+use crate::http::mail_access::MailAccess::{Always, BySettings, Except, Free};
 
 pub(super) fn domains() -> Section {
+    let settings = sterna_storage_directory::Domain::SETTINGS;
     let mut routes = vec![
         row(api::domains(), Admins, Free, "Lists domains", domain::list),
         row(api::domain_summaries(), Admins, Free, "Lists domains with their figures", domain_summary::list)
@@ -41,7 +27,7 @@ pub(super) fn domains() -> Section {
         .details("The domain gets two DKIM keys, which sign once DNS shows them.")
         .errors("409 if the name is in use."),
         row(api::domain(), Domain, Free, "Shows a domain", domain::show).shows_object(),
-        row(api::change_domain(), Domain, Except(DOMAIN_POLICY), "Changes a domain", domain::update)
+        row(api::change_domain(), Domain, BySettings(settings), "Changes a domain", domain::update)
             .details(
                 "A new rule needs `mail_access` if it tests `header` or `attachment`, or has the action \
                  `quarantine`. With a `quarantine_score`, so do `junk_score` and the action `junk`.",

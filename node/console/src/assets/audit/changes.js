@@ -8,8 +8,8 @@ import { language, t } from '../i18n.js';
 import { facts } from '../layout.js';
 import { readable } from '../names.js';
 import { badge, card, pages } from '../ui.js';
+import { chineseFields } from '../zh.js';
 import { chineseActions } from '../zh_actions.js';
-import { chineseFields } from '../zh_fields.js';
 
 /** @typedef {Schema<'AuditView'>} Entry */
 

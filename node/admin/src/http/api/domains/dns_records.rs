@@ -148,7 +148,6 @@ fn record(name: String, kind: &str, value: String) -> DnsRecord {
 
 #[cfg(test)]
 mod tests {
-    use sterna_storage_directory::DomainPolicy;
     use sterna_storage_types::{DomainId, Timestamp};
 
     use super::*;
@@ -156,35 +155,7 @@ mod tests {
     #[test]
     fn public_names_and_addresses_appear_in_records() {
         let name: DomainName = "example.org".parse().expect("a name");
-        let domain = Domain {
-            id: DomainId(1),
-            name: name.clone(),
-            enabled: true,
-            catch_all: None,
-            contact: None,
-            quota_octets: None,
-            dkim: Vec::new(),
-            inactive_dkim: Vec::new(),
-            created: Timestamp::from_millis(0),
-            policy: DomainPolicy::default(),
-            mta_sts: None,
-            relay: None,
-            needs_second_factor: false,
-            trash_days: None,
-            journal: None,
-            rules: Vec::new(),
-            personal_aliases: 0,
-            session_epoch: 0,
-            subdomains: false,
-            age_limits: Vec::new(),
-            quarantine_score_tenths: None,
-            quarantine_days: 1,
-            phishing_checks: false,
-            mark_external: false,
-            login_networks: Vec::new(),
-            external_forwarding: true,
-            footer: None,
-        };
+        let domain = Domain::new(DomainId(1), name.clone(), Timestamp::from_millis(0));
         let names = |hosts: &[&str]| hosts.iter().map(|host| host.parse().expect("a name")).collect();
         let hosts = MailHosts {
             primary: names(&["mx1.example.org", "mx2.example.org"]),

@@ -193,7 +193,7 @@ async fn explain(
         Box::pin(advisor.explain(learner, &message, sources)).await?;
     let domain = state.directory.domain_by_id(learner.domain).await?;
     let junk_score =
-        state.policy.of_domain(&domain.map(|domain| domain.policy).unwrap_or_default()).junk_score_tenths();
+        state.policy.of_domain(&domain.map(|domain| domain.policy()).unwrap_or_default()).junk_score_tenths();
     let mut scores = advice.scores(junk_score);
     if let (Some(code), Some(is_allowed)) = (advice.list_code(), advice.is_allowed) {
         scores.retain(|(_, tenths)| !is_allowed || *tenths == 0);

@@ -1,77 +1,6 @@
-//! Public types of the directory. Types that contain secrets cannot be serialized, so a secret can only be
-//! read with [`Secret::expose`].
+//! The parts of domains and accounts, and the other public types of the directory.
 
-use std::net::IpAddr;
-
-use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Login, Secret, Timestamp};
-
-use super::age_limit::AgeLimit;
-use super::mail_rule::MailRule;
-
-/// Days for which a message stays in quarantine, unless its domain sets another time.
-pub const DEFAULT_QUARANTINE_DAYS: u32 = 14;
-
-/// A domain for which this system stores mail.
-#[derive(Debug, Clone)]
-pub struct Domain {
-    /// Id of the domain. Ids are never reused. The bodies of the domain's mail are encrypted with the
-    /// domain's key.
-    pub id: DomainId,
-    /// Its name, which never changes. Additional names are [`AliasDomain`]s.
-    pub name: DomainName,
-    /// A disabled domain accepts no mail (its addresses are unknown) and no logins.
-    pub enabled: bool,
-    /// Address that receives the mail for unknown addresses in this domain. With `None`, such mail is
-    /// rejected.
-    pub catch_all: Option<Address>,
-    /// Address that receives mail to `postmaster@` and `abuse@` if there is no such account or alias.
-    pub contact: Option<Address>,
-    /// Quota for the mail of all its accounts together, in octets; `None` is unlimited.
-    pub quota_octets: Option<u64>,
-    /// Keys that sign its outgoing mail (RFC 6376), newest last.
-    pub dkim: Vec<DkimKey>,
-    /// Its DKIM keys that do not sign.
-    pub inactive_dkim: Vec<InactiveKey>,
-    /// When it was created.
-    pub created: Timestamp,
-    /// Filtering policy for the domain's incoming mail.
-    pub policy: DomainPolicy,
-    /// Whether other servers must use TLS to send mail to the domain (MTA-STS). With `None`, no policy is
-    /// published.
-    pub mta_sts: Option<StsMode>,
-    /// The other server that hosts the domain's mailboxes. With `None`, this system hosts them.
-    pub relay: Option<DomainRelay>,
-    /// Whether all its accounts must have a second factor.
-    pub needs_second_factor: bool,
-    /// Days after which messages in Junk and Trash are deleted; `None`: never.
-    pub trash_days: Option<u32>,
-    /// Archive address that gets a copy of all mail from and to the domain's accounts.
-    pub journal: Option<Address>,
-    /// Rules for incoming mail. The first one that matches decides.
-    pub rules: Vec<MailRule>,
-    /// Maximum number of personal aliases for each account of the domain.
-    pub personal_aliases: u32,
-    /// Incremented when the domain is disabled or enabled, which ends the sessions of all its accounts.
-    pub session_epoch: u32,
-    /// Whether `ann@sales.example.org` is delivered like `ann@example.org`; see `Directory::receiving_domain`.
-    pub subdomains: bool,
-    /// Age limits of folders. The first that applies to a folder decides, and takes precedence over `trash_days`.
-    pub age_limits: Vec<AgeLimit>,
-    /// Junk with at least this score, in tenths, goes into quarantine; `None`: no junk does, except by a rule.
-    pub quarantine_score_tenths: Option<u32>,
-    /// Days for which a message stays in quarantine.
-    pub quarantine_days: u32,
-    /// Whether incoming mail is checked for signs of phishing.
-    pub phishing_checks: bool,
-    /// Whether mail from outside the domain gets a header field and a keyword.
-    pub mark_external: bool,
-    /// Whether the mail filters of its accounts may forward mail to other domains.
-    pub external_forwarding: bool,
-    /// Text that is added to the mail that leaves the domain.
-    pub footer: Option<String>,
-    /// IP networks, as text, from which its accounts may log in; empty: from everywhere.
-    pub login_networks: Vec<String>,
-}
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Secret, Timestamp};
 
 /// The other server that hosts a domain's mailboxes. Mail for recipients that are not local accounts or
 /// aliases is relayed to this server.
@@ -97,6 +26,10 @@ pub enum StsMode {
 }
 
 sterna_storage_types::string_schema!(StsMode { "enum": ["testing", "enforce"] });
+
+/// A spam score in tenths of a point.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Tenths(pub u32);
 
 /// A domain's filtering policy for incoming mail. For a field that is `None`, the server's setting applies.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -245,72 +178,8 @@ pub struct ScramVerifier {
 pub struct ScramKeys {
     /// Short fingerprint of the stored password hash. It ties the keys to that password, so replacing the
     /// password by any means invalidates the keys.
-    pub(super) password: [u8; 16],
-    pub(super) sealed: Vec<u8>,
-}
-
-/// An account with mailboxes.
-#[derive(Debug, Clone)]
-pub struct Account {
-    /// Id of the account. It is never reused, even after the account is deleted.
-    pub id: AccountId,
-    /// The domain of its address.
-    pub domain: DomainId,
-    /// Its address, which is also the login name.
-    pub address: Address,
-    /// The person's name; may be empty.
-    pub name: String,
-    /// Password hash in PHC string format; `None`: no login by password.
-    pub password_hash: Option<Secret<String>>,
-    /// Quota for its mail, in octets; `None`: only the domain's quota applies.
-    pub quota_octets: Option<u64>,
-    /// A disabled account accepts no logins. It still receives mail, so no mail is lost meanwhile.
-    pub enabled: bool,
-    /// Addresses to which its mail is forwarded.
-    pub forward: Vec<Address>,
-    /// Whether forwarded mail is also delivered to the account.
-    pub keep_copy: bool,
-    /// The Raft group that stores its mail.
-    pub mail_group: MailGroup,
-    /// When it was created.
-    pub created: Timestamp,
-    /// A second password, which an administrator has created.
-    pub temporary_password: Option<TemporaryPassword>,
-    /// Maximum number of external recipients that the account may send to per day; `None`: the configured
-    /// limit applies.
-    pub recipients_per_day: Option<u32>,
-    /// Incremented to end all open sessions without changing the password.
-    pub session_epoch: u32,
-    /// Counts the changes that end all sessions. Unlike `session_epoch`, it ignores the end of one app
-    /// password. Push subscriptions depend on it, because their clients do not notice when they end.
-    pub revocations: u32,
-    /// When a rename or an undelete gave the account its address, which may have been another's until then.
-    pub address_since: Option<Timestamp>,
-    /// Whether the account is a shared mailbox. A shared mailbox belongs to a team, grants rights to the
-    /// team's members, and has no password.
-    pub shared: bool,
-    /// Whether browser logins need a code in addition to the password. If so, mail programs need an app
-    /// password.
-    pub second_factor: bool,
-    /// Keys that verify the account's passwords by SCRAM. If only the hash of a password was supplied, the
-    /// password has no keys until it is first used.
-    pub scram: Vec<ScramKeys>,
-    /// The user of an identity provider that first logged in to this account with a token.
-    pub identity: Option<ExternalIdentity>,
-    /// IP networks, as text, from which the account may log in; empty: the list of its domain applies.
-    pub login_networks: Vec<String>,
-    /// Whether a source has suspended the account because its user has left. Its own mail filter then sends no
-    /// mail out of its domain. This ends when the account is enabled again.
-    pub has_left: bool,
-    /// Whether `forward` dates from before the user left. Its addresses at other systems then get no mail.
-    pub is_forward_paused: bool,
-    /// When the account last lost all that it held, by the wall clock; see [`Tenure`](super::Tenure). It only grows.
-    pub withdrawn: Option<Timestamp>,
-    /// The client's address. Like `login`, it is set only in the copy that a session holds.
-    pub login_source: Option<IpAddr>,
-    /// How a session has logged in. Only the copy of the account that a mail program's session holds has a
-    /// value. It is never stored.
-    pub login: Option<Login>,
+    pub(crate) password: [u8; 16],
+    pub(crate) sealed: Vec<u8>,
 }
 
 /// A user of an identity provider (OpenID Connect Core 1.0 §5.7).
@@ -320,20 +189,6 @@ pub struct ExternalIdentity {
     pub issuer: String,
     /// The provider's permanent id of the user: the claim `sub`.
     pub subject: String,
-}
-
-impl Account {
-    /// Returns whether the account can log in with a correct password. A shared mailbox cannot, because its
-    /// members use their own logins.
-    pub fn may_log_in(&self) -> bool {
-        self.enabled && !self.shared
-    }
-
-    /// Records that the account's user has left its source, or has returned.
-    pub(super) fn set_left(&mut self, has_left: bool) {
-        self.has_left = has_left;
-        self.is_forward_paused = has_left;
-    }
 }
 
 /// An address that expands to other addresses.

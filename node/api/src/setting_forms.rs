@@ -1,0 +1,207 @@
+//! The forms in which replies, requests and the file of `sterna apply` write the value of a setting. The declaration
+//! of a setting names its form, unless that is [`Plain`].
+
+use std::collections::BTreeSet;
+
+use sterna_storage_directory::{DomainRelay, Tenths};
+use sterna_storage_types::{Address, Error, Result};
+
+use super::byte_size::FileQuota;
+use super::relay::RelayTarget;
+use super::typed_address::TypedAddress;
+
+/// A stored value that is written in the form `As`.
+pub trait Form<As = Plain> {
+    /// Its type in replies.
+    type Shown;
+    /// Its type in requests. If that is no `Option`, `null` keeps the value.
+    type Given;
+    /// Its type in the file.
+    type Filed;
+
+    /// Returns the value for a reply.
+    fn shown(&self) -> Self::Shown;
+    /// Takes the value of a request.
+    fn set(&mut self, given: &Self::Given) -> Result<()>;
+    /// Returns the value for the file.
+    fn filed(&self) -> Self::Filed;
+}
+
+/// The stored type is used everywhere.
+pub struct Plain;
+
+impl<T: Clone> Form<Plain> for T {
+    type Shown = T;
+    type Given = T;
+    type Filed = T;
+
+    fn shown(&self) -> T {
+        self.clone()
+    }
+
+    fn set(&mut self, given: &T) -> Result<()> {
+        self.clone_from(given);
+        Ok(())
+    }
+
+    fn filed(&self) -> T {
+        self.clone()
+    }
+}
+
+/// A list that `null` empties.
+pub struct List;
+
+impl<T: Clone> Form<List> for Vec<T> {
+    type Shown = Vec<T>;
+    type Given = Option<Vec<T>>;
+    type Filed = Vec<T>;
+
+    fn shown(&self) -> Self::Shown {
+        self.clone()
+    }
+
+    fn set(&mut self, given: &Self::Given) -> Result<()> {
+        *self = given.clone().unwrap_or_default();
+        Ok(())
+    }
+
+    fn filed(&self) -> Self::Filed {
+        self.clone()
+    }
+}
+
+/// Addresses, which people enter as [`TypedAddress`]es.
+pub struct Typed;
+
+impl Form<Typed> for Option<Address> {
+    type Shown = Option<Address>;
+    type Given = Option<TypedAddress>;
+    type Filed = Option<TypedAddress>;
+
+    fn shown(&self) -> Self::Shown {
+        self.clone()
+    }
+
+    fn set(&mut self, given: &Self::Given) -> Result<()> {
+        *self = given.clone().map(TypedAddress::into_inner);
+        Ok(())
+    }
+
+    fn filed(&self) -> Self::Filed {
+        self.clone().map(TypedAddress::from)
+    }
+}
+
+impl Form<Typed> for Vec<Address> {
+    type Shown = Vec<Address>;
+    type Given = Vec<TypedAddress>;
+    type Filed = BTreeSet<TypedAddress>;
+
+    fn shown(&self) -> Self::Shown {
+        self.clone()
+    }
+
+    fn set(&mut self, given: &Self::Given) -> Result<()> {
+        *self = given.iter().cloned().map(TypedAddress::into_inner).collect();
+        Ok(())
+    }
+
+    fn filed(&self) -> Self::Filed {
+        self.iter().cloned().map(TypedAddress::from).collect()
+    }
+}
+
+/// A limit in octets, which may have a unit in the file.
+pub struct Size;
+
+impl Form<Size> for Option<u64> {
+    type Shown = Option<u64>;
+    type Given = Option<u64>;
+    type Filed = Option<FileQuota>;
+
+    fn shown(&self) -> Self::Shown {
+        *self
+    }
+
+    fn set(&mut self, given: &Self::Given) -> Result<()> {
+        *self = *given;
+        Ok(())
+    }
+
+    fn filed(&self) -> Self::Filed {
+        self.map(FileQuota)
+    }
+}
+
+/// A spam score in points, from 1 to 100.
+pub struct Score;
+
+impl Form<Score> for Option<Tenths> {
+    type Shown = Option<f64>;
+    type Given = Option<f64>;
+    type Filed = Option<f64>;
+
+    fn shown(&self) -> Self::Shown {
+        self.map(|tenths| f64::from(tenths.0) / 10.0)
+    }
+
+    fn set(&mut self, given: &Self::Given) -> Result<()> {
+        if let Some(score) = given.filter(|score| !(1.0..=100.0).contains(score)) {
+            return Err(Error::Invalid(format!("junk score {score} must be from 1 to 100").into()));
+        }
+        *self = given.map(|score| Tenths((score * 10.0).round() as u32));
+        Ok(())
+    }
+
+    fn filed(&self) -> Self::Filed {
+        <Self as Form<Score>>::shown(self)
+    }
+}
+
+/// The host and port of a domain's relay.
+pub struct Target;
+
+impl Form<Target> for Option<DomainRelay> {
+    type Shown = Option<RelayTarget>;
+    type Given = Option<RelayTarget>;
+    type Filed = Option<RelayTarget>;
+
+    fn shown(&self) -> Self::Shown {
+        self.as_ref().map(RelayTarget::from)
+    }
+
+    fn set(&mut self, given: &Self::Given) -> Result<()> {
+        let any_recipient = <Self as Form<AnyRecipient>>::shown(self);
+        *self = given.clone().map(|RelayTarget { host, port }| DomainRelay { host, port, any_recipient });
+        Ok(())
+    }
+
+    fn filed(&self) -> Self::Filed {
+        <Self as Form<Target>>::shown(self)
+    }
+}
+
+/// [`DomainRelay::any_recipient`]. Without a relay it is `false`, whatever a request says.
+pub struct AnyRecipient;
+
+impl Form<AnyRecipient> for Option<DomainRelay> {
+    type Shown = bool;
+    type Given = bool;
+    type Filed = bool;
+
+    fn shown(&self) -> bool {
+        self.as_ref().is_some_and(|relay| relay.any_recipient)
+    }
+
+    fn set(&mut self, given: &bool) -> Result<()> {
+        if let Some(relay) = self {
+            relay.any_recipient = *given;
+        }
+        Ok(())
+    }
+
+    fn filed(&self) -> bool {
+        <Self as Form<AnyRecipient>>::shown(self)
+    }
+}

@@ -1,0 +1,169 @@
+//! An account, and the declarations of its settings. [`setting`](super::setting) explains the rows.
+
+use std::net::IpAddr;
+
+use sterna_storage_types::{AccountId, Address, DomainId, Error, Login, Result, Secret, Timestamp};
+
+use super::setting::{NO_NETWORKS_YET, describe_settings, struct_with_settings};
+use super::types::{ExternalIdentity, MailGroup, ScramKeys, TemporaryPassword};
+
+/// Longest display name of an account or group, and longest name of an app password or API token, in octets.
+pub(crate) const ACCOUNT_NAME_OCTETS: usize = 1000;
+
+/// Calls the macro `$then` with the settings of an account. They are in seven groups, because the view, the change and
+/// the file each keep the order in which their fields were released. A new setting goes to the end of the last group.
+#[macro_export]
+macro_rules! account_settings {
+    ($then:ident) => {
+        $then! {
+        // name
+        [
+            /// The person's name.
+            name: String {
+                default: String::new(), changed_by: Domain, needs_mail_access: Never,
+                check: |name| check_display_name(name),
+            }
+        ]
+        // enabled
+        [
+            /// Whether the account may log in. A disabled account still receives mail.
+            #[change(
+                /// Whether the account may log in.
+            )]
+            enabled: bool { default: true, changed_by: Domain, needs_mail_access: Never }
+        ]
+        // quota
+        [
+            // The quota of the domain applies too.
+            /// Quota of the account.
+            quota_octets: Option<u64> as Size { default: None, changed_by: Domain, needs_mail_access: Never }
+        ]
+        // forwarding
+        [
+            /// Addresses to which its mail is forwarded.
+            #[change(
+                /// Addresses to which its mail is forwarded.
+                #[schemars(with = "Option<Vec<AddressText>>")]
+            )]
+            forward: Vec<sterna_storage_types::Address> as Typed {
+                default: Vec::new(), changed_by: Domain, needs_mail_access: Always,
+            }
+
+            /// Whether the account keeps a copy of forwarded mail.
+            keep_copy: bool { default: true, changed_by: Domain, needs_mail_access: Always }
+        ]
+        // shared
+        [
+            /// Whether it is a shared mailbox, which has members and no password.
+            #[view(default)]
+            #[change(
+                /// Whether the account is a shared mailbox. An account loses its password when it becomes shared.
+            )]
+            shared: bool { default: false, changed_by: Domain, needs_mail_access: Always }
+        ]
+        // limit
+        [
+            /// Maximum number of external recipients per day; absent if `smtp.recipients_per_day` applies.
+            #[view(default, skip_serializing_if = "Option::is_none")]
+            #[change(
+                /// Maximum number of external recipients per day; `null` to use `smtp.recipients_per_day`.
+            )]
+            recipients_per_day: Option<u32> { default: None, changed_by: Server, needs_mail_access: Always }
+        ]
+        // newest
+        [
+            /// IP networks from which the account may log in. If the list is empty, that of its domain applies.
+            #[view(default)]
+            #[change(
+                /// Up to 100 IP networks, such as `192.0.2.0/24`, from which the account may log in. They replace the list
+                /// of its domain; with an empty list, that list applies.
+            )]
+            #[file(deserialize_with = "stored_networks")]
+            login_networks: Vec<String> {
+                default: Vec::new(), changed_by: Domain, needs_mail_access: Always,
+                format: (LOGIN_NETWORKS, NO_NETWORKS_YET),
+            }
+        ]
+        }
+    };
+}
+
+macro_rules! declare_account {
+    ($name:tt $enabled:tt $quota:tt $forwarding:tt $shared:tt $limit:tt $newest:tt) => {
+        struct_with_settings! {
+            /// An account with mailboxes.
+            Account::new(id: AccountId, domain: DomainId, address: Address, created: Timestamp) {
+                /// Id of the account. It is never reused, even after the account is deleted.
+                id: AccountId = id,
+                /// The domain of its address.
+                domain: DomainId = domain,
+                /// Its address, which is also the login name.
+                address: Address = address,
+                /// When it was created.
+                created: Timestamp = created,
+                /// Password hash in PHC string format; `None`: no login by password.
+                password_hash: Option<Secret<String>> = None,
+                /// The Raft group that stores its mail.
+                mail_group: MailGroup = MailGroup::default(),
+                /// A second password, which an administrator has created.
+                temporary_password: Option<TemporaryPassword> = None,
+                /// Incremented to end all open sessions without changing the password.
+                session_epoch: u32 = 0,
+                /// Counts the changes that end all sessions. Unlike `session_epoch`, it ignores the end of one app
+                /// password. Push subscriptions depend on it, because their clients do not notice when they end.
+                revocations: u32 = 0,
+                /// When a rename or an undelete gave the account its address, which may have been another's until
+                /// then.
+                address_since: Option<Timestamp> = None,
+                /// Whether browser logins need a code in addition to the password. If so, mail programs need an app
+                /// password.
+                second_factor: bool = false,
+                /// Keys that verify the account's passwords by SCRAM. If only the hash of a password was supplied,
+                /// the password has no keys until it is first used.
+                scram: Vec<ScramKeys> = Vec::new(),
+                /// The user of an identity provider that first logged in to this account with a token.
+                identity: Option<ExternalIdentity> = None,
+                /// Whether a source has suspended the account because its user has left. Its own mail filter then
+                /// sends no mail out of its domain. This ends when the account is enabled again.
+                has_left: bool = false,
+                /// Whether `forward` dates from before the user left. Its addresses at other systems then get no
+                /// mail.
+                is_forward_paused: bool = false,
+                /// When the account last lost all that it held, by the wall clock; see [`Tenure`](crate::Tenure). It
+                /// only grows.
+                withdrawn: Option<Timestamp> = None,
+                /// The client's address. Like `login`, it is set only in the copy that a session holds.
+                login_source: Option<IpAddr> = None,
+                /// How a session has logged in. Only the copy of the account that a mail program's session holds has
+                /// a value. It is never stored.
+                login: Option<Login> = None,
+            }
+            $name $enabled $quota $forwarding $shared $limit $newest
+        }
+        describe_settings! { Account, AccountDefaults, $name $quota $enabled $forwarding $shared $limit $newest }
+    };
+}
+account_settings!(declare_account);
+
+impl Account {
+    /// Returns whether the account can log in with a correct password. A shared mailbox cannot, because its
+    /// members use their own logins.
+    pub fn may_log_in(&self) -> bool {
+        self.enabled && !self.shared
+    }
+
+    /// Records that the account's user has left its source, or has returned.
+    pub(crate) fn set_left(&mut self, has_left: bool) {
+        self.has_left = has_left;
+        self.is_forward_paused = has_left;
+    }
+}
+
+/// Checks that the display name of a person or group is not too long and has no control characters.
+pub fn check_display_name(name: &str) -> Result<()> {
+    let most = ACCOUNT_NAME_OCTETS;
+    match name.len() > most || name.chars().any(char::is_control) {
+        true => Err(Error::Invalid(format!("name: at most {most} octets, no control characters").into())),
+        false => Ok(()),
+    }
+}

@@ -1,0 +1,319 @@
+//! A domain, and the declarations of its settings. [`setting`](super::setting) explains the rows.
+
+use sterna_storage_types::{DomainId, DomainName, Error, Result, Timestamp};
+
+use super::setting::{NO_NETWORKS_YET, NOT_YET, check_range, describe_settings, struct_with_settings};
+use super::types::{DkimKey, DomainPolicy, DomainRelay, InactiveKey};
+use crate::age_limit::TRASH_DAYS;
+
+/// Days after which messages in Junk and Trash are deleted. This is the initial setting of a new domain.
+pub const NEW_DOMAIN_TRASH_DAYS: u32 = 30;
+/// Days for which a message stays in quarantine, unless its domain sets another time.
+pub const DEFAULT_QUARANTINE_DAYS: u32 = 14;
+/// Longest time that can be configured for keeping messages in quarantine, in days.
+const QUARANTINE_DAYS: u32 = 30;
+/// Longest footer of a domain, in octets.
+const FOOTER_OCTETS: usize = 4_000;
+/// Highest limit that a domain can set for the number of personal aliases per account. One transaction reads
+/// all aliases of an account.
+pub(crate) const PERSONAL_ALIASES: u32 = 200;
+/// Error text for a relay domain that some nodes cannot read yet.
+pub(crate) const NO_RELAY_YET: &str = "domains cannot relay their mail until all nodes run this release";
+
+/// Calls the macro `$then` with the settings of a domain. They are in eight groups, because the view, the change and
+/// the file each keep the order in which their fields were released. A new setting goes to the end of the last group.
+#[macro_export]
+macro_rules! domain_settings {
+    ($then:ident) => { $then! {
+    // basics
+    [
+        /// Whether it accepts mail and logins.
+        enabled: bool { default: true, changed_by: Server, needs_mail_access: Never }
+
+        /// Address that receives mail for unknown addresses of the domain.
+        #[change(
+            /// Address that receives mail for unknown addresses of the domain.
+            #[schemars(with = "Option<AddressText>")]
+        )]
+        catch_all: Option<sterna_storage_types::Address> as Typed {
+            default: None, changed_by: Domain, needs_mail_access: Always,
+        }
+
+        // An account or alias with such an address takes precedence.
+        /// Address that receives mail for `postmaster@` and `abuse@`.
+        #[change(
+            /// Address that receives mail for `postmaster@` and `abuse@`.
+            #[schemars(with = "Option<AddressText>")]
+        )]
+        contact: Option<sterna_storage_types::Address> as Typed {
+            default: None, changed_by: Domain, needs_mail_access: Always,
+        }
+
+        /// Quota of all its accounts together.
+        quota_octets: Option<u64> as Size { default: None, changed_by: Server, needs_mail_access: Never }
+    ]
+    // spam
+    [
+        /// Action for mail that fails DMARC: `accept`, `junk` or `refuse`. `null` if the server's setting
+        /// applies.
+        #[view(default)]
+        #[change(
+            /// Action for mail that fails DMARC.
+        )]
+        dmarc_fail: Option<$crate::FailureAction> { default: None, changed_by: Domain, needs_mail_access: Never }
+
+        /// Action for mail that claims to be from a domain of this system, but that neither SPF nor DKIM
+        /// confirms. `null` if the server's setting applies.
+        #[view(default)]
+        #[change(
+            /// Action for mail that claims to be from a domain of this system, but that neither SPF nor DKIM
+            /// confirms.
+        )]
+        own_domain_unauthenticated: Option<$crate::FailureAction> {
+            default: None, changed_by: Domain, needs_mail_access: Never,
+        }
+
+        /// Spam score at or above which mail is junk. `null` if the server's setting applies.
+        #[view(default)]
+        #[change(
+            /// Spam score at or above which mail is junk, from 1 to 100.
+        )]
+        junk_score: Option<$crate::Tenths> as Score { default: None, changed_by: Domain, needs_mail_access: Never }
+
+        /// Action for mail from clients on a block list: `ignore`, `score` or `refuse`. `null` if the server's
+        /// setting applies.
+        #[view(default)]
+        #[change(
+            /// Action for mail from clients on a block list.
+        )]
+        listed_clients: Option<$crate::ListedAction> {
+            default: None, changed_by: Domain, needs_mail_access: Never,
+        }
+    ]
+    // rules
+    [
+        // Some values of `rules` and `junk_score` do need `mail_access`. The admin API decides which.
+        /// Rules for incoming mail. The first one that matches decides.
+        #[view(default)]
+        #[change(
+            /// Replaces all its rules for incoming mail. Each is a text such as `refuse attachment .exe`.
+        )]
+        rules: Vec<$crate::MailRule> as List { default: Vec::new(), changed_by: Domain, needs_mail_access: Never }
+    ]
+    // tls
+    [
+        /// Mode of its MTA-STS policy: `testing` or `enforce`; `null` without a policy.
+        #[view(default)]
+        #[change(
+            /// Mode of its MTA-STS policy.
+        )]
+        mta_sts: Option<$crate::StsMode> { default: None, changed_by: Domain, needs_mail_access: Never }
+    ]
+    // relay
+    [
+        /// The server that hosts the domain's mailboxes, as `HOST:PORT`; `null` if Sterna hosts them.
+        #[view(default)]
+        #[change(
+            /// The server that hosts the domain's mailboxes; `null` to host them in Sterna from now on.
+        )]
+        relay_to in relay: Option<$crate::DomainRelay> as Target {
+            default: None, changed_by: Server, needs_mail_access: Always,
+            format: (RELAY_DOMAINS, NO_RELAY_YET),
+        }
+
+        /// Whether mail for every address is relayed to `relay_to`, not only mail for the listed recipients.
+        #[view(default)]
+        any_recipient in relay: Option<$crate::DomainRelay> as AnyRecipient {
+            default: None, changed_by: Server, needs_mail_access: Always,
+        }
+    ]
+    // accounts
+    [
+        /// Whether all its accounts must have a second factor.
+        #[view(default)]
+        needs_second_factor: bool {
+            default: false, changed_by: Domain, needs_mail_access: Never,
+            format: (SECOND_FACTOR, "cannot require a second factor until all nodes run this release"),
+        }
+
+        /// Days after which messages in Junk and Trash are deleted; `null`: never. 30 in new domains.
+        #[view(default)]
+        #[change(
+            /// Days after which messages in Junk and Trash are deleted, from 1 to 3650.
+        )]
+        #[file(deserialize_with = "zero_is_never")]
+        trash_days: Option<u32> {
+            default: Some(NEW_DOMAIN_TRASH_DAYS), changed_by: Domain, needs_mail_access: IfStrict,
+            check: |days| days.map_or(Ok(()), |days| check_range("trash_days", days, 1..=TRASH_DAYS)),
+        }
+
+        /// Address that receives a copy of all mail from and to the domain's accounts.
+        #[view(default)]
+        #[change(
+            /// Address that receives a copy of all mail from and to the domain's accounts, for an archive.
+            #[schemars(with = "Option<AddressText>")]
+        )]
+        journal: Option<sterna_storage_types::Address> as Typed {
+            default: None, changed_by: Server, needs_mail_access: Always,
+        }
+    ]
+    // mail
+    [
+        /// Number of personal aliases that each account of the domain may create. 0 in new domains.
+        #[view(default)]
+        #[change(
+            /// Number of personal aliases that each account of the domain may create, up to 200.
+        )]
+        personal_aliases: u32 {
+            default: 0, changed_by: Domain, needs_mail_access: Never,
+            check: |count| check_personal_aliases(*count),
+        }
+
+        // See `Directory::receiving_domain`.
+        /// Whether it also receives the mail of its subdomains.
+        #[view(default)]
+        subdomains: bool {
+            default: false, changed_by: Server, needs_mail_access: Always,
+            format: (SUBDOMAINS, "cannot accept subdomains until all nodes run this release"),
+        }
+
+        // A limit takes precedence over `trash_days`.
+        /// Age limits of folders, each `FOLDER=DAYS`. The first that applies to a folder decides.
+        #[view(default)]
+        #[change(
+            /// Replaces all its age limits of folders. Each is a text such as `Lists/*=90`.
+        )]
+        age_limits: Vec<$crate::AgeLimit> as List {
+            default: Vec::new(), changed_by: Domain, needs_mail_access: IfStrict,
+            format: (WITHHELD_MAIL, NOT_YET),
+        }
+
+        /// Spam score at or above which junk goes into quarantine; `null`: only rules put mail there.
+        #[view(default)]
+        #[change(
+            /// Spam score at or above which junk goes into quarantine, from 1 to 100.
+        )]
+        quarantine_score: Option<$crate::Tenths> as Score {
+            default: None, changed_by: Domain, needs_mail_access: IfStrict,
+            format: (WITHHELD_MAIL, NOT_YET),
+        }
+
+        /// Days for which a message stays in quarantine.
+        #[view(default = "sterna_storage_directory::DomainDefaults::quarantine_days")]
+        #[change(
+            /// Days for which a message stays in quarantine, from 1 to 30.
+        )]
+        quarantine_days: u32 {
+            default: DEFAULT_QUARANTINE_DAYS, changed_by: Domain, needs_mail_access: IfStrict,
+            check: |days| check_range("quarantine_days", *days, 1..=QUARANTINE_DAYS),
+        }
+
+        /// Whether incoming mail is checked for signs of phishing.
+        #[view(default)]
+        phishing_checks: bool {
+            default: false, changed_by: Domain, needs_mail_access: Never,
+            format: (WITHHELD_MAIL, NOT_YET),
+        }
+
+        /// Whether mail from outside the domain gets a header field and a keyword.
+        #[view(default)]
+        mark_external: bool {
+            default: false, changed_by: Domain, needs_mail_access: IfStrict,
+            format: (WITHHELD_MAIL, NOT_YET),
+        }
+
+        /// Whether users may forward their mail to other domains, in the console or with a mail filter.
+        #[view(default = "sterna_storage_directory::DomainDefaults::external_forwarding")]
+        external_forwarding: bool {
+            default: true, changed_by: Domain, needs_mail_access: IfStrict,
+            format: (FILTER_RULES, "cannot forbid forwarding until all nodes run this release"),
+        }
+
+        /// Text that is added to the mail that leaves the domain.
+        #[view(default)]
+        #[change(
+            /// Text that is added to the mail that leaves the domain, up to 4,000 octets.
+        )]
+        footer: Option<String> {
+            default: None, changed_by: Domain, needs_mail_access: IfStrict,
+            format: (WITHHELD_MAIL, NOT_YET),
+            check: |footer| footer.as_deref().map_or(Ok(()), check_footer),
+        }
+    ]
+    // newest
+    [
+        /// IP networks from which its accounts may log in; empty: from everywhere.
+        #[view(default)]
+        #[change(
+            /// Up to 100 IP networks, such as `192.0.2.0/24`, from which its accounts may log in, unless they have a
+            /// list of their own. An empty list allows all networks.
+        )]
+        #[file(deserialize_with = "stored_networks")]
+        login_networks: Vec<String> {
+            default: Vec::new(), changed_by: Domain, needs_mail_access: Always,
+            format: (LOGIN_NETWORKS, NO_NETWORKS_YET),
+        }
+    ]
+    } };
+}
+
+macro_rules! declare_domain {
+    ($basics:tt $spam:tt $rules:tt $tls:tt $relay:tt $accounts:tt $mail:tt $newest:tt) => {
+        struct_with_settings! {
+            /// A domain for which this system stores mail.
+            Domain::new(id: DomainId, name: DomainName, created: Timestamp) {
+                /// Id of the domain. Ids are never reused. The bodies of the domain's mail are encrypted with the
+                /// domain's key.
+                id: DomainId = id,
+                /// Its name, which never changes. Additional names are [`AliasDomain`](crate::AliasDomain)s.
+                name: DomainName = name,
+                /// When it was created.
+                created: Timestamp = created,
+                /// Keys that sign its outgoing mail (RFC 6376), newest last.
+                dkim: Vec<DkimKey> = Vec::new(),
+                /// Its DKIM keys that do not sign.
+                inactive_dkim: Vec<InactiveKey> = Vec::new(),
+                /// Incremented when the domain is disabled or enabled, which ends the sessions of all its accounts.
+                session_epoch: u32 = 0,
+                /// The other server that hosts the domain's mailboxes. With `None`, this system hosts them.
+                relay: Option<DomainRelay> = None,
+            }
+            $basics $spam $rules $tls $accounts $mail $newest
+        }
+        describe_settings! { Domain, DomainDefaults, $basics $spam $rules $tls $relay $accounts $mail $newest }
+    };
+}
+domain_settings!(declare_domain);
+
+impl Domain {
+    /// Returns the settings that override the server's filtering policy.
+    pub fn policy(&self) -> DomainPolicy {
+        DomainPolicy {
+            dmarc_fail: self.dmarc_fail,
+            own_domain_unauthenticated: self.own_domain_unauthenticated,
+            junk_score_tenths: self.junk_score.map(|tenths| tenths.0),
+            listed_clients: self.listed_clients,
+        }
+    }
+}
+
+fn check_personal_aliases(count: u32) -> Result<()> {
+    let most = PERSONAL_ALIASES;
+    match count <= most {
+        true => Ok(()),
+        false => Err(Error::Invalid(format!("{count} personal aliases, at most {most}").into())),
+    }
+}
+
+fn check_footer(text: &str) -> Result<()> {
+    if text.len() > FOOTER_OCTETS {
+        return Err(Error::TooLarge(
+            format!("footer of {} octets, at most {FOOTER_OCTETS}", text.len()).into(),
+        ));
+    }
+    let has_control = text.lines().any(|line| line.contains(|one: char| one.is_control() && one != '\t'));
+    match text.trim().is_empty() || has_control {
+        true => Err(Error::Invalid("a footer must be lines of text without control characters".into())),
+        false => Ok(()),
+    }
+}

@@ -1,0 +1,18 @@
+//! Public types of the directory. Types that contain secrets cannot be serialized, so a secret can only be
+//! read with [`Secret::expose`](sterna_storage_types::Secret::expose).
+//!
+//! Reading order: `types`, `setting` (how a setting is declared), then `domain` and `account` with their settings.
+
+pub(crate) mod account;
+pub(crate) mod domain;
+pub(crate) mod setting;
+mod types;
+
+pub use account::Account;
+pub use domain::{DEFAULT_QUARANTINE_DAYS, Domain};
+pub use types::{
+    Alias, AliasDomain, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin, DomainPolicy, DomainRelay,
+    DomainScripts, ExternalIdentity, FailureAction, FilterScript, FilterScriptEntry, InactiveKey,
+    InactiveState, ListedAction, MailGroup, MaybeStale, Page, ScramKeys, ScramVerifier, ScriptOwner,
+    ScriptStage, Settings, StsMode, TemporaryPassword, Tenths,
+};

@@ -1,0 +1,214 @@
+//! How a setting of a domain or an account is declared, and what the directory derives from it.
+//!
+//! Each setting is one row in [`domain_settings!`](crate::domain_settings!) or
+//! [`account_settings!`](crate::account_settings!). These pass their rows to another macro, which generates code
+//! from them: the field, the checks and the rights here, the view and the change in `sterna_node_api`, and the
+//! model of the file for `sterna apply` in `sterna_node_provision`.
+//!
+//! ```text
+//! /// Description in the API, and of the field.
+//! #[view(default)]                    attributes for `serde` in the view
+//! #[change(…)]                        description and attributes in the change, if they differ
+//! #[file(deserialize_with = "…")]     attributes for `serde` in the file
+//! name in field: Type as Form {
+//!     default: value in a new domain or account,
+//!     changed_by: a variant of `ChangedBy`,
+//!     needs_mail_access: a variant of `NeedsMailAccess`,
+//!     format: (constant of `DataFormat` that other values than the default need, error text),
+//!     check: function from `&Type` to `Result<()>`,
+//! }
+//! ```
+//!
+//! The attributes, `format` and `check` are optional. `in field` is only for settings that share a field. `as Form`
+//! names a type of `sterna_node_api::setting_forms`, if the API or the file writes the value otherwise than `Type`
+//! does. Other crates expand the rows too, so types need their full paths.
+
+use std::ops::RangeInclusive;
+
+use sterna_storage_kv::{DataFormat, Transaction};
+use sterna_storage_types::{Error, Result};
+
+/// Error text for a setting that some nodes cannot read yet.
+pub(super) const NOT_YET: &str = "this setting needs all nodes to run this release";
+/// Like [`NOT_YET`], for the networks of a domain or an account.
+pub(super) const NO_NETWORKS_YET: &str = "login_networks needs all nodes to run this release";
+
+/// The name of a setting, with the rights and the data format that a change needs.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Setting {
+    /// Its name in the API and in files.
+    pub name: &'static str,
+    /// The administrators that may change it.
+    pub changed_by: ChangedBy,
+    /// Whether they need the right `mail_access` for that.
+    pub needs_mail_access: NeedsMailAccess,
+    /// The format that other values than the default need, with the text of the error. An earlier release would
+    /// ignore the setting, and drop it when it changes the record.
+    format: Option<(DataFormat, &'static str)>,
+}
+
+/// The administrators that may change a setting.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum ChangedBy {
+    /// Those of the domain, and those of the server.
+    Domain,
+    /// Only those of the server.
+    Server,
+}
+
+/// Whether the change of a setting needs the right `mail_access`.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum NeedsMailAccess {
+    /// The setting neither reveals, changes nor destroys mail.
+    Never,
+    /// The setting destroys mail, changes it or lets it leave. It needs the right if `http.strict_mail_access` is on.
+    IfStrict,
+    /// The setting may reveal mail, or help to log in as another account.
+    Always,
+}
+
+impl Setting {
+    pub(super) const fn new(name: &'static str, changed_by: ChangedBy, needs: NeedsMailAccess) -> Self {
+        Self { name, changed_by, needs_mail_access: needs, format: None }
+    }
+
+    pub(super) const fn with_format(self, format: DataFormat, error: &'static str) -> Self {
+        Self { format: Some((format, error)), ..self }
+    }
+}
+
+/// An invalid value of a setting.
+#[derive(Debug)]
+pub struct SettingError {
+    /// Name of the setting.
+    pub name: &'static str,
+    /// Why the value is invalid.
+    pub error: Error,
+}
+
+impl From<SettingError> for Error {
+    fn from(invalid: SettingError) -> Self {
+        invalid.error
+    }
+}
+
+/// Checks that the value of a setting is in a range.
+pub(super) fn check_range(setting: &str, value: u32, range: RangeInclusive<u32>) -> Result<()> {
+    if range.contains(&value) {
+        return Ok(());
+    }
+    let (least, most) = range.into_inner();
+    Err(Error::Invalid(format!("{setting} must be between {least} and {most}").into()))
+}
+
+/// Fails if a setting is in use that some nodes cannot read. `is_used` has an item for each of `settings`.
+pub(super) fn check_formats(settings: &[Setting], is_used: &[bool], tx: &Transaction) -> Result<()> {
+    let used = settings.iter().zip(is_used).filter(|(_, is_used)| **is_used);
+    match used.filter_map(|(setting, _)| setting.format).find(|(format, _)| !tx.may_write(*format)) {
+        Some((_, error)) => Err(Error::Invalid(error.into())),
+        None => Ok(()),
+    }
+}
+
+/// Expands to the field of a domain or an account that holds a setting.
+#[macro_export]
+macro_rules! setting_field {
+    ($object:expr, $name:ident) => {
+        $object.$name
+    };
+    ($object:expr, $name:ident in $field:ident) => {
+        $object.$field
+    };
+}
+
+/// Declares a struct with the given fields and a field for each row, and its constructor `new`.
+macro_rules! struct_with_settings {
+    (
+        $(#[$attribute:meta])*
+        $object:ident::new($($parameter:ident: $parameter_type:ty),*) {
+            $($(#[doc = $own_doc:tt])+ $own:ident: $own_type:ty = $value:expr,)*
+        }
+        $([$(
+            $(#[doc = $doc:tt])+ $(#[view $view:tt])? $(#[change $change:tt])? $(#[file $file:tt])?
+            $name:ident: $type:ty $(as $form:ident)? { default: $default:expr, $($rest:tt)* }
+        )*])*
+    ) => {
+        $(#[$attribute])*
+        #[derive(Debug, Clone)]
+        pub struct $object {
+            $($(#[doc = $own_doc])+ pub $own: $own_type,)*
+            $($($(#[doc = $doc])+ pub $name: $type,)*)*
+        }
+
+        impl $object {
+            /// Creates a value whose settings have their defaults.
+            pub fn new($($parameter: $parameter_type),*) -> Self {
+                Self { $($own: $value,)* $($($name: $default,)*)* }
+            }
+        }
+    };
+}
+pub(super) use struct_with_settings;
+
+/// Declares the type `$defaults` with the default of each row, and gives `$object` the list of its settings and
+/// their checks.
+macro_rules! describe_settings {
+    (
+        $object:ident, $defaults:ident,
+        $([$(
+            $(#[doc = $doc:tt])+ $(#[view $view:tt])? $(#[change $change:tt])? $(#[file $file:tt])?
+            $name:ident $(in $field:ident)?: $type:ty $(as $form:ident)? {
+                default: $default:expr,
+                changed_by: $changed_by:ident,
+                needs_mail_access: $needs:ident
+                $(, format: ($format:ident, $not_yet:expr))?
+                $(, check: $check:expr)?
+                $(,)?
+            }
+        )*])*
+    ) => {
+        /// The defaults of the settings.
+        pub struct $defaults;
+
+        impl $defaults {$($(
+            /// Returns the default of the setting.
+            pub fn $name() -> $type {
+                $default
+            }
+        )*)*}
+
+        impl $object {
+            /// Its settings.
+            pub const SETTINGS: &[$crate::Setting] = &[$($(
+                $crate::Setting::new(
+                    stringify!($name),
+                    $crate::ChangedBy::$changed_by,
+                    $crate::NeedsMailAccess::$needs,
+                )
+                $(.with_format(sterna_storage_kv::DataFormat::$format, $not_yet))?,
+            )*)*];
+
+            /// Checks the value of each setting by itself.
+            pub fn check_settings(&self) -> Result<(), $crate::SettingError> {
+                $($($(
+                    let check: fn(&$type) -> Result<()> = $check;
+                    check(&self.$name).map_err(|error| $crate::SettingError { name: stringify!($name), error })?;
+                )?)*)*
+                Ok(())
+            }
+
+            /// Fails if a setting is in use that some nodes cannot read yet.
+            pub(crate) fn check_formats(&self, tx: &sterna_storage_kv::Transaction) -> Result<()> {
+                let is_used = [$($($crate::setting_field!(self, $name $(in $field)?) != $defaults::$name(),)*)*];
+                $crate::model::setting::check_formats(Self::SETTINGS, &is_used, tx)
+            }
+
+            /// Gives all settings the values that they have in `other`.
+            pub fn copy_settings(&mut self, other: &Self) {$($(
+                $crate::setting_field!(self, $name $(in $field)?)
+                    .clone_from(&$crate::setting_field!(other, $name $(in $field)?));
+            )*)*}
+        }
+    };
+}
+pub(super) use describe_settings;
