@@ -21,8 +21,10 @@ const BATCH = 500;
 export function relay(domain, session) {
   return [
     settingsForm(domain, session, [[t('Mailboxes on another server'), [
-      { name: 'relay_to', label: t('Relay the mail to'), hint: t('HOST or HOST:PORT. Empty: the mailboxes are here') },
-      { name: 'any_recipient', kind: 'check', label: t('Accept mail for every address, not only for the listed recipients') },
+      { name: 'relay_to', ofServer: true, needsMailAccess: 'always',
+        label: t('Relay the mail to'), hint: t('HOST or HOST:PORT. Empty: the mailboxes are here') },
+      { name: 'any_recipient', kind: 'check', ofServer: true, needsMailAccess: 'always',
+        label: t('Accept mail for every address, not only for the listed recipients') },
     ]]]),
     domain.relay_to && recipients(domain.name, session.role.mail_access !== false),
   ];

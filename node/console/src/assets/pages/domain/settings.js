@@ -11,25 +11,29 @@ import { settingsForm } from './settings_form.js';
 export function generalSettings(domain, session) {
   return settingsForm(domain, session, [
     [t('Incoming mail'), [
-      { name: 'enabled', kind: 'check', label: t('Accepts mail and logins') },
-      { name: 'subdomains', kind: 'check', label: t('Also receives the mail of its subdomains') },
-      { name: 'catch_all', label: t('Mail to unknown addresses goes to'), input: { placeholder: t('none: it is refused') } },
-      { name: 'contact', label: t('Mail to postmaster goes to') },
+      { name: 'enabled', kind: 'check', ofServer: true, label: t('Accepts mail and logins') },
+      { name: 'subdomains', kind: 'check', ofServer: true, needsMailAccess: 'always',
+        label: t('Also receives the mail of its subdomains') },
+      { name: 'catch_all', needsMailAccess: 'always',
+        label: t('Mail to unknown addresses goes to'), input: { placeholder: t('none: it is refused') } },
+      { name: 'contact', needsMailAccess: 'always', label: t('Mail to postmaster goes to') },
       { name: 'mta_sts', label: t('TLS from other servers (MTA-STS)'),
         options: [['', t('No policy')], ['testing', t('Test')], ['enforce', t('Require')]] },
     ]],
     [t('Accounts'), [
-      { name: 'quota_octets', kind: 'size', label: t('Quota'), hint: t('For all accounts together. Empty: no limit') },
+      { name: 'quota_octets', kind: 'size', ofServer: true, label: t('Quota'), hint: t('For all accounts together. Empty: no limit') },
       { name: 'personal_aliases', kind: 'number', label: t('Aliases that each user may create'), input: { min: 0, max: 200, required: true } },
-      { name: 'external_forwarding', kind: 'check', label: t('Users may forward their mail to other domains') },
+      { name: 'external_forwarding', kind: 'check', needsMailAccess: 'if strict',
+        label: t('Users may forward their mail to other domains') },
     ]],
     [t('Logins'), [
       { name: 'needs_second_factor', kind: 'check', label: t('All accounts need a second factor') },
-      { name: 'login_networks', kind: 'lines', label: t('Logins only from these networks'),
+      { name: 'login_networks', kind: 'lines', needsMailAccess: 'always', label: t('Logins only from these networks'),
         hint: t('One on each line, as in 192.0.2.0/24. Empty: from everywhere') },
     ]],
     [t('Outgoing mail'), [
-      { name: 'footer', kind: 'long', label: t('Footer of outgoing mail'), hint: t('Not added to signed or encrypted mail') },
+      { name: 'footer', kind: 'long', needsMailAccess: 'if strict',
+        label: t('Footer of outgoing mail'), hint: t('Not added to signed or encrypted mail') },
     ]],
   ]);
 }
@@ -41,12 +45,14 @@ export function generalSettings(domain, session) {
 export function retentionSettings(domain, session) {
   return settingsForm(domain, session, [
     [t('Deletion of old mail'), [
-      { name: 'trash_days', kind: 'number', label: t('Days in Junk and Trash'), input: { min: 1, max: 3650, placeholder: t('No limit') } },
-      { name: 'age_limits', kind: 'lines', label: t('Age limits of folders'),
+      { name: 'trash_days', kind: 'number', needsMailAccess: 'if strict',
+        label: t('Days in Junk and Trash'), input: { min: 1, max: 3650, placeholder: t('No limit') } },
+      { name: 'age_limits', kind: 'lines', needsMailAccess: 'if strict', label: t('Age limits of folders'),
         hint: t('One on each line, as in Lists/*=90. Messages older than so many days are deleted') },
     ]],
     [t('Journal'), [
-      { name: 'journal', label: t('Address of the archive'), hint: t('It gets a copy of all mail from and to the accounts') },
+      { name: 'journal', ofServer: true, needsMailAccess: 'always',
+        label: t('Address of the archive'), hint: t('It gets a copy of all mail from and to the accounts') },
     ]],
   ]);
 }

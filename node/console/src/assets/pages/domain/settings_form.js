@@ -11,7 +11,8 @@ import { card, changed, checkbox, choice, field } from '../../ui.js';
 
 /**
  * A setting. The kind `lines` is a list with one item on each line, and `long` is a text of several lines. A setting with
- * `options` is a choice. `input` has further attributes of its input.
+ * `options` is a choice. `input` has further attributes of its input. `ofServer` and `needsMailAccess` repeat the
+ * rights in the declaration of the setting (`storage/directory/src/model/domain.rs`).
  * @typedef {object} Setting
  * @property {keyof Schema<'DomainChange'>} name
  * @property {string} label
@@ -19,23 +20,18 @@ import { card, changed, checkbox, choice, field } from '../../ui.js';
  * @property {string} [hint]
  * @property {string[][]} [options]
  * @property {object} [input]
+ * @property {boolean} [ofServer]
+ * @property {'always' | 'if strict'} [needsMailAccess]
  */
-
-/** Settings that only administrators of the server may change. */
-const OF_SERVER = ['quota_octets', 'enabled', 'relay_to', 'any_recipient', 'journal', 'subdomains'];
-/** Settings that need the right to access mail. */
-const OF_MAIL = ['catch_all', 'contact', 'journal', 'relay_to', 'any_recipient', 'subdomains', 'login_networks'];
-/** Settings that destroy mail, change it or let it leave. */
-const OF_DESTRUCTION = ['trash_days', 'age_limits', 'quarantine_score', 'quarantine_days', 'footer', 'mark_external', 'external_forwarding'];
 
 /**
  * Returns why this session cannot change a setting, if it cannot.
- * @param {string} name
+ * @param {Setting} setting
  * @param {Visit['session']} session
  */
-function obstacle(name, session) {
-  if (OF_SERVER.includes(name) && !isServerAdmin(session)) return t('Only administrators of the server can change this.');
-  const lacksRight = OF_DESTRUCTION.includes(name) ? !session.may_destroy_mail : OF_MAIL.includes(name) && session.role.mail_access === false;
+function obstacle({ ofServer, needsMailAccess }, session) {
+  if (ofServer && !isServerAdmin(session)) return t('Only administrators of the server can change this.');
+  const lacksRight = needsMailAccess === 'if strict' ? !session.may_destroy_mail : needsMailAccess === 'always' && session.role.mail_access === false;
   return lacksRight ? t('Changing this needs the right to access mail.') : undefined;
 }
 
@@ -77,9 +73,9 @@ function apiValue({ kind }, given) {
  * @param {[string, Setting[]][]} sections
  */
 export function settingsForm(domain, session, sections) {
-  const open = sections.flatMap(([, settings]) => settings).filter(({ name }) => !obstacle(name, session));
+  const open = sections.flatMap(([, settings]) => settings).filter((one) => !obstacle(one, session));
   const content = sections.map(([title, settings]) => h('fieldset', { class: 'domain-settings' }, h('legend', {}, h('h2', {}, title)),
-    h('div', { class: 'fields' }, settings.map((one) => settingField(one, domain[one.name], obstacle(one.name, session))))));
+    h('div', { class: 'fields' }, settings.map((one) => settingField(one, domain[one.name], obstacle(one, session))))));
   if (!open.length) return card(undefined, h('div', { class: 'body stack' }, content));
   const submit = async (/** @type {FormValues} */ given) => {
     const wanted = open.map((one) => /** @type {const} */ ([one.name, apiValue(one, given[one.name])]));

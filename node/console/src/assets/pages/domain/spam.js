@@ -22,8 +22,10 @@ export async function spam(domain, session) {
     settingsForm(domain, session, [
       [t('Spam policy'), [
         { name: 'junk_score', kind: 'number', label: t('Spam score for Junk'), input: { ...score, placeholder: t('Server default') } },
-        { name: 'quarantine_score', kind: 'number', label: t('Spam score for quarantine'), input: { ...score, placeholder: t('none') } },
-        { name: 'quarantine_days', kind: 'number', label: t('Days in quarantine'), input: { min: 1, max: 30, required: true } },
+        { name: 'quarantine_score', kind: 'number', needsMailAccess: 'if strict',
+          label: t('Spam score for quarantine'), input: { ...score, placeholder: t('none') } },
+        { name: 'quarantine_days', kind: 'number', needsMailAccess: 'if strict',
+          label: t('Days in quarantine'), input: { min: 1, max: 30, required: true } },
         { name: 'dmarc_fail', label: t('Mail that fails DMARC'), options: actions },
         { name: 'own_domain_unauthenticated', label: t('Forged mail of this domain'), options: actions },
         { name: 'listed_clients', label: t('Senders on a block list'),
@@ -31,7 +33,7 @@ export async function spam(domain, session) {
       ]],
       [t('Phishing'), [
         { name: 'phishing_checks', kind: 'check', label: t('Look for signs of phishing') },
-        { name: 'mark_external', kind: 'check', label: t('Mark mail from outside the domain') },
+        { name: 'mark_external', kind: 'check', needsMailAccess: 'if strict', label: t('Mark mail from outside the domain') },
       ]],
       [t('Rules'), [
         { name: 'rules', kind: 'lines', label: t('Rules for incoming mail'), hint: t('One on each line. The first that matches decides'),
