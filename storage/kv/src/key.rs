@@ -50,7 +50,7 @@ pub mod subspace {
     /// Pieces of staged bodies, and miscellaneous records of the body store.
     pub const BODY_PIECE: u8 = b'b';
     /// Checkpoints of mailboxes, which speed up loading a mailbox view.
-    pub const OUTLINE: u8 = b'g';
+    pub const CHECKPOINT: u8 = b'g';
     /// Ids of the messages that an account has imported.
     pub const IMPORTED: u8 = b'J';
     /// Keyword tables of mailboxes, and the flags of ranges of messages.

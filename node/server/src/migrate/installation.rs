@@ -17,7 +17,7 @@ use super::body_storage::is_same_folder;
 
 /// An installation with its metadata open.
 pub(crate) struct Installation {
-    keeper: OpenMetadata,
+    metadata: OpenMetadata,
 }
 
 enum OpenMetadata {
@@ -58,7 +58,7 @@ impl Installation {
 
     async fn open(config: &Config) -> anyhow::Result<Self> {
         let data = &config.server.data;
-        let keeper = match config.metadata.engine {
+        let opened = match config.metadata.engine {
             MetadataEngine::Raft => {
                 let groups = OfflineGroups::open(config).await;
                 OpenMetadata::Groups(groups.map_err(|error| explain_lock(error, &data.join("groups")))?)
@@ -68,11 +68,11 @@ impl Installation {
                 OpenMetadata::One(opened.map_err(|error| explain_lock(error.into(), &metadata(data)))?)
             }
         };
-        Ok(Self { keeper })
+        Ok(Self { metadata: opened })
     }
 
     pub(crate) fn databases(&self) -> InstallationDatabases {
-        match &self.keeper {
+        match &self.metadata {
             OpenMetadata::One(database) => {
                 InstallationDatabases { mail: database.clone(), config: database.clone() }
             }
@@ -83,7 +83,7 @@ impl Installation {
     }
 
     pub(crate) async fn close(&self) {
-        match &self.keeper {
+        match &self.metadata {
             OpenMetadata::One(database) => database.close().await,
             OpenMetadata::Groups(groups) => groups.close().await,
         }

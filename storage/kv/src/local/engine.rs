@@ -69,7 +69,7 @@ pub struct LocalEngine {
 
 #[derive(Clone)]
 struct Inner {
-    keeper: Arc<TreeWorkers>,
+    workers: Arc<TreeWorkers>,
     inbox: Arc<CommitQueue<AppendResult>>,
     watches: Arc<WatchRegistry>,
     pipeline: Arc<Mutex<Option<JoinHandle<()>>>>,
@@ -111,35 +111,35 @@ impl LocalEngine {
             value_scan_interval: config.value_look,
             replays: true,
         };
-        let keeper = Arc::new(TreeWorkers::start(store.clone(), inbox.clone(), care)?);
-        let signal = keeper.signal.clone();
+        let workers = Arc::new(TreeWorkers::start(store.clone(), inbox.clone(), care)?);
+        let signal = workers.signal.clone();
         let wake = Box::new(move || signal.wake_flush());
         let pipeline = CommitPipeline::new(inbox.clone(), store, watches.clone(), wake);
         let pipeline = Arc::new(Mutex::new(Some(spawn("kv-commit", move || pipeline.run())?)));
-        let parts = Inner { keeper, inbox, watches, pipeline };
+        let parts = Inner { workers, inbox, watches, pipeline };
         Ok(Arc::new(Self { parts, life: config.transaction_life, _lock: lock }))
     }
 
     /// Rotates the memtable, and wakes the flush thread.
     #[cfg(test)]
     pub(super) fn seal(&self) {
-        self.parts.keeper.store.rotate_now();
-        self.parts.keeper.signal.wake_flush();
+        self.parts.workers.store.rotate_now();
+        self.parts.workers.signal.wake_flush();
     }
 
     #[cfg(test)]
     pub(crate) fn store(&self) -> Arc<LsmStore> {
-        self.parts.keeper.store.clone()
+        self.parts.workers.store.clone()
     }
 
     #[cfg(test)]
     pub(super) fn log_files(&self) -> usize {
-        self.parts.keeper.store.log.segments().len()
+        self.parts.workers.store.log.segments().len()
     }
 
     #[cfg(test)]
     pub(super) fn persisted_tables(&self) -> usize {
-        lsm_tree::AbstractTree::table_count(&self.parts.keeper.store.tree)
+        lsm_tree::AbstractTree::table_count(&self.parts.workers.store.tree)
     }
 }
 
@@ -151,8 +151,8 @@ impl Inner {
         if let Some(pipeline) = self.pipeline.lock().take() {
             join(pipeline);
         }
-        self.keeper.stop();
-        self.keeper.store.log.close();
+        self.workers.stop();
+        self.workers.store.log.close();
         self.watches.wake_all();
     }
 }
@@ -166,19 +166,19 @@ impl Drop for LocalEngine {
 #[async_trait]
 impl Engine for LocalEngine {
     async fn read_version(&self) -> Result<Version> {
-        Ok(Version(self.parts.keeper.store.latest_version()))
+        Ok(Version(self.parts.workers.store.latest_version()))
     }
 
     async fn get(&self, at: Version, key: &[u8]) -> Result<Option<Bytes>> {
-        self.parts.keeper.store.get(at, key)
+        self.parts.workers.store.get(at, key)
     }
 
     async fn range(&self, at: Version, range: KeyRange, limit: ChunkLimit) -> Result<Chunk> {
-        self.parts.keeper.store.range(at, &range, limit)
+        self.parts.workers.store.range(at, &range, limit)
     }
 
     async fn commit(&self, commit: CommitRequest) -> Result<Committed> {
-        self.parts.keeper.store.check_clears(&commit)?;
+        self.parts.workers.store.check_clears(&commit)?;
         let (pending, outcome) = PendingCommit::new(commit);
         self.parts.inbox.push(pending)?;
         match outcome.await {
@@ -189,8 +189,8 @@ impl Engine for LocalEngine {
     }
 
     fn watch(&self, key: Bytes, at: Version) -> Watch {
-        let keeper = self.parts.keeper.clone();
-        watch_key(&self.parts.watches, move || keeper.store.clone(), key, at)
+        let workers = self.parts.workers.clone();
+        watch_key(&self.parts.watches, move || workers.store.clone(), key, at)
     }
 
     fn transaction_lifetime(&self) -> Duration {
@@ -198,7 +198,7 @@ impl Engine for LocalEngine {
     }
 
     async fn full_scan(&self) -> Result<Option<PairScan>> {
-        let store = &self.parts.keeper.store;
+        let store = &self.parts.workers.store;
         let reserve = LOG_SEGMENT_OCTETS * REOPEN_FREE_SEGMENTS;
         Ok(Some(Box::new(store.full_scan()?.with_reserve(reserve))))
     }

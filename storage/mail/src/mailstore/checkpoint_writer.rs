@@ -34,7 +34,7 @@ impl MailStore {
         mailbox: MailboxKey,
     ) -> Result<bool> {
         let mut tx = self.inner.db.begin();
-        let known = tx.get_snapshot(&keys::outline_head(mailbox)).await?;
+        let known = tx.get_snapshot(&keys::checkpoint_head(mailbox)).await?;
         let counters = read_counters(&mut tx, mailbox).await;
         drop(tx);
         let renewed = match counters {
@@ -68,16 +68,16 @@ impl MailStore {
         let mut writes = Vec::new();
         for (part, value) in checkpoint::encode_blocks(&snapshot) {
             if stored.remove(&part).as_ref() != Some(&value) {
-                writes.push((keys::outline_part(mailbox, part), Some(value)));
+                writes.push((keys::checkpoint_part(mailbox, part), Some(value)));
             }
             // Yield, because processing a mailbox with millions of messages would otherwise block the thread.
             tokio::task::coop::consume_budget().await;
         }
         // Blocks are written in ascending order, so that a partly written checkpoint can lack only the newest
         // messages. A reader adds those messages by replaying the change log.
-        writes.extend(stored.into_keys().map(|part| (keys::outline_part(mailbox, part), None)));
+        writes.extend(stored.into_keys().map(|part| (keys::checkpoint_part(mailbox, part), None)));
         let head = CheckpointHeader { modseq: snapshot.highest_modseq }.encode();
-        let writer = keys::outline_writer(mailbox);
+        let writer = keys::checkpoint_writer(mailbox);
         let mark = Bytes::copy_from_slice(&rand::random::<[u8; 8]>());
         let mut steps = writes.chunks(self.inner.db.batch_limit(CHECKPOINT_STEP_PARTS)).peekable();
         let mut is_first = true;
@@ -100,7 +100,7 @@ impl MailStore {
                     }
                 }
                 if let Some(head) = head {
-                    tx.set(keys::outline_head(mailbox), head.clone());
+                    tx.set(keys::checkpoint_head(mailbox), head.clone());
                 }
                 Ok(())
             };
@@ -115,8 +115,8 @@ impl MailStore {
     async fn stored_parts(&self, mailbox: MailboxKey) -> Result<Vec<(u32, Bytes)>> {
         let mut tx = self.inner.db.begin();
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-        let pairs = tx.range(keys::outline_parts(mailbox), options).collect().await?;
-        pairs.into_iter().map(|(key, value)| Ok((keys::outline_part_of(&key)?, value))).collect()
+        let pairs = tx.range(keys::checkpoint_parts(mailbox), options).collect().await?;
+        pairs.into_iter().map(|(key, value)| Ok((keys::checkpoint_part_of(&key)?, value))).collect()
     }
 }
 
@@ -140,7 +140,7 @@ async fn check_still_current(tx: &mut Transaction, mailbox: MailboxKey, known: O
     if record.deleted.is_some() {
         return Err(Error::NotFound("mailbox".into()));
     }
-    if tx.get(&keys::outline_head(mailbox)).await?.as_ref() != known {
+    if tx.get(&keys::checkpoint_head(mailbox)).await?.as_ref() != known {
         return Err(taken());
     }
     Ok(())

@@ -44,7 +44,7 @@ pub const CHECKS: &[Check] = &[
     work,
     names,
     record::<CheckpointHeader>,
-    outline,
+    checkpoint_block,
     record::<ImportRecord>,
     record::<AclRecord>,
     record::<OwnSeenState>,
@@ -138,7 +138,7 @@ fn names(octets: &Bytes) -> Result<()> {
 }
 
 /// Checks a checkpoint block. The first input octet is the block's number, and the rest is its value.
-fn outline(octets: &Bytes) -> Result<()> {
+fn checkpoint_block(octets: &Bytes) -> Result<()> {
     let Some((part, value)) = octets.split_first() else { return Ok(()) };
     let part = u32::from(*part);
     let keywords = KeywordTable::default();

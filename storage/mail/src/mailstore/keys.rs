@@ -215,26 +215,26 @@ pub(in crate::mailstore) fn all_of_account(space: u8, account: AccountId) -> Key
 }
 
 /// Holds the header of the checkpoint.
-pub(in crate::mailstore) fn outline_head(mailbox: MailboxKey) -> Bytes {
-    of_mailbox(subspace::OUTLINE, mailbox).u8(0).finish()
+pub(in crate::mailstore) fn checkpoint_head(mailbox: MailboxKey) -> Bytes {
+    of_mailbox(subspace::CHECKPOINT, mailbox).u8(0).finish()
 }
 
 /// Holds a random value that identifies the current writer while a checkpoint is rewritten in several
 /// transactions.
-pub(in crate::mailstore) fn outline_writer(mailbox: MailboxKey) -> Bytes {
-    of_mailbox(subspace::OUTLINE, mailbox).u8(2).finish()
+pub(in crate::mailstore) fn checkpoint_writer(mailbox: MailboxKey) -> Bytes {
+    of_mailbox(subspace::CHECKPOINT, mailbox).u8(2).finish()
 }
 
-pub(in crate::mailstore) fn outline_part(mailbox: MailboxKey, part: u32) -> Bytes {
-    of_mailbox(subspace::OUTLINE, mailbox).u8(1).u32(part).finish()
+pub(in crate::mailstore) fn checkpoint_part(mailbox: MailboxKey, part: u32) -> Bytes {
+    of_mailbox(subspace::CHECKPOINT, mailbox).u8(1).u32(part).finish()
 }
 
-pub(in crate::mailstore) fn outline_parts(mailbox: MailboxKey) -> KeyRange {
-    KeyRange::prefix(&of_mailbox(subspace::OUTLINE, mailbox).u8(1).finish())
+pub(in crate::mailstore) fn checkpoint_parts(mailbox: MailboxKey) -> KeyRange {
+    KeyRange::prefix(&of_mailbox(subspace::CHECKPOINT, mailbox).u8(1).finish())
 }
 
-/// Reads the block number from a key of [`outline_parts`].
-pub(in crate::mailstore) fn outline_part_of(key: &[u8]) -> Result<u32> {
+/// Reads the block number from a key of [`checkpoint_parts`].
+pub(in crate::mailstore) fn checkpoint_part_of(key: &[u8]) -> Result<u32> {
     key.last_chunk::<4>().map(|octets| u32::from_be_bytes(*octets)).ok_or_else(super::varint::corrupt)
 }
 

@@ -87,10 +87,15 @@ impl MailStore {
     /// call continues the work. Must be called before any client is served.
     pub async fn skip_lost_ids(&self) -> Result<()> {
         // Roll back unfinished bulk inserts first, because their unpublished messages occupy the next UIDs.
-        let blocks =
-            self.inner.db.begin().range(DeferredTask::blocks(), RangeOptions::default()).collect().await?;
-        for (key, value) in blocks {
-            if let DeferredTask::Block { mailbox } = DeferredTask::decode(&key)? {
+        let inserts = self
+            .inner
+            .db
+            .begin()
+            .range(DeferredTask::bulk_inserts(), RangeOptions::default())
+            .collect()
+            .await?;
+        for (key, value) in inserts {
+            if let DeferredTask::BulkInsert { mailbox } = DeferredTask::decode(&key)? {
                 self.roll_back_bulk_insert(mailbox, UidReservation::decode(&value)?).await?;
             }
         }

@@ -81,7 +81,7 @@ pub(super) struct Inner {
     pub(super) views: ViewCache,
     pub(super) locks: Arc<MailboxLocks>,
     // Locks of mailboxes with a bulk insert in progress.
-    pub(super) block_locks: Arc<MailboxLocks>,
+    pub(super) bulk_insert_locks: Arc<MailboxLocks>,
     // Locks of accounts whose index of Emails is being written.
     pub(super) email_index_locks: Arc<MailboxLocks>,
     // Distinguishes this process's bulk inserts from those of an earlier process.
@@ -111,7 +111,7 @@ impl MailStore {
             directory: OnceLock::new(),
             views,
             locks: Arc::default(),
-            block_locks: Arc::default(),
+            bulk_insert_locks: Arc::default(),
             email_index_locks: Arc::default(),
             incarnation: rand::random::<u64>() | 1,
             lanes: DeliveryBatches::default(),

@@ -58,7 +58,7 @@ pub(crate) struct ReplicaState {
     pub(crate) replaced: RetiredTrees,
     /// The error that stopped this member from applying entries.
     pub(crate) apply_error: Mutex<Option<Error>>,
-    keeper: ArcSwap<TreeWorkers>,
+    workers: ArcSwap<TreeWorkers>,
     applied: Mutex<AppliedState>,
 }
 
@@ -76,15 +76,15 @@ impl ReplicaState {
         let held = log.held();
         trees.remove_others(held.tree)?;
         let inbox = Arc::<CommitQueue<Event>>::default();
-        let keeper = trees.open(held.tree, log, &inbox)?;
-        let applied = keeper.store.applied();
+        let workers = trees.open(held.tree, log, &inbox)?;
+        let applied = workers.store.applied();
         let reaches = held.received.map_or(0, |received| wal_index(&received)).max(log.log().last_index());
         if applied.index > reaches {
             let text =
                 format!("log ends at entry {reaches}, but the tree has applied entry {}", applied.index);
             return Err(Error::Corrupt(text.into()));
         }
-        let roster = match keeper.store.get_internal(member_history::KEY)? {
+        let roster = match workers.store.get_internal(member_history::KEY)? {
             Some(octets) => MemberHistory::decode(&octets)?,
             None => MemberHistory::default(),
         };
@@ -100,21 +100,21 @@ impl ReplicaState {
             progress: watch::Sender::new(progress),
             has_stopped: watch::Sender::new(false),
             replaced: RetiredTrees::default(),
-            keeper: ArcSwap::from_pointee(keeper),
+            workers: ArcSwap::from_pointee(workers),
             applied: Mutex::new(AppliedState { last, roster, is_unsaved: false }),
         }))
     }
 
     /// Returns the current tree. Installing a snapshot replaces it.
     pub(crate) fn store(&self) -> Arc<LsmStore> {
-        self.keeper.load().store.clone()
+        self.workers.load().store.clone()
     }
 
     /// Starts flushing the memtable.
     pub(crate) fn seal(&self) {
-        let keeper = self.keeper.load();
-        keeper.store.rotate_now();
-        keeper.signal.wake_flush();
+        let workers = self.workers.load();
+        workers.store.rotate_now();
+        workers.signal.wake_flush();
     }
 
     pub(crate) fn roster(&self) -> MemberHistory {
@@ -128,7 +128,7 @@ impl ReplicaState {
 
     /// Stops the tree's threads. This call blocks.
     pub(crate) fn stop(&self) {
-        self.keeper.load().stop();
+        self.workers.load().stop();
         self.end_watches();
     }
 
@@ -147,13 +147,13 @@ impl ReplicaState {
     /// Replaces the tree by an installed snapshot. This call blocks.
     fn replace(&self, complete: ReceivedSnapshot, log: &LogStore) -> Result<()> {
         let _pass = log.enter()?;
-        self.keeper.load().stop();
-        let keeper = Arc::new(self.trees.open(complete.tree, log, &self.inbox)?);
-        let version = keeper.store.latest_version();
+        self.workers.load().stop();
+        let workers = Arc::new(self.trees.open(complete.tree, log, &self.inbox)?);
+        let version = workers.store.latest_version();
         if Version(version) != complete.version {
             return Err(Error::Corrupt("the received snapshot has an unexpected version".into()));
         }
-        let old = self.keeper.swap(keeper);
+        let old = self.workers.swap(workers);
         *self.changes.lock() = RecentChanges::new(complete.version);
         *self.applied.lock() =
             AppliedState { last: Some(complete.last), roster: complete.roster, is_unsaved: false };
@@ -235,7 +235,7 @@ impl StateMachine {
         let batch = if is_long { spawn_blocking(apply).await.map_err(|_| Error::Closed)?? } else { apply()? };
         self.state.applied.lock().is_unsaved = false;
         if store.applied().sealed != sealed {
-            self.state.keeper.load().signal.wake_flush();
+            self.state.workers.load().signal.wake_flush();
         }
         self.state.changes.lock().push(ChangedKeys::of(&batch), Instant::now());
         self.state.note_version();

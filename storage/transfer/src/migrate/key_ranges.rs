@@ -31,7 +31,7 @@ fn skipped_ranges() -> Vec<KeyRange> {
 
 /// Returns all ranges to copy, in key order.
 pub(super) fn copied_ranges() -> Vec<(KeyRange, DatabaseRole)> {
-    all_but(skipped_ranges()).into_iter().flat_map(by_keeper).collect()
+    all_but(skipped_ranges()).into_iter().flat_map(by_role).collect()
 }
 
 /// Returns the ranges of one database that are copied while its nodes run, in key order. The nodes keep their
@@ -70,14 +70,14 @@ fn all_but(mut gaps: Vec<KeyRange>) -> Vec<KeyRange> {
 /// store clock.
 pub(crate) fn backed_up_ranges(role: DatabaseRole) -> Vec<KeyRange> {
     let mut ranges: Vec<_> =
-        copied_ranges().into_iter().filter(|(_, keeper)| *keeper == role).map(|(range, _)| range).collect();
+        copied_ranges().into_iter().filter(|(_, found)| *found == role).map(|(range, _)| range).collect();
     ranges.push(KeyRange::prefix(&[subspace::CLOCK]));
     ranges.sort_by(|one, other| one.begin.cmp(&other.begin));
     ranges
 }
 
 /// Splits the range into the parts that belong to the mail database and to the config database.
-fn by_keeper(range: KeyRange) -> impl Iterator<Item = (KeyRange, DatabaseRole)> {
+fn by_role(range: KeyRange) -> impl Iterator<Item = (KeyRange, DatabaseRole)> {
     let directory = KeyRange::prefix(&[subspace::DIRECTORY]);
     let below = KeyRange::new(range.begin.clone(), range.end.clone().min(directory.begin.clone()));
     let above = KeyRange::new(range.begin.clone().max(directory.end.clone()), range.end.clone());
@@ -102,7 +102,7 @@ mod tests {
                 let stays = behind.iter().filter(|range| range.contains(&key)).count();
                 assert_eq!(places.len() + stays, 1, "{key:?}");
                 let is_directory = first == subspace::DIRECTORY;
-                assert!(places.iter().all(|(_, keeper)| (*keeper == DatabaseRole::Config) == is_directory));
+                assert!(places.iter().all(|(_, role)| (*role == DatabaseRole::Config) == is_directory));
             }
         }
         let stays = |key: &[u8]| behind.iter().any(|range| range.contains(key));

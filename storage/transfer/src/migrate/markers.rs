@@ -38,7 +38,7 @@ pub enum MigrationState {
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct SourceMarker {
     /// Id of the migration.
-    pub(super) filling: [u8; 16],
+    pub(super) migration: [u8; 16],
     /// Where the source was migrated to, for display.
     pub(super) to: String,
 }
@@ -80,7 +80,7 @@ pub async fn standing(db: &Database) -> Result<MigrationState> {
         if let Some(left) = left(tx).await? {
             return Ok(MigrationState::Retired(left.to));
         }
-        let is_partial = filling(tx).await?.is_some_and(|filling| !filling.is_whole);
+        let is_partial = target_marker(tx).await?.is_some_and(|marker| !marker.is_whole);
         Ok(if is_partial { MigrationState::Incomplete } else { MigrationState::Active })
     })
     .await
@@ -121,12 +121,12 @@ pub(super) fn clear_left(tx: &mut Transaction) {
     tx.clear(key(SOURCE).finish());
 }
 
-pub(super) async fn filling(tx: &mut Transaction) -> Result<Option<TargetMarker>> {
+pub(super) async fn target_marker(tx: &mut Transaction) -> Result<Option<TargetMarker>> {
     tx.get(&key(TARGET).finish()).await?.map(|value| TargetMarker::decode(&value)).transpose()
 }
 
-pub(super) fn set_filling(tx: &mut Transaction, filling: &TargetMarker) {
-    tx.set(key(TARGET).finish(), filling.encode());
+pub(super) fn set_target_marker(tx: &mut Transaction, marker: &TargetMarker) {
+    tx.set(key(TARGET).finish(), marker.encode());
 }
 
 fn key(kind: u8) -> KeyWriter {
@@ -167,10 +167,10 @@ mod tests {
             next in proptest::collection::vec(any::<u8>(), 0..200),
             is_whole: bool,
         ) {
-            let left = SourceMarker { filling: id, to };
+            let left = SourceMarker { migration: id, to };
             prop_assert_eq!(SourceMarker::decode(&left.encode())?, left);
-            let filling = TargetMarker { id, run, source, next, is_whole };
-            prop_assert_eq!(TargetMarker::decode(&filling.encode())?, filling);
+            let marker = TargetMarker { id, run, source, next, is_whole };
+            prop_assert_eq!(TargetMarker::decode(&marker.encode())?, marker);
         }
     }
 }

@@ -33,8 +33,8 @@ pub struct InstallationDatabases {
 }
 
 impl InstallationDatabases {
-    fn keeper(&self, keeper: DatabaseRole) -> &Database {
-        match keeper {
+    fn database(&self, role: DatabaseRole) -> &Database {
+        match role {
             DatabaseRole::Mail => &self.mail,
             DatabaseRole::Config => &self.config,
         }
@@ -84,7 +84,7 @@ pub struct PassResult {
 pub struct MetadataMigration {
     source: Option<InstallationDatabases>,
     target: InstallationDatabases,
-    filling: TargetMarker,
+    marker: TargetMarker,
 }
 
 impl MetadataMigration {
@@ -108,7 +108,7 @@ impl MetadataMigration {
             target
                 .mail
                 .run_idempotent(async |tx| {
-                    let (mut filling, beginning) = match markers::filling(tx).await? {
+                    let (mut marker, beginning) = match markers::target_marker(tx).await? {
                         None if left.is_some() => return Err(moved_elsewhere(&left)),
                         None if !is_empty => return Err(not_empty()),
                         None => {
@@ -116,22 +116,22 @@ impl MetadataMigration {
                             let is_whole = false;
                             (TargetMarker { id, run, source: known, next, is_whole }, ResumePoint::New)
                         }
-                        Some(filling) => {
-                            let beginning = resumed(&filling, known, &left)?;
-                            (filling, beginning)
+                        Some(marker) => {
+                            let beginning = resumed(&marker, known, &left)?;
+                            (marker, beginning)
                         }
                     };
                     if beginning != ResumePoint::Done {
-                        filling.run = run;
-                        filling.source = filling.source.or(known);
-                        markers::set_filling(tx, &filling);
+                        marker.run = run;
+                        marker.source = marker.source.or(known);
+                        markers::set_target_marker(tx, &marker);
                     }
-                    Ok((filling, beginning))
+                    Ok((marker, beginning))
                 })
                 .await
         };
-        let (filling, beginning) = Side::Target.retry(begun).await?;
-        Ok((Self { source, target, filling }, beginning))
+        let (marker, beginning) = Side::Target.retry(begun).await?;
+        Ok((Self { source, target, marker }, beginning))
     }
 
     /// Compares all keys of both sides and writes the differences, in transactions of limited size. If an
@@ -142,26 +142,26 @@ impl MetadataMigration {
         number: u32,
         watcher: &(dyn Fn(&PassProgress) + Send + Sync),
     ) -> Result<Option<PassResult>> {
-        let from = Bytes::from(std::mem::take(&mut self.filling.next));
+        let from = Bytes::from(std::mem::take(&mut self.marker.next));
         let is_whole = from.is_empty();
         let progress = PassProgress { pass: number, ..PassProgress::default() };
         let mut pass = PassResult { progress, source: Checksums::default(), target: Checksums::default() };
-        for (mut range, keeper) in copied_ranges() {
+        for (mut range, role) in copied_ranges() {
             range.begin = range.begin.max(from.clone());
             while !range.is_empty() {
-                range.begin = self.step(&range, keeper, &mut pass).await?;
+                range.begin = self.step(&range, role, &mut pass).await?;
                 watcher(&pass.progress);
             }
         }
-        self.filling.next = Vec::new();
+        self.marker.next = Vec::new();
         self.note(Difference::default(), None).await?;
         Ok(is_whole.then_some(pass))
     }
 
     /// Compares one page; returns the start of the next page.
-    async fn step(&mut self, range: &KeyRange, keeper: DatabaseRole, pass: &mut PassResult) -> Result<Bytes> {
-        let source = self.source()?.keeper(keeper);
-        let target = self.target.keeper(keeper);
+    async fn step(&mut self, range: &KeyRange, role: DatabaseRole, pass: &mut PassResult) -> Result<Bytes> {
+        let source = self.source()?.database(role);
+        let target = self.target.database(role);
         let (wanted, found) = tokio::join!(
             Side::Source.retry(async || Page::read(source, range).await),
             Side::Target.retry(async || Page::read(target, range).await),
@@ -177,8 +177,8 @@ impl MetadataMigration {
         pass.progress.set += difference.set.len() as u64;
         pass.progress.cleared += difference.cleared.len() as u64;
         for difference in difference.into_batches(target) {
-            self.filling.next = wanted.end.to_vec();
-            self.note(difference, Some(keeper)).await?;
+            self.marker.next = wanted.end.to_vec();
+            self.note(difference, Some(role)).await?;
         }
         Ok(wanted.end)
     }
@@ -189,9 +189,9 @@ impl MetadataMigration {
     /// exclusive access. A difference in the directory is first written to that database, and the progress is
     /// then recorded in the mail database. If recording the progress then fails, the next run compares the
     /// page again and finds no difference.
-    async fn note(&self, difference: Difference, keeper: Option<DatabaseRole>) -> Result<()> {
+    async fn note(&self, difference: Difference, role: Option<DatabaseRole>) -> Result<()> {
         let InstallationDatabases { mail, config } = &self.target;
-        let is_apart = keeper == Some(DatabaseRole::Config) && !config.same_engine(mail);
+        let is_apart = role == Some(DatabaseRole::Config) && !config.same_engine(mail);
         if is_apart {
             let write_apart = async || {
                 let run = config.run_idempotent(async |tx| {
@@ -208,7 +208,7 @@ impl MetadataMigration {
                 if !is_apart {
                     difference.write(tx);
                 }
-                markers::set_filling(tx, &self.filling);
+                markers::set_target_marker(tx, &self.marker);
                 Ok(())
             });
             run.await
@@ -217,8 +217,8 @@ impl MetadataMigration {
     }
 
     async fn check_current_run(&self, tx: &mut Transaction) -> Result<()> {
-        match markers::filling(tx).await? {
-            Some(filling) if filling.run == self.filling.run => Ok(()),
+        match markers::target_marker(tx).await? {
+            Some(marker) if marker.run == self.marker.run => Ok(()),
             _ => Err(refused("another run has taken over this migration")),
         }
     }
@@ -255,7 +255,7 @@ impl MetadataMigration {
     /// the heartbeats are compared in the transaction that writes the marker.
     pub async fn retire_source(&self, to: &str, seen: &BTreeMap<Bytes, Bytes>) -> Result<()> {
         self.carry_clocks().await?;
-        let mark = SourceMarker { filling: self.filling.id, to: to.to_owned() };
+        let mark = SourceMarker { migration: self.marker.id, to: to.to_owned() };
         let source = &self.source()?.mail;
         let leave = async || {
             source
@@ -298,13 +298,13 @@ impl MetadataMigration {
     /// Allows the target to serve. This is the last step. `has_moved_bodies` means that the objects were
     /// copied to another bucket, and that this bucket has an ownership marker.
     pub async fn activate_target(&mut self, has_moved_bodies: bool) -> Result<()> {
-        self.filling.is_whole = true;
+        self.marker.is_whole = true;
         let finish = async || {
             self.target
                 .mail
                 .run_idempotent(async |tx| {
                     self.check_current_run(tx).await?;
-                    markers::set_filling(tx, &self.filling);
+                    markers::set_target_marker(tx, &self.marker);
                     if has_moved_bodies {
                         set_placed(tx);
                     }
@@ -343,7 +343,7 @@ async fn look_at_source(source: &InstallationDatabases) -> Result<(Option<[u8; 1
     source
         .mail
         .run(async |tx| {
-            if markers::filling(tx).await?.is_some_and(|filling| !filling.is_whole) {
+            if markers::target_marker(tx).await?.is_some_and(|marker| !marker.is_whole) {
                 return Err(refused("the old installation is an unfinished migration target: are the two configurations swapped?"));
             }
             let id =
@@ -368,19 +368,19 @@ fn not_empty() -> Error {
 }
 
 fn resumed(
-    filling: &TargetMarker,
+    marker: &TargetMarker,
     known: Option<[u8; 16]>,
     left: &Option<SourceMarker>,
 ) -> Result<ResumePoint> {
-    let is_ours = filling.source.is_none() || known.is_none() || filling.source == known;
+    let is_ours = marker.source.is_none() || known.is_none() || marker.source == known;
     if !is_ours {
         return Err(not_empty());
     }
     match left {
-        Some(left) if left.filling != filling.id => Err(moved_elsewhere(&Some(left.clone()))),
-        Some(_) if filling.is_whole => Ok(ResumePoint::Done),
+        Some(left) if left.migration != marker.id => Err(moved_elsewhere(&Some(left.clone()))),
+        Some(_) if marker.is_whole => Ok(ResumePoint::Done),
         Some(_) => Ok(ResumePoint::Left),
-        None if filling.is_whole => Err(not_empty()),
+        None if marker.is_whole => Err(not_empty()),
         None => Ok(ResumePoint::Resumed),
     }
 }

@@ -63,8 +63,8 @@ async fn all(db: &Database, range: KeyRange) -> Pairs {
 /// Returns what a migration copies from an installation.
 async fn copied(home: &InstallationDatabases) -> Pairs {
     let mut pairs = Pairs::new();
-    for (range, keeper) in copied_ranges() {
-        let db = if keeper == DatabaseRole::Mail { &home.mail } else { &home.config };
+    for (range, role) in copied_ranges() {
+        let db = if role == DatabaseRole::Mail { &home.mail } else { &home.config };
         pairs.append(&mut all(db, range).await);
     }
     pairs

@@ -37,7 +37,7 @@ impl MailStore {
         let [most_octets, most_messages] = self.single_commit_limits();
         let most_messages = if self.inner.db.is_external() { most_messages } else { BATCH_MESSAGES };
         if octets > most_octets && messages.len() > 1 || messages.len() > most_messages {
-            return self.append_block(mailbox, &messages, limits).await;
+            return self.append_in_bulk(mailbox, &messages, limits).await;
         }
         let _turn = self.inner.locks.lock(mailbox).await;
         self.commit_exactly_once(&[mailbox], async |tx| {
@@ -59,25 +59,25 @@ impl MailStore {
     }
 
     // Uses a bulk insert to store messages that do not fit into one transaction.
-    async fn append_block(
+    async fn append_in_bulk(
         &self,
         mailbox: MailboxKey,
         messages: &[NewMessage],
         limits: Quota,
     ) -> Result<AppendUid> {
-        let _turn = self.inner.block_locks.lock(mailbox).await;
-        let mut block = self.begin_bulk_insert(mailbox, messages.len()).await?;
-        let filled = self.fill_with(&mut block, messages).await;
-        let first = block.first_uid();
-        let uid_validity = self.finish_bulk_insert(block, filled, limits).await?;
+        let _turn = self.inner.bulk_insert_locks.lock(mailbox).await;
+        let mut insert = self.begin_bulk_insert(mailbox, messages.len()).await?;
+        let filled = self.fill_with(&mut insert, messages).await;
+        let first = insert.first_uid();
+        let uid_validity = self.finish_bulk_insert(insert, filled, limits).await?;
         let uids = (first..).take(messages.len()).filter_map(Uid::new).collect();
         Ok(AppendUid { uid_validity, uids })
     }
 
-    async fn fill_with(&self, block: &mut BulkInsert, mut messages: &[NewMessage]) -> Result<()> {
+    async fn fill_with(&self, insert: &mut BulkInsert, mut messages: &[NewMessage]) -> Result<()> {
         let now = Timestamp::now();
         while !messages.is_empty() {
-            let part = &*block;
+            let part = &*insert;
             let batch = self
                 .run_exactly_once(async |tx: &mut Transaction| {
                     BodyStore::read_records_ahead(tx, messages.iter().map(|message| message.body.id()));
@@ -98,7 +98,7 @@ impl MailStore {
                 })
                 .await?;
             messages = &messages[batch.len()..];
-            block.add_committed(batch);
+            insert.add_committed(batch);
         }
         Ok(())
     }

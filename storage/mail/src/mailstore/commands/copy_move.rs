@@ -94,7 +94,7 @@ impl MailStore {
             copied => return copied,
         }
         drop(turn);
-        self.copy_block(to, cursor).await
+        self.copy_in_bulk(to, cursor).await
     }
 
     /// Returns how many octets and messages one transaction adds at most.
@@ -156,14 +156,14 @@ impl MailStore {
         edit.insert(tx, StoredMessage { flags, save_date, ..message.clone() }, summary.clone())
     }
 
-    async fn copy_block(&self, to: CopyTarget, cursor: MessageCursor<'_>) -> Result<CopyUid> {
-        let _turn = self.inner.block_locks.lock(to.mailbox).await;
+    async fn copy_in_bulk(&self, to: CopyTarget, cursor: MessageCursor<'_>) -> Result<CopyUid> {
+        let _turn = self.inner.bulk_insert_locks.lock(to.mailbox).await;
         let source = load::read_counters(&mut self.inner.db.begin(), cursor.mailbox).await?;
-        let mut block = self.begin_bulk_insert(to.mailbox, source.messages as usize).await?;
-        let first = block.first_uid();
+        let mut insert = self.begin_bulk_insert(to.mailbox, source.messages as usize).await?;
+        let first = insert.first_uid();
         let mut copied = CopyUid::default();
-        let filled = self.fill_from(&mut block, cursor, to.flags, &mut copied.source).await;
-        copied.uid_validity = self.finish_bulk_insert(block, filled, to.limits).await?;
+        let filled = self.fill_from(&mut insert, cursor, to.flags, &mut copied.source).await;
+        copied.uid_validity = self.finish_bulk_insert(insert, filled, to.limits).await?;
         copied.target = (first..).take(copied.source.len()).filter_map(Uid::new).collect();
         // The copies exist already, so the command must not fail.
         if let Err(error) = Box::pin(self.copy_own_seen(cursor.mailbox, to.mailbox, &copied)).await {
@@ -189,7 +189,7 @@ impl MailStore {
 
     async fn fill_from(
         &self,
-        block: &mut BulkInsert,
+        insert: &mut BulkInsert,
         cursor: MessageCursor<'_>,
         kept: FlagMask,
         source: &mut Vec<Uid>,
@@ -197,7 +197,7 @@ impl MailStore {
         let now = Timestamp::now();
         let mut cursor = Some(cursor);
         while let Some(next) = cursor {
-            let part = &*block;
+            let part = &*insert;
             let fill = async |tx: &mut Transaction| {
                 let mut batch = part.batch(tx).await?;
                 let (load, rest) = MessageBatch::read(tx, next, TRANSFER_STEP_MESSAGES, BATCH_OCTETS).await?;
@@ -219,7 +219,7 @@ impl MailStore {
                 Ok((batch, uids, rest))
             };
             let (batch, uids, rest) = self.run_exactly_once(fill).await?;
-            block.add_committed(batch);
+            insert.add_committed(batch);
             source.extend(uids);
             cursor = rest;
         }

@@ -311,7 +311,7 @@ impl MailStore {
             tx.clear(keys::name(account, &record.name));
             names_changed(tx, account);
             tx.clear(key);
-            tx.clear(DeferredTask::Block { mailbox }.key());
+            tx.clear(DeferredTask::BulkInsert { mailbox }.key());
             tx.set(DeferredTask::Drain { mailbox }.key(), Bytes::new());
             let octets = counters.size_octets as i64;
             let messages = i64::from(counters.messages);

@@ -118,7 +118,7 @@ impl MailStore {
         self.remove_index(records::parts_of_mailbox(mailbox)).await?;
         self.inner.db.clear_range_in_batches(records::origins_of_mailbox(mailbox)).await?;
         // The mailbox is deleted, so its change log and checkpoint are neither read nor written any more.
-        for space in [subspace::CHANGE, subspace::OUTLINE] {
+        for space in [subspace::CHANGE, subspace::CHECKPOINT] {
             self.inner.db.clear_range_in_batches(keys::all_of_mailbox(space, mailbox)).await?;
         }
         let mut left = keys::all_of_mailbox(subspace::MESSAGE, mailbox);
@@ -171,7 +171,7 @@ impl MailStore {
         for space in [subspace::MESSAGE, subspace::EXPUNGED] {
             while !self.erase_batch(space, account).await? {}
         }
-        let of_messages = [subspace::SUMMARY, subspace::CHANGE, subspace::OUTLINE, subspace::IMPORTED];
+        let of_messages = [subspace::SUMMARY, subspace::CHANGE, subspace::CHECKPOINT, subspace::IMPORTED];
         // These subspaces must be cleared in batches too, because there may be any number of deleted
         // mailboxes.
         let of_mailboxes = [subspace::COUNTERS, subspace::KEYWORD, subspace::MAILBOX, subspace::MAILBOX_NAME];

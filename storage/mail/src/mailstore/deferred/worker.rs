@@ -113,7 +113,7 @@ impl MailStore {
                     // The process that began a bulk insert is the first to know that it was abandoned.
                     Ok(task)
                         if shards.owned().has_account(task.account())
-                            || matches!(task, DeferredTask::Block { .. }) =>
+                            || matches!(task, DeferredTask::BulkInsert { .. }) =>
                     {
                         by_account.entry(task.account()).or_default().push(task)
                     }
@@ -159,12 +159,12 @@ impl MailStore {
             DeferredTask::Purge { day, mailbox } => self.purge(day, mailbox, self.cutoff(now), now).await,
             DeferredTask::Drain { mailbox } => self.purge_mailbox(work, mailbox, now).await,
             DeferredTask::Erase { account } => self.purge_account(work, account).await,
-            DeferredTask::Block { mailbox } => {
+            DeferredTask::BulkInsert { mailbox } => {
                 self.roll_back_abandoned(mailbox).await?;
                 Ok(false)
             }
             DeferredTask::Trim { mailbox } => self.trim_changes(work, mailbox).await,
-            DeferredTask::Outline { mailbox } => self.renew_checkpoint(work, mailbox).await,
+            DeferredTask::Checkpoint { mailbox } => self.renew_checkpoint(work, mailbox).await,
             DeferredTask::Renumber { mailbox } => self.renumber(work, mailbox).await,
         }
     }

@@ -7,7 +7,7 @@ use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result};
 
 use crate::mailstore::varint;
 
-/// A deferred task, which is stored as a key. Only [`Self::Block`] and [`Self::Renumber`] keep data in the
+/// A deferred task, which is stored as a key. Only [`Self::BulkInsert`] and [`Self::Renumber`] keep data in the
 /// key's value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(in crate::mailstore) enum DeferredTask {
@@ -19,11 +19,11 @@ pub(in crate::mailstore) enum DeferredTask {
     /// Remove all data of the deleted account.
     Erase { account: AccountId },
     /// Roll back the bulk insert in progress if it was abandoned.
-    Block { mailbox: MailboxKey },
+    BulkInsert { mailbox: MailboxKey },
     /// Trim the change log, which may have grown too long.
     Trim { mailbox: MailboxKey },
     /// Rewrite the checkpoint if it is too old.
-    Outline { mailbox: MailboxKey },
+    Checkpoint { mailbox: MailboxKey },
     /// Move the messages to a new mailbox of the same name, because few UIDs are left. The task's value is
     /// the id of the new mailbox as a little-endian number, or 0 until that mailbox exists.
     Renumber { mailbox: MailboxKey },
@@ -32,9 +32,9 @@ pub(in crate::mailstore) enum DeferredTask {
 const PURGE: u8 = 1;
 const DRAIN: u8 = 2;
 const ERASE: u8 = 3;
-const BLOCK: u8 = 4;
+const BULK_INSERT: u8 = 4;
 const TRIM: u8 = 5;
-const OUTLINE: u8 = 6;
+const CHECKPOINT: u8 = 6;
 const RENUMBER: u8 = 7;
 
 impl DeferredTask {
@@ -45,9 +45,9 @@ impl DeferredTask {
             Self::Purge { day, mailbox } => put_mailbox(key.u8(PURGE).u32(day), mailbox),
             Self::Drain { mailbox } => of(DRAIN, mailbox),
             Self::Erase { account } => key.u8(ERASE).u64(account.0).finish(),
-            Self::Block { mailbox } => of(BLOCK, mailbox),
+            Self::BulkInsert { mailbox } => of(BULK_INSERT, mailbox),
             Self::Trim { mailbox } => of(TRIM, mailbox),
-            Self::Outline { mailbox } => of(OUTLINE, mailbox),
+            Self::Checkpoint { mailbox } => of(CHECKPOINT, mailbox),
             Self::Renumber { mailbox } => of(RENUMBER, mailbox),
         }
     }
@@ -58,9 +58,9 @@ impl DeferredTask {
             Self::Erase { account } => account,
             Self::Purge { mailbox, .. }
             | Self::Drain { mailbox }
-            | Self::Block { mailbox }
+            | Self::BulkInsert { mailbox }
             | Self::Trim { mailbox }
-            | Self::Outline { mailbox }
+            | Self::Checkpoint { mailbox }
             | Self::Renumber { mailbox } => mailbox.account,
         }
     }
@@ -79,8 +79,8 @@ impl DeferredTask {
     }
 
     /// Returns the keys of all bulk inserts, abandoned ones included.
-    pub(in crate::mailstore) fn blocks() -> KeyRange {
-        KeyRange::prefix(&KeyWriter::new(subspace::WORK).u8(BLOCK).finish())
+    pub(in crate::mailstore) fn bulk_inserts() -> KeyRange {
+        KeyRange::prefix(&KeyWriter::new(subspace::WORK).u8(BULK_INSERT).finish())
     }
 
     pub(in crate::mailstore) fn decode(key: &[u8]) -> Result<Self> {
@@ -95,9 +95,9 @@ impl DeferredTask {
         match kind {
             PURGE => Ok(Self::Purge { day, mailbox }),
             DRAIN => Ok(Self::Drain { mailbox }),
-            BLOCK => Ok(Self::Block { mailbox }),
+            BULK_INSERT => Ok(Self::BulkInsert { mailbox }),
             TRIM => Ok(Self::Trim { mailbox }),
-            OUTLINE => Ok(Self::Outline { mailbox }),
+            CHECKPOINT => Ok(Self::Checkpoint { mailbox }),
             RENUMBER => Ok(Self::Renumber { mailbox }),
             _ => Err(varint::corrupt()),
         }

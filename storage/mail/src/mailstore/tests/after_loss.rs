@@ -13,7 +13,7 @@ use crate::mailstore::recovery::{SKIPPED_STEP_RECORDS, SKIPPED_UIDS};
 async fn mailstore_skips_possibly_lost_ids_once() {
     let mut fixture = Fixture::new().await;
     fixture.append(fixture.inbox, 3, &seen()).await;
-    fixture.outline(fixture.inbox).await;
+    fixture.write_checkpoint(fixture.inbox).await;
     // Unpublished messages of a bulk insert occupy the UIDs that come next.
     fixture.store.begin_bulk_insert(mailbox_key(fixture.archive), 10).await.expect("reserves");
     let before = fixture.store.status(ACCOUNT, fixture.inbox).await.expect("exists");

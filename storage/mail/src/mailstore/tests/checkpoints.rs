@@ -42,9 +42,9 @@ async fn large_mailbox_opens_from_checkpoint() {
     let count = CHECKPOINT_MESSAGES.max(CHECKPOINT_CHECK_MESSAGES);
     let messages = vec![fixture.message("the same body", Flags::default()).await; count as usize];
     fixture.store.append(ACCOUNT, fixture.inbox, messages, Quota::default()).await.expect("appends");
-    assert!(fixture.outlined(fixture.inbox).await.is_none());
+    assert!(fixture.read_checkpoint(fixture.inbox).await.is_none());
     fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
-    assert_eq!(fixture.outlined(fixture.inbox).await.expect("was written").len(), count);
+    assert_eq!(fixture.read_checkpoint(fixture.inbox).await.expect("was written").len(), count);
 
     // Change a record directly, without a mailbox commit. The checkpoint does not include this change, so the
     // result shows whether the record or the checkpoint was read.
@@ -69,13 +69,13 @@ async fn corrupt_checkpoint_is_ignored() {
     fixture.append(fixture.inbox, 30, &Flags::default()).await;
     fixture.add_flag(&uids(&[3, 4, 17]), seen()).await;
     let expected = flat(&fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens").snapshot());
-    let head = keys::outline_head(mailbox_key(fixture.inbox));
-    let part = |number| keys::outline_part(mailbox_key(fixture.inbox), number);
+    let head = keys::checkpoint_head(mailbox_key(fixture.inbox));
+    let part = |number| keys::checkpoint_part(mailbox_key(fixture.inbox), number);
     let garbage = Some(Bytes::from_static(b"\x01\x00garbage"));
     let none = [(part(1), None), (part(2), garbage.clone()), (head, garbage)];
     for (key, value) in none {
-        fixture.outline(fixture.inbox).await;
-        assert!(fixture.outlined(fixture.inbox).await.is_some());
+        fixture.write_checkpoint(fixture.inbox).await;
+        assert!(fixture.read_checkpoint(fixture.inbox).await.is_some());
         fixture.write(key.clone(), value).await;
         assert_eq!(fixture.opened_cold().await, expected);
         // Store the value of another block, which is well-formed but wrong under this key.
@@ -83,7 +83,7 @@ async fn corrupt_checkpoint_is_ignored() {
         fixture.write(part(3), other).await;
         assert_eq!(fixture.opened_cold().await, expected);
     }
-    fixture.outline(fixture.inbox).await;
+    fixture.write_checkpoint(fixture.inbox).await;
     fixture.check().await;
 }
 
@@ -91,14 +91,14 @@ async fn corrupt_checkpoint_is_ignored() {
 async fn checkpoint_older_than_change_log_is_ignored() {
     let fixture = Fixture::new().await;
     fixture.append(fixture.inbox, 20, &Flags::default()).await;
-    fixture.outline(fixture.inbox).await;
+    fixture.write_checkpoint(fixture.inbox).await;
     fixture.add_flag(&uids(&[2]), seen()).await;
-    assert!(fixture.outlined(fixture.inbox).await.is_some());
+    assert!(fixture.read_checkpoint(fixture.inbox).await.is_some());
     let newest = fixture.store.status(ACCOUNT, fixture.inbox).await.expect("exists").highest_modseq;
     let low_water = Bytes::copy_from_slice(&newest.0.to_le_bytes());
     fixture.write(keys::trimmed_through(mailbox_key(fixture.inbox)), Some(low_water)).await;
     fixture.write(keys::change(mailbox_key(fixture.inbox), newest, 0), None).await;
-    assert!(fixture.outlined(fixture.inbox).await.is_none());
+    assert!(fixture.read_checkpoint(fixture.inbox).await.is_none());
     fixture.check().await;
 }
 
@@ -108,14 +108,14 @@ async fn deleted_mailbox_gets_no_checkpoint() {
     let mailbox = fixture.store.create_mailbox(ACCOUNT, &named("gone"), None).await.expect("creates").id;
     fixture.append(mailbox, 10, &Flags::default()).await;
     let place = mailbox_key(mailbox);
-    let work = DeferredTask::Outline { mailbox: mailbox_key(mailbox) };
+    let work = DeferredTask::Checkpoint { mailbox: mailbox_key(mailbox) };
     fixture.write(work.key(), Some(Bytes::new())).await;
     fixture.store.delete_mailbox(ACCOUNT, &named("gone")).await.expect("deletes");
     assert!(matches!(fixture.store.write_checkpoint(place, None).await, Err(Error::NotFound(_))));
     fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
     assert!(fixture.db.begin().get(&work.key()).await.expect("reads").is_none());
     assert!(
-        fixture.db.begin().get(&keys::outline_head(mailbox_key(mailbox))).await.expect("reads").is_none()
+        fixture.db.begin().get(&keys::checkpoint_head(mailbox_key(mailbox))).await.expect("reads").is_none()
     );
 }
 
@@ -164,18 +164,18 @@ async fn read_while_it_changes(fixture: Fixture) {
             seen
         }
     });
-    let outliner = tokio::spawn({
+    let checkpoint_task = tokio::spawn({
         let fixture = fixture.clone();
         let stop = stop.clone();
         async move {
-            let head = keys::outline_head(mailbox_key(fixture.inbox));
+            let head = keys::checkpoint_head(mailbox_key(fixture.inbox));
             while !stop.load(Ordering::Acquire) {
                 let known = fixture.db.begin().get(&head).await.expect("reads");
                 // Alternately delete and write the checkpoint, so that the reader sometimes has to load the
                 // mailbox from the message records.
                 match known {
                     Some(_) => fixture.write(head.clone(), None).await,
-                    None => fixture.outline(fixture.inbox).await,
+                    None => fixture.write_checkpoint(fixture.inbox).await,
                 }
                 tokio::task::yield_now().await;
             }
@@ -183,7 +183,7 @@ async fn read_while_it_changes(fixture: Fixture) {
     });
     change_for_a_while(&fixture, &history).await;
     stop.store(true, Ordering::Release);
-    outliner.await.expect("joins");
+    checkpoint_task.await.expect("joins");
     let seen = reader.await.expect("joins");
     assert!(!seen.is_empty());
     for (modseq, messages) in seen {

@@ -79,7 +79,7 @@ async fn deleted_mailbox_is_emptied_then_removed() {
     let mailbox = fixture.store.create_mailbox(ACCOUNT, &named("gone"), None).await.expect("creates").id;
     let before = fixture.keys_in(b'F').await;
     fixture.append(mailbox, 5, &seen()).await;
-    fixture.outline(mailbox).await;
+    fixture.write_checkpoint(mailbox).await;
     fixture.store.delete_mailbox(ACCOUNT, &named("gone")).await.expect("deletes");
     fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
     assert_eq!(
@@ -100,7 +100,7 @@ async fn deleted_mailbox_is_emptied_then_removed() {
 async fn deleted_account_leaves_no_keys() {
     let fixture = Fixture::new().await;
     fixture.append(fixture.inbox, 3, &deleted()).await;
-    fixture.outline(fixture.inbox).await;
+    fixture.write_checkpoint(fixture.inbox).await;
     fixture.store.expunge(ACCOUNT, fixture.inbox, Some(&uids(&[1]))).await.expect("expunges");
     let id = ImportId([7; 16]);
     let message = Some(fixture.message("imported", seen()).await);
@@ -256,15 +256,15 @@ async fn long_change_log_is_trimmed() {
 #[tokio::test]
 async fn abandoned_bulk_insert_is_rolled_back() {
     let fixture = Fixture::new().await;
-    let block = fixture.store.begin_bulk_insert(mailbox_key(fixture.inbox), 10).await.expect("reserves");
+    let insert = fixture.store.begin_bulk_insert(mailbox_key(fixture.inbox), 10).await.expect("reserves");
     let second = fixture.store.begin_bulk_insert(mailbox_key(fixture.inbox), 10).await;
     assert!(matches!(second, Err(Error::Overloaded(_))));
     // Deliveries continue below the reserved UIDs.
     fixture.deliver("meanwhile").await;
     let place = mailbox_key(fixture.inbox);
-    let abandoned = block.reservation();
+    let abandoned = insert.reservation();
     fixture.store.roll_back_bulk_insert(place, abandoned).await.expect("clears");
-    let late = fixture.store.finish_bulk_insert(block, Ok(()), Quota::default()).await;
+    let late = fixture.store.finish_bulk_insert(insert, Ok(()), Quota::default()).await;
     assert!(matches!(late, Err(Error::Overloaded(_))));
     assert_eq!(fixture.keys_in(b'Z').await, 0);
     let next = fixture
@@ -287,9 +287,9 @@ async fn abandoned_bulk_insert_is_rolled_back() {
 async fn mailbox_without_uids_refuses_mail_for_now() {
     let fixture = Fixture::new().await;
     fixture.set_next_uid(fixture.inbox, u32::MAX - 2_000).await;
-    let block =
+    let insert =
         fixture.store.begin_bulk_insert(mailbox_key(fixture.inbox), 10).await.expect("the gap shrinks");
-    fixture.store.finish_bulk_insert(block, Ok(()), Quota::default()).await.expect("ends");
+    fixture.store.finish_bulk_insert(insert, Ok(()), Quota::default()).await.expect("ends");
     fixture.set_next_uid(fixture.inbox, u32::MAX).await;
     let refused = fixture.store.deliver(delivery(fixture.message("late", seen()).await)).await;
     assert!(matches!(refused, Err(Error::Overloaded(_))), "{refused:?}");
@@ -331,8 +331,8 @@ async fn empty_bulk_insert_changes_nothing() {
     let fixture = Fixture::new().await;
     let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
     let before = view.snapshot();
-    let block = fixture.store.begin_bulk_insert(mailbox_key(fixture.inbox), 10).await.expect("reserves");
-    fixture.store.finish_bulk_insert(block, Ok(()), Quota::default()).await.expect("ends");
+    let insert = fixture.store.begin_bulk_insert(mailbox_key(fixture.inbox), 10).await.expect("reserves");
+    fixture.store.finish_bulk_insert(insert, Ok(()), Quota::default()).await.expect("ends");
     let after = fixture.store.status(ACCOUNT, fixture.inbox).await.expect("exists");
     assert_eq!((after.uid_next, after.highest_modseq), (before.uid_next, before.highest_modseq));
     assert_eq!(fixture.keys_in(b'Z').await, 0);

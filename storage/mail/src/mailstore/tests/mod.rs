@@ -125,12 +125,9 @@ impl Fixture {
             let view = self.store.open(ACCOUNT, mailbox.id).await.expect("opens").snapshot();
             let fresh = self.other_node().open(ACCOUNT, mailbox.id).await.expect("opens").snapshot();
             assert_eq!(flat(&view), flat(&fresh));
-            if let Some(outlined) = self.outlined(mailbox.id).await {
-                assert_eq!(flat(&outlined), flat(&view));
-                assert_eq!(
-                    (outlined.uid_next, outlined.highest_modseq),
-                    (view.uid_next, view.highest_modseq)
-                );
+            if let Some(stored) = self.read_checkpoint(mailbox.id).await {
+                assert_eq!(flat(&stored), flat(&view));
+                assert_eq!((stored.uid_next, stored.highest_modseq), (view.uid_next, view.highest_modseq));
             }
             assert_eq!((view.len(), view.unseen()), (counters.messages, counters.unseen));
             assert_eq!((view.uid_next, view.highest_modseq), (fresh.uid_next, fresh.highest_modseq));
@@ -141,7 +138,7 @@ impl Fixture {
     }
 
     /// Returns the mailbox as read from its checkpoint, if it has one.
-    pub(super) async fn outlined(&self, mailbox: MailboxId) -> Option<Snapshot> {
+    pub(super) async fn read_checkpoint(&self, mailbox: MailboxId) -> Option<Snapshot> {
         let mut tx = self.db.begin();
         let counters = load::read_counters(&mut tx, mailbox_key(mailbox)).await.expect("exists");
         load::from_checkpoint(&mut tx, mailbox_key(mailbox), counters)
@@ -150,8 +147,8 @@ impl Fixture {
     }
 
     /// Writes the checkpoint, whether it is due or not.
-    pub(super) async fn outline(&self, mailbox: MailboxId) {
-        let head = keys::outline_head(mailbox_key(mailbox));
+    pub(super) async fn write_checkpoint(&self, mailbox: MailboxId) {
+        let head = keys::checkpoint_head(mailbox_key(mailbox));
         let known = self.db.begin().get(&head).await.expect("reads");
         self.store.write_checkpoint(mailbox_key(mailbox), known).await.expect("writes");
     }

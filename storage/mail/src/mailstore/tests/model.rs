@@ -62,7 +62,7 @@ pub(super) enum Step {
     /// A client reconnects, having last seen the mailbox some steps ago.
     Return { mailbox: usize, ago: usize },
     /// Writes a mailbox's checkpoint, whether it is due or not.
-    Outline { mailbox: usize },
+    Checkpoint { mailbox: usize },
     /// Runs the deferred tasks.
     Work,
 }
@@ -143,7 +143,7 @@ pub(super) fn step() -> impl Strategy<Value = Step> {
         8 => (given(), given()).prop_map(|(one, other)| Step::Two(one, other)),
         1 => (mailbox.clone(), second).prop_map(|(mailbox, second)| Step::Open { mailbox, second }),
         2 => (mailbox.clone(), 0usize..10).prop_map(|(mailbox, ago)| Step::Return { mailbox, ago }),
-        2 => mailbox.prop_map(|mailbox| Step::Outline { mailbox }),
+        2 => mailbox.prop_map(|mailbox| Step::Checkpoint { mailbox }),
         1 => Just(Step::Work),
     ]
 }
@@ -319,7 +319,7 @@ pub(super) fn expected(mailboxes: &mut Mailboxes, done: &Done, size: u64) -> Out
 
 /// If the command used a bulk insert, returns the target mailbox and the first inserted UID. A bulk insert
 /// leaves a gap in the UIDs, and the store chooses the size of the gap.
-pub(super) fn first_of_block(mailboxes: &Mailboxes, done: &Done) -> Option<(usize, u32)> {
+pub(super) fn first_of_bulk_insert(mailboxes: &Mailboxes, done: &Done) -> Option<(usize, u32)> {
     let (to, filed) = match (&done.command, &done.outcome) {
         (Command::Append { mailbox, .. }, Outcome::Filed(filed)) => (*mailbox, filed),
         (Command::Copy { to, .. }, Outcome::Copied(_, filed)) => (*to, filed),

@@ -135,8 +135,8 @@ impl Run {
                 self.views.push((mailbox, opened.expect("opens")));
             }
             Step::Return { mailbox, ago } => self.come_back(mailbox, ago).await,
-            Step::Outline { mailbox } => {
-                self.fixture.outline(self.ids[mailbox]).await;
+            Step::Checkpoint { mailbox } => {
+                self.fixture.write_checkpoint(self.ids[mailbox]).await;
                 self.settle(&[]).await;
             }
             Step::Work => {
@@ -191,8 +191,8 @@ impl Run {
     fn explains(&self, order: &[&Done], found: &Mailboxes) -> bool {
         let mut mailboxes = self.naive.clone();
         for (at, done) in order.iter().enumerate() {
-            let is_block = first_of_block(&mailboxes, done);
-            if let Some((to, first)) = is_block {
+            let bulk_insert = first_of_bulk_insert(&mailboxes, done);
+            if let Some((to, first)) = bulk_insert {
                 mailboxes[to].last_uid = first - 1;
             }
             let mut after = mailboxes.clone();
@@ -200,7 +200,7 @@ impl Run {
                 mailboxes = after;
                 continue;
             }
-            let Some(other) = order.get(1 - at).filter(|_| is_block.is_some()) else { return false };
+            let Some(other) = order.get(1 - at).filter(|_| bulk_insert.is_some()) else { return false };
             let mut late = self.naive.clone();
             expected(&mut late, other, self.size);
             if !copied_between(&mut mailboxes, done, &self.naive, &late, found) {

@@ -38,7 +38,7 @@ proptest! {
 
     #[test]
     fn bulk_insert_survives_unknown_commits(seed in any::<u64>()) {
-        in_doubt(seed, hidden_blocks);
+        in_doubt(seed, bulk_inserts);
     }
 }
 
@@ -104,7 +104,7 @@ async fn mailboxes(fixture: Fixture, engine: &FaultyEngine) {
     store.delete_account(ACCOUNT).await.expect("is there");
 }
 
-async fn hidden_blocks(fixture: Fixture, engine: &FaultyEngine) {
+async fn bulk_inserts(fixture: Fixture, engine: &FaultyEngine) {
     const COUNT: usize = 90;
     let summary = Bytes::from(vec![b's'; 60_000]);
     let message = NewMessage { summary, ..fixture.message("one of many", seen()).await };

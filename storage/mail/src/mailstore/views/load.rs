@@ -36,7 +36,7 @@ const LOAD_STEP_MESSAGES: usize = if cfg!(test) { 64 } else { 8 * 1024 };
 /// it changes faster than it can be read.
 pub(in crate::mailstore) async fn load(db: &Database, mailbox: MailboxKey) -> Result<Snapshot> {
     let mut tx = db.begin();
-    tx.read_ahead(|| [keys::outline_head(mailbox), keys::keywords(mailbox)]);
+    tx.read_ahead(|| [keys::checkpoint_head(mailbox), keys::keywords(mailbox)]);
     let counters = read_counters(&mut tx, mailbox).await?;
     match from_checkpoint(&mut tx, mailbox, counters).await {
         Ok(Some(snapshot)) => return Ok(snapshot),
@@ -56,19 +56,19 @@ pub(in crate::mailstore) async fn from_checkpoint(
     mailbox: MailboxKey,
     counters: Counters,
 ) -> Result<Option<Snapshot>> {
-    let Some(head) = tx.get_snapshot(&keys::outline_head(mailbox)).await? else { return Ok(None) };
+    let Some(head) = tx.get_snapshot(&keys::checkpoint_head(mailbox)).await? else { return Ok(None) };
     let CheckpointHeader { modseq } = CheckpointHeader::decode(&head)?;
     let until = counters.highest_modseq;
-    tx.read_ahead(|| [Read::range(keys::outline_parts(mailbox))]);
+    tx.read_ahead(|| [Read::range(keys::checkpoint_parts(mailbox))]);
     let Some(changes) = read_changes(tx, mailbox, modseq, until, VIEW_CATCH_UP_COMMITS).await? else {
         return Ok(None);
     };
     let keywords = read_keywords(tx, mailbox).await?;
     let mut reading = SnapshotLoader::new(mailbox);
     let mut values = Vec::new();
-    let mut parts = tx.range(keys::outline_parts(mailbox), RangeOptions::SNAPSHOT);
+    let mut parts = tx.range(keys::checkpoint_parts(mailbox), RangeOptions::SNAPSHOT);
     while let Some((key, value)) = parts.next().await? {
-        values.push((keys::outline_part_of(&key)?, value));
+        values.push((keys::checkpoint_part_of(&key)?, value));
     }
     drop(parts);
     for (part, value) in values {

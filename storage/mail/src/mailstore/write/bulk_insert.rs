@@ -69,7 +69,7 @@ impl BulkInsert {
     }
 
     fn work(&self) -> DeferredTask {
-        DeferredTask::Block { mailbox: self.mailbox }
+        DeferredTask::BulkInsert { mailbox: self.mailbox }
     }
 
     /// Begins a batch. Fails with `Overloaded` if the bulk insert took too long and was rolled back, and with
@@ -147,7 +147,7 @@ fn given_up() -> Error {
 }
 
 impl MailStore {
-    /// Reserves UIDs. The caller must hold the mailbox's lock in `block_locks`.
+    /// Reserves UIDs. The caller must hold the mailbox's lock in `bulk_insert_locks`.
     pub(in crate::mailstore) async fn begin_bulk_insert(
         &self,
         mailbox: MailboxKey,
@@ -176,7 +176,7 @@ impl MailStore {
             let reservation = UidReservation { first_uid, count, modseq, owner, since };
             edit.reservation = Some(reservation);
             edit.touch();
-            tx.set(DeferredTask::Block { mailbox }.key(), reservation.encode());
+            tx.set(DeferredTask::BulkInsert { mailbox }.key(), reservation.encode());
             let counters = Counters::new(edit.counters.uid_validity);
             let domain = self.domain(tx, mailbox.account).await?;
             edit.finish(tx, domain);
@@ -188,47 +188,47 @@ impl MailStore {
     /// Publishes the bulk insert if `filled` is `Ok`, else rolls it back. Returns the mailbox's UIDVALIDITY.
     pub(in crate::mailstore) async fn finish_bulk_insert(
         &self,
-        block: BulkInsert,
+        insert: BulkInsert,
         filled: Result<()>,
         limits: Quota,
     ) -> Result<u32> {
         let published = match filled {
-            Ok(()) => self.publish_block(&block, limits).await,
+            Ok(()) => self.publish_bulk_insert(&insert, limits).await,
             Err(error) => Err(error),
         };
         if let Err(error) = &published
-            && let Err(clearing) = self.roll_back_bulk_insert(block.mailbox_key(), block.reservation).await
+            && let Err(clearing) = self.roll_back_bulk_insert(insert.mailbox_key(), insert.reservation).await
         {
             // The deferred task will retry the rollback.
-            tracing::warn!(%error, %clearing, account = %block.mailbox.account, "bulk insert rollback failed");
+            tracing::warn!(%error, %clearing, account = %insert.mailbox.account, "bulk insert rollback failed");
         }
         published
     }
 
-    async fn publish_block(&self, block: &BulkInsert, limits: Quota) -> Result<u32> {
-        let mailbox = block.mailbox_key();
+    async fn publish_bulk_insert(&self, insert: &BulkInsert, limits: Quota) -> Result<u32> {
+        let mailbox = insert.mailbox_key();
         let _turn = self.inner.locks.lock(mailbox).await;
         self.commit_exactly_once(&[mailbox], async |tx| {
             let domain = self.domain(tx, mailbox.account).await?;
             let mut edit = MailboxEdit::begin(tx, mailbox).await?;
-            if edit.reservation != Some(block.reservation) {
+            if edit.reservation != Some(insert.reservation) {
                 return Err(given_up());
             }
             QuotaHeadroom::read(tx, mailbox.account, domain, limits)
                 .await?
-                .reserve(block.counters.size_octets)?;
-            if block.changes.is_empty() {
+                .reserve(insert.counters.size_octets)?;
+            if insert.changes.is_empty() {
                 // No message was left to copy: release the UIDs.
                 edit.reservation = None;
                 edit.touch();
             } else {
-                let filled = UidReservation { count: block.next - block.first_uid(), ..block.reservation };
-                edit.publish(filled, block.counters, &block.changes);
+                let filled = UidReservation { count: insert.next - insert.first_uid(), ..insert.reservation };
+                edit.publish(filled, insert.counters, &insert.changes);
                 // Always schedule the indexing of attached documents for this mailbox. The indexer checks
                 // whether the new messages really contain any documents.
                 schedule_documents(tx, mailbox);
             }
-            tx.clear(block.work().key());
+            tx.clear(insert.work().key());
             let keywords = load::read_keywords(tx, mailbox).await?;
             let uid_validity = edit.counters.uid_validity;
             let mut deltas: CommitDeltas = edit.finish(tx, domain).into_iter().collect();
@@ -241,7 +241,7 @@ impl MailStore {
 
     /// Rolls back an abandoned bulk insert, so that another one can begin.
     pub(in crate::mailstore) async fn roll_back_abandoned(&self, mailbox: MailboxKey) -> Result<()> {
-        let value = self.inner.db.begin().get_snapshot(&DeferredTask::Block { mailbox }.key()).await?;
+        let value = self.inner.db.begin().get_snapshot(&DeferredTask::BulkInsert { mailbox }.key()).await?;
         let Some(reservation) = value.map(|value| UidReservation::decode(&value)).transpose()? else {
             return Ok(());
         };
@@ -264,7 +264,7 @@ impl MailStore {
         mailbox: MailboxKey,
         reservation: UidReservation,
     ) -> Result<()> {
-        let work = DeferredTask::Block { mailbox }.key();
+        let work = DeferredTask::BulkInsert { mailbox }.key();
         let disowned = UidReservation { owner: 0, ..reservation };
         let disown = async |tx: &mut Transaction| match reserved_by(tx, &work).await? {
             Some(known) if known == reservation => {

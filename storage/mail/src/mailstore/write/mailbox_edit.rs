@@ -303,7 +303,7 @@ impl MailboxEdit {
         let has_grown = self.counters.uid_next / CHECKPOINT_CHECK_MESSAGES
             != self.before.uid_next / CHECKPOINT_CHECK_MESSAGES;
         if self.counters.messages >= CHECKPOINT_MESSAGES && (has_grown || passes(CHECKPOINT_CHECK_COMMITS)) {
-            tx.set(DeferredTask::Outline { mailbox }.key(), Bytes::new());
+            tx.set(DeferredTask::Checkpoint { mailbox }.key(), Bytes::new());
         }
         let due = EMAIL_INDEX_DUE_CHANGES;
         if passes(due.into())

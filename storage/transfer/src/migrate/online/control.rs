@@ -66,7 +66,7 @@ impl OnlineMove {
             let id = last.max(self.check_target().await?) + 1 + u64::from(rand::random::<u32>());
             // A server writes its heartbeat and then reads the marker, so it is either seen here or stops.
             self.check_nodes(tx, nodes).await?;
-            markers::set_left(tx, &SourceMarker { filling: rand::random(), to: self.destination.clone() });
+            markers::set_left(tx, &SourceMarker { migration: rand::random(), to: self.destination.clone() });
             tx.set(LAST_ID, id.to_be_bytes().to_vec());
             tx.set(DatabaseRole::Mail.move_key(), MoveRecord { id, phase: Phase::Copying }.encode());
             tx.clear(PROBLEM);
