@@ -65,14 +65,21 @@ pub fn describe(
         summary.references = Some(references::from_header(section, &summary.envelope).into());
     }
     let id = object_id::email_octets(message, local_header);
-    let (links, former_thread) = links(&summary).unwrap_or_else(|| (vec![hash(&[&id])], hash(&[&id])));
+    let (thread_hashes, former_thread) =
+        thread_hashes(&summary).unwrap_or_else(|| (vec![hash(&[&id])], hash(&[&id])));
     let sent_s = sent_date(message, Some(&summary)).as_secs();
-    Some(EmailFacts { id, links, former_thread, sent_s, has_attachment: has_attachment(&summary.structure) })
+    Some(EmailFacts {
+        id,
+        thread_hashes,
+        former_thread,
+        sent_s,
+        has_attachment: has_attachment(&summary.structure),
+    })
 }
 
-/// Returns the links of a message, and its Thread in earlier releases: the hash of its first reference. Returns
-/// `None` if the message names no identifier.
-fn links(summary: &Summary<'_>) -> Option<(Vec<u64>, u64)> {
+/// Returns the thread hashes of a message, and its Thread in earlier releases: the hash of its first reference.
+/// Returns `None` if the message names no identifier.
+fn thread_hashes(summary: &Summary<'_>) -> Option<(Vec<u64>, u64)> {
     let envelope = &summary.envelope;
     let own = references::message_ids(envelope.message_id.as_deref().unwrap_or_default()).next();
     let replied = references::message_ids(envelope.in_reply_to.as_deref().unwrap_or_default());
@@ -112,17 +119,18 @@ fn hash(parts: &[&[u8]]) -> u64 {
 mod tests {
     use super::*;
 
-    fn are_linked(one: &str, other: &str) -> bool {
+    fn share_hash(one: &str, other: &str) -> bool {
         let [one, other] = [one, other].map(|header| {
             let message = format!("{}\r\n\r\ntext\r\n", header.replace('\n', "\r\n"));
-            links(&Summary::from_message(message.as_bytes())).expect("has an identifier").0
+            thread_hashes(&Summary::from_message(message.as_bytes())).expect("has an identifier").0
         });
-        one.iter().any(|link| other.contains(link))
+        one.iter().any(|thread_hash| other.contains(thread_hash))
     }
 
     #[test]
     fn former_thread_is_hash_of_first_message() {
-        let thread = |message: &str| links(&Summary::from_message(message.as_bytes())).expect("has one").1;
+        let thread =
+            |message: &str| thread_hashes(&Summary::from_message(message.as_bytes())).expect("has one").1;
         let first = thread("Message-ID: <a@x>\r\n\r\n");
         assert_eq!(first.to_be_bytes(), blake3::hash(b"a@x").as_bytes()[..8]);
         assert_eq!(thread("Message-ID: <b@x>\r\nIn-Reply-To: <a@x>\r\n\r\n"), first);
@@ -131,15 +139,15 @@ mod tests {
     }
 
     #[test]
-    fn replies_with_same_topic_are_linked() {
+    fn replies_with_same_topic_share_hash() {
         let first = "Message-ID: <a@x>\nSubject: Plan for  May";
         for subject in
             ["Re: Plan for May", "AW: [team] Re: plan for may", "回复：Plan for May", "Plan\n for May"]
         {
-            assert!(are_linked(first, &format!("In-Reply-To: <a@x>\nSubject: {subject}")), "{subject}");
+            assert!(share_hash(first, &format!("In-Reply-To: <a@x>\nSubject: {subject}")), "{subject}");
         }
-        assert!(are_linked(first, "References: <z@x>\nIn-Reply-To: <a@x>\nSubject: Plan for May"));
-        assert!(!are_linked(first, "In-Reply-To: <a@x>\nSubject: Lunch: Plan for May"));
-        assert!(!are_linked(first, "Message-ID: <b@x>\nSubject: Plan for May"));
+        assert!(share_hash(first, "References: <z@x>\nIn-Reply-To: <a@x>\nSubject: Plan for May"));
+        assert!(!share_hash(first, "In-Reply-To: <a@x>\nSubject: Lunch: Plan for May"));
+        assert!(!share_hash(first, "Message-ID: <b@x>\nSubject: Plan for May"));
     }
 }

@@ -14,7 +14,7 @@ use crate::model::{AccountState, DirectoryState, GroupState};
 use crate::plan::{Action, Difference, Kind, Step, address_steps};
 use crate::present::Present;
 use crate::problem::{Problem, Reason};
-use crate::source::{Source, Wanted};
+use crate::source::{SyncSource, Wanted};
 
 /// Maximum aliases that a source manages for one account or group. They are listed in one stored record.
 const ENTRY_ALIASES: usize = 200;
@@ -62,7 +62,7 @@ pub struct Plan {
 }
 
 impl Plan {
-    pub(crate) fn new(source: &Source, wanted: &Wanted, present: &Present) -> anyhow::Result<Self> {
+    pub(crate) fn new(source: &SyncSource, wanted: &Wanted, present: &Present) -> anyhow::Result<Self> {
         let mut matching = Matching::new(source, wanted, present);
         let problems = std::mem::take(&mut matching.problems);
         let users = matching.matched.iter().filter(|matched| matched.kind == LinkKind::Account);
@@ -362,7 +362,7 @@ impl Change {
 
     /// Suspends the account of an inactive entry, or resumes an account that the source has suspended. A shared
     /// mailbox has no login, and Active Directory describes it as a disabled user.
-    fn set_access(&mut self, source: &Source, holder: Option<&Holder>, address: &Address) {
+    fn set_access(&mut self, source: &SyncSource, holder: Option<&Holder>, address: &Address) {
         self.edit.only_disables = !source.revokes;
         let must_revoke = source.revokes && holder.is_some_and(|holder| !holder.has_left);
         let LinkEdit { before, link, enabled, .. } = &mut self.edit;

@@ -17,7 +17,7 @@ use crate::changes::{Change, Fate, Member, Plan};
 use crate::plan::Step;
 use crate::present::Present;
 use crate::problem::Problem;
-use crate::source::{Source, Wanted};
+use crate::source::{SyncSource, Wanted};
 
 /// Entries that one transaction changes.
 const EDIT_BATCH: usize = 100;
@@ -58,7 +58,7 @@ impl Provisioner {
     }
 
     /// Returns the changes that give the source what it wants. Writes nothing.
-    pub async fn plan(&self, source: &Source, wanted: Wanted) -> Result<Plan> {
+    pub async fn plan(&self, source: &SyncSource, wanted: Wanted) -> Result<Plan> {
         let present = Box::pin(Present::read(&self.directory, &self.mail, source, &wanted)).await?;
         let source = source.clone();
         let plan = tokio::task::spawn_blocking(move || Plan::new(&source, &wanted, &present)).await;
@@ -66,7 +66,7 @@ impl Provisioner {
     }
 
     /// Applies a plan. A change that the directory refuses does not stop the others.
-    pub async fn execute(&self, source: &Source, plan: Plan) -> Result<Outcome> {
+    pub async fn execute(&self, source: &SyncSource, plan: Plan) -> Result<Outcome> {
         self.directory.check_links_allowed()?;
         let mut execution = Execution {
             provisioner: self,
@@ -79,7 +79,7 @@ impl Provisioner {
     }
 
     /// Writes steps of a source to the audit log.
-    pub async fn audit(&self, source: &Source, steps: &[Step]) {
+    pub async fn audit(&self, source: &SyncSource, steps: &[Step]) {
         if let Some(audit) = &self.audit {
             audit.record(&format!("sync {}", source.name), steps).await;
         }
@@ -88,7 +88,7 @@ impl Provisioner {
 
 struct Execution<'a> {
     provisioner: &'a Provisioner,
-    source: &'a Source,
+    source: &'a SyncSource,
     outcome: Outcome,
     /// Ids of the users whose changes have failed. They may not have the addresses that the plan expects.
     failed_users: HashSet<String>,

@@ -30,5 +30,5 @@ pub use changes::Plan;
 pub use execute::{AuditLog, Outcome, Provisioner};
 pub use problem::{Problem, ProblemKind};
 pub use service::{SyncService, describe_metrics};
-pub use source::{Entry, Guard, Source, Wanted};
+pub use source::{Entry, Guard, SyncSource, Wanted};
 pub use status::{finished_run, waiting_plan};

@@ -10,7 +10,7 @@ use sterna_storage_types::Address;
 use crate::present::Present;
 use crate::problem::{Problem, Reason};
 use crate::reserved;
-use crate::source::{Entry, Source, Wanted};
+use crate::source::{Entry, SyncSource, Wanted};
 
 /// An entry with its account or group.
 pub(crate) struct Matched<'a> {
@@ -36,7 +36,7 @@ impl<'a> Matched<'a> {
 
 /// The entries of a source, matched with the directory.
 pub(crate) struct Matching<'a> {
-    pub(crate) source: &'a Source,
+    pub(crate) source: &'a SyncSource,
     pub(crate) present: &'a Present,
     pub(crate) matched: Vec<Matched<'a>>,
     /// Links whose entries are gone, sorted by id.
@@ -55,7 +55,7 @@ pub(crate) struct Matching<'a> {
 }
 
 impl<'a> Matching<'a> {
-    pub(crate) fn new(source: &'a Source, wanted: &'a Wanted, present: &'a Present) -> Self {
+    pub(crate) fn new(source: &'a SyncSource, wanted: &'a Wanted, present: &'a Present) -> Self {
         let mut matching = Self {
             source,
             present,

@@ -8,7 +8,7 @@ use sterna_storage_types::{Address, Result};
 
 use crate::account_mail::exceeds_domain_quota;
 use crate::reserved;
-use crate::source::{Source, Wanted};
+use crate::source::{SyncSource, Wanted};
 
 /// What the directory has now.
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ impl Present {
     pub(crate) async fn read(
         directory: &Directory,
         mail: &MailStore,
-        source: &Source,
+        source: &SyncSource,
         wanted: &Wanted,
     ) -> Result<Self> {
         let mut present = Self::default();
@@ -60,7 +60,12 @@ impl Present {
         self.occupants.get(&address.lookup_key()).unwrap_or(&Occupant::NoDomain)
     }
 
-    async fn read_links(&mut self, directory: &Directory, source: &Source, wanted: &Wanted) -> Result<()> {
+    async fn read_links(
+        &mut self,
+        directory: &Directory,
+        source: &SyncSource,
+        wanted: &Wanted,
+    ) -> Result<()> {
         let mut links = Vec::new();
         for kind in [LinkKind::Account, LinkKind::Group] {
             if !wanted.has_all(kind) {
@@ -96,7 +101,7 @@ impl Present {
     async fn read_occupants(
         &mut self,
         directory: &Directory,
-        source: &Source,
+        source: &SyncSource,
         mut addresses: Vec<Address>,
     ) -> Result<()> {
         addresses

@@ -4,10 +4,10 @@
 use sterna_storage_directory::AddressGroup;
 use sterna_storage_types::Address;
 
-use crate::source::Source;
+use crate::source::SyncSource;
 
 /// Returns whether the address, without its `+detail`, has a local part that the source must not use.
-pub(crate) fn has_reserved_name(source: &Source, address: &Address) -> bool {
+pub(crate) fn has_reserved_name(source: &SyncSource, address: &Address) -> bool {
     let name = without_detail(address);
     source.reserved_names.iter().any(|reserved| reserved.to_lowercase() == name)
 }

@@ -9,7 +9,7 @@ use futures::future::join_all;
 use metrics::{counter, describe_counter, describe_gauge, gauge};
 use sterna_node_api::{SyncPreviewView, SyncSourceView};
 use sterna_node_config::LdapSource;
-use sterna_storage_auxiliary::sync_status::{SourceStatus, SyncRun, SyncStore, WaitingPlan};
+use sterna_storage_auxiliary::sync_status::{SyncRun, SyncSourceStatus, SyncStore, WaitingPlan};
 use sterna_storage_directory::{LinkKind, Linked};
 use sterna_storage_kv::shards::{Duty, Shard, Shards};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
@@ -21,7 +21,7 @@ use crate::execute::{Outcome, Provisioner};
 use crate::ldap;
 use crate::plan::{Action, Step};
 use crate::problem::{Problem, Reason};
-use crate::source::{Guard, Source, Wanted};
+use crate::source::{Guard, SyncSource, Wanted};
 use crate::status::{finished_run, first_steps, is_scim, plan_view, problem_view, source_view, waiting_plan};
 
 /// Longest time for which a node relies on its watch of a source's status.
@@ -85,7 +85,7 @@ impl SyncService {
         let mut all = self.store().list().await?;
         for source in &self.0.sources {
             if all.iter().all(|status| status.name != source.sync.name) {
-                all.push(SourceStatus { name: source.sync.name.clone(), ..SourceStatus::default() });
+                all.push(SyncSourceStatus { name: source.sync.name.clone(), ..SyncSourceStatus::default() });
             }
         }
         all.sort_by(|one, other| one.name.cmp(&other.name));
@@ -166,16 +166,16 @@ impl SyncService {
         source.ok_or_else(|| Error::NotFound(format!("LDAP source {name}").into()))
     }
 
-    async fn status(&self, name: &str) -> Result<SourceStatus> {
+    async fn status(&self, name: &str) -> Result<SyncSourceStatus> {
         match self.store().find(name).await? {
             Some(status) => Ok(status),
-            None => {
-                self.configured(name).map(|_| SourceStatus { name: name.into(), ..SourceStatus::default() })
-            }
+            None => self
+                .configured(name)
+                .map(|_| SyncSourceStatus { name: name.into(), ..SyncSourceStatus::default() }),
         }
     }
 
-    async fn view(&self, status: SourceStatus) -> Result<SyncSourceView> {
+    async fn view(&self, status: SyncSourceStatus) -> Result<SyncSourceView> {
         let directory = self.provisioner().directory();
         let mut view = source_view(status);
         view.accounts = directory.count_links(&view.name, LinkKind::Account).await?;
@@ -222,7 +222,12 @@ impl SyncService {
     }
 
     /// Runs the sync, and stores its result. `status` was read at `now`, by the store clock.
-    async fn run_and_record(&self, source: &LdapSource, status: &SourceStatus, now: Timestamp) -> Result<()> {
+    async fn run_and_record(
+        &self,
+        source: &LdapSource,
+        status: &SyncSourceStatus,
+        now: Timestamp,
+    ) -> Result<()> {
         let name = &source.sync.name;
         let (run, waiting) = match Box::pin(self.run_once(source, status.approved.as_deref())).await {
             Ok(result) => result,
@@ -310,7 +315,7 @@ impl SyncService {
 
     /// Returns a concern for each account that the plan adopts, renames, suspends or resumes, and that administers
     /// the server or a domain that is not the source's.
-    async fn changed_administrators(&self, source: &Source, plan: &Plan) -> Result<Vec<Problem>> {
+    async fn changed_administrators(&self, source: &SyncSource, plan: &Plan) -> Result<Vec<Problem>> {
         let directory = self.provisioner().directory();
         let mut own = BTreeSet::new();
         for name in &source.domains {
@@ -343,7 +348,7 @@ struct Review {
     left_out: Vec<Problem>,
 }
 
-fn left_out(source: &Source, wanted: &Wanted) -> Vec<Problem> {
+fn left_out(source: &SyncSource, wanted: &Wanted) -> Vec<Problem> {
     let foreign = wanted.entries().filter_map(|(_, entry)| {
         let address = entry.address.as_ref().filter(|address| !source.has(address))?;
         Some(Reason::ForeignDomain.of(&entry.label, address))
@@ -351,8 +356,8 @@ fn left_out(source: &Source, wanted: &Wanted) -> Vec<Problem> {
     foreign.take(PREVIEW_ITEMS).collect()
 }
 
-fn source_of(ldap: &LdapSource) -> Source {
-    Source {
+fn source_of(ldap: &LdapSource) -> SyncSource {
+    SyncSource {
         name: ldap.sync.name.clone(),
         domains: ldap.connection.domains.clone(),
         creates_inactive: false,
@@ -370,7 +375,7 @@ async fn owner_changed(shards: &Shards, shard: Shard, is_owner: bool) {
     }
 }
 
-fn publish(status: &SourceStatus) {
+fn publish(status: &SyncSourceStatus) {
     let set = |name: &'static str, value: f64| gauge!(name, "source" => status.name.clone()).set(value);
     let run = status.last_run.as_ref();
     set(LAST_SUCCESS, status.last_success.map_or(0, |at| at.as_secs()) as f64);

@@ -12,7 +12,7 @@ const UNGUARDED_ACCOUNTS: u64 = 5;
 
 /// An LDAP directory or a SCIM client.
 #[derive(Debug, Clone)]
-pub struct Source {
+pub struct SyncSource {
     /// Its unique name, under which its links are stored.
     pub name: String,
     /// The only domains in which it changes anything.
@@ -25,7 +25,7 @@ pub struct Source {
     pub revokes: bool,
 }
 
-impl Source {
+impl SyncSource {
     pub(crate) fn has(&self, address: &Address) -> bool {
         self.domains.contains(address.domain())
     }

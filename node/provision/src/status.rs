@@ -6,7 +6,9 @@ use serde_json::Value;
 use sterna_node_api::{
     SyncPlanView, SyncProblemView, SyncRunView, SyncSourceView, SyncStepView, SyncTotalView,
 };
-use sterna_storage_auxiliary::sync_status::{SourceStatus, StoredProblem, StoredStep, SyncRun, WaitingPlan};
+use sterna_storage_auxiliary::sync_status::{
+    StoredProblem, StoredStep, SyncRun, SyncSourceStatus, WaitingPlan,
+};
 use sterna_storage_types::Timestamp;
 
 use crate::plan::{Action, Difference, Step};
@@ -118,7 +120,7 @@ pub(crate) fn plan_view(WaitingPlan { id, changed, managed, totals, steps }: Wai
 }
 
 /// Returns the view of a source, without its settings and its numbers of accounts and groups.
-pub(crate) fn source_view(status: SourceStatus) -> SyncSourceView {
+pub(crate) fn source_view(status: SyncSourceStatus) -> SyncSourceView {
     let run = |SyncRun { at, failure, changes, problem_count, problems }| SyncRunView {
         at: at.as_millis(),
         failure,

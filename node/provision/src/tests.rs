@@ -10,7 +10,7 @@ use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_types::{Address, Secret};
 use tempfile::TempDir;
 
-use crate::{Entry, Guard, Problem, Provisioner, Source, Wanted};
+use crate::{Entry, Guard, Problem, Provisioner, SyncSource, Wanted};
 
 const USERS: usize = 4;
 /// Few enough addresses that the users often want each other's.
@@ -22,7 +22,7 @@ fn address(number: usize) -> Address {
 
 struct Fixture {
     provisioner: Provisioner,
-    source: Source,
+    source: SyncSource,
     _folder: TempDir,
 }
 
@@ -38,7 +38,7 @@ impl Fixture {
             MailStore::new(database, Box::pin(bodies).await.expect("opens"), MailStoreConfig::default());
         let domain = address(0).domain().clone();
         directory.create_domain(NewDomain::named(domain.clone())).await.expect("created");
-        let source = Source {
+        let source = SyncSource {
             name: "ldap".into(),
             domains: vec![domain],
             creates_inactive: false,

@@ -149,7 +149,7 @@ fn warn_of(what: &str, result: Option<Result<()>>) {
 }
 
 async fn trim_journal(stores: &Stores) -> Result<()> {
-    let Some(journal) = stores.mail_db.journal().await? else { return Ok(()) };
+    let Some(journal) = stores.mail_db.commit_journal().await? else { return Ok(()) };
     journal.expire().await
 }
 

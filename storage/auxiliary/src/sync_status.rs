@@ -1,5 +1,5 @@
 //! The status of each source that accounts follow: its last run, and the plan that waits for approval. The key
-//! `y name` has the [`SourceStatus`] of one source.
+//! `y name` has the [`SyncSourceStatus`] of one source.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
@@ -11,11 +11,11 @@ use sterna_storage_types::{OperationId, Result, Timestamp, boxed};
 /// Checks of this module's decoders.
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub const CHECKS: &[sterna_storage_kv::fuzzing::Check] =
-    &[sterna_storage_kv::fuzzing::record::<SourceStatus>];
+    &[sterna_storage_kv::fuzzing::record::<SyncSourceStatus>];
 
 /// What is known of a source.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SourceStatus {
+pub struct SyncSourceStatus {
     /// Name of the source.
     pub name: String,
     /// The last run that has ended.
@@ -34,7 +34,7 @@ pub struct SourceStatus {
     pub served: u64,
 }
 
-impl Record for SourceStatus {
+impl Record for SyncSourceStatus {
     const VERSION: u8 = 1;
 }
 
@@ -113,35 +113,35 @@ impl SyncStore {
     }
 
     /// Returns the status of a source, or `None` if none is stored.
-    pub async fn find(&self, name: &str) -> Result<Option<SourceStatus>> {
+    pub async fn find(&self, name: &str) -> Result<Option<SyncSourceStatus>> {
         read(&mut self.database.begin(), name).await
     }
 
     /// Like [`SyncStore::find`], with an empty status if none is stored.
-    pub async fn get(&self, name: &str) -> Result<SourceStatus> {
+    pub async fn get(&self, name: &str) -> Result<SyncSourceStatus> {
         Ok(self.find(name).await?.unwrap_or_else(|| empty(name)))
     }
 
     /// Like [`SyncStore::get`], and returns a watch that completes once the status may have changed.
-    pub async fn watch(&self, name: &str) -> Result<(SourceStatus, Watch)> {
+    pub async fn watch(&self, name: &str) -> Result<(SyncSourceStatus, Watch)> {
         let mut tx = self.database.begin();
         let status = read(&mut tx, name).await?.unwrap_or_else(|| empty(name));
         Ok((status, tx.watch(&key(name)).await?))
     }
 
     /// Lists all sources, sorted by name.
-    pub async fn list(&self) -> Result<Vec<SourceStatus>> {
+    pub async fn list(&self) -> Result<Vec<SyncSourceStatus>> {
         let mut tx = self.database.begin();
         let pairs = tx.range(KeyRange::prefix(&[subspace::SYNC]), RangeOptions::SNAPSHOT).collect().await?;
-        pairs.iter().map(|(_, value)| SourceStatus::decode(value)).collect()
+        pairs.iter().map(|(_, value)| SyncSourceStatus::decode(value)).collect()
     }
 
     /// Changes the status of a source, and returns the result. `update` also gets the time of the store clock.
     pub async fn update(
         &self,
         name: &str,
-        update: impl Fn(&mut SourceStatus, Timestamp) + Send + Sync,
-    ) -> Result<SourceStatus> {
+        update: impl Fn(&mut SyncSourceStatus, Timestamp) + Send + Sync,
+    ) -> Result<SyncSourceStatus> {
         let write = self.database.run_once(OperationId::random(), async |tx| {
             let mut status = read(tx, name).await?.unwrap_or_else(|| empty(name));
             let now = tx.now().await?;
@@ -163,12 +163,12 @@ impl SyncStore {
     }
 }
 
-fn empty(name: &str) -> SourceStatus {
-    SourceStatus { name: name.to_owned(), ..SourceStatus::default() }
+fn empty(name: &str) -> SyncSourceStatus {
+    SyncSourceStatus { name: name.to_owned(), ..SyncSourceStatus::default() }
 }
 
-async fn read(tx: &mut Transaction, name: &str) -> Result<Option<SourceStatus>> {
-    tx.get(&key(name)).await?.map(|value| SourceStatus::decode(&value)).transpose()
+async fn read(tx: &mut Transaction, name: &str) -> Result<Option<SyncSourceStatus>> {
+    tx.get(&key(name)).await?.map(|value| SyncSourceStatus::decode(&value)).transpose()
 }
 
 fn key(name: &str) -> Bytes {

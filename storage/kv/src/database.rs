@@ -14,10 +14,10 @@ use sterna_storage_types::{OperationId, Result, Timestamp, boxed};
 use super::clock::reading::LazyClock;
 use super::command_version::{self, NewestVersion};
 use super::commit_activity::CommitActivity;
+use super::commit_journal::CommitJournal;
 use super::data_format::CommonFormat;
 use super::engine::{Committed, Engine, LocalReplica, PairScan, batch_limit};
 use super::idempotency;
-use super::journal::Journal;
 use super::key::{KeyWriter, subspace};
 use super::latest_state::LatestState;
 use super::range::{KeyRange, RangeOptions, key_after};
@@ -158,8 +158,8 @@ impl Database {
     }
 
     /// Returns the journal of all commits, if the engine keeps one.
-    pub async fn journal(&self) -> Result<Option<Journal>> {
-        Ok(self.engine.journaled().await?.map(Journal::of_engine))
+    pub async fn commit_journal(&self) -> Result<Option<CommitJournal>> {
+        Ok(self.engine.journaled().await?.map(CommitJournal::of_engine))
     }
 
     /// Returns a reader without a time limit. Each of its reads sees the latest state.

@@ -309,7 +309,7 @@ pub trait Engine: Send + Sync + 'static {
         false
     }
 
-    /// Returns the engine that records all commits to this one in a journal ([`crate::journal`]), if any.
+    /// Returns the engine that records all commits to this one in a journal ([`crate::commit_journal`]), if any.
     async fn journaled(&self) -> Result<Option<Arc<dyn Engine>>> {
         Ok(None)
     }

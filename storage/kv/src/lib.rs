@@ -15,7 +15,7 @@
 //!    [`lease`] elects a node for undivided work.
 //! 9. The engines implement [`engine`].
 //! 10. `replica_database` reads the local replica like a database. `replica_observer` reports its changes.
-//! 11. [`journal`] lists written keys, and [`moving`] changes the engine of a running node.
+//! 11. [`commit_journal`] lists written keys, and [`moving`] changes the engine of a running node.
 
 pub mod cache_requests;
 pub mod clock_sync;
@@ -44,6 +44,7 @@ pub mod write_tracker;
 pub mod clock;
 mod command_version;
 mod commit_activity;
+pub mod commit_journal;
 #[cfg(any(test, feature = "testing"))]
 pub mod conformance;
 pub mod data_format;
@@ -53,7 +54,6 @@ pub mod foundationdb;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 pub mod idempotency;
-pub mod journal;
 mod latest_state;
 pub mod lease;
 pub mod local;

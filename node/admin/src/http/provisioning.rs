@@ -19,7 +19,11 @@ const CONCURRENT_ENTRIES: usize = 100;
 
 /// Returns a provisioner that records its changes in the audit log, unless that is off.
 pub fn provisioner(directory: Directory, mail: MailStore, audit: Option<TraceStore>) -> Provisioner {
-    Provisioner::new(directory, mail, audit.map(|audit| Arc::new(SourceAudit(audit)) as Arc<dyn AuditLog>))
+    Provisioner::new(
+        directory,
+        mail,
+        audit.map(|audit| Arc::new(SyncSourceAudit(audit)) as Arc<dyn AuditLog>),
+    )
 }
 
 impl ApiState {
@@ -29,10 +33,10 @@ impl ApiState {
     }
 }
 
-struct SourceAudit(TraceStore);
+struct SyncSourceAudit(TraceStore);
 
 #[async_trait]
-impl AuditLog for SourceAudit {
+impl AuditLog for SyncSourceAudit {
     async fn record(&self, actor: &str, steps: &[Step]) {
         for steps in steps.chunks(CONCURRENT_ENTRIES) {
             let mut writes = Vec::with_capacity(steps.len());

@@ -21,11 +21,11 @@ use super::layout::Layout;
 use super::long_scan::LongScans;
 use super::shared_watch::{SharedWatches, WATCHED_KEYS};
 use super::{merged_range, versions};
+use crate::commit_journal;
 use crate::engine::{
     Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, LocalReplica, PairScan, Version,
     Versionstamp, Watch,
 };
-use crate::journal;
 use crate::key::subspace;
 use crate::priority::is_background;
 use crate::range::KeyRange;
@@ -280,7 +280,7 @@ impl Engine for FoundationDbEngine {
         let _under_way = self.commits.token();
         let layout = self.layout().await?;
         if layout.has_stripes() {
-            journal::append(subspace::ENGINE, &mut commit);
+            commit_journal::append(subspace::ENGINE, &mut commit);
         }
         let mut backoff = errors::BACKOFF;
         loop {

@@ -13,8 +13,8 @@ use sterna_storage_types::{Error, Result, spawn_detached};
 use tokio::runtime::Handle;
 use tokio::time::Instant;
 
+use crate::commit_journal::{CommitJournal, JournalPosition};
 use crate::engine::{ChunkLimit, Engine, PairScan, READ_BATCH, Scan, Version};
-use crate::journal::{Journal, JournalPosition};
 use crate::key::subspace;
 use crate::range::{KeyRange, key_after};
 use crate::write_tracker::{WriteTracker, WriteTrackers};
@@ -99,7 +99,7 @@ impl LongScans {
 impl Follower {
     /// Records the writes up to now.
     async fn advance(&mut self) -> Result<()> {
-        let journal = Journal::of_engine(self.engine.clone());
+        let journal = CommitJournal::of_engine(self.engine.clone());
         let now = self.engine.read_version().await?;
         let end = JournalPosition::after(now);
         let mut position = JournalPosition::after(self.version);

@@ -13,12 +13,12 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::record::{DatabaseRole, MoveRecord, Phase};
+use crate::commit_journal::{self, CommitJournal};
 use crate::database::Database;
 use crate::engine::{
     Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, LocalReplica, PairScan, Read,
     Version, Watch,
 };
-use crate::journal::{self, Journal};
 use crate::key::subspace;
 use crate::range::KeyRange;
 use crate::record::Record;
@@ -59,8 +59,8 @@ impl MovingEngine {
     }
 
     /// Returns the journal of the old database. It is complete from the phase `Copying` on.
-    pub async fn journal(&self) -> Result<Journal> {
-        Ok(self.source().journal().await?.unwrap_or_else(|| Journal::of_move(self.old.clone())))
+    pub async fn commit_journal(&self) -> Result<CommitJournal> {
+        Ok(self.source().commit_journal().await?.unwrap_or_else(|| CommitJournal::of_move(self.old.clone())))
     }
 
     /// Returns whether this node uses the new database.
@@ -139,7 +139,7 @@ impl MovingEngine {
                 return Err(Error::Conflict);
             }
             Some(Phase::Copying) if self.old.journaled().await?.is_none() => {
-                journal::append(subspace::MIGRATION, &mut commit);
+                commit_journal::append(subspace::MIGRATION, &mut commit);
             }
             _ => {}
         }

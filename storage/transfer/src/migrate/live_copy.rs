@@ -8,8 +8,8 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
+use sterna_storage_kv::commit_journal::{CommitJournal, JournalPosition};
 use sterna_storage_kv::engine::READ_BATCH;
-use sterna_storage_kv::journal::{Journal, JournalPosition};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, Transaction};
@@ -60,7 +60,7 @@ impl CopyProgress {
 /// The copier of one database. After an error it must be replaced by a new one.
 pub(super) struct LiveCopy {
     source: Database,
-    journal: Journal,
+    journal: CommitJournal,
     target: Database,
     role: DatabaseRole,
     ranges: Vec<KeyRange>,
@@ -71,7 +71,7 @@ impl LiveCopy {
     /// Takes over the copy from any earlier copier.
     pub(super) async fn resume(
         source: Database,
-        journal: Journal,
+        journal: CommitJournal,
         target: Database,
         role: DatabaseRole,
     ) -> Result<Self> {

@@ -32,7 +32,7 @@ impl DirectoryMirror {
     pub async fn follow(&self, on_current: &(dyn Fn() + Sync)) -> Result<()> {
         let role = DatabaseRole::Config;
         let flat = "a backup region needs a database with a journal: see metadata.new_prefix";
-        let journal = self.source.journal().await?.ok_or(Error::Invalid(flat.into()))?;
+        let journal = self.source.commit_journal().await?.ok_or(Error::Invalid(flat.into()))?;
         let mut tx = self.copy.begin();
         if CopyProgress::read(&mut tx, role).await?.is_none() {
             CopyProgress::reset(&mut tx, role);

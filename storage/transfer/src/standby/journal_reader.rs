@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use sterna_storage_bodies::{naming_key, object_dropped_with};
 use sterna_storage_kv::Database;
-use sterna_storage_kv::journal::JournalPosition;
+use sterna_storage_kv::commit_journal::JournalPosition;
 use sterna_storage_kv::replica_observer::ReplicaObserver;
 use sterna_storage_types::{Error, Result};
 
@@ -19,7 +19,8 @@ pub(super) async fn catch_up(
     position: &mut Option<JournalPosition>,
     queue: &CopyQueue,
 ) -> Result<()> {
-    let journal = metadata.journal().await?.ok_or(Error::Invalid("the database has no journal".into()))?;
+    let journal =
+        metadata.commit_journal().await?.ok_or(Error::Invalid("the database has no journal".into()))?;
     let end = journal.end().await?;
     while let Some(from) = position.as_ref()
         && let Some(page) = journal.read(from, &end).await?

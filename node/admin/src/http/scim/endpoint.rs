@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use sterna_node_api::TypedAddress;
-use sterna_node_provision::Source;
+use sterna_node_provision::SyncSource;
 use sterna_node_scim::document::Document;
 use sterna_node_scim::schema::{GROUP, ResourceType, USER};
 use sterna_storage_directory::{
@@ -24,7 +24,7 @@ pub(super) struct Endpoint {
     pub(super) home: Arc<Domain>,
     pub(super) store: ScimStore,
     /// The domains in which the provider has had addresses. The caller administers them all.
-    pub(super) source: Source,
+    pub(super) source: SyncSource,
     /// The URL of the service.
     pub(super) base: String,
     /// Whether an administrator has approved the suspensions, so that they are not counted.
@@ -75,7 +75,7 @@ impl Endpoint {
             }
             domains.push(domain.name.clone());
         }
-        let source = Source {
+        let source = SyncSource {
             name: source_name(&home.name),
             domains,
             creates_inactive: true,

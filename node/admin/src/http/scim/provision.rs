@@ -6,7 +6,7 @@ use async_trait::async_trait;
 use sterna_node_api::TypedAddress;
 use sterna_node_operations::audit_log::RecordedChange;
 use sterna_node_provision::plan::{Action, Kind, Step};
-use sterna_node_provision::{AuditLog, Plan, Problem, ProblemKind, Provisioner, Source, Wanted};
+use sterna_node_provision::{AuditLog, Plan, Problem, ProblemKind, Provisioner, SyncSource, Wanted};
 use sterna_node_scim::error::ScimError;
 use sterna_storage_directory::{Holder, Occupant};
 use sterna_storage_types::{Address, DomainName};
@@ -19,7 +19,7 @@ use crate::http::state::ApiState;
 
 /// A plan that the caller may carry out.
 pub(super) struct CheckedPlan {
-    source: Source,
+    source: SyncSource,
     plan: Plan,
     uses_mail_access: bool,
 }

@@ -15,8 +15,8 @@ use crate::mailstore::email_records::records::{EmailRecord, ThreadCount, ThreadR
 
 /// Maximum members in the record of a Thread. Further ones have keys of their own.
 const LISTED_MEMBERS: usize = if cfg!(test) { 2 } else { 32 };
-/// Maximum links of removed Emails that a Thread keeps, so that later replies to these Emails join it.
-const KEPT_LINKS: usize = 256;
+/// Maximum thread hashes of removed Emails that a Thread keeps, so that later replies to these Emails join it.
+const KEPT_THREAD_HASHES: usize = 256;
 
 /// What readers see of an Email.
 #[derive(Default, PartialEq, Eq)]
@@ -133,7 +133,7 @@ impl ThreadEdit<'_> {
         if email.now.groups.is_empty() {
             tx.clear(keys::email(index_id, key));
             tx.clear(keys::id(index_id, &email.now.id));
-            thread.links.extend(&email.now.links);
+            thread.thread_hashes.extend(&email.now.thread_hashes);
             if let Some(at) = thread.members.iter().position(|member| *member == key) {
                 thread.members.remove(at);
             } else {
@@ -180,8 +180,12 @@ impl ThreadEdit<'_> {
 
     fn save(mut self, tx: &mut Transaction, before: &ThreadRecord, index: &mut IndexState) {
         let is_empty = self.record.members.is_empty() && self.record.further_members == 0;
-        let dropped = self.record.links.len().saturating_sub(if is_empty { 0 } else { KEPT_LINKS });
-        self.record.links.drain(..dropped).for_each(|link| tx.clear(keys::link(self.index_id, link)));
+        let dropped =
+            self.record.thread_hashes.len().saturating_sub(if is_empty { 0 } else { KEPT_THREAD_HASHES });
+        self.record
+            .thread_hashes
+            .drain(..dropped)
+            .for_each(|hash| tx.clear(keys::thread_hash(self.index_id, hash)));
         if self.record == *before {
             return;
         }

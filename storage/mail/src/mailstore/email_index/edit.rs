@@ -26,13 +26,13 @@ pub(super) struct EditedEmail {
 pub(super) struct IndexEdit {
     pub(super) index_id: IndexId,
     pub(super) emails: BTreeMap<EmailKey, EditedEmail>,
-    /// The links that were read or stored, with their Threads.
-    links: HashMap<u64, Option<u64>>,
+    /// The thread hashes that were read or stored, with their Threads.
+    thread_hashes: HashMap<u64, Option<u64>>,
 }
 
 impl IndexEdit {
     pub(super) fn new(index_id: IndexId) -> Self {
-        Self { index_id, emails: BTreeMap::new(), links: HashMap::new() }
+        Self { index_id, emails: BTreeMap::new(), thread_hashes: HashMap::new() }
     }
 
     /// Reads those of these Emails that exist and were not read yet.
@@ -63,9 +63,10 @@ impl IndexEdit {
         joins_threads: bool,
     ) -> Result<Vec<MailboxId>> {
         if self.index_id.is_shared {
-            // A message without links neither joins a Thread nor leaves a trace that another one could follow.
+            // A message without thread hashes neither joins a Thread nor leaves a trace that another one could follow.
             for (_, facts) in &mut messages {
-                facts.former_thread = std::mem::take(&mut facts.links).pop().unwrap_or(facts.former_thread);
+                facts.former_thread =
+                    std::mem::take(&mut facts.thread_hashes).pop().unwrap_or(facts.former_thread);
             }
         }
         messages.sort_by_key(|(message, _)| (message.internal_date, message.save_date));
@@ -75,10 +76,10 @@ impl IndexEdit {
         let added: Vec<_> = messages.iter().map(key_of).collect();
         self.load(tx, added.clone()).await?;
         let new = added.iter().zip(&messages).filter(|(key, _)| !self.emails.contains_key(key));
-        let links = new.flat_map(|(_, (_, facts))| facts.links.iter().copied()).collect();
-        self.load_links(tx, links).await?;
+        let thread_hashes = new.flat_map(|(_, (_, facts))| facts.thread_hashes.iter().copied()).collect();
+        self.load_thread_hashes(tx, thread_hashes).await?;
         let mut created = Vec::new();
-        for at in self.along_links(&messages) {
+        for at in self.along_thread_hashes(&messages) {
             let (message, facts) = &messages[at];
             let key = added[at];
             if !self.emails.contains_key(&key) {
@@ -93,15 +94,16 @@ impl IndexEdit {
     }
 
     /// Returns the positions of the messages in an order in which no message begins a Thread if a chain of the
-    /// others links it to an existing one.
-    fn along_links(&self, messages: &[(MessageMetadata, EmailFacts)]) -> Vec<usize> {
-        let mut linked: HashMap<u64, Vec<usize>> = HashMap::new();
+    /// others connects it to an existing one.
+    fn along_thread_hashes(&self, messages: &[(MessageMetadata, EmailFacts)]) -> Vec<usize> {
+        let mut by_hash: HashMap<u64, Vec<usize>> = HashMap::new();
         for (at, (_, facts)) in messages.iter().enumerate() {
-            facts.links.iter().for_each(|link| linked.entry(*link).or_default().push(at));
+            facts.thread_hashes.iter().for_each(|hash| by_hash.entry(*hash).or_default().push(at));
         }
-        let links = |at: usize| messages[at].1.links.iter();
-        let has_thread =
-            |at: &usize| links(*at).any(|link| self.links.get(link).is_some_and(Option::is_some));
+        let thread_hashes = |at: usize| messages[at].1.thread_hashes.iter();
+        let has_thread = |at: &usize| {
+            thread_hashes(*at).any(|hash| self.thread_hashes.get(hash).is_some_and(Option::is_some))
+        };
         let mut waiting: VecDeque<_> = (0..messages.len()).filter(has_thread).collect();
         let mut others = 0..messages.len();
         let mut is_placed = vec![false; messages.len()];
@@ -109,24 +111,25 @@ impl IndexEdit {
         while let Some(at) = waiting.pop_front().or_else(|| others.next()) {
             if !std::mem::replace(&mut is_placed[at], true) {
                 order.push(at);
-                waiting.extend(links(at).filter_map(|link| linked.remove(link)).flatten());
+                waiting.extend(thread_hashes(at).filter_map(|hash| by_hash.remove(hash)).flatten());
             }
         }
         order
     }
 
-    async fn load_links(&mut self, tx: &mut Transaction, mut links: Vec<u64>) -> Result<()> {
-        links.retain(|link| !self.links.contains_key(link));
-        links.sort_unstable();
-        links.dedup();
-        let stored: Vec<_> = links.iter().map(|link| keys::link(self.index_id, *link)).collect();
-        for (link, value) in links.into_iter().zip(tx.get_many(&stored, true).await?) {
-            self.links.insert(link, value.map(|value| keys::number_at_end(&value)).transpose()?);
+    async fn load_thread_hashes(&mut self, tx: &mut Transaction, mut thread_hashes: Vec<u64>) -> Result<()> {
+        thread_hashes.retain(|hash| !self.thread_hashes.contains_key(hash));
+        thread_hashes.sort_unstable();
+        thread_hashes.dedup();
+        let stored: Vec<_> =
+            thread_hashes.iter().map(|hash| keys::thread_hash(self.index_id, *hash)).collect();
+        for (hash, value) in thread_hashes.into_iter().zip(tx.get_many(&stored, true).await?) {
+            self.thread_hashes.insert(hash, value.map(|value| keys::number_at_end(&value)).transpose()?);
         }
         Ok(())
     }
 
-    /// Returns the record of a new Email, and stores those of its links that are new. Threads are never merged,
+    /// Returns the record of a new Email, and stores those of its thread hashes that are new. Threads are never merged,
     /// because the id of an Email's Thread must not change (RFC 8621 §3).
     fn create(
         &mut self,
@@ -135,16 +138,19 @@ impl IndexEdit {
         facts: EmailFacts,
         joins_threads: bool,
     ) -> EmailRecord {
-        let EmailFacts { id, mut links, former_thread, sent_s, has_attachment } = facts;
-        let joined = links.iter().find_map(|link| self.links.get(link).copied().flatten());
-        let thread = joined.or(links.last().copied()).filter(|_| joins_threads).unwrap_or(former_thread);
-        links.retain(|link| {
-            let known = self.links.entry(*link).or_default();
+        let EmailFacts { id, mut thread_hashes, former_thread, sent_s, has_attachment } = facts;
+        let joined = thread_hashes.iter().find_map(|hash| self.thread_hashes.get(hash).copied().flatten());
+        let thread =
+            joined.or(thread_hashes.last().copied()).filter(|_| joins_threads).unwrap_or(former_thread);
+        thread_hashes.retain(|hash| {
+            let known = self.thread_hashes.entry(*hash).or_default();
             let is_new = known.is_none();
             known.get_or_insert(thread);
             is_new
         });
-        links.iter().for_each(|link| tx.set(keys::link(self.index_id, *link), keys::number_value(thread)));
+        thread_hashes
+            .iter()
+            .for_each(|hash| tx.set(keys::thread_hash(self.index_id, *hash), keys::number_value(thread)));
         let size_octets = message.size_octets;
         EmailRecord {
             id,
@@ -154,7 +160,7 @@ impl IndexEdit {
             has_attachment,
             groups: Vec::new(),
             further_copies: 0,
-            links,
+            thread_hashes,
         }
     }
 

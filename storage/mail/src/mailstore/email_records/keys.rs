@@ -13,7 +13,7 @@
 //! | 8 | Email key of an Email without `\Seen` | Thread |
 //! | 9 | Thread | [`super::records::ThreadRecord`] |
 //! | 10 | Thread, Email key | empty: a member that does not fit into the Thread's record |
-//! | 11 | link | Thread |
+//! | 11 | thread hash | Thread |
 //! | 12 | position after the last change | `LogRecord` of `email_index` |
 //! | 13 | mailbox, MODSEQ, user, first UID | [`super::records::SeenChange`] |
 //! | 14 | one of the kinds 0 to 12, and its key | the same in the index for other users |
@@ -212,8 +212,8 @@ pub(in crate::mailstore) fn further_members(index: IndexId, thread: u64) -> KeyR
     all(of(index, 10).u64(thread))
 }
 
-pub(in crate::mailstore) fn link(index: IndexId, link: u64) -> Bytes {
-    of(index, 11).u64(link).finish()
+pub(in crate::mailstore) fn thread_hash(index: IndexId, thread_hash: u64) -> Bytes {
+    of(index, 11).u64(thread_hash).finish()
 }
 
 pub(in crate::mailstore) fn log(index: IndexId, end: u64) -> Bytes {

@@ -115,10 +115,10 @@ impl Cursor {
 pub struct EmailFacts {
     /// The id of the Email, which all copies share.
     pub id: [u8; 24],
-    /// Messages with a common link belong to one Thread. The first link that is known decides. The last link
-    /// becomes the id of a new Thread. For other users than the owner, it alone is the Thread. There is at
-    /// least one.
-    pub links: Vec<u64>,
+    /// Messages with a common thread hash belong to one Thread. The first thread hash that is known decides.
+    /// The last thread hash becomes the id of a new Thread. For other users than the owner, it alone is the
+    /// Thread. There is at least one.
+    pub thread_hashes: Vec<u64>,
     /// The id of the Thread in the releases that stored no Threads.
     pub former_thread: u64,
     /// Time in the Date field, in seconds.
@@ -149,8 +149,8 @@ pub(in crate::mailstore) struct EmailRecord {
     pub(in crate::mailstore) groups: Vec<CopyGroup>,
     /// Number of copies that are stored under keys of their own.
     pub(in crate::mailstore) further_copies: u64,
-    /// The links that this Email has stored.
-    pub(in crate::mailstore) links: Vec<u64>,
+    /// The thread hashes that this Email has stored.
+    pub(in crate::mailstore) thread_hashes: Vec<u64>,
 }
 
 impl Record for EmailRecord {
@@ -225,8 +225,8 @@ pub(in crate::mailstore) struct ThreadRecord {
     pub(in crate::mailstore) members: Vec<EmailKey>,
     /// Number of members that are stored under keys of their own.
     pub(in crate::mailstore) further_members: u64,
-    /// Links that removed Emails have stored, oldest first.
-    pub(in crate::mailstore) links: Vec<u64>,
+    /// Thread hashes that removed Emails have stored, oldest first.
+    pub(in crate::mailstore) thread_hashes: Vec<u64>,
 }
 
 impl Record for ThreadRecord {

@@ -16,10 +16,16 @@ type Id = [u8; 24];
 /// The flags of each visible copy of each Email.
 type Emails = BTreeMap<Id, BTreeMap<(MailboxId, Uid), Flags>>;
 
-/// The summary of these tests lists the links of the message.
+/// The summary of these tests lists the thread hashes of the message.
 fn describe(message: &MessageMetadata, _: &[u8], summary: &[u8], _: Option<&[u8]>) -> Option<EmailFacts> {
-    let links = summary.iter().copied().map(u64::from).collect();
-    Some(EmailFacts { id: id_of(message), links, former_thread: 999, sent_s: 0, has_attachment: false })
+    let thread_hashes = summary.iter().copied().map(u64::from).collect();
+    Some(EmailFacts {
+        id: id_of(message),
+        thread_hashes,
+        former_thread: 999,
+        sent_s: 0,
+        has_attachment: false,
+    })
 }
 
 fn id_of(message: &MessageMetadata) -> Id {
@@ -32,9 +38,11 @@ async fn fixture() -> Fixture {
 }
 
 impl Fixture {
-    async fn add_linked(&self, mailbox: MailboxId, links: &[u8]) -> Uid {
-        let message =
-            NewMessage { summary: links.to_vec().into(), ..self.message("text", Flags::default()).await };
+    async fn add_with_hashes(&self, mailbox: MailboxId, thread_hashes: &[u8]) -> Uid {
+        let message = NewMessage {
+            summary: thread_hashes.to_vec().into(),
+            ..self.message("text", Flags::default()).await
+        };
         self.store.append(ACCOUNT, mailbox, vec![message], Quota::default()).await.expect("appends").uids[0]
     }
 
@@ -83,7 +91,9 @@ impl Fixture {
         let flags = flags.choose(random).expect("not empty").clone();
         let name = named(&format!("A{}", random.random::<u32>()));
         match random.random_range(0..24) {
-            0..8 => drop(self.add_linked(to, &[random.random_range(0..40), random.random_range(0..8)]).await),
+            0..8 => {
+                self.add_with_hashes(to, &[random.random_range(0..40), random.random_range(0..8)]).await;
+            }
             8..12 => drop(
                 store
                     .store_flags(ACCOUNT, from.id, &some, &FlagChange::Add(flags), None)
@@ -224,12 +234,12 @@ async fn index_and_log_follow_random_changes() {
 async fn threads_grow_in_any_order_and_never_merge() {
     let fixture = fixture().await;
     let inbox = fixture.inbox;
-    let reply = fixture.add_linked(inbox, &[2, 1]).await;
-    let apart = fixture.add_linked(inbox, &[4, 3]).await;
+    let reply = fixture.add_with_hashes(inbox, &[2, 1]).await;
+    let apart = fixture.add_with_hashes(inbox, &[4, 3]).await;
     let threads = [fixture.thread(reply).await, fixture.thread(apart).await];
     assert_ne!(threads[0], threads[1]);
-    let first = fixture.add_linked(inbox, &[1]).await;
-    let between = fixture.add_linked(inbox, &[3, 2]).await;
+    let first = fixture.add_with_hashes(inbox, &[1]).await;
+    let between = fixture.add_with_hashes(inbox, &[3, 2]).await;
     assert_eq!([fixture.thread(first).await, fixture.thread(between).await], threads);
     assert_eq!([fixture.thread(reply).await, fixture.thread(apart).await], threads);
     // A reply to a removed message still finds its Thread.
@@ -241,25 +251,25 @@ async fn threads_grow_in_any_order_and_never_merge() {
         .expect("stores");
     fixture.store.expunge(ACCOUNT, inbox, None).await.expect("expunges");
     fixture.index().await;
-    let late = fixture.add_linked(inbox, &[5, 2]).await;
+    let late = fixture.add_with_hashes(inbox, &[5, 2]).await;
     assert_eq!(fixture.thread(late).await, threads[0]);
 }
 
 #[tokio::test]
 async fn chain_through_other_mailbox_forms_one_thread() {
     let fixture = fixture().await;
-    let first = fixture.add_linked(fixture.inbox, &[1]).await;
-    let third = fixture.add_linked(fixture.inbox, &[3, 2]).await;
-    fixture.add_linked(fixture.archive, &[2, 1]).await;
+    let first = fixture.add_with_hashes(fixture.inbox, &[1]).await;
+    let third = fixture.add_with_hashes(fixture.inbox, &[3, 2]).await;
+    fixture.add_with_hashes(fixture.archive, &[2, 1]).await;
     assert_eq!(fixture.thread(third).await, fixture.thread(first).await);
 }
 
 #[tokio::test]
-async fn shared_index_threads_by_last_link_alone() {
+async fn shared_index_threads_by_last_hash_alone() {
     let fixture = fixture().await;
-    fixture.add_linked(fixture.archive, &[2, 1]).await;
-    let first = fixture.add_linked(fixture.inbox, &[1]).await;
-    let third = fixture.add_linked(fixture.inbox, &[3, 2]).await;
+    fixture.add_with_hashes(fixture.archive, &[2, 1]).await;
+    let first = fixture.add_with_hashes(fixture.inbox, &[1]).await;
+    let third = fixture.add_with_hashes(fixture.inbox, &[3, 2]).await;
     let mut index = fixture.shared_index().await;
     let threads = index.threads_of_messages(fixture.inbox, &[first, third]).await.expect("reads");
     assert_eq!([threads[&first], threads[&third]], [1, 2]);
@@ -280,7 +290,7 @@ async fn shared_index_threads_by_last_link_alone() {
 async fn worker_keeps_shared_index_current() {
     let fixture = fixture().await;
     fixture.shared_index().await;
-    fixture.add_linked(fixture.inbox, &[1]).await;
+    fixture.add_with_hashes(fixture.inbox, &[1]).await;
     assert!(fixture.store.email_index_conversion().advance().await.expect("begins"));
     while fixture.store.email_index_conversion().advance().await.expect("schedules") {}
     while fixture.store.index_due_accounts(&Shards::all()).await.expect("indexes") == Outcome::MORE {}
@@ -293,8 +303,8 @@ async fn worker_keeps_shared_index_current() {
 async fn worker_converts_account_and_keeps_thread_ids() {
     let fixture = fixture().await;
     let mut old = Vec::new();
-    for link in 0..12 {
-        old.push(fixture.add_linked(fixture.inbox, &[link]).await);
+    for thread_hash in 0..12 {
+        old.push(fixture.add_with_hashes(fixture.inbox, &[thread_hash]).await);
     }
     // An earlier release has written no key of the index.
     fixture.db.clear_range_in_batches(KeyRange::prefix(&[subspace::EMAIL_INDEX])).await.expect("clears");
@@ -304,8 +314,8 @@ async fn worker_converts_account_and_keeps_thread_ids() {
     let converted = fixture.index_keys().await;
     assert_eq!(fixture.thread(old[11]).await, 999);
     assert_eq!(fixture.index_keys().await, converted, "the reader has found nothing to do");
-    let reply = fixture.add_linked(fixture.inbox, &[50, 3]).await;
-    let new = fixture.add_linked(fixture.inbox, &[51]).await;
+    let reply = fixture.add_with_hashes(fixture.inbox, &[50, 3]).await;
+    let new = fixture.add_with_hashes(fixture.inbox, &[51]).await;
     assert_eq!([fixture.thread(reply).await, fixture.thread(new).await], [999, 51]);
     fixture.store.delete_account(ACCOUNT).await.expect("deletes");
     fixture.store.run_due_tasks(Timestamp::now()).await.expect("runs");

@@ -1,7 +1,7 @@
 //! Starts, shows and calls off a move.
 
 use bytes::Bytes;
-use sterna_storage_kv::journal::entries_before;
+use sterna_storage_kv::commit_journal::entries_before;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::moving::{DatabaseRole, MoveRecord, Phase};
 use sterna_storage_kv::record::Record;
@@ -84,7 +84,7 @@ impl OnlineMove {
         // A later move does not need the entries before this position.
         let mut unread = Vec::new();
         for engine in [&self.mail, &self.config] {
-            unread.push((engine.source(), engine.journal().await?.end().await?));
+            unread.push((engine.source(), engine.commit_journal().await?.end().await?));
         }
         let source = self.mail.source();
         let cancel =

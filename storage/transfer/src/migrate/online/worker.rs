@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_kv::journal::entries_before;
+use sterna_storage_kv::commit_journal::entries_before;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::liveness::LastSeen;
 use sterna_storage_kv::moving::{MoveRecord, MovingEngine, Phase};
@@ -155,7 +155,7 @@ impl OnlineMove {
 }
 
 async fn resume(engine: &MovingEngine) -> Result<LiveCopy> {
-    LiveCopy::resume(engine.source(), engine.journal().await?, engine.target(), engine.role()).await
+    LiveCopy::resume(engine.source(), engine.commit_journal().await?, engine.target(), engine.role()).await
 }
 
 async fn step([mail, config]: &mut [LiveCopy; 2]) -> Result<bool> {

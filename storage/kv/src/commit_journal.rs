@@ -1,4 +1,4 @@
-//! A journal lists the keys that each commit has written, without their values. A reader that copies the
+//! A commit journal lists the keys that each commit has written, without their values. A reader that copies the
 //! current value of each listed key stays up to date without scanning the store.
 //!
 //! | key | value |
@@ -67,13 +67,13 @@ pub struct JournalPage {
 
 /// The journal of an engine; cheap to clone.
 #[derive(Clone)]
-pub struct Journal {
+pub struct CommitJournal {
     engine: Arc<dyn Engine>,
     subspace: u8,
 }
 
 #[boxed]
-impl Journal {
+impl CommitJournal {
     /// Returns the journal that an engine keeps by itself.
     pub(crate) fn of_engine(engine: Arc<dyn Engine>) -> Self {
         Self { engine, subspace: subspace::ENGINE }
