@@ -14,7 +14,7 @@ const [SOURCES, EXCEPTIONS] = read('cluster-tests/tests/console/server_texts.txt
 /** A comment, raw string, character, string, call, attribute or parenthesis of Rust. */
 const TOKEN = /\/\/.*|(?<!\w)b?r(#*)"[^]*?"\1|b?'(?:\\.|[^'\\])'|b?"(?:\\[^]|[^"\\])*"|[\w:]+!?\(|#\[\w+\(|[()]/g;
 /** Calls whose texts reach no client, or have their own translations. */
-const HIDDEN = /(^|::)(trace!|debug!|info!|warn!|error!|expect|panic!|unreachable!|\w*assert\w*!|Corrupt|internal|text!|describe_\w+!)\($|^#\[(?!error)/;
+const HIDDEN = /(^|::)(trace!|debug!|info!|warn!|error!|expect|panic!|unreachable!|\w*assert\w*!|Corrupt|internal|on_failure|text!|describe_\w+!)\($|^#\[(?!error)/;
 
 /** Returns the string literals of a Rust file that a client may get. */
 function literals(path) {

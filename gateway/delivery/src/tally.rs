@@ -5,13 +5,14 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use parking_lot::Mutex;
 use sterna_gateway_smtp::codec::{MailDomain, SmtpAddress};
 use sterna_storage_auxiliary::statistics::{Measure, Observation, Resolution, StatisticsStore, Subject};
 use sterna_storage_directory::Directory;
+use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
 use sterna_storage_types::{AccountId, DomainId, DomainName, OperationId, Result, Timestamp, boxed};
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
 /// Interval at which counts are stored. A crash loses the counts of the last interval.
 const WRITE_INTERVAL: Duration = Duration::from_secs(5);
@@ -100,7 +101,24 @@ struct Batch {
     counts: Vec<Observation>,
 }
 
-#[boxed]
+struct Writer {
+    tally: Tally,
+    unstored: Unstored,
+}
+
+#[async_trait]
+impl Work for Writer {
+    async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        self.tally.store(&mut self.unstored).await?;
+        Ok(Outcome::CAUGHT_UP)
+    }
+
+    async fn last_round(&mut self) -> Result<()> {
+        self.unstored.is_last = true;
+        self.tally.store(&mut self.unstored).await
+    }
+}
+
 impl Tally {
     /// Sets the stores. Until then counts wait in memory. Only the first call has an effect.
     pub fn connect(&self, store: StatisticsStore, directory: Directory) {
@@ -123,23 +141,14 @@ impl Tally {
         self.count(party, if is_temporary { Measure::Deferred } else { Measure::Failed }, 1);
     }
 
-    /// Stores the counts until `stop` is cancelled. Then stores the remaining ones, within a timeout.
-    pub async fn run(self, stop: CancellationToken) {
-        let mut unstored = Unstored::default();
-        let regularly = async {
-            loop {
-                tokio::time::sleep(WRITE_INTERVAL).await;
-                if let Err(error) = self.store(&mut unstored).await {
-                    tracing::debug!(%error, "cannot store the statistics, retrying");
-                }
-            }
-        };
-        stop.run_until_cancelled(Box::pin(regularly)).await;
-        unstored.is_last = true;
-        let last = tokio::time::timeout(LAST_WRITE_TIMEOUT, Box::pin(self.store(&mut unstored)));
-        if !matches!(last.await, Ok(Ok(()))) {
-            tracing::warn!("cannot store the statistics before the shutdown, counts lost");
-        }
+    /// Returns the worker that stores the counts, and the remaining ones at shutdown.
+    pub fn worker(&self) -> Worker {
+        let writer = Writer { tally: self.clone(), unstored: Unstored::default() };
+        Worker::new("statistics", WRITE_INTERVAL, Box::new(writer))
+            .waiting_first()
+            .on_failure(FailureLog::Debug("cannot store the statistics, retrying"))
+            .with_shutdown_timeout(LAST_WRITE_TIMEOUT)
+            .warning_of_loss("cannot store the statistics before the shutdown, counts lost")
     }
 
     /// Stores what an earlier call has left, and then the new counts.

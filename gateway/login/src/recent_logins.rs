@@ -7,12 +7,14 @@ use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
+use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_gateway_net::ip_network::source_key;
+use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
 use sterna_storage_mail::mailstore::{LoginHistory, MailStore, RECENT_LOGINS, RecentLogin};
 use sterna_storage_types::{AccountId, Credential, Result, Timestamp, boxed};
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
 /// A node records identical logins only once within this interval. Logins are identical if they have the same
 /// account, protocol, IP address and credential.
@@ -51,9 +53,9 @@ struct State {
     /// Hints of verified passwords. A hint is a few bits of a keyed hash of the password. It is stored with
     /// its account's next logins, so it needs no commit of its own.
     hints: HashMap<AccountId, u8>,
-    /// Whether stored hints are kept. Otherwise [`RecentLogins::run`] removes them.
+    /// Whether stored hints are kept. Otherwise [`RecentLogins::hint_removal`] removes them.
     keeps_hints: bool,
-    /// The store for logins; set while [`RecentLogins::run`] runs.
+    /// The store for logins; set while [`RecentLogins::worker`] runs.
     store: Option<MailStore>,
 }
 
@@ -77,27 +79,57 @@ pub(super) fn has_source(history: &LoginHistory, source: IpAddr) -> bool {
 
 /// Removes all stored password hints. Each node does this once after its start, because a node with another
 /// setting or release may have stored hints until then.
-async fn remove_hints(store: &MailStore) {
-    let mut after = None;
-    let mut hints = 0;
-    loop {
-        match store.remove_password_hints(after.as_ref()).await {
-            Ok((removed, next)) => {
-                (hints, after) = (hints + removed, next);
-                if after.is_none() {
-                    break;
-                }
-                tokio::time::sleep(HINT_BATCH_INTERVAL).await;
+struct HintRemoval {
+    store: MailStore,
+    after: Option<Bytes>,
+    hints: usize,
+}
+
+#[async_trait]
+impl Work for HintRemoval {
+    async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        let (removed, next) = match self.store.remove_password_hints(self.after.as_ref()).await {
+            Err(error) if !error.is_temporary() => {
+                tracing::warn!(%error, "cannot remove stored password hints");
+                return Ok(Outcome::ENDED);
             }
-            Err(error) if error.is_temporary() => {
-                tracing::debug!(%error, "cannot remove stored password hints, will retry");
-                tokio::time::sleep(LOGIN_STORE_INTERVAL).await;
-            }
-            Err(error) => return tracing::warn!(%error, "cannot remove stored password hints"),
+            result => result?,
+        };
+        self.hints += removed;
+        self.after = next;
+        if self.after.is_some() {
+            return Ok(Outcome::BEHIND);
         }
+        if self.hints > 0 {
+            tracing::info!(hints = self.hints, "stored password hints removed");
+        }
+        Ok(Outcome::ENDED)
     }
-    if hints > 0 {
-        tracing::info!(hints, "stored password hints removed");
+}
+
+/// Stores the pending logins.
+struct Writer {
+    logins: RecentLogins,
+    store: MailStore,
+    /// When the current `LOGIN_RECORD_INTERVAL` has begun.
+    began: Instant,
+}
+
+#[async_trait]
+impl Work for Writer {
+    async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        if self.began.elapsed() >= LOGIN_RECORD_INTERVAL {
+            self.began = Instant::now();
+            self.logins.0.lock().recorded = HashSet::new();
+        }
+        self.logins.store_pending(&self.store).await?;
+        Ok(Outcome::CAUGHT_UP)
+    }
+
+    /// If the cluster has no quorum, this write fails and the pending logins are lost.
+    async fn last_round(&mut self) -> Result<()> {
+        self.logins.0.lock().store = None;
+        self.logins.store_pending(&self.store).await
     }
 }
 
@@ -165,41 +197,33 @@ impl RecentLogins {
         read.ok().and_then(Result::ok).unwrap_or_default()
     }
 
-    /// Stores the pending logins at intervals, and once more after `stop` is cancelled. Also removes the
-    /// stored password hints if hints are switched off.
-    pub async fn run(self, store: MailStore, stop: CancellationToken) {
+    /// Sets the store, and returns the worker that stores the pending logins at intervals and at shutdown.
+    pub fn worker(&self, store: MailStore) -> Worker {
         self.0.lock().store = Some(store.clone());
-        let mut began = Instant::now();
-        let repeat = async {
-            loop {
-                tokio::time::sleep(LOGIN_STORE_INTERVAL).await;
-                if began.elapsed() >= LOGIN_RECORD_INTERVAL {
-                    began = Instant::now();
-                    self.0.lock().recorded = HashSet::new();
-                }
-                self.store_pending(&store).await;
-            }
-        };
-        let keeps_hints = self.0.lock().keeps_hints;
-        let remove = async {
-            if !keeps_hints {
-                remove_hints(&store).await;
-            }
-        };
-        stop.run_until_cancelled(Box::pin(futures::future::join(repeat, remove))).await;
-        self.0.lock().store = None;
-        // If the cluster has no quorum, this last write fails and the pending logins are lost.
-        let _ = tokio::time::timeout(LOGIN_LAST_STORE_TIMEOUT, self.store_pending(&store)).await;
+        let writer = Writer { logins: self.clone(), store, began: Instant::now() };
+        Worker::new("recent_logins", LOGIN_STORE_INTERVAL, Box::new(writer))
+            .waiting_first()
+            .on_failure(FailureLog::Debug("cannot store recent logins, will retry"))
+            .with_shutdown_timeout(LOGIN_LAST_STORE_TIMEOUT)
     }
 
-    async fn store_pending(&self, store: &MailStore) {
+    /// Returns the worker that removes the stored password hints; `None` if hints are kept.
+    pub fn hint_removal(&self, store: MailStore) -> Option<Worker> {
+        let removal = HintRemoval { store, after: None, hints: 0 };
+        let worker = Worker::new("password_hints", HINT_BATCH_INTERVAL, Box::new(removal))
+            .retrying_after(LOGIN_STORE_INTERVAL)
+            .on_failure(FailureLog::Debug("cannot remove stored password hints, will retry"));
+        let keeps_hints = self.0.lock().keeps_hints;
+        (!keeps_hints).then_some(worker)
+    }
+
+    /// Fails only with a temporary error. The logins then stay pending.
+    async fn store_pending(&self, store: &MailStore) -> Result<()> {
         let all = self.0.lock().pending_histories();
         for batch in all.chunks(LOGIN_BATCH_ACCOUNTS) {
             match store.add_logins(batch, Timestamp::now()).await {
                 Ok(()) => {}
-                Err(error) if error.is_temporary() => {
-                    return tracing::debug!(%error, "cannot store recent logins, will retry");
-                }
+                Err(error) if error.is_temporary() => return Err(error),
                 Err(error) => tracing::warn!(%error, "cannot store recent logins, dropping them"),
             }
             let mut state = self.0.lock();
@@ -212,6 +236,7 @@ impl RecentLogins {
                 state.pending.extend((!pending.is_empty()).then_some((*account, pending)));
             }
         }
+        Ok(())
     }
 }
 
@@ -223,6 +248,7 @@ mod tests {
     use sterna_storage_kv::{Database, MemoryEngine};
     use sterna_storage_mail::mailstore::MailStoreConfig;
     use sterna_storage_types::{DomainId, Secret};
+    use tokio_util::sync::CancellationToken;
 
     use super::*;
 
@@ -251,18 +277,18 @@ mod tests {
         let before = version().await;
         log_in(HOME.into());
         assert_eq!((count(&one).await, count(&other).await, version().await), (1, 0, before));
-        one.store_pending(&store).await;
+        one.store_pending(&store).await.expect("stored");
         assert_eq!((count(&one).await, count(&other).await), (1, 1));
 
         let before = version().await;
         log_in(HOME.into());
         log_in(HOME.to_ipv6_mapped().into());
-        one.store_pending(&store).await;
+        one.store_pending(&store).await.expect("stored");
         assert_eq!(version().await, before);
 
         other.record(ann, "smtp", HOME.into(), Credential::Token);
         let stop = CancellationToken::new();
-        let mut running = Box::pin(other.clone().run(store.clone(), stop.clone()));
+        let mut running = other.worker(store.clone()).run(Shards::all(), stop.clone());
         assert!(futures::poll!(&mut running).is_pending());
         let history = other.stored(AccountId(2)).await;
         assert!(has_source(&history, HOME.to_ipv6_mapped().into()), "includes the other node's login");
@@ -288,10 +314,11 @@ mod tests {
             logins.record_hint(*account, 7);
             logins.record(*account, "imap", HOME.into(), Credential::Password);
         }
-        logins.store_pending(&store).await;
+        logins.store_pending(&store).await.expect("stored");
         let (removed, next) = store.remove_password_hints(None).await.expect("removes");
         assert!((1..accounts.len()).contains(&removed) && next.is_some(), "{removed} in one batch");
-        remove_hints(&store).await;
+        let removal = RecentLogins::new(false).hint_removal(store.clone()).expect("hints are off");
+        removal.run(Shards::all(), CancellationToken::new()).await;
         for (account, _) in accounts {
             let history = store.login_history(account).await.expect("reads");
             assert_eq!((history.password_hint, history.logins.len()), (None, 1));

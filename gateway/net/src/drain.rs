@@ -57,6 +57,11 @@ impl Drain {
         self.inner.started.cancelled().await;
     }
 
+    /// Returns a token that is cancelled when the shutdown starts.
+    pub fn token(&self) -> CancellationToken {
+        self.inner.started.child_token()
+    }
+
     /// Waits for the session's [`ShutdownSlot`]. The slots are spread out so that clients of idle sessions do
     /// not all reconnect at once.
     pub async fn wait_for_slot(&self, turn: ShutdownSlot) {

@@ -34,4 +34,4 @@ pub mod web_push;
 pub use api::routes::routes;
 pub use context::{JmapConfig, JmapContext, JmapServices};
 pub use mime::header_forms;
-pub use push::worker::PushWorker;
+pub use push::worker::push_worker;

@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures::future::join_all;
+use async_trait::async_trait;
 use metrics::{counter, describe_counter, describe_gauge, gauge};
 use sterna_node_api::{SyncPreviewView, SyncSourceView};
 use sterna_node_config::LdapSource;
 use sterna_storage_auxiliary::sync_status::{SyncRun, SyncSourceStatus, SyncStore, WaitingPlan};
 use sterna_storage_directory::{LinkKind, Linked};
-use sterna_storage_kv::shards::{Duty, Shard, Shards};
+use sterna_storage_kv::Watch;
+use sterna_storage_kv::shards::{self, Duty, FailureLog, Shard, Shards, Work, Worker, wait_for_watch};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 use tokio::sync::Mutex;
-use tokio::time::Instant;
 
 use crate::changes::{Fate, Plan};
 use crate::execute::{Outcome, Provisioner};
@@ -152,13 +152,17 @@ impl SyncService {
         })
     }
 
-    /// Runs the syncs whose shards this node owns, and publishes the status of all as metrics.
-    pub async fn run(self, shards: Shards) {
-        let mut loops = Vec::new();
-        for source in &self.0.sources {
-            loops.push(Box::pin(self.follow(source, &shards)));
-        }
-        join_all(loops).await;
+    /// Returns a worker for each source. It runs the syncs if this node owns the source's shard, and publishes their
+    /// status as metrics in any case.
+    pub fn workers(&self) -> Vec<Worker> {
+        let of_source = |place: usize| {
+            let schedule = Schedule { service: self.clone(), place, changed: None };
+            Worker::new("directory_sync", CHECK_INTERVAL, Box::new(schedule))
+                .on_duty(Duty::DirectorySync)
+                .retrying_after(RETRY_DELAY)
+                .on_failure(FailureLog::Debug("cannot read or write the status of a sync, will retry"))
+        };
+        (0..self.0.sources.len()).map(of_source).collect()
     }
 
     fn configured(&self, name: &str) -> Result<&LdapSource> {
@@ -187,22 +191,12 @@ impl SyncService {
         Ok(view)
     }
 
-    async fn follow(&self, source: &LdapSource, shards: &Shards) {
-        let shard = Shard::of_job(&format!("directory sync {}", source.sync.name));
-        loop {
-            let is_owner = shards.owned().contains(shard);
-            tokio::select! {
-                result = Box::pin(self.run_or_wait(source, shards, is_owner)) => if let Err(error) = result {
-                    tracing::debug!(%error, "cannot read or write the status of a sync, will retry");
-                    tokio::time::sleep(RETRY_DELAY).await;
-                },
-                () = owner_changed(shards, shard, is_owner) => {}
-            }
-        }
-    }
-
-    /// Runs the sync if it is due on this node. Otherwise waits until it may be due, or its status changes.
-    async fn run_or_wait(&self, source: &LdapSource, shards: &Shards, is_owner: bool) -> Result<()> {
+    /// Runs the sync if it is due on this node. Otherwise returns when it may be due, and a watch of its status.
+    async fn run_if_due(
+        &self,
+        source: &LdapSource,
+        is_owner: bool,
+    ) -> Result<(shards::Outcome, Option<Watch>)> {
         let (status, changed) = self.store().watch(&source.sync.name).await?;
         publish(&status);
         let mut wait = CHECK_INTERVAL;
@@ -214,11 +208,11 @@ impl SyncService {
                 wait = wait.min(interval.saturating_sub(elapsed));
             }
             if wait.is_zero() || status.requested > status.served {
-                return self.run_and_record(source, &status, now).await;
+                self.run_and_record(source, &status, now).await?;
+                return Ok((shards::Outcome::MORE, None));
             }
         }
-        shards.caught_up(Instant::now());
-        tokio::time::timeout(wait.max(SHORTEST_WAIT), changed).await.unwrap_or(Ok(()))
+        Ok((shards::Outcome::CAUGHT_UP.next_in(wait.max(SHORTEST_WAIT)), Some(changed)))
     }
 
     /// Runs the sync, and stores its result. `status` was read at `now`, by the store clock.
@@ -363,6 +357,34 @@ fn source_of(ldap: &LdapSource) -> SyncSource {
         creates_inactive: false,
         reserved_names: ldap.sync.reserved_names.clone(),
         revokes: true,
+    }
+}
+
+/// The rounds of one source.
+struct Schedule {
+    service: SyncService,
+    /// Position of the source among the configured ones.
+    place: usize,
+    /// Fires when the source's status changes.
+    changed: Option<Watch>,
+}
+
+#[async_trait]
+impl Work for Schedule {
+    async fn round(&mut self, shards: &Shards) -> Result<shards::Outcome> {
+        let source = &self.service.0.sources[self.place];
+        let shard = Shard::of_job(&format!("directory sync {}", source.sync.name));
+        let is_owner = shards.owned().contains(shard);
+        let (outcome, changed) = tokio::select! {
+            result = Box::pin(self.service.run_if_due(source, is_owner)) => result?,
+            () = owner_changed(shards, shard, is_owner) => (shards::Outcome::MORE, None),
+        };
+        self.changed = changed;
+        Ok(outcome)
+    }
+
+    async fn woken(&mut self) {
+        wait_for_watch(self.changed.take(), RETRY_DELAY).await;
     }
 }
 

@@ -1,6 +1,6 @@
 //! The background work that a node takes part in.
 
-use sterna_gateway_checks::spam::Teacher;
+use sterna_gateway_checks::spam::SpamTrainer;
 use sterna_node_admin::http::provisioner;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, LdapSection, MetadataEngine};
@@ -61,8 +61,8 @@ pub(crate) fn spawn_learning(
     let Some(intake) = context.intake.clone() else { return };
     tasks.spawn(intake.run(stop.clone()));
     let Stores { spam: store, mail, directory, .. } = context.stores.clone();
-    let teacher = Teacher { store, mail, directory, budget: context.budget.clone() };
-    let learning = in_background(teacher.run(sharing.shards(Duty::SpamLearning)));
+    let trainer = SpamTrainer { store, mail, directory, budget: context.budget.clone() };
+    let learning = in_background(trainer.run(sharing.shards(Duty::SpamLearning)));
     tasks.spawn(stop.clone().run_until_cancelled_owned(learning));
 }
 

@@ -5,6 +5,7 @@ use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use futures::{StreamExt, stream};
 use parking_lot::Mutex;
 use sterna_gateway_message::header;
@@ -12,9 +13,9 @@ use sterna_storage_auxiliary::spam::{
     ExampleClass, Learner, Mark, MovedMessage, NewExample, PENDING_MOVES, SpamStore,
 };
 use sterna_storage_directory::Directory;
+use sterna_storage_kv::shards::{Outcome, Shards, Work, Worker};
 use sterna_storage_mail::mailstore::{MailStore, SpecialUse};
-use sterna_storage_types::{AccountId, Address, Cache, Error, MailboxId, Result, Timestamp, Uid, boxed};
-use tokio_util::sync::CancellationToken;
+use sterna_storage_types::{AccountId, Address, Cache, Error, MailboxId, Result, Timestamp, Uid};
 
 use super::example::{LIMITS, Label, example, seconds};
 use super::sender::contact_marks;
@@ -86,9 +87,21 @@ struct Shared {
     recent_senders: Cache<AccountId, ()>,
 }
 
-#[boxed]
+#[async_trait]
+impl Work for Intake {
+    async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        let is_stored = Box::pin(self.store_all()).await;
+        Ok(if is_stored { Outcome::CAUGHT_UP } else { Outcome::BEHIND.next_in(INTAKE_RETRY_INTERVAL) })
+    }
+
+    async fn last_round(&mut self) -> Result<()> {
+        Box::pin(self.store_all()).await;
+        Ok(())
+    }
+}
+
 impl Intake {
-    /// Creates the intake. [`Self::run`] stores what it takes.
+    /// Creates the intake. [`Self::worker`] stores what it takes.
     pub fn new(store: SpamStore, mail: MailStore, directory: Directory) -> Self {
         let recent_senders =
             Cache::builder().max_capacity(100_000).time_to_live(SENT_EXAMPLE_INTERVAL).build();
@@ -132,23 +145,11 @@ impl Intake {
         self.add(account, Batch { moves: VecDeque::new(), contacts, sent: example });
     }
 
-    /// Stores the lessons at intervals, and once more when `stop` is cancelled.
-    pub async fn run(self, stop: CancellationToken) {
-        let store = async {
-            while !stop.is_cancelled() {
-                let interval = if self.store_all().await { INTAKE_INTERVAL } else { INTAKE_RETRY_INTERVAL };
-                stop.run_until_cancelled(tokio::time::sleep(interval)).await;
-            }
-            self.store_all().await;
-        };
-        let give_up = async {
-            stop.cancelled().await;
-            tokio::time::sleep(LAST_STORE_TIMEOUT).await;
-        };
-        tokio::select! {
-            () = Box::pin(store) => {}
-            () = give_up => {}
-        }
+    /// Returns the worker that stores the lessons at intervals, and once more at shutdown.
+    pub fn worker(self) -> Worker {
+        Worker::new("spam_intake", INTAKE_INTERVAL, Box::new(self))
+            .finishing_round()
+            .with_shutdown_timeout(LAST_STORE_TIMEOUT)
     }
 
     /// Returns whether nothing has failed. Lessons wait during an outage, and while the data format of a node is

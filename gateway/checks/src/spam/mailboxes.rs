@@ -41,7 +41,7 @@ pub(super) fn out_of_memory(error: Exhausted) -> Error {
 
 /// Reads mail, and trains the spam filter with it.
 #[derive(Clone)]
-pub struct Teacher {
+pub struct SpamTrainer {
     /// What has been learned.
     pub store: SpamStore,
     /// The mailboxes.
@@ -59,7 +59,7 @@ struct Lesson {
 }
 
 #[boxed]
-impl Teacher {
+impl SpamTrainer {
     /// Learns the newest `sample` messages of Junk as junk, of INBOX and Archive as good, and of Sent with their
     /// recipients. Moves keep their precedence. Returns the number of messages.
     pub async fn learn_mailboxes(&self, learner: Learner, sample: usize) -> Result<usize> {

@@ -20,6 +20,6 @@ pub use advisor::{Advisor, Consultation, Explanation, Sources};
 pub(crate) use intake::is_moved_as_junk;
 pub use intake::{Intake, SentMessage};
 pub use lists::list_entry;
-pub use mailboxes::{Teacher, sample_size};
+pub use mailboxes::{SpamTrainer, sample_size};
 pub use reputation::{Level, Standing};
 pub use sender::Sender;

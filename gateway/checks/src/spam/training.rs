@@ -10,7 +10,7 @@ use sterna_storage_auxiliary::spam::{
 use sterna_storage_types::{AccountId, CompactSort, DomainId, Error, Result, boxed};
 
 use super::example::LIMITS;
-use super::mailboxes::{LEARNING_MEMORY_TIMEOUT, Teacher, out_of_memory};
+use super::mailboxes::{LEARNING_MEMORY_TIMEOUT, SpamTrainer, out_of_memory};
 use super::reputation;
 
 /// Maximum accounts from which a domain learns. Those with junk come first, then those with the latest examples.
@@ -38,7 +38,7 @@ fn choose(accounts: &[&(AccountId, ExampleIndex)], class: ExampleClass) -> Vec<(
 }
 
 #[boxed]
-impl Teacher {
+impl SpamTrainer {
     /// Publishes an account's reputation of senders, and its model if it has enough examples.
     pub async fn train_account(&self, learner: Learner) -> Result<()> {
         let own = (learner.account, self.store.index(learner.account).await?);

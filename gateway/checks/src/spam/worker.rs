@@ -6,11 +6,11 @@ use std::time::Duration;
 use futures::{StreamExt, stream};
 use sterna_gateway_net::budget::Payer;
 use sterna_storage_auxiliary::spam::{Learner, Owner, Task, TaskKind};
-use sterna_storage_kv::shards::{Duty, Shards};
-use sterna_storage_types::{Result, boxed};
+use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shards, Worker};
+use sterna_storage_types::Result;
 use tokio::time::Instant;
 
-use super::mailboxes::Teacher;
+use super::mailboxes::SpamTrainer;
 
 /// Interval at which a node looks for tasks.
 const TASKS_INTERVAL: Duration = Duration::from_secs(2);
@@ -31,28 +31,25 @@ fn job(task: &Task) -> Job {
     }
 }
 
-#[boxed]
-impl Teacher {
-    /// Does the tasks in `shards`, and never returns.
-    pub async fn run(self, shards: Shards) {
-        let mut resting = HashMap::new();
-        loop {
-            tokio::time::sleep(TASKS_INTERVAL).await;
-            let begun = Instant::now();
-            resting.retain(|_, until| *until > begun);
-            match Box::pin(self.pass(&shards, &mut resting)).await {
-                Ok(true) => shards.caught_up(begun),
-                Ok(false) => {}
-                Err(error) => {
-                    tracing::warn!(%error, "cannot list the tasks of the spam filter, retrying later");
-                    tokio::time::sleep(5 * TASKS_INTERVAL).await;
-                }
-            }
-        }
+impl SpamTrainer {
+    /// Returns the worker that does the tasks.
+    pub fn worker(self) -> Worker {
+        Worker::calling(
+            "spam_learning",
+            TASKS_INTERVAL,
+            (self, HashMap::<Job, Instant>::new()),
+            |(trainer, resting), shards| Box::pin(trainer.pass(shards, resting)),
+        )
+        .on_duty(Duty::SpamLearning)
+        .in_background()
+        .waiting_first()
+        .retrying_after(6 * TASKS_INTERVAL)
+        .on_failure(FailureLog::Warn("cannot list the tasks of the spam filter, retrying later"))
     }
 
-    /// Does each task once, except those that rest. Returns whether all were done.
-    async fn pass(&self, shards: &Shards, resting: &mut HashMap<Job, Instant>) -> Result<bool> {
+    /// Does each task once, except those that rest.
+    async fn pass(&self, shards: &Shards, resting: &mut HashMap<Job, Instant>) -> Result<Outcome> {
+        resting.retain(|_, until| *until > Instant::now());
         let mut is_complete = true;
         let mut after = None;
         while !shards.owned().is_empty() {
@@ -76,7 +73,7 @@ impl Teacher {
                 resting.insert(job, Instant::now() + rest);
             }
         }
-        Ok(is_complete)
+        Ok(Outcome::caught_up_if(is_complete))
     }
 
     /// Returns the job and its duration, or `None` if it has failed.

@@ -6,8 +6,8 @@ use std::net::IpAddr;
 
 use sterna_gateway_net::source_key;
 use sterna_storage_auxiliary::counters::{COUNTER_LIFE, SharedCounters};
-use sterna_storage_types::{OperationId, boxed};
-use tokio_util::sync::CancellationToken;
+use sterna_storage_kv::shards::Worker;
+use sterna_storage_types::OperationId;
 
 use super::shared_counts::SharedCounts;
 
@@ -20,7 +20,6 @@ pub struct ProbingLimit {
     sources: SharedCounts<IpAddr>,
 }
 
-#[boxed]
 impl ProbingLimit {
     /// Creates a limit with all counts at zero.
     pub fn new(limit: u32) -> Self {
@@ -52,11 +51,9 @@ impl ProbingLimit {
         is_unknown && count.value() == i64::from(self.limit)
     }
 
-    /// Shares the counts with other nodes until `stop` is cancelled.
-    pub async fn share(self, counters: SharedCounters, stop: CancellationToken) {
-        if self.limit > 0 {
-            self.sources.share(&counters, &stop).await;
-        }
+    /// Returns the worker that shares the counts with other nodes; `None` if there is no limit.
+    pub fn worker(&self, counters: &SharedCounters) -> Option<Worker> {
+        (self.limit > 0).then(|| self.sources.clone().worker(counters.clone()))
     }
 }
 

@@ -9,8 +9,8 @@ use sterna_gateway_message::date;
 use sterna_gateway_net::ip_network::{network_key, source_key};
 use sterna_gateway_smtp::codec::{EnhancedCode, Reply, ReversePath};
 use sterna_storage_auxiliary::counters::SharedCounters;
-use sterna_storage_types::{OperationId, Timestamp, boxed};
-use tokio_util::sync::CancellationToken;
+use sterna_storage_kv::shards::Worker;
+use sterna_storage_types::{OperationId, Timestamp};
 
 use super::shared_counts::SharedCounts;
 use crate::deliver::metrics;
@@ -85,7 +85,6 @@ impl Scope {
     }
 }
 
-#[boxed]
 impl RateLimits {
     /// Creates the limits with all counts at zero.
     pub fn new(config: &MessagesPerHour) -> Self {
@@ -134,9 +133,9 @@ impl RateLimits {
         }
     }
 
-    /// Shares the counts with other nodes until `stop` is cancelled.
-    pub async fn share(self, counters: SharedCounters, stop: CancellationToken) {
-        futures::future::join_all(self.limits.iter().map(|limit| limit.counts.share(&counters, &stop))).await;
+    /// Returns the workers that share the counts with other nodes.
+    pub fn workers(&self, counters: &SharedCounters) -> Vec<Worker> {
+        self.limits.iter().map(|limit| limit.counts.clone().worker(counters.clone())).collect()
     }
 }
 

@@ -7,8 +7,8 @@ use std::sync::atomic::{AtomicI64, Ordering};
 use std::time::Duration;
 
 use sterna_storage_auxiliary::counters::SharedCounters;
+use sterna_storage_kv::shards::{FailureLog, Outcome, Worker};
 use sterna_storage_types::{Cache, OperationId};
-use tokio_util::sync::CancellationToken;
 
 /// Maximum number of keys (clients, networks or senders) for which a node keeps counts, per rate limit. Each
 /// key takes about 300 octets. The least frequently seen keys are evicted.
@@ -61,14 +61,17 @@ impl<K: Hash + Eq + Send + Sync + 'static> SharedCounts<K> {
         self.counts.get_with(key, Arc::default)
     }
 
-    /// Shares the counts with other nodes until `stop` is cancelled. While the store is unavailable, each
-    /// node counts alone.
-    pub(super) async fn share(&self, counters: &SharedCounters, stop: &CancellationToken) {
-        while stop.run_until_cancelled(tokio::time::sleep(COUNTS_SHARE_INTERVAL)).await.is_some() {
-            if let Some(Err(error)) = stop.run_until_cancelled(self.share_once(counters)).await {
-                tracing::debug!(%error, "cannot share the counts of a limit, retrying");
-            }
-        }
+    /// Returns the worker that shares the counts with other nodes. While the store is unavailable, each node counts
+    /// alone.
+    pub(super) fn worker(self, counters: SharedCounters) -> Worker {
+        Worker::calling("shared_counts", COUNTS_SHARE_INTERVAL, (self, counters), |(counts, counters), _| {
+            Box::pin(async move {
+                counts.share_once(counters).await?;
+                Ok(Outcome::CAUGHT_UP)
+            })
+        })
+        .waiting_first()
+        .on_failure(FailureLog::Debug("cannot share the counts of a limit, retrying"))
     }
 
     /// Adds the changes to the store, and reads the totals of the changed keys.

@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_gateway_checks::ObservedMessage;
 use sterna_gateway_checks::dmarc::report_addresses::{mail_addresses, report_target};
@@ -14,7 +15,8 @@ use sterna_storage_auxiliary::observations::{DueReport, ObservationStore, Observ
 use sterna_storage_directory::{Directory, Domain};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{Error, Result, Timestamp, boxed};
+use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
+use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::address::{ADDRESS, is_report_address};
 use super::compose::{self, ReportContext};
@@ -58,26 +60,39 @@ enum SendError {
     Compose(#[from] std::io::Error),
 }
 
-#[boxed]
+/// The rounds of a sender.
+struct Reporting {
+    sender: ReportSender,
+    drain: Drain,
+}
+
+#[async_trait]
+impl Work for Reporting {
+    async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        let today = Timestamp::now().day();
+        self.sender.store_or_lose(today).await;
+        self.sender.send_due(today, &self.drain).await?;
+        Ok(Outcome::CAUGHT_UP)
+    }
+
+    async fn last_round(&mut self) -> Result<()> {
+        self.sender.store_or_lose(Timestamp::now().day()).await;
+        Ok(())
+    }
+}
+
 impl ReportSender {
-    /// Stores observations and sends reports until the shutdown starts. Then stores the remaining
-    /// observations.
-    pub async fn run(self, drain: Drain) {
-        loop {
-            let is_last = tokio::select! {
-                () = drain.started() => true,
-                () = tokio::time::sleep(OBSERVATIONS_INTERVAL) => false,
-            };
-            let today = Timestamp::now().day();
-            if let Err(error) = self.store_observations(today).await {
-                tracing::warn!(%error, "cannot store observations for reports to other domains, they are lost");
-            }
-            if is_last {
-                return;
-            }
-            if let Err(error) = self.send_due(today, &drain).await {
-                tracing::warn!(%error, "cannot send reports to other domains, retrying later");
-            }
+    /// Returns the worker that stores observations, also at shutdown. It sends reports until `drain` starts.
+    pub fn worker(self, drain: Drain) -> Worker {
+        Worker::new("reports", OBSERVATIONS_INTERVAL, Box::new(Reporting { sender: self, drain }))
+            .waiting_first()
+            .finishing_round()
+            .on_failure(FailureLog::Warn("cannot send reports to other domains, retrying later"))
+    }
+
+    async fn store_or_lose(&self, today: u32) {
+        if let Err(error) = self.store_observations(today).await {
+            tracing::warn!(%error, "cannot store observations for reports to other domains, they are lost");
         }
     }
 

@@ -1,10 +1,12 @@
 //! Stores the recorded steps in batches. One commit holds the steps of all messages from about one second.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use sterna_storage_auxiliary::trace::{TraceStore, TracedSteps};
-use sterna_storage_types::{Backoff, boxed};
-use tokio_util::sync::CancellationToken;
+use async_trait::async_trait;
+use sterna_storage_auxiliary::trace::TracedSteps;
+use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
+use sterna_storage_types::{Backoff, Result};
 
 use super::recorder::{Inner, TRACE_BATCH_OCTETS, Trace};
 
@@ -15,83 +17,81 @@ const TRACE_MAX_BACKOFF: Duration = Duration::from_secs(30);
 /// Timeout for storing the last steps at shutdown.
 const TRACE_SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(5);
 
-#[boxed]
+struct Writer {
+    inner: Arc<Inner>,
+    /// The steps that are being stored. They stay here while the store is unavailable.
+    batch: Vec<TracedSteps>,
+}
+
 impl Trace {
-    /// Stores steps until `stop` is cancelled. Then stores the remaining steps, within a timeout.
-    pub async fn run(self, stop: CancellationToken) {
-        let Some(inner) = self.inner else { return };
-        // A commit with an unknown result is retried. Without this timeout, those retries could take longer
-        // than the time allowed for shutdown.
-        let too_late = async {
-            stop.cancelled().await;
-            tokio::time::sleep(TRACE_SHUTDOWN_TIMEOUT).await;
-        };
-        tokio::select! {
-            () = store_until(&inner, &stop) => {}
-            () = too_late => tracing::warn!(
-                "cannot store the message trace before the shutdown timeout, steps lost"
-            ),
-        }
+    /// Returns the worker that stores the steps, and the remaining ones at shutdown; `None` if none are recorded.
+    pub fn worker(&self) -> Option<Worker> {
+        let writer = Writer { inner: self.inner.clone()?, batch: Vec::new() };
+        let worker = Worker::new("trace", Duration::MAX, Box::new(writer))
+            .waiting_first()
+            .with_backoff(Backoff::new(TRACE_WRITE_INTERVAL, TRACE_MAX_BACKOFF))
+            .on_failure(FailureLog::Debug("cannot store the message trace, retrying"))
+            .finishing_round()
+            .with_shutdown_timeout(TRACE_SHUTDOWN_TIMEOUT)
+            .warning_of_loss("cannot store the message trace before the shutdown timeout, steps lost");
+        Some(worker)
     }
 }
 
-/// Stores steps as they arrive. When `stop` is cancelled, stores the remaining steps.
-async fn store_until(inner: &Inner, stop: &CancellationToken) {
-    while !stop.is_cancelled() {
-        let waiting = async {
-            inner.first_added.notified().await;
-            tokio::select! {
-                () = inner.batch_filled.notified() => {}
-                () = tokio::time::sleep(TRACE_WRITE_INTERVAL) => {}
-            }
-        };
-        // A shutdown ends this wait, so that the last batch is stored at once.
-        stop.run_until_cancelled(waiting).await;
-        if !stop.is_cancelled() {
-            store_all(inner, stop).await;
-        }
+#[async_trait]
+impl Work for Writer {
+    async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        self.store_all().await?;
+        Ok(Outcome::CAUGHT_UP)
     }
-    store_all(inner, &CancellationToken::new()).await;
-}
 
-/// Stores all waiting steps, unless `stop` interrupts the work.
-async fn store_all(inner: &Inner, stop: &CancellationToken) {
-    let Some(store) = inner.store.get() else { return };
-    loop {
-        let batch = inner.next_batch(store.batch_limit(TRACE_BATCH_OCTETS));
-        if batch.is_empty() || !store_batch(store, &batch, stop).await {
-            return;
+    async fn woken(&mut self) {
+        // New steps do not shorten the backoff.
+        if !self.batch.is_empty() {
+            std::future::pending::<()>().await;
         }
+        self.inner.first_added.notified().await;
+        let _ = tokio::time::timeout(TRACE_WRITE_INTERVAL, self.inner.batch_filled.notified()).await;
+    }
+
+    async fn last_round(&mut self) -> Result<()> {
+        while self.store_all().await.is_err() {
+            tokio::time::sleep(TRACE_WRITE_INTERVAL).await;
+        }
+        Ok(())
     }
 }
 
-/// Stores a batch, and retries while the store is unavailable. Returns `false` if it was interrupted.
-async fn store_batch(store: &TraceStore, batch: &[TracedSteps], stop: &CancellationToken) -> bool {
-    let mut backoff = Backoff::new(TRACE_WRITE_INTERVAL, TRACE_MAX_BACKOFF);
-    loop {
-        match store.add(batch).await {
-            Ok(()) => return true,
-            Err(error) if error.is_temporary() && !stop.is_cancelled() => {
-                tracing::debug!(%error, "cannot store the message trace, retrying");
-                stop.run_until_cancelled(tokio::time::sleep(backoff.next_delay())).await;
+impl Writer {
+    /// Stores all waiting steps. Fails only with a temporary error.
+    async fn store_all(&mut self) -> Result<()> {
+        let Some(store) = self.inner.store.get() else { return Ok(()) };
+        loop {
+            if self.batch.is_empty() {
+                self.batch = self.inner.next_batch(store.batch_limit(TRACE_BATCH_OCTETS));
             }
-            Err(error) => {
-                tracing::warn!(%error, steps = batch.len(), "cannot store the message trace, steps lost");
-                return !stop.is_cancelled();
+            let steps = self.batch.len();
+            if steps == 0 {
+                return Ok(());
             }
+            match store.add(&self.batch).await {
+                Ok(()) => {}
+                Err(error) if error.is_temporary() => return Err(error),
+                Err(error) => tracing::warn!(%error, steps, "cannot store the message trace, steps lost"),
+            }
+            self.batch.clear();
         }
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use std::sync::Arc;
-
-    use sterna_storage_auxiliary::trace::TracedSteps;
+    use sterna_storage_auxiliary::trace::TraceStore;
     use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
     use sterna_storage_kv::{Database, MemoryEngine};
     use sterna_storage_types::{Error, QueueId, Timestamp};
     use tokio::sync::Semaphore;
+    use tokio_util::sync::CancellationToken;
 
     use super::*;
 
@@ -110,7 +110,7 @@ mod tests {
         let trace = Trace::new();
         let stop = CancellationToken::new();
         trace.connect(TraceStore::new(Database::new(engine)));
-        let running = tokio::spawn(trace.clone().run(stop.clone()));
+        let running = tokio::spawn(trace.worker().expect("records").run(Shards::all(), stop.clone()));
         trace.record(TracedSteps {
             id: QueueId::new(Timestamp::now()),
             steps: Vec::new(),

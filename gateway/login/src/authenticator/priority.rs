@@ -53,6 +53,7 @@ mod tests {
 
     use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
     use sterna_storage_directory::{Directory, NewAccount, NewDomain};
+    use sterna_storage_kv::shards::Shards;
     use sterna_storage_kv::{Database, MemoryEngine};
     use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
     use sterna_storage_types::Secret;
@@ -100,9 +101,7 @@ mod tests {
             let config =
                 LoginConfig { hash_memory_kib: 64, hash_passes: 1, stored_hints, ..LoginConfig::default() };
             let node = Authenticator::new(self.directory.clone(), &config).expect("valid costs");
-            let mut run =
-                Box::pin(node.recent_logins().clone().run(self.store.clone(), CancellationToken::new()));
-            assert!(futures::poll!(&mut run).is_pending());
+            drop(node.recent_logins().worker(self.store.clone()));
             node
         }
 
@@ -115,7 +114,7 @@ mod tests {
             node.login_ended(Protocol::Imap, HOME, &Ok(Accepted::Account(ann.clone(), credential)));
             let stop = CancellationToken::new();
             stop.cancel();
-            node.recent_logins().clone().run(self.store.clone(), stop).await;
+            node.recent_logins().worker(self.store.clone()).run(Shards::all(), stop).await;
             self.store.login_history(ann.id).await.expect("reads").password_hint
         }
     }

@@ -7,7 +7,8 @@ use metrics::{describe_gauge, gauge};
 use sterna_gateway_delivery::backup_mx::BackupMx;
 use sterna_node_cluster::ClusterNode;
 use sterna_storage_directory::Directory;
-use sterna_storage_types::boxed;
+use sterna_storage_kv::shards::{FailureLog, Outcome, Worker};
+use sterna_storage_types::Result;
 use tokio::time::Instant;
 
 /// Age of held mail at which a backup region logs a warning. This is longer than a restart of the primary
@@ -60,13 +61,24 @@ pub(super) fn describe() {
     }
 }
 
-/// Updates the metrics periodically and never returns. Logs a daily warning if mail has been held for a long
-/// time.
-#[boxed]
-pub async fn watch(mx: BackupMx, directory: Directory, cluster: Arc<ClusterNode>) {
-    let began = Instant::now();
-    let mut warned = None;
-    loop {
+/// Returns the worker that updates the metrics. It logs a daily warning if mail has been held for a long time.
+pub fn watch(mx: BackupMx, directory: Directory, cluster: Arc<ClusterNode>) -> Worker {
+    let region = MeasuredRegion { mx, directory, cluster, began: Instant::now(), warned: None };
+    Worker::calling("held_metrics", HELD_COUNT_INTERVAL, region, |region, _| Box::pin(region.measure()))
+        .on_failure(FailureLog::Debug("cannot count the held mail, retrying"))
+}
+
+struct MeasuredRegion {
+    mx: BackupMx,
+    directory: Directory,
+    cluster: Arc<ClusterNode>,
+    began: Instant,
+    warned: Option<Instant>,
+}
+
+impl MeasuredRegion {
+    async fn measure(&mut self) -> Result<Outcome> {
+        let Self { mx, directory, cluster, began, warned } = self;
         let is_available = mx.primary().is_available();
         gauge!("sterna_primary_available").set(f64::from(u8::from(is_available)));
         gauge!("sterna_directory_age_seconds").set(directory.age().min(began.elapsed()).as_secs_f64());
@@ -88,24 +100,19 @@ pub async fn watch(mx: BackupMx, directory: Directory, cluster: Arc<ClusterNode>
                 gauge!("sterna_standby_bodies_age_seconds").set(age.as_secs_f64());
             }
         }
-        match mx.store().counts().await {
-            Ok(held) => {
-                gauge!("sterna_held_messages").set(held.messages as f64);
-                gauge!("sterna_held_refused_messages").set(held.refused as f64);
-                // No other node reports the age of a lost node's messages.
-                let oldest = held.oldest.max(mx.orphans().oldest);
-                gauge!("sterna_held_oldest_age_seconds").set(oldest.as_secs_f64());
-                let is_due =
-                    warned.is_none_or(|at: Instant| at.elapsed() >= Duration::from_secs(24 * 60 * 60));
-                if held.oldest >= HELD_ALARM_AGE && is_due {
-                    warned = Some(Instant::now());
-                    let messages = held.messages;
-                    let hours = held.oldest.as_secs() / 3600;
-                    tracing::warn!(messages, hours, "mail is held for the primary region");
-                }
-            }
-            Err(error) => tracing::debug!(%error, "cannot count the held mail, retrying"),
+        let held = mx.store().counts().await?;
+        gauge!("sterna_held_messages").set(held.messages as f64);
+        gauge!("sterna_held_refused_messages").set(held.refused as f64);
+        // No other node reports the age of a lost node's messages.
+        let oldest = held.oldest.max(mx.orphans().oldest);
+        gauge!("sterna_held_oldest_age_seconds").set(oldest.as_secs_f64());
+        let is_due = warned.is_none_or(|at| at.elapsed() >= Duration::from_secs(24 * 60 * 60));
+        if held.oldest >= HELD_ALARM_AGE && is_due {
+            *warned = Some(Instant::now());
+            let messages = held.messages;
+            let hours = held.oldest.as_secs() / 3600;
+            tracing::warn!(messages, hours, "mail is held for the primary region");
         }
-        tokio::time::sleep(HELD_COUNT_INTERVAL).await;
+        Ok(Outcome::CAUGHT_UP)
     }
 }

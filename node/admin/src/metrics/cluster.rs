@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use metrics::{describe_gauge, gauge};
 use sterna_node_cluster::ClusterNode;
+use sterna_storage_kv::shards::{Outcome, Worker};
 use sterna_storage_raft::{Group, Role};
-use sterna_storage_types::boxed;
 
 /// Interval at which the unfinished merges are counted.
 const MERGES_INTERVAL: Duration = Duration::from_secs(5);
@@ -43,14 +43,15 @@ pub(super) fn describe() {
     );
 }
 
-/// Counts the unfinished merges periodically, and never returns.
-#[boxed]
-pub async fn watch_merges(cluster: Arc<ClusterNode>) {
-    loop {
-        let merges = cluster.unfinished_merges().await.len();
-        gauge!("sterna_region_unfinished_merges").set(merges as f64);
-        tokio::time::sleep(MERGES_INTERVAL).await;
-    }
+/// Returns the worker that counts the unfinished merges.
+pub fn watch_merges(cluster: Arc<ClusterNode>) -> Worker {
+    Worker::calling("merge_metrics", MERGES_INTERVAL, cluster, |cluster, _| {
+        Box::pin(async move {
+            let merges = cluster.unfinished_merges().await.len();
+            gauge!("sterna_region_unfinished_merges").set(merges as f64);
+            Ok(Outcome::CAUGHT_UP)
+        })
+    })
 }
 
 /// Updates the metrics of a Raft group from its current state.

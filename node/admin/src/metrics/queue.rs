@@ -4,8 +4,9 @@
 use std::time::Duration;
 
 use metrics::{describe_gauge, gauge};
+use sterna_storage_kv::shards::{FailureLog, Outcome, Worker};
 use sterna_storage_mail::queue::Queue;
-use sterna_storage_types::boxed;
+use sterna_storage_types::Result;
 use tokio::time::Instant;
 
 /// Interval at which the queue is counted for the metrics.
@@ -24,22 +25,19 @@ pub(super) fn describe() {
     );
 }
 
-/// Counts the queue's entries periodically and never returns.
-#[boxed]
-pub async fn watch(queue: Queue) {
-    loop {
-        let began = Instant::now();
-        match queue.counts().await {
-            Ok(counts) => {
-                let age = counts.oldest.map_or(0.0, |oldest| queue.now().since(oldest).as_secs_f64());
-                gauge!("sterna_queue_messages").set(counts.entries as f64);
-                gauge!("sterna_queue_held_messages").set(counts.held as f64);
-                gauge!("sterna_queue_oldest_age_seconds").set(age);
-            }
-            Err(error) => tracing::debug!(%error, "cannot count the queue, retrying"),
-        }
-        // A long queue is counted less often.
-        let pause = QUEUE_COUNT_INTERVAL.max(began.elapsed() * QUEUE_COUNT_SHARE);
-        tokio::time::sleep(pause).await;
-    }
+/// Returns the worker that counts the queue's entries.
+pub fn watch(queue: Queue) -> Worker {
+    Worker::calling("queue_metrics", QUEUE_COUNT_INTERVAL, queue, |queue, _| Box::pin(measure(queue)))
+        .on_failure(FailureLog::Debug("cannot count the queue, retrying"))
+}
+
+async fn measure(queue: &Queue) -> Result<Outcome> {
+    let began = Instant::now();
+    let counts = queue.counts().await?;
+    let age = counts.oldest.map_or(0.0, |oldest| queue.now().since(oldest).as_secs_f64());
+    gauge!("sterna_queue_messages").set(counts.entries as f64);
+    gauge!("sterna_queue_held_messages").set(counts.held as f64);
+    gauge!("sterna_queue_oldest_age_seconds").set(age);
+    // A long queue is counted less often.
+    Ok(Outcome::CAUGHT_UP.next_in(QUEUE_COUNT_INTERVAL.max(began.elapsed() * QUEUE_COUNT_SHARE)))
 }

@@ -8,16 +8,17 @@
 //! generation than the bucket.
 
 use std::path::PathBuf;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use anyhow::Context;
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_bodies::Bucket;
+use sterna_storage_kv::shards::{Outcome, Worker};
 use sterna_storage_raft::ReplicaFolder;
 use sterna_storage_types::{Error, Result};
 use tokio::sync::watch;
-use tokio_util::sync::CancellationToken;
 
 use crate::groups::{CONFIG_GROUP, MAIL_GROUP, group_config};
 use crate::pki::identity::Identity;
@@ -84,7 +85,7 @@ impl Generation {
     /// the groups are opened.
     ///
     /// If the bucket is unavailable, awaits `introduction`, which connects to the other nodes. The folders
-    /// are then compared with the generation that the other nodes remember for this node. `keep_raising`
+    /// are then compared with the generation that the other nodes remember for this node. `worker`
     /// compares the folders with the bucket later.
     pub(crate) async fn begin(&self, introduction: impl Future<Output = ()>) -> Result<()> {
         match self.witnessed().await {
@@ -119,20 +120,22 @@ impl Generation {
         Ok(next)
     }
 
-    /// Raises the generation at intervals until `stop` is cancelled. If the folders could not be compared
-    /// with the bucket at the start, this comparison is made before the generation is first raised.
-    pub(crate) async fn keep_raising(&self, stop: CancellationToken) {
-        let raising = async {
-            loop {
-                if let Err(error) = self.raise().await {
-                    tracing::debug!(%error, "cannot raise the generation of this node's data, trying again later");
-                }
-                let is_compared = self.is_compared.load(Ordering::Acquire);
-                let interval = if is_compared { GENERATION_INTERVAL } else { GENERATION_RETRY_INTERVAL };
-                tokio::time::sleep(interval).await;
-            }
-        };
-        stop.run_until_cancelled(raising).await;
+    /// Returns the worker that raises the generation at intervals. If the folders could not be compared with the
+    /// bucket at the start, this comparison is made before the generation is first raised.
+    pub(crate) fn worker(self: Arc<Self>) -> Worker {
+        Worker::calling("generation", GENERATION_INTERVAL, self, |generation, _| {
+            Box::pin(async move { Ok(generation.try_to_raise().await) })
+        })
+    }
+
+    async fn try_to_raise(&self) -> Outcome {
+        if let Err(error) = self.raise().await {
+            tracing::debug!(%error, "cannot raise the generation of this node's data, trying again later");
+        }
+        match self.is_compared.load(Ordering::Acquire) {
+            true => Outcome::CAUGHT_UP,
+            false => Outcome::BEHIND.next_in(GENERATION_RETRY_INTERVAL),
+        }
     }
 
     /// Raises the generation once more after the groups are closed, so that every copy of the folders made so

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use sterna_storage_kv::shards::{FailureLog, Outcome, Worker};
 use sterna_storage_kv::{CommonFormat, DataFormat, Lease};
 use sterna_storage_raft::cluster::frontends_lease;
 use sterna_storage_raft::{Group, Role};
@@ -13,6 +14,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::copies::generation::Generation;
 use crate::copies::old_copies;
 use crate::copies::standby::STANDBY_CHECK_INTERVAL;
 use crate::formation::key_deposit::keep_deposited;
@@ -31,13 +33,20 @@ const VOTERS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 const FRONTENDS_CHECK_INTERVAL: Duration = Duration::from_secs(10);
 
 impl ClusterNode {
-    /// Starts the background tasks, which run until `stop` is cancelled.
-    pub fn spawn_workers(self: &Arc<Self>, tasks: &TaskTracker, stop: &CancellationToken) {
+    /// Returns the workers for the node's certificate, the generation of its data, and the node list.
+    pub fn workers(self: &Arc<Self>) -> Vec<Worker> {
         let roster = self.registrar.roster().clone();
         let folder = self.folder.clone();
         let lifetime = certificate_lifetime(self.site.is_frontend);
         let renewal = Renewal { roster, live: self.live.clone(), folder, lifetime };
-        tasks.spawn(renewal.run(stop.clone()));
+        let mut workers = vec![renewal.worker(), self.frontends_worker()];
+        workers.extend(self.generation.clone().map(Generation::worker));
+        workers.extend((!self.site.is_frontend).then(|| self.standby_registration()));
+        workers
+    }
+
+    /// Starts the tasks that follow the Raft groups and the other nodes. They run until `stop` is cancelled.
+    pub fn spawn_tasks(self: &Arc<Self>, tasks: &TaskTracker, stop: &CancellationToken) {
         // Subscribes before the node list sync starts, so that no change is missed.
         let membership = self.clone();
         let token = stop.clone();
@@ -47,13 +56,6 @@ impl ClusterNode {
         let membership = self.clone();
         let token = stop.clone();
         tasks.spawn(async move { token.run_until_cancelled(membership.watch_groups()).await });
-        if let Some(generation) = self.generation.clone() {
-            let token = stop.clone();
-            tasks.spawn(async move { generation.keep_raising(token).await });
-        }
-        let membership = self.clone();
-        let token = stop.clone();
-        tasks.spawn(async move { token.run_until_cancelled(membership.remove_lost_frontends()).await });
         for group in self.groups() {
             let token = stop.clone();
             let compress = compress_after_upgrade(group.clone(), self.mail_database().formats().clone());
@@ -63,11 +65,6 @@ impl ClusterNode {
         if let Some(standby) = self.standby() {
             let token = stop.clone();
             tasks.spawn(async move { token.run_until_cancelled(standby.run()).await });
-        }
-        if !self.site.is_frontend {
-            let membership = self.clone();
-            let token = stop.clone();
-            tasks.spawn(async move { token.run_until_cancelled(membership.register_standby()).await });
         }
         if let Some(secret) = self.secret.clone().filter(|_| !self.engines.external.is_empty()) {
             let depositing =
@@ -81,26 +78,30 @@ impl ClusterNode {
         }
     }
 
-    /// Tells the backup nodes whether they must keep their mail for this node.
-    async fn register_standby(&self) {
-        let metadata = self.mail_database();
-        let node = self.identity.node.0;
-        while let Err(error) = standby::register(&metadata, node, self.is_standby()).await {
-            tracing::debug!(%error, "cannot record whether this node is a standby, trying again later");
-            tokio::time::sleep(STANDBY_CHECK_INTERVAL).await;
-        }
+    /// Returns the worker that tells the backup nodes, once, whether they must keep their mail for this node.
+    fn standby_registration(self: &Arc<Self>) -> Worker {
+        Worker::calling("standby_registration", STANDBY_CHECK_INTERVAL, self.clone(), |node, _| {
+            Box::pin(async move {
+                standby::register(&node.mail_database(), node.identity.node.0, node.is_standby()).await?;
+                Ok(Outcome::ENDED)
+            })
+        })
+        .on_failure(FailureLog::Debug("cannot record whether this node is a standby, trying again later"))
     }
 
-    async fn remove_lost_frontends(&self) {
-        let mut frontends = SilentFrontends::new(self.registrar.roster().clone());
-        let mut lease =
-            Lease::new(self.config_database(), frontends_lease(), Some(self.identity.node.0), false);
-        loop {
-            tokio::time::sleep(FRONTENDS_CHECK_INTERVAL).await;
-            if let Err(error) = self.check_frontends(&mut frontends, &mut lease).await {
-                tracing::debug!(%error, "cannot check the frontends, trying again later");
-            }
-        }
+    /// Returns the worker that removes lost frontends from the node list.
+    fn frontends_worker(self: &Arc<Self>) -> Worker {
+        let frontends = SilentFrontends::new(self.registrar.roster().clone());
+        let lease = Lease::new(self.config_database(), frontends_lease(), Some(self.identity.node.0), false);
+        let state = (self.clone(), frontends, lease);
+        Worker::calling("lost_frontends", FRONTENDS_CHECK_INTERVAL, state, |(node, frontends, lease), _| {
+            Box::pin(async move {
+                node.check_frontends(frontends, lease).await?;
+                Ok(Outcome::CAUGHT_UP)
+            })
+        })
+        .waiting_first()
+        .on_failure(FailureLog::Debug("cannot check the frontends, trying again later"))
     }
 
     async fn check_frontends(

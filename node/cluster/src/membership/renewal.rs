@@ -5,9 +5,9 @@
 use std::time::Duration;
 
 use anyhow::Context;
+use sterna_storage_kv::shards::{Outcome, Worker};
 use sterna_storage_raft::cluster::Roster;
 use sterna_storage_types::{Timestamp, boxed};
-use tokio_util::sync::CancellationToken;
 
 use crate::files::ClusterFolder;
 use crate::pki::certificate::{Authority, CertificateInfo, CertificateRequest};
@@ -33,28 +33,22 @@ pub struct Renewal {
 
 #[boxed]
 impl Renewal {
-    /// Checks the certificate at intervals, and renews it when due, until `stop` is cancelled.
-    pub async fn run(self, stop: CancellationToken) {
-        loop {
-            let renewed = stop.run_until_cancelled(self.renew_if_due(Timestamp::now())).await;
-            let pause = match renewed {
-                None => return,
-                Some(Ok(_)) => RENEWAL_CHECK_INTERVAL,
-                Some(Err(error)) => {
-                    let until = self.live.current().facts.until;
-                    let left = until.since(Timestamp::now());
-                    tracing::warn!(
-                        error = format!("{error:#}"),
-                        days_left = left.as_secs() / 86_400,
-                        "cannot renew the node certificate, retrying"
-                    );
-                    RENEWAL_RETRY_INTERVAL
-                }
-            };
-            if stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_none() {
-                return;
-            }
-        }
+    /// Returns the worker that checks the certificate at intervals, and renews it when due.
+    pub fn worker(self) -> Worker {
+        Worker::calling("node_certificate", RENEWAL_CHECK_INTERVAL, self, |renewal, _| {
+            Box::pin(async move { Ok(renewal.check().await) })
+        })
+    }
+
+    async fn check(&self) -> Outcome {
+        let Err(error) = self.renew_if_due(Timestamp::now()).await else { return Outcome::CAUGHT_UP };
+        let left = self.live.current().facts.until.since(Timestamp::now());
+        tracing::warn!(
+            error = format!("{error:#}"),
+            days_left = left.as_secs() / 86_400,
+            "cannot renew the node certificate, retrying"
+        );
+        Outcome::BEHIND.next_in(RENEWAL_RETRY_INTERVAL)
     }
 
     /// Renews the certificate if at most a third of its lifetime is left. If the certificate is not valid

@@ -4,16 +4,15 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use bytes::Bytes;
-use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::{Budget, Payer};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Watch;
-use sterna_storage_kv::shards::{ShardSet, Shards};
+use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, ShardSet, Shards, Work, Worker, wait_for_watch};
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{AccountId, Result, boxed};
+use sterna_storage_types::{AccountId, Result};
 use tokio::sync::Semaphore;
-use tokio::time::{Instant, sleep, timeout};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::events::JMAP_PUSH_DELAY;
@@ -32,63 +31,49 @@ const PUSH_PAGE_ACCOUNTS: usize = 5_000;
 /// How often the list of accounts is checked, in case its watch does not fire.
 const PUSH_LIST_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Sends the push messages of this node's shards.
-pub struct PushWorker {
+struct PushWorker {
     context: Arc<NotifierContext>,
-    shards: Shards,
     notifiers: HashMap<AccountId, AbortOnDropHandle<()>>,
     /// The revision of the account list and the shards from which the notifiers were started.
     started: Option<(Option<Bytes>, ShardSet)>,
+    /// Fires when the list of accounts changes.
+    watch: Option<Watch>,
 }
 
-#[boxed]
-impl PushWorker {
-    /// Creates the worker of a node.
-    pub fn new(
-        store: MailStore,
-        directory: Directory,
-        client: PushClient,
-        budget: Budget,
-        shards: Shards,
-    ) -> Self {
-        let reads = Semaphore::new(PUSH_CONCURRENT_READS);
-        let watches = WatchLimit::new(PUSH_WATCHES);
-        let context = Arc::new(NotifierContext { store, directory, client, reads, budget, watches });
-        Self { context, shards, notifiers: HashMap::new(), started: None }
-    }
-
-    /// Runs until the server shuts down.
-    pub async fn run(mut self, drain: Drain) {
-        tokio::select! {
-            () = self.follow() => {}
-            () = drain.started() => {}
-        }
-    }
-
-    async fn follow(&mut self) {
-        loop {
-            let begun = Instant::now();
-            let owned = self.shards.owned();
-            match self.update(owned).await {
-                Ok(watch) => {
-                    self.shards.caught_up(begun);
-                    let has_failed = tokio::select! {
-                        watched = timeout(PUSH_LIST_INTERVAL, watch) => matches!(watched, Ok(Err(_))),
-                        () = self.shards.changed_from(owned) => continue,
-                    };
-                    sleep(if has_failed { PUSH_DELAY } else { JMAP_PUSH_DELAY }).await;
-                }
-                Err(error) => {
-                    tracing::debug!(%error, "cannot list the accounts for push, will retry");
-                    // Other nodes take the shards of a node that cannot reach the store.
-                    self.notifiers.clear();
-                    self.started = None;
-                    sleep(PUSH_DELAY).await;
-                }
+#[async_trait]
+impl Work for PushWorker {
+    async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
+        match self.update(shards.owned()).await {
+            Ok(watch) => self.watch = Some(watch),
+            Err(error) => {
+                // Other nodes take the shards of a node that cannot reach the store.
+                self.notifiers.clear();
+                self.started = None;
+                return Err(error);
             }
         }
+        Ok(Outcome::CAUGHT_UP)
     }
 
+    async fn woken(&mut self) {
+        wait_for_watch(self.watch.take(), PUSH_DELAY).await;
+    }
+}
+
+/// Returns the worker that sends the push messages of this node's shards.
+pub fn push_worker(store: MailStore, directory: Directory, client: PushClient, budget: Budget) -> Worker {
+    let reads = Semaphore::new(PUSH_CONCURRENT_READS);
+    let watches = WatchLimit::new(PUSH_WATCHES);
+    let context = Arc::new(NotifierContext { store, directory, client, reads, budget, watches });
+    let work = PushWorker { context, notifiers: HashMap::new(), started: None, watch: None };
+    Worker::new("push", PUSH_LIST_INTERVAL, Box::new(work))
+        .on_duty(Duty::Push)
+        .with_wake_delay(JMAP_PUSH_DELAY)
+        .retrying_after(PUSH_DELAY)
+        .on_failure(FailureLog::Debug("cannot list the accounts for push, will retry"))
+}
+
+impl PushWorker {
     /// Starts and stops notifiers. Returns a watch of the list of accounts.
     async fn update(&mut self, owned: ShardSet) -> Result<Watch> {
         let store = self.context.store.clone();

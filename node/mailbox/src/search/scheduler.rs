@@ -1,6 +1,6 @@
 //! Decides which mailbox is indexed next. Each node indexes the accounts of its shards.
 //!
-//! Two tasks walk the list of due mailboxes, and give each account a time slice. Every account begins in the
+//! Two workers walk the list of due mailboxes, and give each account a time slice. Every account begins in the
 //! quick lane. One that does not finish there moves to the slow lane, where accounts take turns until they
 //! are done. So an account with much or costly mail delays the others by one short slice.
 
@@ -11,13 +11,10 @@ use std::time::Duration;
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use sterna_gateway_net::budget::{Budget, Payer};
-use sterna_storage_kv::in_background;
-use sterna_storage_kv::shards::{Shard, Shards};
+use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, Shards, Worker};
 use sterna_storage_mail::mailstore::DueMailbox;
 use sterna_storage_types::{AccountId, Backoff, Result};
 use tokio::time::{Instant, timeout};
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 use super::indexer::Indexer;
 use super::time_slice::{DocumentTimes, TimeSlice};
@@ -47,62 +44,57 @@ enum Lane {
     Slow,
 }
 
-/// What the tasks of both lanes share.
+/// The state of one lane's worker. `slow` and `documents` are shared with the other.
 #[derive(Clone)]
 struct Scheduler {
     indexer: Indexer,
     budget: Budget,
-    shards: Shards,
     /// The accounts in the slow lane, with the time when they came. Only the quick lane adds to them, and only
     /// the slow lane removes.
     slow: Arc<Mutex<HashMap<AccountId, Instant>>>,
     documents: DocumentTimes,
+    /// When the quick lane next includes the mailboxes with new documents.
+    documents_at: Instant,
 }
 
 impl Indexer {
-    /// Starts the background tasks, which end soon after `stop` is cancelled. The work on a mailbox is
-    /// charged to its account in `budget`.
-    pub fn spawn(self, budget: Budget, shards: Shards, tasks: &TaskTracker, stop: CancellationToken) {
+    /// Returns the workers of both lanes. The work on a mailbox is charged to its account in `budget`.
+    pub fn workers(self, budget: Budget) -> Vec<Worker> {
         let (slow, documents) = Default::default();
-        let scheduler = Scheduler { indexer: self, budget, shards, slow, documents };
-        tasks.spawn(in_background(scheduler.clone().index_until(Lane::Quick, stop.clone())));
-        tasks.spawn(in_background(scheduler.index_until(Lane::Slow, stop)));
+        let scheduler = Scheduler { indexer: self, budget, slow, documents, documents_at: Instant::now() };
+        let of_lane = |(name, lane): (&'static str, Lane)| {
+            Worker::calling(name, POLL_INTERVAL, (scheduler.clone(), lane), |(scheduler, lane), shards| {
+                Box::pin(scheduler.round(*lane, shards))
+            })
+            .on_duty(Duty::Indexing)
+            .in_background()
+            .waiting_first()
+            .with_backoff(Backoff::new(POLL_INTERVAL, BACKOFF_MAX).with_jitter(0.5))
+            .on_failure(FailureLog::Debug("cannot write the search index, will retry"))
+        };
+        [("quick_indexing", Lane::Quick), ("slow_indexing", Lane::Slow)].map(of_lane).into()
     }
 }
 
 impl Scheduler {
-    async fn index_until(self, lane: Lane, stop: CancellationToken) {
-        let mut backoff = Backoff::new(POLL_INTERVAL, BACKOFF_MAX).with_jitter(0.5);
-        let mut pause = POLL_INTERVAL;
-        let mut documents_at = Instant::now();
-        while stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_some() {
-            pause = POLL_INTERVAL;
-            if self.shards.owned().is_empty() || lane == Lane::Slow && self.slow.lock().is_empty() {
-                continue;
-            }
-            let with_new_documents = lane == Lane::Slow || Instant::now() >= documents_at;
-            match stop.run_until_cancelled(Box::pin(self.index_due(lane, with_new_documents))).await {
-                None => return,
-                Some(Ok(())) => {
-                    backoff.reset();
-                    if with_new_documents {
-                        documents_at = Instant::now() + DOCUMENTS_INTERVAL;
-                    }
-                }
-                Some(Err(error)) => {
-                    pause = backoff.next_delay();
-                    tracing::debug!(%error, "cannot write the search index, will retry");
-                }
-            }
+    async fn round(&mut self, lane: Lane, shards: &Shards) -> Result<Outcome> {
+        if shards.owned().is_empty() || lane == Lane::Slow && self.slow.lock().is_empty() {
+            return Ok(Outcome::CAUGHT_UP);
         }
+        let with_new_documents = lane == Lane::Slow || Instant::now() >= self.documents_at;
+        let outcome = Box::pin(self.index_due(lane, shards, with_new_documents)).await?;
+        if with_new_documents {
+            self.documents_at = Instant::now() + DOCUMENTS_INTERVAL;
+        }
+        Ok(outcome)
     }
 
     /// Walks the list of due mailboxes once.
-    async fn index_due(&self, lane: Lane, with_new_documents: bool) -> Result<()> {
+    async fn index_due(&self, lane: Lane, shards: &Shards, with_new_documents: bool) -> Result<Outcome> {
         let store = &self.indexer.store;
         store.check_index_writable()?;
         let begun = Instant::now();
-        if lane == Lane::Quick && self.shards.owned().contains(Shard::of_job("index existing mail")) {
+        if lane == Lane::Quick && shards.owned().contains(Shard::of_job("index existing mail")) {
             store.schedule_existing_mail(self.indexer.text_version()).await?;
         }
         // The accounts of the slow lane that have not used up their slice in this walk.
@@ -121,7 +113,7 @@ impl Scheduler {
                 Lane::Slow => served.contains(account),
             });
             let turns = by_account.into_iter().map(|(account, mailboxes)| {
-                self.take_turn(lane, mailboxes, current.take_if(|slice| slice.account == account))
+                self.take_turn(lane, shards, mailboxes, current.take_if(|slice| slice.account == account))
             });
             let at_once = if store.has_remote_bodies() { REMOTE_ACCOUNTS } else { 1 };
             let turns = stream::iter(turns.collect::<Vec<_>>()).buffer_unordered(at_once);
@@ -136,10 +128,7 @@ impl Scheduler {
             if page.len() < INDEXER_MAILBOXES {
                 let mut slow = self.slow.lock();
                 slow.retain(|account, _| !served.contains(account));
-                if lane == Lane::Quick {
-                    self.shards.caught_up(slow.values().copied().fold(begun, Instant::min));
-                }
-                return Ok(());
+                return Ok(Outcome::caught_up_to(slow.values().copied().fold(begun, Instant::min)));
             }
             last = page.pop();
         }
@@ -150,12 +139,13 @@ impl Scheduler {
     async fn take_turn(
         &self,
         lane: Lane,
+        shards: &Shards,
         mailboxes: Vec<&DueMailbox>,
         begun: Option<TimeSlice>,
     ) -> Result<(TimeSlice, bool)> {
         let slice = begun.unwrap_or_else(|| self.slice(lane, mailboxes[0]));
         for due in mailboxes {
-            if !self.shards.owned().has_account(slice.account) {
+            if !shards.owned().has_account(slice.account) {
                 break;
             }
             if slice.is_over() || !Box::pin(self.index(lane, due, &slice)).await? {

@@ -4,15 +4,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use metrics::counter;
 use sterna_node_config::AcmeSection;
 use sterna_storage_auxiliary::certificates::{CertificateId, CertificateStore, IssuedCertificate};
 use sterna_storage_kv::Lease;
 use sterna_storage_kv::lease::RENEW_INTERVAL;
+use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
 use sterna_storage_types::{Result, Timestamp};
 use tokio::sync::Notify;
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
 use super::http_client::RequestedPause;
 use super::order::Orders;
@@ -38,27 +39,42 @@ pub(super) struct Renewal {
     pub(super) info: RenewalInfo,
 }
 
-impl Renewal {
-    /// Orders certificates until `stop` is cancelled. An order in progress is then dropped, and the next
-    /// leaseholder starts that order again.
-    pub(super) async fn run(mut self, stop: CancellationToken) {
-        let mut lease = self.store.lease();
-        let work = async {
-            // Failed orders are retried at once after a restart, because the cause of the failure may be
-            // gone.
-            let mut is_asked = true;
-            loop {
-                let pause = self.renew_due(&mut lease, is_asked).await.unwrap_or_else(|error| {
-                    tracing::debug!(%error, "cannot read the state of the certificates, retrying");
-                    ACME_STORE_RETRY
-                });
-                is_asked = tokio::time::timeout(pause, self.retry.notified()).await.is_ok();
-            }
-        };
-        stop.run_until_cancelled(work).await;
-        if let Err(error) = lease.release().await {
+/// The rounds of a renewal. An order in progress is dropped at shutdown, and the next leaseholder starts it again.
+struct Rounds {
+    renewal: Renewal,
+    lease: Lease,
+    is_asked: bool,
+}
+
+#[async_trait]
+impl Work for Rounds {
+    async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        let is_asked = std::mem::take(&mut self.is_asked);
+        let pause = self.renewal.renew_due(&mut self.lease, is_asked).await?;
+        Ok(Outcome::CAUGHT_UP.next_in(pause))
+    }
+
+    async fn woken(&mut self) {
+        self.renewal.retry.notified().await;
+        self.is_asked = true;
+    }
+
+    async fn last_round(&mut self) -> Result<()> {
+        if let Err(error) = self.lease.release().await {
             tracing::debug!(%error, "cannot release the lease for orders, it will expire");
         }
+        Ok(())
+    }
+}
+
+impl Renewal {
+    /// Returns the worker that orders certificates.
+    pub(super) fn worker(self) -> Worker {
+        // Failed orders are retried at once after a restart, because the cause of the failure may be gone.
+        let rounds = Rounds { lease: self.store.lease(), renewal: self, is_asked: true };
+        Worker::new("certificate_orders", CERTIFICATES_INTERVAL, Box::new(rounds))
+            .retrying_after(ACME_STORE_RETRY)
+            .on_failure(FailureLog::Debug("cannot read the state of the certificates, retrying"))
     }
 
     /// Orders all certificates that are due, and returns the delay until the next check. If `is_asked` is

@@ -6,10 +6,9 @@ use std::sync::Arc;
 use sterna_gateway_net::ServerTls;
 use sterna_node_config::{ChallengeKind, Config};
 use sterna_storage_auxiliary::certificates::{CertificateId, CertificateStore};
+use sterna_storage_kv::shards::Worker;
 use sterna_storage_types::boxed;
 use tokio::sync::Notify;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 use super::renewal::Renewal;
 use super::renewal_info::RenewalInfo;
@@ -55,12 +54,9 @@ impl Acme {
         Some(Self { stored, renewal })
     }
 
-    /// Starts the background tasks, which run until `stop` is cancelled.
-    pub fn spawn(&self, tasks: &TaskTracker, stop: &CancellationToken) {
-        let following = self.stored.clone().follow();
-        let stopped = stop.clone();
-        tasks.spawn(async move { stopped.run_until_cancelled(following).await });
-        tasks.spawn(self.renewal.clone().run(stop.clone()));
+    /// Returns the workers that load and order the certificates.
+    pub fn workers(&self) -> Vec<Worker> {
+        vec![self.stored.clone().worker(), self.renewal.clone().worker()]
     }
 
     /// Retries failed orders now, unless the authority has requested a delay with `Retry-After`.

@@ -4,10 +4,12 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use async_trait::async_trait;
 use parking_lot::Mutex;
 use sterna_gateway_net::{IssuedCertificates, ServerTls, certified_key};
 use sterna_storage_auxiliary::certificates::{CertificateId, CertificateStore, IssuedCertificate};
 use sterna_storage_kv::Watch;
+use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker, wait_for_watch};
 use sterna_storage_types::{Result, Timestamp};
 
 use super::renewal::{ACME_STORE_RETRY, CERTIFICATES_INTERVAL};
@@ -77,17 +79,31 @@ impl StoredCertificates {
         chosen
     }
 
-    /// Loads the certificates again whenever they change. Never returns.
-    pub(super) async fn follow(self) {
-        loop {
-            let waiting = async { self.load().await?.await };
-            match tokio::time::timeout(CERTIFICATES_INTERVAL, waiting).await {
-                Ok(Ok(())) | Err(_) => {}
-                Ok(Err(error)) => {
-                    tracing::debug!(%error, "cannot read the stored certificates, retrying");
-                    tokio::time::sleep(ACME_STORE_RETRY).await;
-                }
-            }
-        }
+    /// Returns the worker that loads the certificates again whenever they change.
+    pub(super) fn worker(self) -> Worker {
+        Worker::new(
+            "stored_certificates",
+            CERTIFICATES_INTERVAL,
+            Box::new(Loading { stored: self, changed: None }),
+        )
+        .retrying_after(ACME_STORE_RETRY)
+        .on_failure(FailureLog::Debug("cannot read the stored certificates, retrying"))
+    }
+}
+
+struct Loading {
+    stored: StoredCertificates,
+    changed: Option<Watch>,
+}
+
+#[async_trait]
+impl Work for Loading {
+    async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        self.changed = Some(self.stored.load().await?);
+        Ok(Outcome::CAUGHT_UP)
+    }
+
+    async fn woken(&mut self) {
+        wait_for_watch(self.changed.take(), ACME_STORE_RETRY).await;
     }
 }

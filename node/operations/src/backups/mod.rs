@@ -8,7 +8,6 @@ mod schedule;
 mod service;
 mod target;
 
-pub use schedule::describe_metrics;
-pub use schedule::spawn;
+pub use schedule::{describe_metrics, workers};
 pub use service::BackupService;
 pub use target::open_target;

@@ -2,13 +2,12 @@
 
 use std::time::Duration;
 
+use async_trait::async_trait;
 use metrics::{describe_gauge, gauge};
-use sterna_storage_kv::shards::{Duty, Shard, Shards};
+use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, Shards, Work, Worker};
 use sterna_storage_transfer::backup::BackupState;
-use sterna_storage_types::Error;
+use sterna_storage_types::{Error, Result};
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
 
 use super::service::{BackupService, is_interval_over};
 
@@ -29,58 +28,62 @@ pub fn describe_metrics() {
     describe_gauge!("sterna_backup_enabled", "1 if a place for backups is configured");
 }
 
-/// Starts the schedule on this node. A backup that is in progress when `stop` is cancelled is continued
-/// later.
-pub fn spawn(backups: BackupService, shards: Shards, tasks: &TaskTracker, stop: CancellationToken) {
+/// Publishes the metrics, and returns the workers that make backups; none if no target is configured. A backup that
+/// is in progress at shutdown is continued later.
+pub fn workers(backups: BackupService) -> Vec<Worker> {
     gauge!("sterna_backup_enabled").set(f64::from(u8::from(backups.is_configured())));
     publish(&BackupState::default());
     if !backups.is_configured() {
-        return;
+        return Vec::new();
     }
-    let work = async move { tokio::join!(run(&backups, &shards), serve_requests(&backups, &shards)) };
-    tasks.spawn(async move { stop.run_until_cancelled(Box::pin(work)).await });
+    let schedule = Schedule { backups: backups.clone(), failed: None, was_due: false };
+    vec![
+        Worker::new("backup", BACKUP_CHECK_INTERVAL, Box::new(schedule))
+            .on_duty(Duty::Backup)
+            .on_failure(FailureLog::Debug("reading the state of backups failed, will be retried")),
+        Worker::calling("backup_requests", REQUEST_CHECK_INTERVAL, backups, |backups, shards| {
+            Box::pin(serve_request(backups, shards))
+        })
+        .on_duty(Duty::Backup)
+        .waiting_first()
+        .on_failure(FailureLog::Debug("serving a request for a backup failed")),
+    ]
 }
 
 /// The node that makes the scheduled backups is the first to take a request.
-async fn serve_requests(backups: &BackupService, shards: &Shards) {
-    loop {
-        tokio::time::sleep(REQUEST_CHECK_INTERVAL).await;
-        let is_owner = shards.owned().contains(Shard::of_job("backup"));
-        let delay = if is_owner { Duration::ZERO } else { 2 * REQUEST_CHECK_INTERVAL };
-        if let Err(error) = backups.serve_request(delay).await {
-            tracing::debug!(%error, "serving a request for a backup failed");
-        }
-    }
+async fn serve_request(backups: &BackupService, shards: &Shards) -> Result<Outcome> {
+    let is_owner = shards.owned().contains(Shard::of_job("backup"));
+    let delay = if is_owner { Duration::ZERO } else { 2 * REQUEST_CHECK_INTERVAL };
+    backups.serve_request(delay).await?;
+    Ok(Outcome::CAUGHT_UP)
 }
 
 /// The same node makes all scheduled backups, because it knows what has changed since its last one. After a
 /// failure, it leaves them to the others for a while.
-async fn run(backups: &BackupService, shards: &Shards) {
-    let mut failed: Option<Instant> = None;
-    let mut was_due = false;
-    loop {
-        let owned = shards.owned();
-        match backups.state().await {
-            Ok(state) => {
-                publish(&state);
-                let may_retry = failed.is_none_or(|failed| failed.elapsed() >= BACKUP_RETRY_INTERVAL);
-                shards.offer(may_retry && backups.interval().is_some() && backups.is_near_metadata());
-                let due = backups.interval().filter(|interval| is_interval_over(&state, *interval));
-                // If no voter has begun the backup for a whole check interval, perhaps only frontends have `[backup]`.
-                let stands_in = std::mem::replace(&mut was_due, due.is_some()) && !backups.is_near_metadata();
-                match due {
-                    Some(interval) if stands_in || owned.contains(Shard::of_job("backup")) => {
-                        if may_retry {
-                            failed = make(backups, interval).await;
-                            continue;
-                        }
-                    }
-                    _ => shards.caught_up(Instant::now()),
-                }
-            }
-            Err(error) => tracing::debug!(%error, "reading the state of backups failed, will be retried"),
+struct Schedule {
+    backups: BackupService,
+    failed: Option<Instant>,
+    was_due: bool,
+}
+
+#[async_trait]
+impl Work for Schedule {
+    async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
+        let backups = &self.backups;
+        let state = backups.state().await?;
+        publish(&state);
+        let may_retry = self.failed.is_none_or(|failed| failed.elapsed() >= BACKUP_RETRY_INTERVAL);
+        shards.offer(may_retry && backups.interval().is_some() && backups.is_near_metadata());
+        let due = backups.interval().filter(|interval| is_interval_over(&state, *interval));
+        // If no voter has begun the backup for a whole check interval, perhaps only frontends have `[backup]`.
+        let stands_in = std::mem::replace(&mut self.was_due, due.is_some()) && !backups.is_near_metadata();
+        let is_responsible = stands_in || shards.owned().contains(Shard::of_job("backup"));
+        let Some(interval) = due.filter(|_| is_responsible) else { return Ok(Outcome::CAUGHT_UP) };
+        if !may_retry {
+            return Ok(Outcome::BEHIND);
         }
-        let _ = tokio::time::timeout(BACKUP_CHECK_INTERVAL, shards.changed_from(owned)).await;
+        self.failed = make(backups, interval).await;
+        Ok(Outcome::MORE)
     }
 }
 

@@ -12,4 +12,4 @@ pub use manager::generate;
 pub use manager::{KeyChange, KeyManager};
 pub(crate) use records::p_tag;
 pub use rules::{is_first, needs_record};
-pub use tasks::run_dkim_tasks;
+pub use tasks::dkim_worker;

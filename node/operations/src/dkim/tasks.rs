@@ -3,13 +3,13 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use sterna_node_api::DkimState;
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_kv::in_background;
-use sterna_storage_kv::shards::{Duty, Shard, ShardSet, Shards};
-use sterna_storage_types::{DomainId, Result, boxed};
+use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, ShardSet, Shards, Work, Worker};
+use sterna_storage_types::{DomainId, Result};
 use tokio::task::{AbortHandle, JoinSet};
-use tokio::time::{Instant, sleep};
 
 use super::manager::{KeyChange, KeyManager};
 use crate::audit_log::{RecordedChange, store};
@@ -23,40 +23,40 @@ const DKIM_PARALLEL_DOMAINS: usize = 32;
 
 const ACTOR: &str = "server";
 
-/// Runs the tasks. Never returns.
-#[boxed]
-pub async fn run_dkim_tasks(manager: KeyManager, audit: Option<TraceStore>, shards: Shards) {
-    let mut changes = manager.directory().subscribe();
-    let mut are_settings_applied = false;
-    let mut running = Running::default();
-    loop {
-        let begun = Instant::now();
+/// Returns the worker that runs the tasks.
+pub fn dkim_worker(manager: KeyManager, audit: Option<TraceStore>) -> Worker {
+    let changes = manager.directory().subscribe();
+    let work = KeyTasks { manager, audit, are_settings_applied: false, running: Running::default() };
+    Worker::new("dkim_keys", DKIM_TASK_INTERVAL, Box::new(work))
+        .on_duty(Duty::DkimKeys)
+        .in_background()
+        .woken_by(changes)
+        .with_wake_delay(DKIM_TASK_PAUSE)
+        .retrying_after(DKIM_TASK_PAUSE)
+        .on_failure(FailureLog::Debug("cannot read the tasks of DKIM keys, will retry"))
+}
+
+struct KeyTasks {
+    manager: KeyManager,
+    audit: Option<TraceStore>,
+    are_settings_applied: bool,
+    running: Running,
+}
+
+#[async_trait]
+impl Work for KeyTasks {
+    async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
         let owned = shards.owned();
-        changes.mark_unchanged();
-        let round = async {
-            if owned.is_empty() || !manager.directory().has_dkim_states() {
-                return Ok(DKIM_TASK_INTERVAL);
-            }
-            if !are_settings_applied && owned.contains(Shard::of_job("DKIM settings")) {
-                manager.directory().apply_dkim_settings(&manager.schedule_id()).await?;
-                are_settings_applied = true;
-            }
-            running.start_due(&manager, audit.as_ref(), owned).await
-        };
-        let outcome: Result<Duration> = Box::pin(round).await;
-        let wait = outcome.unwrap_or_else(|error| {
-            tracing::debug!(%error, "cannot read the tasks of DKIM keys, will retry");
-            DKIM_TASK_PAUSE
-        });
-        if wait > DKIM_TASK_PAUSE {
-            shards.caught_up(begun);
+        let directory = self.manager.directory();
+        if owned.is_empty() || !directory.has_dkim_states() {
+            return Ok(Outcome::CAUGHT_UP);
         }
-        tokio::select! {
-            () = sleep(wait.saturating_sub(DKIM_TASK_PAUSE)) => {}
-            () = shards.changed_from(owned) => {}
-            _ = changes.changed() => {}
+        if !self.are_settings_applied && owned.contains(Shard::of_job("DKIM settings")) {
+            directory.apply_dkim_settings(&self.manager.schedule_id()).await?;
+            self.are_settings_applied = true;
         }
-        sleep(DKIM_TASK_PAUSE).await;
+        let wait = self.running.start_due(&self.manager, self.audit.as_ref(), owned).await?;
+        Ok(Outcome::caught_up_if(wait > DKIM_TASK_PAUSE).next_in(wait.max(DKIM_TASK_PAUSE)))
     }
 }
 

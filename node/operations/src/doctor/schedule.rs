@@ -3,8 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use metrics::{describe_gauge, gauge};
 use sterna_storage_auxiliary::doctor::LastRun;
+use sterna_storage_kv::shards::{FailureLog, Outcome, Shards, Work, Worker};
 use sterna_storage_types::{Error, Result, Timestamp};
 use tokio::sync::watch;
 
@@ -69,35 +71,47 @@ impl Schedule {
     }
 }
 
-/// Publishes the metrics, and runs the checks each day at `hour`, unless `hour` is `None`. Never returns.
-pub async fn run_daily(doctor: Arc<Doctor>, installation: impl Installation, hour: Option<u8>) {
-    let watching = async {
-        publish(None, Tally::default());
-        loop {
-            match tokio::try_join!(doctor.store().last_run(), doctor.tally()) {
-                Ok((last, tally)) => publish(last, tally),
-                Err(error) => tracing::debug!(%error, "cannot read the result of doctor, will retry"),
-            }
-            tokio::time::sleep(DOCTOR_CHECK_INTERVAL).await;
+/// Returns the workers that publish the metrics, and that run the checks each day at `hour` unless it is `None`.
+pub fn daily_workers(
+    doctor: Arc<Doctor>,
+    installation: Box<dyn Installation>,
+    hour: Option<u8>,
+) -> Vec<Worker> {
+    publish(None, Tally::default());
+    let publishing = Worker::calling("doctor_metrics", DOCTOR_CHECK_INTERVAL, doctor.clone(), |doctor, _| {
+        Box::pin(publish_stored(doctor))
+    })
+    .on_failure(FailureLog::Debug("cannot read the result of doctor, will retry"));
+    let Some(hour) = hour else { return vec![publishing] };
+    let daily = Daily { doctor, installation, schedule: Schedule { hour, since: Timestamp::now() } };
+    // The ports and the other nodes are not ready at the start.
+    let running = Worker::new("doctor", DOCTOR_CHECK_INTERVAL, Box::new(daily))
+        .waiting_first()
+        .retrying_after(DOCTOR_RETRY_INTERVAL)
+        .on_failure(FailureLog::Warn("cannot run doctor, will retry"));
+    vec![publishing, running]
+}
+
+struct Daily {
+    doctor: Arc<Doctor>,
+    installation: Box<dyn Installation>,
+    schedule: Schedule,
+}
+
+#[async_trait]
+impl Work for Daily {
+    async fn round(&mut self, _: &Shards) -> Result<Outcome> {
+        match self.schedule.run_if_due(&self.doctor, &*self.installation, Timestamp::now()).await {
+            Ok(()) | Err(Error::Overloaded(_)) => Ok(Outcome::CAUGHT_UP),
+            Err(error) => Err(error),
         }
-    };
-    let running = async {
-        let Some(hour) = hour else { return };
-        let schedule = Schedule { hour, since: Timestamp::now() };
-        loop {
-            // Sleeps before the first run too, because the ports and the other nodes are not ready at the
-            // start.
-            tokio::time::sleep(DOCTOR_CHECK_INTERVAL).await;
-            match schedule.run_if_due(&doctor, &installation, Timestamp::now()).await {
-                Ok(()) | Err(Error::Overloaded(_)) => {}
-                Err(error) => {
-                    tracing::warn!(%error, "cannot run doctor, will retry");
-                    tokio::time::sleep(DOCTOR_RETRY_INTERVAL).await;
-                }
-            }
-        }
-    };
-    tokio::join!(watching, running);
+    }
+}
+
+async fn publish_stored(doctor: &Doctor) -> Result<Outcome> {
+    let (last, tally) = tokio::try_join!(doctor.store().last_run(), doctor.tally())?;
+    publish(last, tally);
+    Ok(Outcome::CAUGHT_UP)
 }
 
 fn publish(last: Option<LastRun>, tally: Tally) {

@@ -5,16 +5,16 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
+use async_trait::async_trait;
 use serde_json::json;
 use sterna_gateway_delivery::trace::steps::SUBJECT;
 use sterna_storage_auxiliary::trace::{FeedEntry, FeedStep, Step, TraceStore};
 use sterna_storage_auxiliary::webhooks::{EventsOfEntry, NewEvent, Webhook};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Database;
-use sterna_storage_kv::shards::{ShardSet, Shards};
+use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, ShardSet, Shards, Work, Worker};
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{DomainId, DomainName, Error, OperationId, Result, boxed};
-use tokio::time::Instant;
+use sterna_storage_types::{DomainId, DomainName, Error, OperationId, Result};
 
 use super::message::body;
 use super::metrics::count_events;
@@ -34,7 +34,7 @@ const SCOPE_DETAILS: [&str; 6] = ["login", "recipient", "recipients", "account",
 /// The type of all events of the audit log.
 const AUDIT_EVENT: &str = "audit.recorded";
 
-/// The worker that creates events.
+/// Creates the events.
 pub struct WebhookEvents {
     /// The webhooks.
     pub webhooks: Webhooks,
@@ -61,27 +61,27 @@ struct Event {
     body: String,
 }
 
-#[boxed]
+#[async_trait]
+impl Work for WebhookEvents {
+    async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
+        let audit = Box::pin(self.read_feed(Log::Audit, shards.owned())).await;
+        audit.and(Box::pin(self.read_feed(Log::Trace, shards.owned())).await)?;
+        Ok(Outcome::CAUGHT_UP)
+    }
+
+    async fn woken(&mut self) {
+        tokio::time::sleep(FEED_INTERVAL).await;
+        let _ = self.webhooks.store.wait_for_any().await;
+    }
+}
+
 impl WebhookEvents {
-    /// Works through the feed of this node's shards, until the future is dropped.
-    pub async fn run(self, shards: Shards) {
-        loop {
-            let begun = Instant::now();
-            let audit = Box::pin(self.read_feed(Log::Audit, shards.owned())).await;
-            match audit.and(Box::pin(self.read_feed(Log::Trace, shards.owned())).await) {
-                Ok(()) => shards.caught_up(begun),
-                // Other parts of the node report an unavailable store.
-                Err(error) if error.is_temporary() => {}
-                Err(error) => {
-                    tracing::warn!(
-                        %error,
-                        "cannot create events of webhooks, retrying"
-                    );
-                }
-            }
-            tokio::time::sleep(FEED_INTERVAL).await;
-            let _ = self.webhooks.store.wait_for_any().await;
-        }
+    /// Returns the worker that goes through the feed of this node's shards.
+    pub fn worker(self) -> Worker {
+        Worker::new("webhook_events", Duration::MAX, Box::new(self))
+            .on_duty(Duty::Webhooks)
+            .in_background()
+            .on_failure(FailureLog::WarnUnlessTemporary("cannot create events of webhooks, retrying"))
     }
 
     async fn read_feed(&self, log: Log, shards: ShardSet) -> Result<()> {

@@ -4,13 +4,14 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use futures::future::join_all;
 use reqwest::StatusCode;
 use sterna_gateway_net::guarded_http::PostError;
 use sterna_node_api::shown_id;
 use sterna_storage_auxiliary::webhooks::{Attempt, DeliveryState, Webhook, WebhookId};
-use sterna_storage_kv::shards::{Duty, Shards};
-use sterna_storage_types::{Backoff, Result, Timestamp, boxed};
+use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shards, Work, Worker};
+use sterna_storage_types::{Backoff, Result, Timestamp};
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::{Instant, timeout};
 
@@ -39,21 +40,32 @@ struct Tasks {
     running: HashMap<WebhookId, (AbortHandle, bool)>,
 }
 
-#[boxed]
+struct Sending {
+    webhooks: Webhooks,
+    owners: Owners,
+    tasks: Tasks,
+}
+
+#[async_trait]
+impl Work for Sending {
+    async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
+        self.webhooks.start_due(&self.owners, shards, &mut self.tasks).await?;
+        Ok(Outcome::CAUGHT_UP)
+    }
+
+    async fn woken(&mut self) {
+        let _ = timeout(SEND_INTERVAL, self.webhooks.due.notified()).await;
+        let _ = self.webhooks.store.wait_for_any().await;
+    }
+}
+
 impl Webhooks {
-    /// Sends the events that are due, until the future is dropped.
-    pub async fn run(self, owners: Owners, shards: Shards) {
-        let mut tasks = Tasks::default();
-        loop {
-            // Other parts of the node report an unavailable store.
-            if let Err(error) = self.start_due(&owners, &shards, &mut tasks).await
-                && !error.is_temporary()
-            {
-                tracing::warn!(%error, "cannot read the events of webhooks, retrying");
-            }
-            let _ = timeout(SEND_INTERVAL, self.due.notified()).await;
-            let _ = self.store.wait_for_any().await;
-        }
+    /// Returns the worker that sends the events that are due.
+    pub fn worker(self, owners: Owners) -> Worker {
+        let sending = Sending { webhooks: self, owners, tasks: Tasks::default() };
+        Worker::new("webhooks", Duration::MAX, Box::new(sending))
+            .on_duty(Duty::Webhooks)
+            .on_failure(FailureLog::WarnUnlessTemporary("cannot read the events of webhooks, retrying"))
     }
 
     async fn start_due(&self, owners: &Owners, shards: &Shards, tasks: &mut Tasks) -> Result<()> {

@@ -4,7 +4,7 @@ use axum::Json;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use bytes::Bytes;
-use sterna_gateway_checks::spam::{Advisor, Explanation, Sources, Teacher, list_entry, sample_size};
+use sterna_gateway_checks::spam::{Advisor, Explanation, Sources, SpamTrainer, list_entry, sample_size};
 use sterna_gateway_checks::spam_fields;
 use sterna_gateway_classifier::CLASSIFIED_OCTETS;
 use sterna_gateway_message::header;
@@ -34,12 +34,12 @@ async fn learner(state: &ApiState, address: &Address) -> ApiResult<Learner> {
     Ok(Learner { account: account.id, domain: account.domain })
 }
 
-fn teacher(state: &ApiState) -> ApiResult<Teacher> {
+fn trainer(state: &ApiState) -> ApiResult<SpamTrainer> {
     if !state.policy.learns() {
         return Err(ApiError::invalid("the spam filter is off: see policy.enabled and policy.learning"));
     }
     let store = state.spam.clone();
-    Ok(Teacher {
+    Ok(SpamTrainer {
         store,
         mail: state.mail.clone(),
         directory: state.directory.clone(),
@@ -83,11 +83,11 @@ pub(in crate::http) async fn learn_account(
     address: ApiPath<Address>,
 ) -> ApiResult<Lines<SpamStatusView>> {
     let learner = learner(&state, &address.0).await?;
-    let teacher = teacher(&state)?;
+    let trainer = trainer(&state)?;
     Ok(progress_response(async move |progress| {
-        let messages = Box::pin(teacher.learn_mailboxes(learner, sample_size(1))).await?;
+        let messages = Box::pin(trainer.learn_mailboxes(learner, sample_size(1))).await?;
         progress.done(messages as u64).await;
-        Box::pin(teacher.train_account(learner)).await?;
+        Box::pin(trainer.train_account(learner)).await?;
         account_status(&state, learner.account).await
     }))
 }
@@ -98,7 +98,7 @@ pub(in crate::http) async fn learn_domain(
     name: ApiPath<DomainName>,
 ) -> ApiResult<Lines<SpamStatusView>> {
     let domain = domain::load_or_404(&state, &name.0).await?.id;
-    let teacher = teacher(&state)?;
+    let trainer = trainer(&state)?;
     Ok(progress_response(async move |progress| {
         let mut accounts = state.directory.account_ids_of(&[domain], None, ACCOUNTS_PAGE).await?;
         let sample = sample_size(accounts.len());
@@ -107,7 +107,7 @@ pub(in crate::http) async fn learn_domain(
             let mut changed = Vec::new();
             for account in accounts {
                 let learned =
-                    match Box::pin(teacher.learn_mailboxes(Learner { account, domain }, sample)).await {
+                    match Box::pin(trainer.learn_mailboxes(Learner { account, domain }, sample)).await {
                         Err(Error::NotFound(_)) => 0,
                         learned => learned?,
                     };
@@ -115,7 +115,7 @@ pub(in crate::http) async fn learn_domain(
                 messages += learned as u64;
                 progress.done(messages).await;
             }
-            Box::pin(teacher.train_domain(domain, &changed)).await?;
+            Box::pin(trainer.train_domain(domain, &changed)).await?;
             accounts = state.directory.account_ids_of(&[domain], Some(last), ACCOUNTS_PAGE).await?;
         }
         tracing::info!(domain = %name.0, messages, "spam filter has learned from the mailboxes");
