@@ -5,7 +5,10 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use sterna_gateway_delivery::backup_mx::BackupMx;
-use sterna_node_admin::http::{ApiServices, ApiState, CheckedInstallation, RegionState, auth};
+use sterna_node_admin::http::{
+    AccessSettings, ApiServices, ApiState, CheckedInstallation, Logs, Maintenance, PublicEndpoints,
+    RegionState, SpamState, auth,
+};
 use sterna_node_admin::mail_imports::MailImports;
 use sterna_node_cluster::keys::key_rotation::KeyRotation;
 use sterna_node_cluster::merge::region_merge::RegionMerge;
@@ -32,43 +35,63 @@ pub(super) fn api_state(
     backup: Option<BackupMx>,
     jmap: Arc<JmapContext>,
 ) -> anyhow::Result<Arc<ApiState>> {
-    let directory = context.stores.directory.clone();
-    let is_primary = backup.is_none();
-    let region = RegionState { cluster: context.cluster.clone(), backup, directory };
-    let merge = context
-        .cluster
-        .clone()
-        .filter(|_| is_primary)
-        .map(|cluster| RegionMerge::new(config, context.stores.clone(), cluster));
+    let stores = &context.stores;
+    let maintenance = maintenance(config, context, backup.is_none());
+    let region =
+        RegionState { cluster: context.cluster.clone(), backup, directory: stores.directory.clone() };
     Ok(ApiState::new(ApiServices {
-        directory: context.stores.directory.clone(),
+        directory: stores.directory.clone(),
         administration: administration(config, context),
+        authenticator: context.authenticator.clone(),
         jmap: Some(jmap),
-        mail: context.stores.mail.clone(),
-        queue: context.stores.queue.clone(),
-        trace: TraceStore::new(context.stores.mail_db.clone()),
-        reports: ReportStore::new(context.stores.mail_db.clone()),
-        statistics: StatisticsStore::new(context.stores.mail_db.clone()),
-        audit: config.audit.is_on().then(|| TraceStore::audit(context.stores.mail_db.clone())),
-        recorder: context.trace.clone(),
-        spam: context.stores.spam.clone(),
-        policy: config.policy.clone(),
-        bodies: context.stores.bodies.clone(),
-        backups: context.backups.clone(),
+        mail: stores.mail.clone(),
+        queue: stores.queue.clone(),
+        bodies: stores.bodies.clone(),
         sync: context.sync.clone(),
-        merge,
-        key_rotation: is_primary
-            .then(|| KeyRotation::new(config, context.stores.clone(), context.cluster.clone())),
-        moving: context.stores.moving.clone(),
         budget: context.budget.clone(),
         message_octets: config.smtp.message_octets,
-        authenticator: context.authenticator.clone(),
         cluster: context.cluster.clone(),
         region,
         readiness: context.readiness.clone(),
+        dkim: KeyManager::new(config, stores.directory.clone()),
+        doctor: doctor(config, context),
+        imports: MailImports::new(config, stores.mail_db.clone(), context.drain.clone())?,
+        webhooks: context.webhooks.clone(),
+        access: access(config)?,
+        logs: logs(config, context),
+        spam: SpamState { store: stores.spam.clone(), policy: config.policy.clone() },
+        public: public(config, context),
+        maintenance,
+    }))
+}
+
+fn access(config: &Config) -> anyhow::Result<AccessSettings> {
+    Ok(AccessSettings {
+        token: admin_token(config)?,
+        trusted_networks: config.login.trusted_networks.clone(),
+        console_passwords: config.login.console_passwords,
+        strict_mail_access: config.http.strict_mail_access,
+        tokens_gain_rights: config.login.tokens_gain_rights,
+        scim: config.scim.clone(),
+    })
+}
+
+fn logs(config: &Config, context: &NodeContext) -> Logs {
+    let database = &context.stores.mail_db;
+    Logs {
+        trace: TraceStore::new(database.clone()),
+        recorder: context.trace.clone(),
+        audit: config.audit.is_on().then(|| TraceStore::audit(database.clone())),
+        reports: ReportStore::new(database.clone()),
+        statistics: StatisticsStore::new(database.clone()),
+    }
+}
+
+fn public(config: &Config, context: &NodeContext) -> PublicEndpoints {
+    PublicEndpoints {
         host_name: config.host_name(),
-        public_names: config.public_names(),
-        public_addresses: config.outbound.public_addresses.clone(),
+        names: config.public_names(),
+        addresses: config.outbound.public_addresses.clone(),
         host_records: HostRecords::of(config),
         // Port 25 is always included, because a load balancer may listen there.
         mx_ports: config.smtp.mx.iter().map(SocketAddr::port).chain([25]).collect(),
@@ -79,17 +102,21 @@ pub(super) fn api_state(
             tls: Some(context.tls.clone()),
         },
         calendar_host: config.public.calendar_host.clone(),
-        dkim: KeyManager::new(config, context.stores.directory.clone()),
-        doctor: doctor(config, context),
-        trusted_networks: config.login.trusted_networks.clone(),
-        scim: config.scim.clone(),
-        strict_mail_access: config.http.strict_mail_access,
-        console_passwords: config.login.console_passwords,
-        tokens_gain_rights: config.login.tokens_gain_rights,
-        imports: MailImports::new(config, context.stores.mail_db.clone(), context.drain.clone())?,
-        webhooks: context.webhooks.clone(),
-        token: admin_token(config)?,
-    }))
+    }
+}
+
+fn maintenance(config: &Config, context: &NodeContext, is_primary: bool) -> Maintenance {
+    let NodeContext { cluster, stores, .. } = context;
+    Maintenance {
+        cluster: cluster.clone(),
+        backups: context.backups.clone(),
+        merge: cluster
+            .clone()
+            .filter(|_| is_primary)
+            .map(|cluster| RegionMerge::new(config, stores.clone(), cluster)),
+        key_rotation: is_primary.then(|| KeyRotation::new(config, stores.clone(), cluster.clone())),
+        moving: stores.moving.clone(),
+    }
 }
 
 fn administration(config: &Config, context: &NodeContext) -> Administration {

@@ -27,7 +27,7 @@ fn parse(text: &str) -> Option<(AccountId, [u8; 16])> {
 
 /// Removes the limit of a stored token if `login.tokens_gain_rights` is set.
 pub(in crate::http) fn as_configured(state: &ApiState, token: ApiToken) -> ApiToken {
-    if state.tokens_gain_rights { ApiToken { limit: None, ..token } } else { token }
+    if state.access.tokens_gain_rights { ApiToken { limit: None, ..token } } else { token }
 }
 
 /// Returns the account to which a token belongs, with the token's rights. Returns `None` if the token is not

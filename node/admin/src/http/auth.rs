@@ -74,7 +74,7 @@ pub(super) async fn identify(
     next: Next,
 ) -> Response {
     if let Some(given) = bearer_token(request.headers()) {
-        if listener == ListenerKind::Private && is_admin_token(given, &state.token) {
+        if listener == ListenerKind::Private && is_admin_token(given, &state.access.token) {
             return admit(Caller::Token, request, next).await;
         }
         return match api_token::find(&state, given).await {

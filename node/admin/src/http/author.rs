@@ -22,7 +22,7 @@ pub(super) struct Author {
 impl Author {
     /// Stores a change in the name of the author. Many objects take several entries.
     pub(super) async fn record(&self, state: &ApiState, change: RecordedChange) {
-        let Some(audit) = &state.audit else { return };
+        let Some(audit) = &state.logs.audit else { return };
         let actor = self.caller.signed_in().map(|signed_in| signed_in.account.address.to_string());
         let actor = actor.unwrap_or_else(|| TOKEN_ACTOR.to_owned());
         for objects in change.objects.chunks(AUDIT_VALUES) {

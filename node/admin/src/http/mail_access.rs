@@ -81,7 +81,7 @@ pub(super) async fn check(
 ) -> Response {
     let is_own = request.extensions().get::<OwnObject>().is_some();
     let body = request.extensions().get::<JsonBody>().cloned().unwrap_or_default();
-    let is_strict = route.state.strict_mail_access;
+    let is_strict = route.state.access.strict_mail_access;
     let need = match route.needs {
         MailAccess::Free => None,
         MailAccess::ForOthers | MailAccess::Except(_) | MailAccess::BySettings(_) | MailAccess::ToDelete

@@ -1,7 +1,7 @@
 //! The HTTP port serves the admin API, the console, JMAP and the health checks. The command line sends all
 //! its requests to this API. The monitoring port serves the health checks and the metrics.
 //!
-//! Reading order: `state`, `caller` (rights of the caller), `session` (logins of accounts),
+//! Reading order: `subjects` and `state`, `caller` (rights of the caller), `session` (logins of accounts),
 //! `confirmation` (who may create credentials), `auth`, `documented_json`, `extract`, `entity_tag`, `error`,
 //! `problem`, `reply` and `progress` (requests and replies), `describe` (what a handler's types say about its
 //! route), `api` (handlers, one file per resource), `routes` (the table of all routes), `access`, `cost`,
@@ -43,6 +43,7 @@ mod second_factor;
 mod server;
 mod session;
 mod state;
+mod subjects;
 #[cfg(test)]
 mod tests;
 mod views;
@@ -55,3 +56,4 @@ pub use router::{jmap_routes, password_routes, public_routes, scim_routes};
 pub use server::serve_routes;
 pub use server::{EarlyApi, handler, monitoring_handler};
 pub use state::{ApiServices, ApiState, RegionState};
+pub use subjects::{AccessSettings, Logs, Maintenance, PublicEndpoints, SpamState};

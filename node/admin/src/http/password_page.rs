@@ -96,7 +96,7 @@ async fn submit(
     }
     let address = link.account.address.to_string();
     tracing::info!(%peer, account = %address, "password set with a link");
-    if let Some(audit) = &state.audit {
+    if let Some(audit) = &state.logs.audit {
         let change = RecordedChange {
             actor: address.clone(),
             objects: vec![address.clone()],

@@ -133,7 +133,7 @@ pub(super) async fn find(
     let Some(session) = state.directory.web_session(secret.account, secret.id()).await? else {
         return Ok(None);
     };
-    if !state.console_passwords && session.single_sign_on.is_none() {
+    if !state.access.console_passwords && session.single_sign_on.is_none() {
         return Ok(None);
     }
     let found = state.directory.account_with_domain(secret.account).await?.found;

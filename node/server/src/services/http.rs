@@ -37,13 +37,13 @@ pub(super) fn bind_public(
 ) -> anyhow::Result<()> {
     let public = &config.public;
     let tls = TlsMode::ImplicitTls(context.tls.for_protocols(&["http/1.1"]));
-    let mut plain_routes = client_setup::redirect_to_https(state.client_setup.servers.clone());
+    let mut plain_routes = client_setup::redirect_to_https(state.public.client_setup.servers.clone());
     if config.acme.enabled {
         plain_routes = plain_routes.merge(acme::routes(context.stores.certificates.clone()));
     }
     let hosts = MailHostSource { public_names: config.public_names(), cluster: context.cluster.clone() };
     let policies = PolicySource { directory: context.stores.directory.clone(), hosts };
-    let mut secure_routes = client_setup::router(state.client_setup.clone())
+    let mut secure_routes = client_setup::router(state.public.client_setup.clone())
         .merge(tls_policy::routes(policies))
         .merge(http::password_routes(state))
         .merge(list_pages::routes(context.stores.directory.clone()));

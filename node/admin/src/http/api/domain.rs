@@ -118,9 +118,9 @@ fn rules(state: &ApiState) -> DomainRules<'_> {
         administration: &state.administration,
         dkim: &state.dkim,
         mail_hosts: state.mail_host_source(),
-        host_name: &state.host_name,
-        mx_ports: &state.mx_ports,
-        serves_https: state.has_client_setup,
+        host_name: &state.public.host_name,
+        mx_ports: &state.public.mx_ports,
+        serves_https: state.public.has_client_setup,
     }
 }
 

@@ -79,8 +79,8 @@ impl Endpoint {
             name: source_name(&home.name),
             domains,
             creates_inactive: true,
-            reserved_names: state.scim.reserved_names.clone(),
-            revokes: author.caller.has_mail_access() || !state.strict_mail_access,
+            reserved_names: state.access.scim.reserved_names.clone(),
+            revokes: author.caller.has_mail_access() || !state.access.strict_mail_access,
         };
         Ok(Self {
             state,

@@ -161,7 +161,7 @@ impl Endpoint {
     }
 
     fn admits_guests(&self) -> bool {
-        self.state.scim.accounts_for_guests.contains(&self.home.name)
+        self.state.access.scim.accounts_for_guests.contains(&self.home.name)
     }
 
     /// Returns the address for a `userName` without a domain. A user that has addresses elsewhere gets none: it is a
@@ -189,7 +189,7 @@ impl Endpoint {
 
     /// Returns whether an entry is known to be the person for which a link was stored.
     fn is_same_person(&self, link: &Link, entry: &Entry) -> bool {
-        self.state.scim.trust_user_names.contains(&self.home.name)
+        self.state.access.scim.trust_user_names.contains(&self.home.name)
             || (link.data == entry.data && is_generated(&link.data))
     }
 

@@ -36,18 +36,24 @@ use sterna_node_cluster::readiness::Readiness;
 use sterna_node_config::{Config, ScimSection};
 use sterna_node_operations::client_setup::ClientSetup;
 use sterna_node_operations::doctor::{CheckSettings, Doctor};
+use sterna_node_operations::webhooks::Webhooks;
 use sterna_storage_auxiliary::doctor::DoctorStore;
 use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_auxiliary::trace::TraceStore;
+use sterna_storage_auxiliary::webhooks::WebhookStore;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig, MailboxName, NewMessage};
 use sterna_storage_mail::queue::{Queue, QueueConfig};
-use sterna_storage_types::{AccountId, ClusterKey, Flags, Secret, Timestamp};
+use sterna_storage_types::{AccountId, ClusterKey, DomainName, Flags, Secret, Timestamp};
 
 use super::metering::ADMIN_REQUEST_OCTETS;
-use super::{ApiServices, ApiState, RegionState, handler};
+use super::{
+    AccessSettings, ApiServices, ApiState, Logs, Maintenance, PublicEndpoints, RegionState, SpamState,
+    handler,
+};
+use crate::mail_imports::MailImports;
 
 const TOKEN: &str = "a-token-of-some-length";
 
@@ -91,6 +97,42 @@ fn key_manager(
     manager
 }
 
+fn logs(database: &Database) -> Logs {
+    Logs {
+        trace: TraceStore::new(database.clone()),
+        recorder: Trace::default(),
+        audit: Some(TraceStore::audit(database.clone())),
+        reports: sterna_storage_auxiliary::reports::ReportStore::new(database.clone()),
+        statistics: sterna_storage_auxiliary::statistics::StatisticsStore::new(database.clone()),
+    }
+}
+
+fn public() -> PublicEndpoints {
+    let names: Vec<DomainName> = vec!["mx.example.net".parse().expect("name")];
+    PublicEndpoints {
+        host_name: names[0].clone(),
+        addresses: Vec::new(),
+        host_records: Default::default(),
+        mx_ports: vec![25],
+        mail_services: Config::default().mail_services(),
+        has_client_setup: false,
+        client_setup: ClientSetup { servers: Config::default().public.mail_servers(&names), tls: None },
+        calendar_host: None,
+        names,
+    }
+}
+
+fn access() -> AccessSettings {
+    AccessSettings {
+        token: Secret::new(TOKEN.to_owned()),
+        trusted_networks: Vec::new(),
+        console_passwords: true,
+        strict_mail_access: true,
+        tokens_gain_rights: false,
+        scim: ScimSection::default(),
+    }
+}
+
 impl Server {
     async fn start() -> Self {
         Self::start_in(None).await
@@ -109,6 +151,8 @@ impl Server {
         mail.use_groups_of(directory.clone());
         let drain = Drain::new();
         let name_server = own_ports();
+        let mut with_dns = Config::default();
+        with_dns.dns.servers = vec![name_server.0.local_addr().expect("bound")];
         let region = RegionState { cluster: cluster.clone(), backup: None, directory: directory.clone() };
         let provisioner = crate::http::provisioner(directory.clone(), mail.clone(), None);
         let status = sterna_storage_auxiliary::sync_status::SyncStore::new(database.clone());
@@ -127,59 +171,28 @@ impl Server {
             authenticator: administration.authenticator.clone(),
             jmap: None,
             mail,
-            trace: TraceStore::new(database.clone()),
-            statistics: sterna_storage_auxiliary::statistics::StatisticsStore::new(database.clone()),
-            reports: sterna_storage_auxiliary::reports::ReportStore::new(database.clone()),
-            audit: Some(TraceStore::audit(database.clone())),
+            logs: logs(&database),
             doctor: doctor(&database, &name_server),
             dkim: key_manager(&directory, &name_server),
-            imports: {
-                let mut config = Config::default();
-                config.dns.servers = vec![name_server.0.local_addr().expect("bound")];
-                crate::mail_imports::MailImports::new(&config, database.clone(), drain.clone())
-                    .expect("valid")
+            imports: MailImports::new(&with_dns, database.clone(), drain.clone()).expect("valid"),
+            webhooks: Webhooks::new(&with_dns, WebhookStore::new(database.clone(), ClusterKey::random()))
+                .expect("valid settings"),
+            spam: SpamState {
+                store: SpamStore::new(database.clone(), database.clone(), ClusterKey::random()),
+                policy: Config::default().policy,
             },
-            webhooks: {
-                use sterna_storage_auxiliary::webhooks::WebhookStore;
-                let mut config = Config::default();
-                config.dns.servers = vec![name_server.0.local_addr().expect("bound")];
-                let store = WebhookStore::new(database.clone(), ClusterKey::random());
-                sterna_node_operations::webhooks::Webhooks::new(&config, store).expect("valid settings")
-            },
-            recorder: Trace::default(),
-            spam: SpamStore::new(database.clone(), database.clone(), ClusterKey::random()),
-            policy: Config::default().policy,
             queue: administration.queue.clone(),
             administration,
             bodies,
-            backups: None,
-            merge: None,
-            key_rotation: None,
-            moving: None,
+            maintenance: Maintenance { cluster: cluster.clone(), ..Maintenance::default() },
             directory,
             budget: Budget::new(64 << 20),
             message_octets: 1 << 20,
             region,
             cluster,
             readiness: Readiness::default(),
-            host_name: "mx.example.net".parse().expect("name"),
-            public_names: vec!["mx.example.net".parse().expect("name")],
-            public_addresses: Vec::new(),
-            host_records: Default::default(),
-            mx_ports: vec![25],
-            mail_services: Config::default().mail_services(),
-            has_client_setup: false,
-            client_setup: ClientSetup {
-                servers: Config::default().public.mail_servers(&["mx.example.net".parse().expect("name")]),
-                tls: None,
-            },
-            calendar_host: None,
-            trusted_networks: Vec::new(),
-            scim: ScimSection::default(),
-            strict_mail_access: true,
-            console_passwords: true,
-            tokens_gain_rights: false,
-            token: Secret::new(TOKEN.to_owned()),
+            public: public(),
+            access: access(),
         });
         let address = "127.0.0.1:0".parse().expect("address");
         let listener =
@@ -274,9 +287,9 @@ async fn api_without_token_returns_401() {
     assert_eq!(status, StatusCode::OK);
     let (status, text) = server.raw(Method::GET, "/api/v1/proof/once", None, String::new()).await;
     assert_eq!(status, StatusCode::OK);
-    let proof = sterna_node_api::proof::proof(&server.state.token, "once");
+    let proof = sterna_node_api::proof::proof(&server.state.access.token, "once");
     assert!(
-        text.contains(&proof) && proof != sterna_node_api::proof::proof(&server.state.token, "twice"),
+        text.contains(&proof) && proof != sterna_node_api::proof::proof(&server.state.access.token, "twice"),
         "{text}"
     );
     let ready = async || server.raw(Method::GET, "/health/ready", None, String::new()).await;

@@ -20,7 +20,7 @@ async fn mail_to_other_customer_blocks_no_recall() {
     let now = Timestamp::now();
     let foreign: Vec<TracedSteps> = (0..10_100).map(|_| traced(now, "b.example")).collect();
     for batch in foreign.chunks(500) {
-        state.trace.add(batch).await.expect("stored");
+        state.logs.trace.add(batch).await.expect("stored");
     }
     let admin = server.log_in("admin@a.example").await;
     let request = json!({ "sender": SENDER });
@@ -47,7 +47,7 @@ async fn mail_to_other_customer_blocks_no_recall() {
         arrival: Some(Arrival { id: own.id, is_queued: false, quarantine: None }),
     };
     state.mail.deliver(delivery).await.expect("delivered");
-    state.trace.add(&[own]).await.expect("stored");
+    state.logs.trace.add(&[own]).await.expect("stored");
     let messages = async || state.mail.usage(account.id).await.expect("read").messages;
     assert_eq!(messages().await, 1);
     assert_eq!(server.call_as(&admin, Method::POST, "/recalls", request).await.0, StatusCode::OK);

@@ -497,7 +497,7 @@ async fn account_finds_only_own_mail_in_trace() {
         let terms = vec![Term::MessageId(message_id.into()), Term::Recipient(recipient.into())];
         traced.push(TracedSteps { id: QueueId::new(Timestamp::now()), steps: vec![step], terms });
     }
-    server.state.trace.add(&traced).await.expect("stored");
+    server.state.logs.trace.add(&traced).await.expect("stored");
     let user = server.log_in("user@a.example").await;
     for (query, expected) in
         [("?message_id=sent", 1), ("?message_id=received", 1), ("?message_id=other", 0), ("", 1)]

@@ -23,14 +23,14 @@ pub(in crate::http) async fn show(
     address: ApiPath<Address>,
 ) -> ApiResult<Json<ClientSetupView>> {
     let address = load_or_404(&state, &address.0).await?.address.clone();
-    let servers = &state.client_setup.servers;
+    let servers = &state.public.client_setup.servers;
     // On the public port, the `Host` header shows a name and port at which clients reach this server.
     let requested = headers.get(header::HOST).filter(|_| listener == ListenerKind::Public);
     let requested = requested.and_then(|host| Authority::try_from(host.as_bytes()).ok());
     let host = requested.map_or_else(|| servers.host_name.to_string(), |host| host.to_string());
     let profile_url =
-        state.has_client_setup.then(|| format!("https://{host}{}", signed_profile_path(&address)));
-    let (profile, profile_signed) = state.client_setup.signed_profile(&address);
+        state.public.has_client_setup.then(|| format!("https://{host}{}", signed_profile_path(&address)));
+    let (profile, profile_signed) = state.public.client_setup.signed_profile(&address);
     Ok(Json(ClientSetupView {
         login: address.to_string(),
         host_name: servers.host_name.to_string(),

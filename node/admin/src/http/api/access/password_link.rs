@@ -34,8 +34,8 @@ pub(in crate::http) async fn create(
     let secret = state.directory.create_password_link(&account, LINK_LIFETIME).await?;
     tracing::info!(account = %account.address, "password link created");
     let path = format!("{PATH}/{}.{}", account.id.0, URL_SAFE_NO_PAD.encode(secret.expose()));
-    let host = &state.client_setup.servers.host_name;
-    let url = state.has_client_setup.then(|| format!("https://{host}{path}"));
+    let host = &state.public.client_setup.servers.host_name;
+    let url = state.public.has_client_setup.then(|| format!("https://{host}{path}"));
     Ok(Created(Json(PasswordLinkView { url, path, expires: Timestamp::now().plus(LINK_LIFETIME) })))
 }
 

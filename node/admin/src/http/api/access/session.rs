@@ -50,7 +50,7 @@ impl Browser<'_> {
         }
         let (secret, signed_in) = session::start(state, account, entry, peer, client_name(headers)).await?;
         tracing::info!(%peer, account = %signed_in.account.address, "http login");
-        if let Some(audit) = &state.audit {
+        if let Some(audit) = &state.logs.audit {
             let actor = signed_in.account.address.to_string();
             let client = (peer.to_canonical().to_string(), client_name(headers));
             store(audit, RecordedChange { objects: vec![actor.clone()], actor, client, ..change }).await;
@@ -70,7 +70,7 @@ pub(in crate::http) async fn login(
 ) -> ApiResult<Opened> {
     let LoginView { login, password, code } = given.0;
     let peer = client.peer.ip();
-    if !state.console_passwords {
+    if !state.access.console_passwords {
         return Err(ApiError::forbidden(
             "logins by password are turned off: log in at the identity provider",
         ));
@@ -139,7 +139,7 @@ pub(in crate::http) fn check_encryption(
 /// Returns whether the client is on this machine or in a trusted network, so that it may send a password
 /// without TLS.
 fn may_log_in_without_tls(state: &ApiState, peer: IpAddr) -> bool {
-    let mut trusted = state.trusted_networks.iter();
+    let mut trusted = state.access.trusted_networks.iter();
     peer.to_canonical().is_loopback() || trusted.any(|network| network.contains(peer))
 }
 
@@ -176,7 +176,7 @@ async fn view(state: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> 
         provider: single_sign_on.and_then(|login| login.provider.clone()),
         confirmed_until: session.and_then(confirmed_until),
         may_destroy_mail: signed_in.role.is_any()
-            && (signed_in.role.mail_access || !state.strict_mail_access),
+            && (signed_in.role.mail_access || !state.access.strict_mail_access),
         groups_missing: single_sign_on.is_some_and(|login| login.lacks_groups),
     })
 }

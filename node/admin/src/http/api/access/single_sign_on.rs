@@ -37,7 +37,7 @@ pub(in crate::http) async fn options(state: Context) -> ApiResult<Json<LoginOpti
         name: provider.config().name.clone(),
         console_url: provider.config().url.clone(),
     });
-    Ok(Json(LoginOptionsView { passwords: state.console_passwords, providers: providers.collect() }))
+    Ok(Json(LoginOptionsView { passwords: state.access.console_passwords, providers: providers.collect() }))
 }
 
 pub(in crate::http) async fn start(

@@ -30,7 +30,7 @@ async fn is_own(state: &ApiState, name: &DomainName, record: &DnsRecord) -> ApiR
     if record.name == name.as_str() {
         return Ok(true);
     }
-    if !record.name.ends_with(&format!(".{name}")) || record.name == state.host_name.as_str() {
+    if !record.name.ends_with(&format!(".{name}")) || record.name == state.public.host_name.as_str() {
         return Ok(false);
     }
     let Ok(owner) = record.name.parse::<DomainName>() else { return Ok(true) };

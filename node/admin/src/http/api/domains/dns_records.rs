@@ -28,8 +28,8 @@ pub(in crate::http) async fn list(
         let wildcards: Vec<_> =
             exchanges.map(|one| record(format!("*.{}", one.name), "MX", one.value.clone())).collect();
         records.extend(wildcards);
-        let certificates = state.client_setup.tls.as_ref().map(ServerTls::loaded).unwrap_or_default();
-        records.extend(state.host_records.with_certificates(&certificates).into_iter().map(|one| {
+        let certificates = state.public.client_setup.tls.as_ref().map(ServerTls::loaded).unwrap_or_default();
+        records.extend(state.public.host_records.with_certificates(&certificates).into_iter().map(|one| {
             let required = !["CAA", "TLSA"].contains(&one.kind);
             DnsRecord {
                 note: Some(one.note.to_owned()),
@@ -47,10 +47,10 @@ pub(in crate::http::api) async fn needed(
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<Vec<DnsRecord>>> {
     let domain = load_or_404(&state, &name.0).await?;
-    if !state.host_name.as_str().contains('.') {
+    if !state.public.host_name.as_str().contains('.') {
         let text = format!(
             "{} cannot be used in an MX record: set server.host_name to the fully qualified name",
-            state.host_name
+            state.public.host_name
         );
         return Err(ApiError::invalid(text));
     }
@@ -58,12 +58,12 @@ pub(in crate::http::api) async fn needed(
     if domain.relay.is_some() {
         return Ok(Json(relay_records(&name.0, &hosts)));
     }
-    let mut records = records(&domain, &name.0, &hosts, &state.public_addresses);
-    records.extend(services(&name.0, &hosts.primary[0], &state.mail_services));
-    if state.has_client_setup {
+    let mut records = records(&domain, &name.0, &hosts, &state.public.addresses);
+    records.extend(services(&name.0, &hosts.primary[0], &state.public.mail_services));
+    if state.public.has_client_setup {
         records.extend(client_setup(&name.0, &hosts.primary[0]));
     }
-    if let Some(host) = &state.calendar_host {
+    if let Some(host) = &state.public.calendar_host {
         records.extend(services(&name.0, host, &[("caldavs", 443), ("carddavs", 443)]));
     }
     if let Some(mode) = domain.mta_sts {
@@ -74,8 +74,8 @@ pub(in crate::http::api) async fn needed(
     // Delivery reports have no envelope sender, so the receiver checks SPF for this server's host name
     // (RFC 7208 §2.4). The host name therefore needs an SPF record. If the host name is itself a domain of
     // this installation, that domain's records already include SPF.
-    if state.directory.domain(&state.host_name).await?.is_none() {
-        records.push(record(state.host_name.to_string(), "TXT", spf("a", &state.public_addresses)));
+    if state.directory.domain(&state.public.host_name).await?.is_none() {
+        records.push(record(state.public.host_name.to_string(), "TXT", spf("a", &state.public.addresses)));
     }
     Ok(Json(records))
 }

@@ -24,7 +24,7 @@ pub(in crate::http) async fn dmarc(
     let domain = selected(&state, &caller, &query.0).await?;
     let domains = |id| domain.map_or_else(|| caller.administers(id), |domain| domain == id);
     let selection = reports::Selection { domains, has_foreign: domain.is_none() };
-    let sources = reports::dmarc_sources(&state.reports, selection, age(&query.0)).await?;
+    let sources = reports::dmarc_sources(&state.logs.reports, selection, age(&query.0)).await?;
     Ok(Json(Page { items: sources.into_iter().map(source_view).collect(), next: None }))
 }
 
@@ -36,7 +36,7 @@ pub(in crate::http) async fn tls(
     let domain = selected(&state, &caller, &query.0).await?;
     let domains = |id| domain.map_or_else(|| caller.administers(id), |domain| domain == id);
     let selection = reports::Selection { domains, has_foreign: domain.is_none() };
-    let results = reports::tls_results(&state.reports, selection, age(&query.0)).await?;
+    let results = reports::tls_results(&state.logs.reports, selection, age(&query.0)).await?;
     Ok(Json(Page { items: results.into_iter().map(result_view).collect(), next: None }))
 }
 

@@ -72,7 +72,7 @@ impl MailOwners {
     /// Records that the author sees subjects in the trace. Its looks at one account's mail share an entry for one to
     /// two hours, because each page of the trace is such a look.
     pub(in crate::http::api) async fn record_subjects(self, state: &ApiState, author: &Author) -> Result<()> {
-        if state.audit.is_none() {
+        if state.logs.audit.is_none() {
             return Ok(());
         }
         let counters = state.queue.shared_counters();

@@ -27,7 +27,7 @@ pub(in crate::http) async fn list(
     query: ApiQuery<PageQuery>,
 ) -> ApiResult<Json<Page<WithheldView>>> {
     let mut page = withheld::page(&state, &name.0, Quarantined, query.0).await?;
-    if state.strict_mail_access && !caller.has_mail_access() {
+    if state.access.strict_mail_access && !caller.has_mail_access() {
         for message in page.items.iter_mut().filter(|message| !is_plain(&message.reason)) {
             HIDDEN.clone_into(&mut message.reason);
         }

@@ -143,7 +143,7 @@ pub(in crate::http::api) async fn carry_out(state: &ApiState, action: Action, id
         Action::Retry => queue.retry_now(id, queue.now()).await.map(|()| "retried"),
         Action::Cancel => queue.cancel(id).await.map(|()| "cancelled"),
     };
-    state.recorder.record(steps::step(step?).with("reason", "administrator").of(id));
+    state.logs.recorder.record(steps::step(step?).with("reason", "administrator").of(id));
     Ok(())
 }
 

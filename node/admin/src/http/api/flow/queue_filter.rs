@@ -239,7 +239,7 @@ async fn redirect_one(
         let step = steps::step("redirected").with("recipient", from.to_string()).with("to", to.to_string());
         let mut traced = step.with("reason", "administrator").of(id);
         traced.terms.extend(steps::address_terms(&to, Term::Recipient));
-        state.recorder.record(traced);
+        state.logs.recorder.record(traced);
     }
     Ok(())
 }

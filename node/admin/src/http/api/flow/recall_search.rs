@@ -117,7 +117,7 @@ impl Finder<'_> {
         let domains = self.reach.domains();
         let mut matches = 0;
         while domains.is_none() || matches < UNSCOPED_MATCHES {
-            let found = self.state.trace.search(&search, RECALL_PAGE_MESSAGES).await?;
+            let found = self.state.logs.trace.search(&search, RECALL_PAGE_MESSAGES).await?;
             // A page that ends early has read as many keys as it may.
             matches += RECALL_PAGE_MESSAGES;
             self.add(found.messages).await?;
@@ -130,7 +130,7 @@ impl Finder<'_> {
         let names = CallerScope::of_domains(&self.state.directory, &domains).names().await?;
         let terms = names.into_iter().flat_map(|name| [Term::Recipient(name.clone()), Term::Party(name)]);
         let scope = Scope { terms: terms.collect(), earlier_terms: search.terms.clone() };
-        let mut entries = self.state.trace.search_within(scope, search).await?;
+        let mut entries = self.state.logs.trace.search_within(scope, search).await?;
         while let Some(ids) = entries.next_matches(RECALL_PAGE_MESSAGES).await? {
             self.add(ids).await?;
         }
@@ -147,7 +147,7 @@ impl Finder<'_> {
         let scope = Scope { terms: late.clone(), earlier_terms: late };
         let search = Search { terms, since: None, until: Some(since), before: None };
         let is_meant = |at: Timestamp| at >= since && until.is_none_or(|until| at <= until);
-        let mut entries = self.state.trace.search_within(scope, search).await?;
+        let mut entries = self.state.logs.trace.search_within(scope, search).await?;
         while let Some(ids) = entries.next_matches(RECALL_PAGE_MESSAGES).await? {
             let mut arrived = Vec::new();
             for id in ids {
@@ -182,7 +182,7 @@ async fn original(state: &ApiState, mut id: QueueId) -> Result<QueueId> {
         if !state.mail.delivered_bodies(id).await?.is_empty() {
             break;
         }
-        let steps = match state.trace.steps(id).await {
+        let steps = match state.logs.trace.steps(id).await {
             Err(Error::NotFound(_)) => break,
             steps => steps?,
         };

@@ -79,7 +79,7 @@ pub(in crate::http::api) async fn find(
     }
     let before = after.as_deref().map(str::parse::<QueueId>).transpose()?;
     let search = Search { terms, since, until, before };
-    let mut page = LogPage::start(&state.trace, start, search, limit, outcome.is_some()).await?;
+    let mut page = LogPage::start(&state.logs.trace, start, search, limit, outcome.is_some()).await?;
     let mut names = FolderNames::new(&state.mail);
     while let Some((id, steps)) = page.next_entry().await? {
         let Some(steps) = visible(state, caller, &mut scope, id, steps).await? else { continue };
@@ -115,7 +115,7 @@ pub(in crate::http::api) async fn read(
     id: QueueId,
     owners: &mut MailOwners,
 ) -> ApiResult<TraceView> {
-    let steps = match state.trace.steps(id).await {
+    let steps = match state.logs.trace.steps(id).await {
         Err(Error::NotFound(_)) => None,
         steps => visible(state, caller, &mut caller.scope(&state.directory), id, steps?).await?,
     };
@@ -152,7 +152,7 @@ async fn visible(
         }
         steps = shown;
     }
-    if !may_see_content && state.strict_mail_access {
+    if !may_see_content && state.access.strict_mail_access {
         steps = steps.iter().map(trace_content::without_content).collect();
     }
     if !may_see_subject {

@@ -117,7 +117,7 @@ impl Selected {
     ) -> Result<()> {
         if let Some(domain) = state.directory.domain_by_id(domain).await? {
             let step = step.with("recipient", domain.name.to_string());
-            state.recorder.record(step.with("copies", copies.to_string()).of(self.id));
+            state.logs.recorder.record(step.with("copies", copies.to_string()).of(self.id));
         }
         Ok(())
     }
@@ -189,12 +189,12 @@ pub(in crate::http::api) async fn release(
         let mut counts = CopyCounts::default();
         let mut is_left = false;
         let releaser =
-            MessageRelease::new(&state.directory, &state.queue, &state.recorder, message.id, domain);
+            MessageRelease::new(&state.directory, &state.queue, &state.logs.recorder, message.id, domain);
         // The time for a recall begins only now.
         if kind == WithheldKind::Quarantined && arrives_late(message.id) {
             state.mail.record_late_arrival(message.id, domain).await?;
             let terms = Term::late_arrival(domain).into();
-            state.recorder.record(TracedSteps { id: message.id, steps: Vec::new(), terms });
+            state.logs.recorder.record(TracedSteps { id: message.id, steps: Vec::new(), terms });
         }
         for body in &bodies {
             counts += state.mail.release(*body, kind, filter, &releaser).await?;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::Json;
+use axum::extract::State;
 use sterna_gateway_message::header;
 use sterna_node_api::{
     BackupProblemView, BackupQuery, BackupVerificationView, BackupsView, FailedBackupView, RestoreQuery,
@@ -21,15 +22,15 @@ use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiQuery;
 use crate::http::progress::progress_response;
 use crate::http::reply::{Lines, Naming};
-use crate::http::state::{ApiState, Context};
+use crate::http::subjects::Maintenance;
 
-fn service(state: &ApiState) -> ApiResult<BackupService> {
+fn service(state: &Maintenance) -> ApiResult<BackupService> {
     let configured = state.backups.clone().filter(BackupService::is_configured);
     configured.ok_or_else(|| ApiError::invalid("no place for backups is configured: set backup.store"))
 }
 
 /// Lists all backups.
-pub(in crate::http) async fn list(state: Context) -> ApiResult<Json<BackupsView>> {
+pub(in crate::http) async fn list(state: State<Maintenance>) -> ApiResult<Json<BackupsView>> {
     let backups = service(&state)?;
     let failure = backups.state().await?.failure;
     let failure =
@@ -45,7 +46,7 @@ pub(in crate::http) async fn list(state: Context) -> ApiResult<Json<BackupsView>
 
 /// Makes a backup.
 pub(in crate::http) async fn run(
-    state: Context,
+    state: State<Maintenance>,
     query: ApiQuery<BackupQuery>,
 ) -> ApiResult<Lines<StoredBackupView>> {
     let backups = service(&state)?;
@@ -64,7 +65,7 @@ pub(in crate::http) async fn run(
 
 /// Verifies all backups.
 pub(in crate::http) async fn verify(
-    state: Context,
+    state: State<Maintenance>,
     query: ApiQuery<VerifyBackupsQuery>,
 ) -> ApiResult<Lines<BackupVerificationView>> {
     let backups = service(&state)?;
@@ -81,7 +82,7 @@ pub(in crate::http) async fn verify(
 
 /// Restores an account, a mailbox or a message.
 pub(in crate::http) async fn restore(
-    state: Context,
+    state: State<Maintenance>,
     query: ApiQuery<RestoreQuery>,
 ) -> ApiResult<Naming<Lines<RestoredView>>> {
     let backups = service(&state)?;

@@ -67,7 +67,7 @@ async fn server_findings(
     {
         findings.push(check_versions(&nodes));
     }
-    if let Some(backups) = &state.backups {
+    if let Some(backups) = &state.maintenance.backups {
         findings.push(check_backups(backups).await);
     }
     findings.extend(Box::pin(check_sync(&state.sync)).await);

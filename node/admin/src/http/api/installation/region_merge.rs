@@ -1,6 +1,7 @@
 //! Handlers that merge a former primary region into the current one, and show what stays unmerged.
 
 use axum::Json;
+use axum::extract::State;
 use sterna_node_api::{
     ConfirmMergeQuery, Empty, MergeQuery, MergeView, MergedCountsView, MergedMailboxView, MissingAccountView,
     UnfinishedMergeView, UnfinishedMergesView, UnmergedView,
@@ -13,13 +14,16 @@ use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiPath, ApiQuery};
 use crate::http::progress::progress_response;
 use crate::http::reply::Lines;
-use crate::http::state::Context;
+use crate::http::subjects::Maintenance;
 
 /// Maximum number of mailboxes and accounts that are listed in the response to a merge of regions.
 const MERGED_ITEMS_LISTED: usize = 10_000;
 
 /// Adds the mail that only the former primary region has accepted.
-pub(in crate::http) async fn run(state: Context, query: ApiQuery<MergeQuery>) -> ApiResult<Lines<MergeView>> {
+pub(in crate::http) async fn run(
+    state: State<Maintenance>,
+    query: ApiQuery<MergeQuery>,
+) -> ApiResult<Lines<MergeView>> {
     let merge = state.merge.clone();
     let merge = merge.ok_or_else(|| ApiError::invalid("this node is not in a cluster's primary region"))?;
     let MergeQuery { data, dry_run } = query.0;
@@ -34,7 +38,7 @@ pub(in crate::http) async fn run(state: Context, query: ApiQuery<MergeQuery>) ->
     }))
 }
 
-async fn unfinished(state: &Context) -> ApiResult<(MergeReports, Vec<UnfinishedMerge>)> {
+async fn unfinished(state: &Maintenance) -> ApiResult<(MergeReports, Vec<UnfinishedMerge>)> {
     let cluster = state.cluster.as_ref();
     let cluster = cluster.ok_or_else(|| ApiError::invalid("this server is not a node of a cluster"))?;
     let reports = MergeReports::new(cluster.config_database());
@@ -43,7 +47,7 @@ async fn unfinished(state: &Context) -> ApiResult<(MergeReports, Vec<UnfinishedM
 }
 
 /// Lists the merges of returned nodes that have not deleted their former state yet.
-pub(in crate::http) async fn list(state: Context) -> ApiResult<Json<UnfinishedMergesView>> {
+pub(in crate::http) async fn list(state: State<Maintenance>) -> ApiResult<Json<UnfinishedMergesView>> {
     let (reports, merges) = unfinished(&state).await?;
     let mut items = Vec::new();
     for UnfinishedMerge { node, former_node, report, loses_mail, problem } in merges {
@@ -59,7 +63,7 @@ pub(in crate::http) async fn list(state: Context) -> ApiResult<Json<UnfinishedMe
 
 /// Lets the nodes with this report delete their former state.
 pub(in crate::http) async fn confirm(
-    state: Context,
+    state: State<Maintenance>,
     id: ApiPath<String>,
     query: ApiQuery<ConfirmMergeQuery>,
 ) -> ApiResult<Json<Empty>> {

@@ -37,7 +37,7 @@ pub(in crate::http) async fn show(
         StatisticsPeriod::Day => Resolution::Hour,
         StatisticsPeriod::Month => Resolution::Day,
     };
-    let stored = state.statistics.series(&subjects, resolution, Timestamp::now()).await?;
+    let stored = state.logs.statistics.series(&subjects, resolution, Timestamp::now()).await?;
     let counts = state.mail.account_index().counts(domains.as_deref()).await?;
     let storage_octets = match &domains {
         Some(domains) => Some(used_octets(&state, domains).await?),
@@ -47,7 +47,7 @@ pub(in crate::http) async fn show(
     if let Some(present) = rows.last_mut() {
         present.storage_octets = storage_octets.or(present.storage_octets);
     }
-    let backup = match state.backups.as_ref().filter(|_| caller.is_server_admin()) {
+    let backup = match state.maintenance.backups.as_ref().filter(|_| caller.is_server_admin()) {
         Some(backups) => Some(last_backup(backups).await?),
         None => None,
     };

@@ -35,10 +35,10 @@ async fn learner(state: &ApiState, address: &Address) -> ApiResult<Learner> {
 }
 
 fn trainer(state: &ApiState) -> ApiResult<SpamTrainer> {
-    if !state.policy.learns() {
+    if !state.spam.policy.learns() {
         return Err(ApiError::invalid("the spam filter is off: see policy.enabled and policy.learning"));
     }
-    let store = state.spam.clone();
+    let store = state.spam.store.clone();
     Ok(SpamTrainer {
         store,
         mail: state.mail.clone(),
@@ -48,18 +48,24 @@ fn trainer(state: &ApiState) -> ApiResult<SpamTrainer> {
 }
 
 async fn account_status(state: &ApiState, account: AccountId) -> ApiResult<SpamStatusView> {
-    let index = state.spam.index(account).await?;
+    let index = state.spam.store.index(account).await?;
     let [good, junk, sent] = ExampleClass::ALL.map(|class| index.of(class).len() as u32);
-    let models = state.spam.current_knowledge(Owner::Account(account)).await?.models.len();
-    Ok(SpamStatusView { classifying: state.policy.learns() && models > 0, good, junk, sent, accounts: 1 })
+    let models = state.spam.store.current_knowledge(Owner::Account(account)).await?.models.len();
+    Ok(SpamStatusView {
+        classifying: state.spam.policy.learns() && models > 0,
+        good,
+        junk,
+        sent,
+        accounts: 1,
+    })
 }
 
 async fn domain_status(state: &ApiState, domain: DomainId) -> ApiResult<SpamStatusView> {
-    let contributors = state.spam.contributors(domain).await?;
+    let contributors = state.spam.store.contributors(domain).await?;
     let [good, junk, sent] = contributors.examples;
-    let models = state.spam.current_knowledge(Owner::Domain(domain)).await?.models.len();
+    let models = state.spam.store.current_knowledge(Owner::Domain(domain)).await?.models.len();
     let accounts = contributors.accounts.len() as u32;
-    Ok(SpamStatusView { classifying: state.policy.learns() && models > 1, good, junk, sent, accounts })
+    Ok(SpamStatusView { classifying: state.spam.policy.learns() && models > 1, good, junk, sent, accounts })
 }
 
 pub(in crate::http) async fn show_account(
@@ -128,7 +134,7 @@ pub(in crate::http) async fn forget_account(
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Empty>> {
     let account = learner(&state, &address.0).await?.account;
-    state.spam.forget(Owner::Account(account)).await?;
+    state.spam.store.forget(Owner::Account(account)).await?;
     Ok(Json(Empty {}))
 }
 
@@ -137,7 +143,7 @@ pub(in crate::http) async fn forget_domain(
     name: ApiPath<DomainName>,
 ) -> ApiResult<Json<Empty>> {
     let domain = domain::load_or_404(&state, &name.0).await?.id;
-    state.spam.forget(Owner::Domain(domain)).await?;
+    state.spam.store.forget(Owner::Domain(domain)).await?;
     Ok(Json(Empty {}))
 }
 
@@ -188,12 +194,15 @@ async fn explain(
         true => Sources::AccountAndDomain,
         false => Sources::Account,
     };
-    let advisor = Advisor::new(state.spam.clone(), state.policy.learning);
+    let advisor = Advisor::new(state.spam.store.clone(), state.spam.policy.learning);
     let Explanation { sender, advice, features } =
         Box::pin(advisor.explain(learner, &message, sources)).await?;
     let domain = state.directory.domain_by_id(learner.domain).await?;
-    let junk_score =
-        state.policy.of_domain(&domain.map(|domain| domain.policy()).unwrap_or_default()).junk_score_tenths();
+    let junk_score = state
+        .spam
+        .policy
+        .of_domain(&domain.map(|domain| domain.policy()).unwrap_or_default())
+        .junk_score_tenths();
     let mut scores = advice.scores(junk_score);
     if let (Some(code), Some(is_allowed)) = (advice.list_code(), advice.is_allowed) {
         scores.retain(|(_, tenths)| !is_allowed || *tenths == 0);
@@ -222,7 +231,7 @@ pub(in crate::http) async fn senders(
     address: ApiPath<Address>,
 ) -> ApiResult<Json<SenderListsView>> {
     let account = learner(&state, &address.0).await?.account;
-    Ok(Json(state.spam.sender_lists(account).await?.into()))
+    Ok(Json(state.spam.store.sender_lists(account).await?.into()))
 }
 
 pub(in crate::http) async fn change_senders(
@@ -243,5 +252,5 @@ pub(in crate::http) async fn change_senders(
             changes.push((list_entry(&sender).map_err(invalid)?, is_allowed));
         }
     }
-    Ok(Json(state.spam.change_sender_lists(learner, &changes).await?.into()))
+    Ok(Json(state.spam.store.change_sender_lists(learner, &changes).await?.into()))
 }

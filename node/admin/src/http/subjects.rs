@@ -1,0 +1,95 @@
+//! The parts of the API's state that each belong to one subject.
+
+use std::sync::Arc;
+
+use sterna_gateway_checks::PolicyConfig;
+use sterna_gateway_delivery::trace::Trace;
+use sterna_gateway_net::ip_network::Network;
+use sterna_node_cluster::ClusterNode;
+use sterna_node_cluster::keys::key_rotation::KeyRotation;
+use sterna_node_cluster::merge::region_merge::RegionMerge;
+use sterna_node_config::ScimSection;
+use sterna_node_operations::backups::BackupService;
+use sterna_node_operations::client_setup::ClientSetup;
+use sterna_node_operations::host_records::HostRecords;
+use sterna_storage_auxiliary::reports::ReportStore;
+use sterna_storage_auxiliary::spam::SpamStore;
+use sterna_storage_auxiliary::statistics::StatisticsStore;
+use sterna_storage_auxiliary::trace::TraceStore;
+use sterna_storage_transfer::migrate::online::OnlineMove;
+use sterna_storage_types::{DomainName, Secret};
+
+/// Who may use the API, and how.
+pub struct AccessSettings {
+    /// The admin token. It grants access to everything.
+    pub token: Secret<String>,
+    /// Networks from which accounts may log in without TLS. Logins from this machine never need TLS.
+    pub trusted_networks: Vec<Network>,
+    /// Whether accounts may log in with a password.
+    pub console_passwords: bool,
+    /// Whether `mail_access` is also needed to destroy or change mail, and to see what derives from its content.
+    pub strict_mail_access: bool,
+    /// Whether API tokens get the rights that their account gains later.
+    pub tokens_gain_rights: bool,
+    /// What SCIM providers may do.
+    pub scim: ScimSection,
+}
+
+/// The records of what has happened.
+pub struct Logs {
+    /// The message trace: what has happened to each message.
+    pub trace: TraceStore,
+    /// Adds to the trace what administrators do with queued messages.
+    pub recorder: Trace,
+    /// The audit log of changes by administrators and users; `None` if the audit log is off.
+    pub audit: Option<TraceStore>,
+    /// Reports received from other mail systems.
+    pub reports: ReportStore,
+    /// Counts of mail, and samples of queue and storage.
+    pub statistics: StatisticsStore,
+}
+
+/// The spam filter that learns.
+pub struct SpamState {
+    /// What it has learned.
+    pub store: SpamStore,
+    /// The settings for mail from other servers.
+    pub policy: PolicyConfig,
+}
+
+/// The names, addresses and services under which others reach this installation.
+pub struct PublicEndpoints {
+    /// The server's host name.
+    pub host_name: DomainName,
+    /// Names for MX and SRV records, at least one.
+    pub names: Vec<DomainName>,
+    /// Addresses for SPF records, in addition to the addresses of the hosts in the MX records.
+    pub addresses: Vec<Network>,
+    /// Optional DNS records for the server's own host names: addresses, PTR, CAA and TLSA.
+    pub host_records: HostRecords,
+    /// Ports on which this installation accepts mail from other servers.
+    pub mx_ports: Vec<u16>,
+    /// Services for mail programs, with their ports, for SRV records.
+    pub mail_services: Vec<(&'static str, u16)>,
+    /// Whether mail programs can request their settings from this server (`public.https`).
+    pub has_client_setup: bool,
+    /// The settings that mail programs can request.
+    pub client_setup: ClientSetup,
+    /// Host name of the server for calendars and contacts, for SRV records.
+    pub calendar_host: Option<DomainName>,
+}
+
+/// State of the handlers that work on all data of the installation. Cheap to clone.
+#[derive(Clone, Default)]
+pub struct Maintenance {
+    /// This process as a cluster node, if it is one.
+    pub cluster: Option<Arc<ClusterNode>>,
+    /// Backups; `None` in a backup region.
+    pub backups: Option<BackupService>,
+    /// Merges a former primary region; `None` on a single server and in a backup region.
+    pub merge: Option<RegionMerge>,
+    /// Rotates the cluster key; `None` in a backup region.
+    pub key_rotation: Option<KeyRotation>,
+    /// The move that `metadata.move_to` prepares.
+    pub moving: Option<OnlineMove>,
+}
