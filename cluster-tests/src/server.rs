@@ -340,6 +340,14 @@ impl TestServer {
         self.run();
     }
 
+    /// Stops the server, and starts it with these environment variables in place of [`Options::environment`].
+    #[track_caller]
+    pub fn restart_in(&mut self, environment: Vec<(&'static str, &'static str)>) {
+        self.stop();
+        self.environment = environment;
+        self.run();
+    }
+
     /// Returns the additional sections. With `FDB_CLUSTER_FILE`, a server uses that cluster, unless the test has
     /// chosen its engine or its data folder.
     fn with_engine(&self, options: &Options) -> String {

@@ -21,7 +21,7 @@ use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::test_env::setting;
 use sterna_cluster_tests::worst_cases::case::{SENDER, WorstCase};
 use sterna_cluster_tests::worst_cases::stage::{FeatureCase, Stage};
-use sterna_cluster_tests::worst_cases::{api, delivery, features, imap, jmap, jobs, scripts};
+use sterna_cluster_tests::worst_cases::{api, delivery, features, imap, jmap, jobs, scripts, with_programs};
 
 use crate::neighbour::{NEIGHBOUR, Neighbour};
 
@@ -54,7 +54,8 @@ fn main() -> ExitCode {
         let has_passed = catch_unwind(|| run_plain(case, connections)).unwrap_or(false);
         failed.extend((!has_passed).then_some(case.name));
     }
-    for case in jobs::CASES.iter().chain(features::CASES).filter(|case| is_wanted(case.name)) {
+    let staged = [jobs::CASES, features::CASES, with_programs::CASES].concat();
+    for case in staged.iter().filter(|case| is_wanted(case.name)) {
         let has_passed = catch_unwind(|| run_staged(case, connections)).unwrap_or(false);
         failed.extend((!has_passed).then_some(case.name));
     }

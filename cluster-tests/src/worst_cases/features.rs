@@ -140,7 +140,7 @@ pub const CASES: &[FeatureCase] = &[
 ];
 
 /// Returns a number that no other connection gets.
-fn next_number() -> usize {
+pub(super) fn next_number() -> usize {
     static NEXT: AtomicUsize = AtomicUsize::new(0);
     NEXT.fetch_add(1, Ordering::Relaxed)
 }

@@ -14,13 +14,19 @@ pub(super) const TIMEOUT: Duration = Duration::from_secs(30 * 60);
 pub(super) struct Client(pub(super) LineClient);
 
 impl Client {
+    /// Returns `None` if the server has too many connections that are not logged in.
+    pub(super) fn connect(server: &TestServer) -> Option<Self> {
+        let wire = LineClient::connect(server.port(Service::Imaps));
+        wire.set_timeout(TIMEOUT).expect("a socket");
+        let mut client = Self(wire.try_start_tls(server.authority()).ok()?);
+        client.0.try_line().ok().filter(|greeting| greeting.starts_with("* OK"))?;
+        Some(client)
+    }
+
     /// Logs in. Tries again if the server is busy with the account's other logins.
     pub(super) fn log_in(server: &TestServer) -> Self {
         wait_within(TIMEOUT, "a login", || {
-            let wire = LineClient::connect(server.port(Service::Imaps));
-            wire.set_timeout(TIMEOUT).expect("a socket");
-            let mut client = Self(wire.try_start_tls(server.authority()).ok()?);
-            client.0.try_line().ok().filter(|greeting| greeting.starts_with("* OK"))?;
+            let mut client = Self::connect(server)?;
             (client.ask(&format!("LOGIN {} \"{PASSWORD}\"", address(SENDER))) == "OK").then_some(client)
         })
     }

@@ -7,6 +7,7 @@ use serde_json::{Value, json};
 use super::case::SENDER;
 use super::delivery::submit;
 use super::imap_client::Client;
+use super::regions::promoted_standby;
 use super::stage::{FeatureCase, OUTSIDER, Stage, in_parallel, outcome};
 use crate::bulk_mail;
 use crate::openldap::{BASE, OpenLdap, READER, READER_PASSWORD};
@@ -148,6 +149,12 @@ pub const CASES: &[FeatureCase] = &[
         routes: &["POST /cluster/key/rotate"],
         prepare: many_domains,
         send: |stage| stage.ask("POST", "/cluster/key/rotate", NONE),
+    },
+    FeatureCase {
+        name: "job: merge of a region with 11,000 new and 20,000 flagged messages",
+        routes: &["POST /region/merge"],
+        prepare: promoted_standby,
+        send: |stage| stage.ask("POST", &format!("/region/merge?data={}", stage.prepared), NONE),
     },
     FeatureCase {
         name: SYNC_PREVIEW,

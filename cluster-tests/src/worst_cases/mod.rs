@@ -10,4 +10,6 @@ pub mod imap;
 mod imap_client;
 pub mod jmap;
 pub mod jobs;
+mod regions;
 pub mod scripts;
+pub mod with_programs;

@@ -40,6 +40,8 @@ pub struct FeatureCase {
 pub struct Stage {
     /// The server.
     pub server: TestServer,
+    /// The accounts with a password.
+    pub(super) users: Vec<String>,
     /// The session of [`SENDER`]. All connections share it, because an account has only a few.
     pub(super) admin: ApiCaller,
     pub(super) token: ApiCaller,
@@ -48,8 +50,8 @@ pub struct Stage {
     pub(super) ldap: Option<OpenLdap>,
     /// Accepts connections and never answers. It is the mail server of `away.test`.
     pub(super) silent_peer: TcpListener,
-    /// Connections that stay open until the case is over.
-    kept: Mutex<Vec<LineClient>>,
+    /// Connections, programs and folders that stay until the case is over.
+    kept: Mutex<Vec<Box<dyn Send>>>,
     _names: NameServer,
     divisor: usize,
 }
@@ -68,13 +70,15 @@ impl Stage {
             log_filter: Some("warn".to_owned()),
             ..Options::default()
         };
-        let server = TestServer::start_with(&[&[SENDER][..], others].concat(), &options);
+        let users = [&[SENDER][..], others].concat();
+        let server = TestServer::start_with(&users, &options);
         let token = ApiCaller::token(&server);
         let role = json!({ "domains": [DOMAIN], "mail_access": true });
         token.ok("PUT", &format!("/accounts/{}/role", address(SENDER)), &role);
         let admin = ApiCaller::log_in(&server, &address(SENDER));
         Self {
             server,
+            users: users.into_iter().map(str::to_owned).collect(),
             admin,
             token,
             prepared: String::new(),
@@ -91,9 +95,17 @@ impl Stage {
         count.div_ceil(self.divisor)
     }
 
-    /// Keeps a connection open until the case is over.
-    pub(super) fn keep(&self, connection: LineClient) {
-        self.kept.lock().expect("no panic").push(connection);
+    /// Drops a value only when the case is over.
+    pub(super) fn keep(&self, value: impl Send + 'static) {
+        self.kept.lock().expect("no panic").push(Box::new(value));
+    }
+
+    /// Continues with another running server, of which [`SENDER`] becomes an administrator. Returns the former one.
+    pub(super) fn replace_server(&mut self, server: TestServer) -> TestServer {
+        self.token = ApiCaller::token(&server);
+        let former = std::mem::replace(&mut self.server, server);
+        self.appoint_for_server();
+        former
     }
 
     /// Restarts the server with further sections in its configuration.

@@ -11,11 +11,8 @@ use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::{TIMEOUT, wait_for};
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::worst_cases::stage::{FeatureCase, Stage};
-use sterna_cluster_tests::worst_cases::{features, jobs};
+use sterna_cluster_tests::worst_cases::{features, jobs, with_programs};
 use sterna_cluster_tests::{needs, require};
-
-/// The routes that start long work and have no worst case. The benchmark runs one server.
-const ROUTES_OF_REGIONS: [&str; 1] = ["POST /region/merge"];
 
 fn start(settings: String) -> TestServer {
     let options = Options { settings, smtp: "message_octets = 1000000\n".into(), ..Options::default() };
@@ -144,7 +141,7 @@ fn every_job_has_a_worst_case() {
             }
         }
     }
-    let covered = jobs::CASES.iter().flat_map(|case| case.routes).chain(&ROUTES_OF_REGIONS);
+    let covered = jobs::CASES.iter().flat_map(|case| case.routes);
     let covered: BTreeSet<String> = covered.map(ToString::to_string).collect();
     assert_eq!(routes, covered, "add a case to cluster-tests/src/worst_cases/jobs.rs");
 }
@@ -178,4 +175,22 @@ fn worst_case_of_sync_succeeds() {
 #[test]
 fn worst_cases_of_features_succeed() {
     assert_succeed(features::CASES.iter());
+}
+
+#[test]
+fn worst_case_of_age_limits_succeeds() {
+    require!(needs::faketime());
+    assert_succeed([with_programs::AGE_LIMITS].iter());
+}
+
+#[test]
+fn worst_case_of_sign_on_succeeds() {
+    require!(needs::program("openssl"));
+    assert_succeed([with_programs::SINGLE_SIGN_ON].iter());
+}
+
+#[test]
+fn worst_case_of_publishing_succeeds() {
+    require!(needs::knot());
+    assert_succeed([with_programs::PUBLISHING].iter());
 }
