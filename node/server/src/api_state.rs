@@ -6,8 +6,7 @@ use std::sync::Arc;
 use anyhow::Context as _;
 use sterna_gateway_delivery::backup_mx::BackupMx;
 use sterna_node_admin::http::{
-    AccessSettings, ApiServices, ApiState, CheckedInstallation, Logs, Maintenance, PublicEndpoints,
-    RegionState, SpamState, auth,
+    AccessSettings, ApiServices, ApiState, Logs, Maintenance, PublicEndpoints, RegionState, SpamState, auth,
 };
 use sterna_node_admin::mail_imports::MailImports;
 use sterna_node_cluster::keys::key_rotation::KeyRotation;
@@ -16,7 +15,7 @@ use sterna_node_config::Config;
 use sterna_node_jmap::JmapContext;
 use sterna_node_operations::client_setup::ClientSetup;
 use sterna_node_operations::dkim::KeyManager;
-use sterna_node_operations::doctor::{CheckSettings, Doctor, run_daily};
+use sterna_node_operations::doctor::{CheckSettings, Doctor};
 use sterna_node_operations::host_records::HostRecords;
 use sterna_node_provision::administration::Administration;
 use sterna_storage_auxiliary::doctor::DoctorStore;
@@ -136,20 +135,6 @@ fn doctor(config: &Config, context: &NodeContext) -> Arc<Doctor> {
     let node = context.cluster.as_ref().map(|cluster| cluster.identity().node.0);
     let is_alone = config.metadata.is_alone();
     Doctor::new(DoctorStore::new(context.stores.mail_db.clone()), settings, node, is_alone)
-}
-
-/// Starts the daily run of the `sterna doctor` checks, which use the state of the admin API. In a backup
-/// region the checks do not run, because the primary region runs them.
-pub(super) fn spawn_doctor(config: &Config, context: &NodeContext, state: &Arc<ApiState>) {
-    if state.region.backup.is_some() {
-        return;
-    }
-    let hour = config.doctor.daily.then_some(config.doctor.hour);
-    context.drain.spawn_until_shutdown(Box::pin(run_daily(
-        state.doctor.clone(),
-        CheckedInstallation(state.clone()),
-        hour,
-    )));
 }
 
 /// Reads the admin token, or creates one.

@@ -1,22 +1,167 @@
-//! The background work that a node takes part in.
+//! The background work of a node: the list of its workers and conversions, and the duties that it takes part in. The
+//! holding store of a backup region has its own list, in `backup_region.rs`, because it opens before the other stores.
 
-use sterna_gateway_checks::spam::SpamTrainer;
-use sterna_node_admin::http::provisioner;
+mod mailbox_upkeep;
+mod probes;
+mod sampling;
+mod spared_accounts;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use sterna_gateway_checks::spam::{Intake, SpamTrainer};
+use sterna_node_admin::http::{ApiState, CheckedInstallation, provisioner};
+use sterna_node_admin::metrics;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, LdapSection, MetadataEngine};
-use sterna_node_operations::dkim::{KeyManager, run_dkim_tasks};
+use sterna_node_jmap::push_worker;
+use sterna_node_mailbox::search::Indexer;
+use sterna_node_operations::dkim::{KeyManager, dkim_worker};
 use sterna_node_operations::webhooks::{Owners, WebhookEvents, Webhooks};
+use sterna_node_operations::{backups, doctor};
 use sterna_node_provision::SyncService;
+use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_auxiliary::sync_status::SyncStore;
 use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_auxiliary::webhooks::WebhookStore;
-use sterna_storage_kv::shards::{Duty, WorkSharing};
-use sterna_storage_kv::{Lease, in_background};
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
+use sterna_storage_kv::Lease;
+use sterna_storage_kv::shards::{Conversion, Duty, Shards, WorkSharing, Worker};
 
 use crate::context::NodeContext;
-use crate::sampling;
+use crate::{cleanup, mail_delivery, tls_files};
+
+/// Returns the workers that run until all sessions have ended.
+pub(crate) fn workers(
+    config: &Config,
+    context: &NodeContext,
+    sharing: &WorkSharing,
+    is_backup: bool,
+) -> Vec<Worker> {
+    let mut workers = store_workers(config, context, sharing);
+    workers.extend(conversions(&context.stores).into_iter().map(Conversion::worker));
+    workers.extend(buffer_workers(context));
+    workers.extend(operation_workers(config, context));
+    workers.extend(probes::workers(config, context, is_backup));
+    if !is_backup {
+        workers.extend(primary_workers(config, context));
+    }
+    workers
+}
+
+/// Returns the conversions of data that earlier releases have stored.
+fn conversions(stores: &Stores) -> Vec<Conversion> {
+    vec![
+        stores.mail.outbox_conversion(),
+        stores.directory.dkim_keys_conversion(),
+        stores.directory.alias_index_conversion(),
+        stores.mail.email_index_conversion(),
+        stores.directory.domain_shards_conversion(),
+    ]
+}
+
+/// Returns the workers that keep the stores and their indexes in order.
+fn store_workers(config: &Config, context: &NodeContext, sharing: &WorkSharing) -> Vec<Worker> {
+    let stores = &context.stores;
+    let mut workers = vec![stores.mail_db.clock_worker()];
+    if !stores.directory_db.same_engine(&stores.mail_db) {
+        workers.push(stores.directory_db.clock_worker());
+    }
+    workers.extend(stores.bodies.workers(sharing));
+    workers.extend(stores.mail.workers());
+    workers.extend(stores.mail.account_index().worker());
+    if config.search.index {
+        let indexer = Indexer::new(stores.mail.clone(), config.search.document_converter());
+        workers.extend(indexer.workers(context.budget.clone()));
+    }
+    if context.intake.is_some() {
+        let Stores { spam: store, mail, directory, .. } = stores.clone();
+        workers.push(SpamTrainer { store, mail, directory, budget: context.budget.clone() }.worker());
+    }
+    let kept = cleanup::Retentions {
+        trace: config.trace.retention(),
+        audit: config.audit.retention(),
+        held_junk: Duration::from_secs(config.queue.held_junk_seconds),
+    };
+    workers.extend(cleanup::workers(stores, kept));
+    workers.extend(sampling::workers(stores));
+    workers.extend(context.authenticator.recent_logins().hint_removal(stores.mail.clone()));
+    workers
+}
+
+/// Returns the workers that store what sessions have collected in memory.
+fn buffer_workers(context: &NodeContext) -> Vec<Worker> {
+    let counters = SharedCounters::new(context.stores.mail_db.clone());
+    let mut workers = context.rates.workers(&counters);
+    workers.extend(context.probing.worker(&counters));
+    workers.extend(context.trace.worker());
+    workers.push(context.trace.tally().worker());
+    workers.push(context.authenticator.recent_logins().worker(context.stores.mail.clone()));
+    workers.extend(context.intake.clone().map(Intake::worker));
+    workers
+}
+
+/// Returns the workers for certificates, DKIM keys, the cluster, the directory sync, backups and metrics.
+fn operation_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
+    let stores = &context.stores;
+    let audit = config.audit.is_on().then(|| TraceStore::audit(stores.mail_db.clone()));
+    let mut workers = vec![
+        tls_files::worker(context.tls.clone()),
+        dkim_worker(KeyManager::new(config, stores.directory.clone()), audit),
+    ];
+    if let Some(acme) = &context.acme {
+        workers.extend(acme.workers());
+    }
+    if let Some(cluster) = &context.cluster {
+        workers.extend(cluster.workers());
+        workers.push(metrics::watch_merges(cluster.clone()));
+    }
+    workers.extend(context.sync.workers());
+    workers.extend(context.backups.clone().into_iter().flat_map(backups::workers));
+    if !config.monitoring.listen.is_empty() {
+        workers.push(metrics::watch_queue(stores.queue.clone()));
+    }
+    workers
+}
+
+/// Returns the workers that run only in the primary region.
+fn primary_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
+    let Stores { mail_db: database, directory, mail, .. } = context.stores.clone();
+    let owners = Owners { directory: directory.clone(), authenticator: context.authenticator.clone() };
+    let hides_content = config.http.strict_mail_access;
+    let notices = mail_delivery::mail_filter(config, context);
+    vec![
+        WebhookEvents { hides_content, webhooks: context.webhooks.clone(), database, directory, mail }
+            .worker(),
+        context.webhooks.clone().worker(owners),
+        mailbox_upkeep::worker(context.stores.clone(), config.retention, notices),
+    ]
+}
+
+/// Returns the workers of the primary region that stop together with the sessions, when the shutdown starts.
+pub(crate) fn sending_workers(config: &Config, context: &NodeContext) -> anyhow::Result<Vec<Worker>> {
+    let Stores { directory, mail, .. } = context.stores.clone();
+    let mut workers = Vec::new();
+    if let Some(client) = context.push.clone() {
+        workers.push(push_worker(mail, directory, client, context.budget.clone()));
+    }
+    if config.reports.send {
+        workers.push(mail_delivery::report_sender(config, context)?.worker(context.drain.clone()));
+    }
+    Ok(workers)
+}
+
+/// Starts the daily run of the `sterna doctor` checks, which use the state of the admin API. In a backup
+/// region the checks do not run, because the primary region runs them.
+pub(crate) fn spawn_doctor(config: &Config, context: &NodeContext, state: &Arc<ApiState>) {
+    if state.region.backup.is_some() {
+        return;
+    }
+    let hour = config.doctor.daily.then_some(config.doctor.hour);
+    let installation = Box::new(CheckedInstallation(state.clone()));
+    for worker in doctor::daily_workers(state.doctor.clone(), installation, hour) {
+        context.drain.spawn(worker.run(Shards::all(), context.drain.token()));
+    }
+}
 
 /// Returns this node's share. A node in a backup region has none, because it is far from the stores.
 pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> WorkSharing {
@@ -40,78 +185,9 @@ pub(crate) fn share(config: &Config, context: &NodeContext, is_backup: bool) -> 
     WorkSharing::among_nodes(context.stores.mail_db.clone(), node_id, &duties)
 }
 
-/// Starts the task that keeps the index of accounts current.
-pub(crate) fn spawn_account_index(
-    stores: &Stores,
-    sharing: &WorkSharing,
-    tasks: &TaskTracker,
-    stop: &CancellationToken,
-) {
-    let indexing = Box::pin(stores.mail.account_index().run(sharing.shards(Duty::AccountIndex)));
-    tasks.spawn(stop.clone().run_until_cancelled_owned(in_background(indexing)));
-}
-
-/// Starts the tasks with which the spam filter learns, unless it is off.
-pub(crate) fn spawn_learning(
-    context: &NodeContext,
-    sharing: &WorkSharing,
-    tasks: &TaskTracker,
-    stop: &CancellationToken,
-) {
-    let Some(intake) = context.intake.clone() else { return };
-    tasks.spawn(intake.run(stop.clone()));
-    let Stores { spam: store, mail, directory, .. } = context.stores.clone();
-    let trainer = SpamTrainer { store, mail, directory, budget: context.budget.clone() };
-    let learning = in_background(trainer.run(sharing.shards(Duty::SpamLearning)));
-    tasks.spawn(stop.clone().run_until_cancelled_owned(learning));
-}
-
-/// Starts the tasks that store the counts and the samples of the statistics.
-pub(crate) fn spawn_statistics(
-    context: &NodeContext,
-    sharing: &WorkSharing,
-    tasks: &TaskTracker,
-    stop: &CancellationToken,
-) {
-    tasks.spawn(context.trace.tally().clone().run(stop.clone()));
-    let samples = in_background(sampling::run(context.stores.clone(), sharing.shards(Duty::Expiry)));
-    tasks.spawn(stop.clone().run_until_cancelled_owned(samples));
-}
-
-/// Returns the task that activates, rotates and deletes DKIM keys.
-pub(crate) fn dkim_keys(
-    config: &Config,
-    stores: &Stores,
-    sharing: &WorkSharing,
-) -> impl Future<Output = ()> + use<> {
-    let manager = KeyManager::new(config, stores.directory.clone());
-    let audit = config.audit.is_on().then(|| TraceStore::audit(stores.mail_db.clone()));
-    in_background(Box::pin(run_dkim_tasks(manager, audit, sharing.shards(Duty::DkimKeys))))
-}
-
 /// Returns the service that sends the events of webhooks.
 pub(crate) fn webhooks(config: &Config, stores: &Stores) -> anyhow::Result<Webhooks> {
     Webhooks::new(config, WebhookStore::new(stores.mail_db.clone(), stores.cluster_key.clone()))
-}
-
-/// Starts the tasks that create and send the events of webhooks.
-pub(crate) fn spawn_webhooks(
-    config: &Config,
-    context: &NodeContext,
-    sharing: &WorkSharing,
-    tasks: &TaskTracker,
-    stop: &CancellationToken,
-) {
-    let Stores { mail_db: database, directory, mail, .. } = context.stores.clone();
-    let hides_content = config.http.strict_mail_access;
-    let events =
-        WebhookEvents { hides_content, webhooks: context.webhooks.clone(), database, directory, mail };
-    let shards = sharing.shards(Duty::Webhooks);
-    tasks.spawn(stop.clone().run_until_cancelled_owned(in_background(events.run(shards.clone()))));
-    let owners =
-        Owners { directory: context.stores.directory.clone(), authenticator: context.authenticator.clone() };
-    let sending = context.webhooks.clone().run(owners, shards);
-    tasks.spawn(stop.clone().run_until_cancelled_owned(sending));
 }
 
 /// Returns the leases under which releases up to eec89f5c do this work.

@@ -25,14 +25,16 @@ use sterna_node_config::Config;
 use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::Directory;
-use sterna_storage_kv::shards::{Duty, WorkSharing};
+use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, WorkSharing, Worker};
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
 use sterna_storage_mail::queue::{Queue, QueueConfig};
+use sterna_storage_raft::cluster::Topology;
 use sterna_storage_types::Error;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::cleanup::OPERATIONS_TRIM_INTERVAL;
 use super::client_admission::ClientAdmission;
 use super::context::SessionResources;
 use super::listeners::{self, BoundListener};
@@ -47,8 +49,6 @@ const REPLICA_PERSIST_INTERVAL: Duration = Duration::from_secs(2);
 const REPLICA_REFRESH_INTERVAL: Duration = Duration::from_secs(60);
 /// How long the shutdown waits for the last write of the replica.
 const REPLICA_PERSIST_TIMEOUT: Duration = Duration::from_secs(2);
-/// Interval for removing expired results of idempotent operations, and old entries of the message trace.
-pub(super) const OPERATIONS_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 60);
 
 /// Folder of the holding store in the data folder.
 pub(super) const FOLDER: &str = "holding";
@@ -170,20 +170,21 @@ impl BackupRegion {
         let store = self.mx.store();
         let database = store.database().clone();
         let stop = &self.stop;
-        database.spawn_clock(&self.tasks, stop.clone());
-        store.bodies().spawn_workers(&WorkSharing::alone(&Duty::ALL), &self.tasks, stop.clone());
-        let watching = sessions.readiness.clone().watch(database.clone());
-        let measuring = metrics::watch_backup(self.mx.clone(), self.directory.clone(), Arc::clone(cluster));
-        let trimming = trim_results(database);
-        let persisting = persist_directory(self.directory.clone(), Arc::clone(cluster));
-        let isolation = watch_isolation(self.mx.clone(), sessions.readiness.clone());
-        let all = async move {
-            futures::join!(watching, measuring, trimming, Box::pin(persisting), Box::pin(isolation));
-        };
-        self.tasks.spawn(self.mx.primary().trace().clone().run(stop.clone()));
-        self.tasks.spawn(self.mx.primary().trace().tally().clone().run(stop.clone()));
-        let stop = stop.clone();
-        self.tasks.spawn(async move { stop.run_until_cancelled(all).await });
+        let sharing = WorkSharing::alone(&Duty::ALL);
+        let trace = self.mx.primary().trace();
+        let mut workers = vec![
+            database.clock_worker(),
+            trace.tally().worker(),
+            metrics::watch_backup(self.mx.clone(), self.directory.clone(), Arc::clone(cluster)),
+            trim_results(database.clone()),
+            persist_directory(self.directory.clone(), Arc::clone(cluster)),
+            watch_isolation(self.mx.clone(), sessions.readiness.clone()),
+        ];
+        workers.extend(trace.worker());
+        workers.extend(store.bodies().workers(&sharing));
+        sharing.spawn(workers, &self.tasks, stop);
+        let watching = sessions.readiness.clone().watch(database);
+        self.tasks.spawn(stop.clone().run_until_cancelled_owned(watching));
     }
 
     /// Begins to hand over held mail to the stores of the primary region.
@@ -237,45 +238,53 @@ pub(super) async fn open_store(
     Ok(HoldingStore::new(database, bodies, queue))
 }
 
-/// Reports how long new mail has had no second place, and never returns.
-async fn watch_isolation(mx: BackupMx, readiness: Readiness) {
-    let mut connected = Instant::now();
-    loop {
-        if mx.has_second_place().await {
-            connected = Instant::now();
-        }
-        readiness.set_isolation(connected.elapsed());
-        tokio::time::sleep(STORES_CHECK_INTERVAL).await;
-    }
+/// Returns the worker that reports how long new mail has had no second place.
+fn watch_isolation(mx: BackupMx, readiness: Readiness) -> Worker {
+    let state = (mx, readiness, Instant::now());
+    Worker::calling("isolation", STORES_CHECK_INTERVAL, state, |(mx, readiness, connected), _| {
+        Box::pin(async move {
+            if mx.has_second_place().await {
+                *connected = Instant::now();
+            }
+            readiness.set_isolation(connected.elapsed());
+            Ok(Outcome::CAUGHT_UP)
+        })
+    })
 }
 
-/// Writes the local replica of the directory to disk soon after each change of the accounts or of the
-/// topology, and never returns. The node needs that copy on disk if it restarts while the primary region is
-/// unavailable.
-async fn persist_directory(directory: Directory, cluster: Arc<ClusterNode>) {
-    let mut persisted = (None, None);
-    let mut due = Instant::now() + REPLICA_REFRESH_INTERVAL;
-    loop {
-        let version = (directory.replica_version().await, cluster.replicated_topology().await.ok());
-        if let Some(group) = cluster.config_group().filter(|_| version != persisted || due < Instant::now()) {
-            group.persist_replica();
-            persisted = version;
-            due = Instant::now() + REPLICA_REFRESH_INTERVAL;
-        }
-        tokio::time::sleep(REPLICA_PERSIST_INTERVAL).await;
-    }
+/// Returns the worker that writes the local replica of the directory to disk soon after each change of the accounts
+/// or of the topology. The node needs that copy on disk if it restarts while the primary region is unavailable.
+fn persist_directory(directory: Directory, cluster: Arc<ClusterNode>) -> Worker {
+    let persisted: (Option<u64>, Option<Topology>) = (None, None);
+    let state = (directory, cluster, persisted, Instant::now() + REPLICA_REFRESH_INTERVAL);
+    Worker::calling(
+        "directory_replica",
+        REPLICA_PERSIST_INTERVAL,
+        state,
+        |(directory, cluster, persisted, due), _| {
+            Box::pin(async move {
+                let version = (directory.replica_version().await, cluster.replicated_topology().await.ok());
+                let is_due = version != *persisted || *due < Instant::now();
+                if let Some(group) = cluster.config_group().filter(|_| is_due) {
+                    group.persist_replica();
+                    *persisted = version;
+                    *due = Instant::now() + REPLICA_REFRESH_INTERVAL;
+                }
+                Ok(Outcome::CAUGHT_UP)
+            })
+        },
+    )
 }
 
-/// Periodically deletes the expired results of idempotent operations, and never returns.
-async fn trim_results(database: Database) {
-    loop {
-        let trim = async { database.delete_expired_results(database.now().await?).await };
-        if let Err(error) = trim.await {
-            tracing::warn!(
-                %error,
-                "cannot delete expired operation results from the holding store, retrying later"
-            );
-        }
-        tokio::time::sleep(OPERATIONS_TRIM_INTERVAL).await;
-    }
+/// Returns the worker that deletes the expired results of idempotent operations.
+fn trim_results(database: Database) -> Worker {
+    Worker::calling("held_results", OPERATIONS_TRIM_INTERVAL, database, |database, _| {
+        Box::pin(async move {
+            database.delete_expired_results(database.now().await?).await?;
+            Ok(Outcome::CAUGHT_UP)
+        })
+    })
+    .on_failure(FailureLog::Warn(
+        "cannot delete expired operation results from the holding store, retrying later",
+    ))
 }

@@ -1,6 +1,5 @@
 //! Cleanup across stores: removes the mail of deleted accounts, the keys of deleted domains, expired aliases,
-//! old results of idempotent operations, and old entries of the message trace and the audit log. Also
-//! encrypts what earlier releases stored in plaintext, and indexes their aliases.
+//! old results of idempotent operations, and old entries of the message trace and the audit log.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -17,18 +16,14 @@ use sterna_storage_auxiliary::spam::Owner;
 use sterna_storage_auxiliary::statistics::StatisticsStore;
 use sterna_storage_auxiliary::trace::{PERIOD_HOURS, Retention, TraceStore};
 use sterna_storage_auxiliary::webhooks::WebhookStore;
-use sterna_storage_kv::in_background;
-use sterna_storage_kv::shards::{Duty, Shard, Shards};
+use sterna_storage_kv::shards::{Duty, Outcome, Shard, Shards, Worker};
 use sterna_storage_types::{Error, Result, Timestamp};
-use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
-use tokio_util::task::TaskTracker;
-
-use crate::backup_region::OPERATIONS_TRIM_INTERVAL;
 
 /// Interval of the cleanup, which removes the data of deleted accounts and expired records. A change in the
 /// directory of accounts starts the cleanup earlier.
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
+/// Interval for removing expired results of idempotent operations, and old entries of the message trace.
+pub(super) const OPERATIONS_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// How long the key of a deleted domain is kept. This is longer than a message from one of the domain's users
 /// can wait in the queue, so that such a message can still be delivered or bounced.
 const DOMAIN_KEY_RETENTION: Duration = Duration::from_secs(31 * 24 * 60 * 60);
@@ -44,64 +39,43 @@ pub(crate) struct Retentions {
     pub(crate) held_junk: Duration,
 }
 
-/// Starts the cleanup tasks, which run until `stop` is cancelled.
-pub(crate) fn spawn(
-    stores: Stores,
-    kept: Retentions,
-    shards: Shards,
-    tasks: &TaskTracker,
-    stop: CancellationToken,
-) {
-    tasks.spawn(stop.clone().run_until_cancelled_owned(in_background(keep_expiring(
-        stores.clone(),
-        kept,
-        shards,
-    ))));
-    tasks.spawn(async move {
-        loop {
-            let settle = stores.mail.settle_accounts(&stores.directory);
-            warn_of("changed accounts", stop.run_until_cancelled(settle).await);
-            warn_of("deleted accounts", stop.run_until_cancelled(remove_accounts(&stores)).await);
-            let remove = async { remove_domains(&stores, stores.directory_db.now().await?).await };
-            warn_of("deleted domains", stop.run_until_cancelled(remove).await);
-            warn_of("expired aliases", stop.run_until_cancelled(remove_aliases(&stores)).await);
-            let encrypt = stores.directory.encrypt_dkim_keys();
-            warn_of("plaintext DKIM keys", stop.run_until_cancelled(encrypt).await);
-            let mut changes = stores.directory.subscribe();
-            warn_of("index of aliases", stop.run_until_cancelled(stores.directory.index_aliases()).await);
-            let pause = async {
-                tokio::select! {
-                    _ = changes.changed() => {}
-                    () = tokio::time::sleep(CLEANUP_INTERVAL) => {}
-                }
-            };
-            if stop.run_until_cancelled(pause).await.is_none() {
-                return;
-            }
-        }
-    });
+/// Returns the workers that clean up after changes of the directory, and that delete expired records.
+pub(crate) fn workers(stores: &Stores, kept: Retentions) -> [Worker; 2] {
+    let interval = OPERATIONS_TRIM_INTERVAL.min(kept.held_junk);
+    [
+        Worker::calling("cleanup", CLEANUP_INTERVAL, stores.clone(), |stores, _| Box::pin(clean_up(stores)))
+            .woken_by(stores.directory.subscribe()),
+        Worker::calling("expiry", interval, (stores.clone(), kept), |(stores, kept), shards| {
+            Box::pin(expire(stores, *kept, shards))
+        })
+        .on_duty(Duty::Expiry)
+        .in_background(),
+    ]
 }
 
-/// Deletes expired records at intervals, and when this node's shards change.
-async fn keep_expiring(stores: Stores, kept: Retentions, shards: Shards) {
-    loop {
-        let begun = Instant::now();
-        let owned = shards.owned();
-        let mut has_failed = false;
-        for (what, job) in expiry_jobs(&stores, kept) {
-            if owned.contains(Shard::of_job(what)) {
-                let outcome = job.await;
-                has_failed |= outcome.is_err();
-                Duty::Expiry.count_done(outcome.is_ok().into());
-                warn_of(what, Some(outcome));
-            }
+/// Runs all steps, even if one fails.
+async fn clean_up(stores: &Stores) -> Result<Outcome> {
+    warn_of("changed accounts", stores.mail.settle_accounts(&stores.directory).await);
+    warn_of("deleted accounts", remove_accounts(stores).await);
+    let remove = async { remove_domains(stores, stores.directory_db.now().await?).await };
+    warn_of("deleted domains", remove.await);
+    warn_of("expired aliases", remove_aliases(stores).await);
+    Ok(Outcome::CAUGHT_UP)
+}
+
+/// Runs all jobs of this node's shards, even if one fails.
+async fn expire(stores: &Stores, kept: Retentions, shards: &Shards) -> Result<Outcome> {
+    let owned = shards.owned();
+    let mut has_failed = false;
+    for (what, job) in expiry_jobs(stores, kept) {
+        if owned.contains(Shard::of_job(what)) {
+            let result = job.await;
+            has_failed |= result.is_err();
+            Duty::Expiry.count_done(result.is_ok().into());
+            warn_of(what, result);
         }
-        if !has_failed {
-            shards.caught_up(begun);
-        }
-        let interval = OPERATIONS_TRIM_INTERVAL.min(kept.held_junk);
-        let _ = tokio::time::timeout(interval, shards.changed_from(owned)).await;
     }
+    Ok(Outcome::caught_up_if(!has_failed))
 }
 
 async fn delete_held_junk(stores: &Stores, retention: Duration) -> Result<()> {
@@ -142,8 +116,8 @@ fn expiry_jobs(stores: &Stores, kept: Retentions) -> [(&'static str, BoxFuture<'
     ]
 }
 
-fn warn_of(what: &str, result: Option<Result<()>>) {
-    if let Some(Err(error)) = result {
+fn warn_of(what: &str, result: Result<()>) {
+    if let Err(error) = result {
         tracing::warn!(%error, what, "cleanup failed, retrying later");
     }
 }

@@ -11,15 +11,11 @@ mod core_dumps;
 mod formerly_held;
 pub(crate) mod listeners;
 mod mail_delivery;
-mod mailbox_upkeep;
 mod monitoring;
 pub mod node;
 pub(crate) mod open_files;
-mod probes;
 pub mod recovery;
-mod sampling;
 mod services;
-mod spared_accounts;
 mod tls_files;
 
 pub mod migrate;

@@ -17,7 +17,6 @@ use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::client_tls::verified as verified_tls;
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_net::guarded_http::GuardedClient;
-use sterna_node_admin::metrics;
 use sterna_node_cluster::merge::merge_changes::prepare_merges;
 use sterna_node_cluster::merge::own_past::OwnPast;
 use sterna_node_cluster::merge::region_merge::RegionMerge;
@@ -25,16 +24,12 @@ use sterna_node_cluster::readiness::{Readiness, STORES_CHECK_INTERVAL};
 use sterna_node_cluster::stores::{Metadata, Stores};
 use sterna_node_cluster::{ClusterNode, Restart, formation};
 use sterna_node_config::{Config, data_folder};
-use sterna_node_jmap::PushWorker;
 use sterna_node_jmap::web_push::{PushClient, VapidKey};
-use sterna_node_mailbox::search::Indexer;
 use sterna_node_operations::acme::Acme;
-use sterna_node_operations::backups;
 use sterna_node_operations::backups::BackupService;
-use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_auxiliary::statistics::StatisticsStore;
 use sterna_storage_auxiliary::trace::TraceStore;
-use sterna_storage_kv::shards::{Duty, WorkSharing};
+use sterna_storage_kv::shards::WorkSharing;
 use sterna_storage_types::{Error, boxed};
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
@@ -46,7 +41,7 @@ use super::context::{NodeContext, SessionResources};
 use super::listeners::{self, BoundListener};
 use super::monitoring::MonitoringPorts;
 use super::services;
-use super::{cleanup, core_dumps, formerly_held, mail_delivery, mailbox_upkeep, probes, recovery, tls_files};
+use super::{core_dumps, formerly_held, mail_delivery, recovery, tls_files};
 use crate::background;
 
 /// A running node.
@@ -247,16 +242,8 @@ impl NodeStart<'_> {
             None => {
                 let drain = context.drain.clone();
                 context.drain.spawn(async move { queue_runs.run(drain).await });
-                let notices = mail_delivery::mail_filter(config, &context);
-                let shards = workers.sharing.shards(Duty::Upkeep);
-                let stores = context.stores.clone();
-                let upkeep =
-                    mailbox_upkeep::run(stores, config.retention, notices, shards, workers.stop.clone());
-                workers.tasks.spawn(Box::pin(upkeep));
-                if config.reports.send {
-                    let sender = mail_delivery::report_sender(config, &context)?;
-                    let drain = context.drain.clone();
-                    context.drain.spawn(sender.run(drain));
+                for worker in background::sending_workers(config, &context)? {
+                    context.drain.spawn(workers.sharing.run_worker(worker, context.drain.token()));
                 }
             }
         }
@@ -424,74 +411,18 @@ impl Workers {
         let stores = &context.stores;
         let tasks = TaskTracker::new();
         let stop = CancellationToken::new();
-        stores.mail_db.spawn_clock(&tasks, stop.clone());
-        if !stores.directory_db.same_engine(&stores.mail_db) {
-            stores.directory_db.spawn_clock(&tasks, stop.clone());
-        }
         let sharing = background::share(config, context, is_backup);
         tasks.spawn(sharing.clone().run(background::former_leases(stores), stop.clone()));
-        stores.bodies.spawn_workers(&sharing, &tasks, stop.clone());
-        stores.mail.spawn_workers(&sharing, &tasks, stop.clone());
-        background::spawn_account_index(stores, &sharing, &tasks, &stop);
-        if config.search.index {
-            Indexer::new(stores.mail.clone(), config.search.document_converter()).spawn(
-                context.budget.clone(),
-                sharing.shards(Duty::Indexing),
-                &tasks,
-                stop.clone(),
-            );
-        }
+        sharing.spawn(background::workers(config, context, &sharing, is_backup), &tasks, &stop);
+        // The remaining tasks do not work in rounds: they follow heartbeats, other nodes and the store's state.
         stores.queue.spawn_heartbeat(&tasks, stop.clone());
-        background::spawn_learning(context, &sharing, &tasks, &stop);
-        tasks.spawn(stop.clone().run_until_cancelled_owned(background::dkim_keys(config, stores, &sharing)));
-        if !is_backup {
-            background::spawn_webhooks(config, context, &sharing, &tasks, &stop);
-        }
         let moving = background::take_part_in_move(context.clone(), is_backup);
         tasks.spawn(stop.clone().run_until_cancelled_owned(moving));
-        let kept = cleanup::Retentions {
-            trace: config.trace.retention(),
-            audit: config.audit.retention(),
-            held_junk: Duration::from_secs(config.queue.held_junk_seconds),
-        };
-        cleanup::spawn(stores.clone(), kept, sharing.shards(Duty::Expiry), &tasks, stop.clone());
-        let counters = SharedCounters::new(stores.mail_db.clone());
-        tasks.spawn(context.rates.clone().share(counters.clone(), stop.clone()));
-        tasks.spawn(context.probing.clone().share(counters, stop.clone()));
-        tasks.spawn(context.trace.clone().run(stop.clone()));
-        background::spawn_statistics(context, &sharing, &tasks, &stop);
-        tasks.spawn(context.authenticator.recent_logins().clone().run(stores.mail.clone(), stop.clone()));
-        if let Some(client) = context.push.clone().filter(|_| !is_backup) {
-            let worker = PushWorker::new(
-                stores.mail.clone(),
-                stores.directory.clone(),
-                client,
-                context.budget.clone(),
-                sharing.shards(Duty::Push),
-            );
-            tasks.spawn(worker.run(context.drain.clone()));
-        }
-        let workers = Self { sharing, tasks, stop };
-        workers.spawn_operations(config, context, is_backup);
-        workers
-    }
-
-    /// Starts the tasks for certificates, the cluster, readiness, the directory sync, backups and metrics.
-    fn spawn_operations(&self, config: &Config, context: &NodeContext, is_backup: bool) {
-        let Self { sharing, tasks, stop } = self;
-        let stores = &context.stores;
-        let watching = tls_files::watch(context.tls.clone());
-        let stopped = stop.clone();
-        tasks.spawn(async move { stopped.run_until_cancelled(watching).await });
-        if let Some(acme) = &context.acme {
-            acme.spawn(tasks, stop);
-        }
         if let Some(cluster) = &context.cluster {
-            cluster.spawn_workers(tasks, stop);
+            cluster.spawn_tasks(&tasks, &stop);
             let merge = RegionMerge::new(config, stores.clone(), cluster.clone());
             let own_past = OwnPast::new(config, stores.clone(), cluster.clone(), merge);
             tasks.spawn(stop.clone().run_until_cancelled_owned(own_past.run()));
-            tasks.spawn(stop.clone().run_until_cancelled_owned(metrics::watch_merges(cluster.clone())));
         }
         if !is_backup {
             if context.cluster.as_ref().is_none_or(|cluster| cluster.is_in_primary_region()) {
@@ -500,17 +431,7 @@ impl Workers {
             let watching = context.readiness.clone().watch(stores.mail_db.clone());
             tasks.spawn(stop.clone().run_until_cancelled_owned(watching));
         }
-        let syncing = Box::pin(context.sync.clone().run(sharing.shards(Duty::DirectorySync)));
-        tasks.spawn(stop.clone().run_until_cancelled_owned(syncing));
-        probes::spawn(config, context, is_backup, tasks, stop);
-        if let Some(backups) = &context.backups {
-            backups::spawn(backups.clone(), sharing.shards(Duty::Backup), tasks, stop.clone());
-        }
-        if !config.monitoring.listen.is_empty() {
-            let counting = metrics::watch_queue(stores.queue.clone());
-            let token = stop.clone();
-            tasks.spawn(async move { token.run_until_cancelled(counting).await });
-        }
+        Self { sharing, tasks, stop }
     }
 
     async fn shutdown(self) {

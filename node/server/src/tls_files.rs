@@ -4,6 +4,7 @@ use anyhow::{Context, bail};
 use sterna_gateway_net::{CertificateFiles, LoadedFiles, ServerTls};
 use sterna_node_config::{Config, data_folder};
 use sterna_node_operations::acme::CERTIFICATES_INTERVAL;
+use sterna_storage_kv::shards::{Outcome, Worker};
 
 /// Loads the configured certificates. The default certificate is `tls.certificate`. If that is not set, a
 /// self-signed certificate is created at the first start and used instead. An invalid default certificate is
@@ -37,12 +38,15 @@ pub(super) fn load_or_create(config: &Config) -> anyhow::Result<ServerTls> {
     Ok(tls)
 }
 
-/// Periodically reloads the certificates that have changed.
-pub(super) async fn watch(tls: ServerTls) {
-    loop {
-        tokio::time::sleep(CERTIFICATES_INTERVAL).await;
-        load(&tls, ServerTls::refresh).await;
-    }
+/// Returns the worker that reloads the certificates that have changed.
+pub(super) fn worker(tls: ServerTls) -> Worker {
+    Worker::calling("certificate_files", CERTIFICATES_INTERVAL, tls, |tls, _| {
+        Box::pin(async move {
+            load(tls, ServerTls::refresh).await;
+            Ok(Outcome::CAUGHT_UP)
+        })
+    })
+    .waiting_first()
 }
 
 /// Loads all certificates again.

@@ -7,7 +7,8 @@ use sterna_node_admin::http::EarlyApi;
 use sterna_node_config::Config;
 
 use super::{http, imap, jmap, managesieve, pop3, smtp};
-use crate::api_state::{api_state, spawn_doctor};
+use crate::api_state::api_state;
+use crate::background::spawn_doctor;
 use crate::client_admission::ClientAdmission;
 use crate::context::NodeContext;
 use crate::listeners::{BoundListener, Ports};

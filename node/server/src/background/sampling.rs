@@ -1,5 +1,5 @@
 //! Samples the age of the queue and the used storage for the statistics. The owners of the shards of
-//! [`sterna_storage_kv::shards::Duty::Expiry`] share the work.
+//! [`Duty::Expiry`] share the work.
 
 use std::collections::HashMap;
 use std::time::Duration;
@@ -9,41 +9,74 @@ use sterna_gateway_delivery::tally::Party;
 use sterna_node_cluster::stores::Stores;
 use sterna_storage_auxiliary::statistics::{Resolution, StatisticsStore, Subject};
 use sterna_storage_kv::record::Record as _;
-use sterna_storage_kv::shards::{Shard, ShardSet, Shards};
-use sterna_storage_types::{QueueId, Result, Timestamp};
+use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, ShardSet, Shards, Worker};
+use sterna_storage_types::{DomainId, QueueId, Result, Timestamp};
 
 /// Pause between two passes through the queue, and between two checks whether a sample of the storage is due.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(60);
 /// Pause between two parts of a long queue. It limits the work, whatever the length of the queue.
 const PART_PAUSE: Duration = Duration::from_secs(5);
+/// Pause between two checks whether the index of domains has been built.
+const INDEX_INTERVAL: Duration = Duration::from_secs(2);
 /// Domains whose samples are stored in one transaction.
 const SAMPLED_DOMAINS: usize = 200;
 /// Determines the shard that samples the queue, and the storage of the whole server.
 const JOB: &str = "statistics";
 
-/// Takes the samples, until the future is dropped.
-pub(crate) async fn run(stores: Stores, shards: Shards) {
+/// Returns the workers that sample the queue and the storage.
+pub(crate) fn workers(stores: &Stores) -> [Worker; 2] {
     let store = StatisticsStore::new(stores.mail_db.clone());
-    let queue = Box::pin(keep_sampling_queue(&stores, &store, &shards));
-    let storage = Box::pin(keep_sampling_storage(&stores, &store, &shards));
-    futures::future::join(queue, storage).await;
+    let sampler = Sampler { stores: stores.clone(), store, after: None, sampled: None };
+    [
+        Worker::calling("queue_samples", SAMPLE_INTERVAL, sampler.clone(), |sampler, shards| {
+            Box::pin(sampler.queue_round(shards))
+        }),
+        Worker::calling("storage_samples", SAMPLE_INTERVAL, sampler, |sampler, shards| {
+            Box::pin(sampler.storage_round(shards))
+        }),
+    ]
+    .map(|worker| {
+        worker
+            .on_duty(Duty::Expiry)
+            .in_background()
+            .on_failure(FailureLog::Debug("cannot sample the statistics, retrying"))
+    })
 }
 
-/// Passes through the whole queue in parts, so that one domain's messages hide no other domain's.
-async fn keep_sampling_queue(stores: &Stores, store: &StatisticsStore, shards: &Shards) {
-    let mut after = None;
-    loop {
-        let owned = shards.owned();
-        let next = match owned.contains(Shard::of_job(JOB)) {
-            true => sample_queue(stores, store, after).await,
-            false => Ok(None),
+#[derive(Clone)]
+struct Sampler {
+    stores: Stores,
+    store: StatisticsStore,
+    /// The last entry of the queue that the present pass has read.
+    after: Option<QueueId>,
+    /// The hour and the shards of the last complete sample of the storage.
+    sampled: Option<(Timestamp, ShardSet)>,
+}
+
+impl Sampler {
+    /// Passes through the whole queue in parts, so that one domain's messages hide no other domain's.
+    async fn queue_round(&mut self, shards: &Shards) -> Result<Outcome> {
+        self.after = match shards.owned().contains(Shard::of_job(JOB)) {
+            true => sample_queue(&self.stores, &self.store, self.after).await?,
+            false => None,
         };
-        match next {
-            Ok(next) => after = next,
-            Err(error) => tracing::debug!(%error, "cannot sample the statistics, retrying"),
+        Ok(Outcome::CAUGHT_UP.next_in(if self.after.is_some() { PART_PAUSE } else { SAMPLE_INTERVAL }))
+    }
+
+    /// Samples the storage once an hour, and when this node's shards change.
+    async fn storage_round(&mut self, shards: &Shards) -> Result<Outcome> {
+        let owned = shards.owned();
+        let now = Timestamp::now();
+        let due = Some((Resolution::Hour.start(now), owned));
+        if self.sampled != due && !owned.is_empty() {
+            let Some(domains) = self.stores.directory.domains_of_shards(owned).await? else {
+                return Ok(Outcome::CAUGHT_UP.next_in(INDEX_INTERVAL));
+            };
+            if sample_storage(&self.stores, &self.store, &domains, owned, now).await? {
+                self.sampled = due;
+            }
         }
-        let pause = if after.is_some() { PART_PAUSE } else { SAMPLE_INTERVAL };
-        let _ = tokio::time::timeout(pause, shards.changed_from(owned)).await;
+        Ok(Outcome::CAUGHT_UP)
     }
 }
 
@@ -78,33 +111,15 @@ async fn sample_queue(
     Ok(next)
 }
 
-/// Samples the storage once an hour, and when this node's shards change.
-async fn keep_sampling_storage(stores: &Stores, store: &StatisticsStore, shards: &Shards) {
-    let mut sampled = None;
-    loop {
-        let owned = shards.owned();
-        let now = Timestamp::now();
-        let due = Some((Resolution::Hour.start(now), owned));
-        if sampled != due && !owned.is_empty() {
-            match sample_storage(stores, store, owned, now).await {
-                Ok(true) => sampled = due,
-                Ok(false) => {}
-                Err(error) => tracing::debug!(%error, "cannot sample the statistics, retrying"),
-            }
-        }
-        let _ = tokio::time::timeout(SAMPLE_INTERVAL, shards.changed_from(owned)).await;
-    }
-}
-
 /// Stores the storage of the domains in this node's shards, from the counters that quotas use. Returns
-/// `false` if these domains or the total of the server are not known yet.
+/// `false` if the total of the server is not known yet.
 async fn sample_storage(
     stores: &Stores,
     store: &StatisticsStore,
+    domains: &[DomainId],
     owned: ShardSet,
     at: Timestamp,
 ) -> Result<bool> {
-    let Some(domains) = stores.directory.domains_of_shards(owned).await? else { return Ok(false) };
     for some in domains.chunks(SAMPLED_DOMAINS) {
         let mut used = Vec::new();
         for domain in some {

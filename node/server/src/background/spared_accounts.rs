@@ -11,7 +11,7 @@ use sterna_storage_types::{AccountId, Address, DomainId, Result};
 const ARCHIVE_SEARCH_BATCH: usize = 100;
 
 /// The accounts that one run of the upkeep spares.
-pub(super) struct SparedAccounts {
+pub(crate) struct SparedAccounts {
     archives: HashSet<AccountId>,
     /// Domains with the address of an archive that cannot be resolved. Any of their accounts may be that archive.
     unresolved: HashSet<DomainId>,
@@ -20,7 +20,7 @@ pub(super) struct SparedAccounts {
 
 impl SparedAccounts {
     /// Reads the journals of all domains, because an archive may be in any domain.
-    pub(super) async fn read(directory: &Directory, settings: RetentionSection) -> Result<Self> {
+    pub(crate) async fn read(directory: &Directory, settings: RetentionSection) -> Result<Self> {
         let mut spared = Self {
             archives: HashSet::new(),
             unresolved: HashSet::new(),
@@ -68,7 +68,7 @@ impl SparedAccounts {
     }
 
     /// Returns whether the age limits of the account's domain leave it out.
-    pub(super) async fn includes(&self, directory: &Directory, account: &Account) -> Result<bool> {
+    pub(crate) async fn includes(&self, directory: &Directory, account: &Account) -> Result<bool> {
         if self.archives.contains(&account.id) || self.unresolved.contains(&account.domain) {
             return Ok(true);
         }

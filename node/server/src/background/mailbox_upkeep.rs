@@ -9,12 +9,10 @@ use sterna_gateway_delivery::scripts::MailFilter;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::RetentionSection;
 use sterna_storage_directory::{Account, Domain, NEW_DOMAIN_TRASH_DAYS};
-use sterna_storage_kv::shards::{Duty, Shard, ShardSet, Shards};
-use sterna_storage_kv::{Database, idempotency, in_background};
+use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, ShardSet, Worker};
+use sterna_storage_kv::{Database, idempotency};
 use sterna_storage_mail::mailstore::SpecialUse;
 use sterna_storage_types::{OperationId, Result, Timestamp};
-use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
 use super::spared_accounts::SparedAccounts;
 
@@ -36,25 +34,19 @@ struct Expiry<'a> {
     spared: &'a SparedAccounts,
 }
 
-/// Runs the upkeep until `stop` is cancelled. `notices` sends the quota warnings.
-pub(super) async fn run(
-    stores: Stores,
-    retention: RetentionSection,
-    notices: MailFilter,
-    shards: Shards,
-    stop: CancellationToken,
-) {
-    let work = async {
-        loop {
-            tokio::time::sleep(UPKEEP_CHECK_INTERVAL).await;
-            let begun = Instant::now();
-            match Box::pin(look_after_due(&stores, retention, shards.owned(), Some(&notices))).await {
-                Ok(_) => shards.caught_up(begun),
-                Err(error) => tracing::warn!(%error, "mailbox upkeep failed, will be retried"),
-            }
-        }
-    };
-    stop.run_until_cancelled(in_background(work)).await;
+/// Returns the worker. `notices` sends the quota warnings.
+pub(crate) fn worker(stores: Stores, retention: RetentionSection, notices: MailFilter) -> Worker {
+    let state = (stores, retention, notices);
+    Worker::calling("upkeep", UPKEEP_CHECK_INTERVAL, state, |(stores, retention, notices), shards| {
+        Box::pin(async move {
+            Box::pin(look_after_due(stores, *retention, shards.owned(), Some(&*notices))).await?;
+            Ok(Outcome::CAUGHT_UP)
+        })
+    })
+    .on_duty(Duty::Upkeep)
+    .in_background()
+    .waiting_first()
+    .on_failure(FailureLog::Warn("mailbox upkeep failed, will be retried"))
 }
 
 /// Runs today's upkeep for those of the `owned` shards that have not had it, and returns these shards. They are
