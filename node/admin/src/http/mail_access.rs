@@ -10,7 +10,7 @@ use axum::response::{IntoResponse, Response};
 use serde::Deserialize as _;
 use serde_json::{Map, Value};
 use sterna_node_api::TypedAddress;
-use sterna_storage_directory::{Account, Domain, MailRule, NeedsMailAccess, RuleAction, RuleTest, Setting};
+use sterna_storage_directory::{MailRule, NeedsMailAccess, RuleAction, RuleTest, Setting};
 
 use super::access::OwnObject;
 use super::caller::Caller;
@@ -30,7 +30,7 @@ pub(super) enum MailAccess {
     ForOthers,
     /// As [`Self::ForOthers`], unless the request changes only these fields.
     Except(&'static [&'static str]),
-    /// As [`Self::Except`], with the fields that never need the right according to these settings.
+    /// As [`Self::Except`], with the fields that need no right according to these settings.
     BySettings(&'static [Setting]),
     /// If mail already goes to the `address` that the request creates, other than through the catch-all.
     IfInUse,
@@ -39,14 +39,17 @@ pub(super) enum MailAccess {
 }
 
 impl MailAccess {
-    /// Returns the fields that a request may change without the right.
-    pub(super) fn free_fields(self) -> Vec<&'static str> {
+    /// Returns the fields that a request may change without the right. `is_strict` is `http.strict_mail_access`.
+    pub(super) fn free_fields(self, is_strict: bool) -> Vec<&'static str> {
+        let is_free = |setting: &&Setting| match setting.needs_mail_access {
+            NeedsMailAccess::Never => true,
+            NeedsMailAccess::IfStrict => !is_strict,
+            NeedsMailAccess::Always => false,
+        };
         match self {
             Self::Except(fields) => fields.to_vec(),
             Self::BySettings(settings) => {
-                let free =
-                    settings.iter().filter(|setting| setting.needs_mail_access == NeedsMailAccess::Never);
-                free.map(|setting| setting.name).collect()
+                settings.iter().filter(is_free).map(|setting| setting.name).collect()
             }
             _ => Vec::new(),
         }
@@ -91,7 +94,7 @@ pub(super) async fn check(
         }
         MailAccess::Always | MailAccess::ForOthers => Some(Need::Route),
         MailAccess::Except(_) | MailAccess::BySettings(_) => {
-            let free = route.needs.free_fields();
+            let free = route.needs.free_fields(is_strict);
             let path = request.uri().path().to_owned();
             other_change(&body.0, &free, route.view.read(&path).await.as_ref(), is_strict)
         }
@@ -135,18 +138,12 @@ fn other_change(
         let is_free = match name {
             "rules" if is_strict && adds_guarded_rule(value, before, holds_junk) => false,
             "junk_score" if is_strict && holds_junk => false,
-            _ => free.contains(&name) || (!is_strict && is_strict_setting(name)),
+            _ => free.contains(&name),
         };
         !is_free && (SECRETS.contains(&name) || !before.is_some_and(|before| is_same(before, value)))
     };
     let changed = fields.iter().find(|(name, value)| needs_right(name, value));
     changed.map(|(name, _)| Need::Field(name.clone()))
-}
-
-/// Returns whether a field needs the right only if `http.strict_mail_access` is on.
-fn is_strict_setting(name: &str) -> bool {
-    let mut settings = Domain::SETTINGS.iter().chain(Account::SETTINGS);
-    settings.any(|setting| setting.name == name && setting.needs_mail_access == NeedsMailAccess::IfStrict)
 }
 
 /// Returns whether a value repeats the present one. Browsers write `5.0` as `5`, and `null` empties a list.

@@ -90,6 +90,19 @@ async fn every_account_route_is_classified() {
 }
 
 #[test]
+fn lenient_mode_frees_only_settings_of_the_route() {
+    let is_free = |path: &str, field: &'static str, is_strict: bool| {
+        let mut table = routes::table().into_iter();
+        let route = table.find(|route| route.method == Method::PATCH && route.path == path).expect("a route");
+        route.mail_access.free_fields(is_strict).contains(&field)
+    };
+    assert!(is_free("/domains/{name}", "trash_days", false));
+    assert!(!is_free("/domains/{name}", "trash_days", true));
+    assert!(!is_free("/domains/{name}", "catch_all", false));
+    assert!(!is_free("/accounts/{address}", "trash_days", false));
+}
+
+#[test]
 fn only_imports_reserve_their_own_body() {
     let routes = routes::table().into_iter().filter(|route| route.body == BodyKind::Messages);
     let paths: Vec<&str> = routes.map(|route| route.path).collect();
