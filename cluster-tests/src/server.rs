@@ -22,6 +22,8 @@ pub const HOST_NAME: &str = "mx.example.test";
 pub const DOMAIN: &str = "example.test";
 /// Password of every test account.
 pub const PASSWORD: &str = "correct horse battery";
+/// Environment variable that limits the pauses of the named workers, in seconds: `purges=1,packing=5`.
+pub const INTERVALS: &str = "STERNA_TEST_INTERVALS";
 
 /// A service with its own port.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
@@ -189,6 +191,11 @@ impl TestServer {
     /// Sets the binary that the next start and all further commands use.
     pub fn install(&mut self, binary: &Path) {
         self.binary = binary.to_owned();
+    }
+
+    /// Sets [`INTERVALS`] from the next start on.
+    pub fn shorten_intervals(&mut self, intervals: &'static str) {
+        self.environment.push((INTERVALS, intervals));
     }
 
     /// Kills the process with SIGKILL.

@@ -66,7 +66,7 @@ fn old_mail(stage: &mut Stage) {
     client.run("SELECT INBOX");
     (0..8).for_each(|_| client.run("COPY 1:* INBOX"));
     drop(client);
-    stage.server.restart_in(vec![("STERNA_TEST_INTERVALS", "upkeep=2")]);
+    stage.server.restart_in(vec![(crate::server::INTERVALS, "upkeep=2")]);
 }
 
 /// The work is the server's own, so only one connection asks for its end.

@@ -8,10 +8,10 @@ use std::time::Duration;
 use sterna_cluster_tests::certificates::{self, Certificates};
 use sterna_cluster_tests::host::wait_within;
 use sterna_cluster_tests::programs::{Run, run};
-use sterna_cluster_tests::server::{HOST_NAME, Options, Service, TestServer};
+use sterna_cluster_tests::server::{HOST_NAME, INTERVALS, Options, Service, TestServer};
 use sterna_cluster_tests::{needs, require};
 
-/// Timeout for a renewal. The server reads its certificates every minute.
+/// Timeout for a renewal. The server normally reads its certificates every minute.
 const RENEWAL: Duration = Duration::from_secs(150);
 
 /// Connects with OpenSSL, which requests `name` and checks the certificate against that name and `authority`.
@@ -48,7 +48,8 @@ fn renewed_certificates_are_used_without_restart() {
     let domain = certificates(folder.path(), "domain", &["example.net", "*.example.net"]);
     let Certificates { certificate, key, authority } = &domain;
     let settings = format!("[[tls.domain]]\ncertificate = {certificate:?}\nkey = {key:?}\n");
-    let server = TestServer::start_with(&[], &Options { settings, ..Options::default() });
+    let environment = vec![(INTERVALS, "certificate_files=2")];
+    let mut server = TestServer::start_with(&[], &Options { settings, environment, ..Options::default() });
 
     for name in ["example.net", "imap.example.net"] {
         connect(&server, name, authority).succeeded();
@@ -62,9 +63,12 @@ fn renewed_certificates_are_used_without_restart() {
     // Renew the default certificate. Give the certificate of `example.net` a key that does not match it.
     let renewed = certificates(folder.path(), "renewed", &[HOST_NAME]);
     let default = server.authority().with_file_name("certificate.pem");
+    // The server would log an error for a half-written pair of files.
+    server.pause();
     fs::copy(&renewed.key, key).expect("a writable folder");
     fs::copy(&renewed.key, default.with_file_name("key.pem")).expect("a writable folder");
     fs::copy(&renewed.certificate, &default).expect("a writable folder");
+    server.resume();
     wait_within(RENEWAL, "the renewed certificate", || {
         connect(&server, HOST_NAME, &renewed.authority).status.success().then_some(())
     });
@@ -76,7 +80,8 @@ fn renewed_certificates_are_used_without_restart() {
     };
     assert!(errors.len() == 1 && errors.iter().all(is_expected), "{errors:#?}");
 
-    // After SIGHUP the server reads the certificates at once.
+    // After SIGHUP the server reads the certificates at once, long before its usual interval is over.
+    server.restart_in(Vec::new());
     let next = certificates(folder.path(), "next", &["example.net", "*.example.net"]);
     fs::copy(&next.certificate, certificate).expect("a writable folder");
     fs::copy(&next.key, key).expect("a writable folder");

@@ -2,6 +2,7 @@
 
 mod account_list;
 mod acme;
+mod background_work;
 mod certificates;
 mod deleted_mail;
 mod demo;

@@ -9,7 +9,7 @@ use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for, wait_within};
-use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
+use sterna_cluster_tests::server::{DOMAIN, INTERVALS, Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::{needs, require};
 
 use crate::support::mail;
@@ -89,6 +89,7 @@ fn counts_of_three_nodes_equal_sent_mail() {
              [bodies]\nfolder = {:?}\n",
             bodies.path()
         ),
+        environment: vec![(INTERVALS, "queue_samples=3")],
         ..Options::default()
     };
     let mut cluster = TestCluster::start_with(&["ann", "boss"], &options);

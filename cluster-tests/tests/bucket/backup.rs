@@ -85,6 +85,7 @@ fn restored_backup_finds_mail_deleted_since() {
     let (data, backup) = (server.data(), folder.path().join("data"));
     copy(&data, &backup);
 
+    server.shorten_intervals("purges=1,garbage_collection=5");
     server.run();
     expunge_and_rewrite(&mut server, &s3, 1..41);
     server.run();

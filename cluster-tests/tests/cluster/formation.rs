@@ -249,6 +249,7 @@ fn frontend_makes_backups_if_no_voter_does() {
     let folder = cluster.shared_folder().join("backups");
     frontend
         .reconfigure("[cluster]", &format!("[backup]\nstore = \"folder\"\nfolder = {folder:?}\n[cluster]"));
+    frontend.shorten_intervals("backup=2");
     frontend.run();
     wait_within(3 * TIMEOUT, "a scheduled backup", || {
         frontend.log().contains("backup complete").then_some(())

@@ -1,0 +1,49 @@
+//! Background workers of the real binary: their progress in the metrics, and the conversions of old data.
+
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::server::{Options, Service, TestServer};
+use sterna_storage_kv::{Database, LocalConfig, LocalEngine};
+
+/// Writes keys into the metadata of a stopped server.
+fn write(server: &TestServer, pairs: &[(Vec<u8>, Vec<u8>)]) {
+    let runtime = tokio::runtime::Runtime::new().expect("a runtime");
+    runtime.block_on(async {
+        let path = server.data().join("metadata");
+        let engine = LocalEngine::open(LocalConfig { path, ..LocalConfig::default() }).await.expect("opens");
+        let database = Database::new(engine);
+        let mut tx = database.begin();
+        pairs.iter().for_each(|(key, value)| tx.set(key.clone(), value.clone()));
+        tx.commit().await.expect("commits");
+        database.close().await;
+    });
+}
+
+/// The other worker of the same duty catches up every ten seconds.
+#[test]
+fn stuck_email_index_shows_in_task_age() {
+    let settings = "[metadata]\nengine = \"local\"\n".to_owned();
+    let mut server = TestServer::start_with(&[], &Options { settings, ..Options::default() });
+    server.stop();
+    // An account is due, and the head of its index cannot be decoded.
+    let account = 7_u64.to_be_bytes().to_vec();
+    let due = [b"j".to_vec(), vec![0; 8], vec![1], account.clone()].concat();
+    let head = [b"j".to_vec(), account, vec![0]].concat();
+    write(&server, &[(due, Vec::new()), (head, vec![0xff])]);
+    server.run();
+    wait_for("the failure", || server.log().contains("cannot index Emails").then_some(()));
+    wait_for("the age to exceed the interval", || {
+        let (_, page) = server.get(Service::Monitoring, "/metrics")?;
+        let series = "sterna_background_oldest_task_age_seconds{kind=\"mailbox_tasks\"} ";
+        let age: f64 = page.lines().find_map(|line| line.strip_prefix(series))?.parse().ok()?;
+        (age > 14.0).then_some(())
+    });
+}
+
+#[test]
+fn new_server_finishes_all_conversions() {
+    let server = TestServer::start(&[]);
+    for name in ["outbox_removal", "dkim_encryption", "alias_index", "first_email_index", "domain_shards"] {
+        let line = format!("old data converted conversion={name:?}");
+        wait_for(name, || server.log().contains(&line).then_some(()));
+    }
+}
