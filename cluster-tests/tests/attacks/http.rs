@@ -2,7 +2,8 @@
 
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::many_connections::{Batch, ManyConnections};
-use sterna_cluster_tests::server::Service;
+use sterna_cluster_tests::process::Process;
+use sterna_cluster_tests::server::{Service, TestServer};
 
 use super::support::AttackFixture;
 
@@ -43,4 +44,23 @@ fn admin_api_rejects_floods_and_keeps_answering() {
     fixture.server.cli(&["domain", "list"]);
     fixture.finish();
     drop(crowd);
+}
+
+#[test]
+fn idle_http_connections_take_little_memory() {
+    const CONNECTIONS: u64 = 100;
+    let server = TestServer::start(&[]);
+    let process = Process(server.pid());
+    let connect = || {
+        let mut wire = LineClient::connect(server.port(Service::Http));
+        wire.send(b"GET /health/live HTTP/1.1\r\nHost: localhost\r\n\r\n");
+        wire.expect("HTTP/1.1 200");
+        wire
+    };
+    // Unlike the whole resident memory, this part does not grow when code runs for the first time.
+    let allocated = || process.status("RssAnon:").expect("a running server");
+    let before = allocated();
+    let _connections: Vec<LineClient> = (0..CONNECTIONS).map(|_| connect()).collect();
+    let each = allocated().saturating_sub(before) / CONNECTIONS;
+    assert!(each < 200_000, "{each} octets for each connection");
 }

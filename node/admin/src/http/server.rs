@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use axum::{Extension, Router};
+use axum::Router;
 use futures::future::BoxFuture;
 use hyper::Request;
 use hyper::body::Incoming;
@@ -84,8 +84,12 @@ async fn converse(connection: Connection, router: Router, drain: Drain) {
     let eviction = connection.eviction().cloned().unwrap_or_default();
     let client = Client { peer: connection.peer, eviction: eviction.clone() };
     let upgrade = Upgrade::default();
-    let routes = TowerToHyperService::new(router.layer((Extension(client), Extension(upgrade.clone()))));
-    let service = service_fn(move |request: Request<Incoming>| {
+    let offered_upgrade = upgrade.clone();
+    let routes = TowerToHyperService::new(router);
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        // `Router::layer` would copy every route for each connection.
+        request.extensions_mut().insert(client.clone());
+        request.extensions_mut().insert(offered_upgrade.clone());
         // A reverse proxy sends the requests of different users on one connection.
         budget::charge_to_client();
         routes.call(request)
