@@ -73,6 +73,7 @@ struct State {
     chance: Option<(StdRng, f64, Vec<Fault>)>,
     asked: BTreeMap<RequestKind, u64>,
     failed: u64,
+    refused: u64,
 }
 
 impl S3Faults {
@@ -106,6 +107,18 @@ impl S3Faults {
     /// Returns whether the server is unavailable.
     pub fn is_away(&self) -> bool {
         self.state.lock().is_away
+    }
+
+    /// Returns the number of connections that the server has refused while it was unavailable.
+    pub fn refused(&self) -> u64 {
+        self.state.lock().refused
+    }
+
+    /// Returns whether a new connection must be refused, and then counts it.
+    pub(super) fn refuses_connection(&self) -> bool {
+        let mut state = self.state.lock();
+        state.refused += u64::from(state.is_away);
+        state.is_away
     }
 
     /// Makes create-only writes overwrite existing objects from now on, as they do on Garage.

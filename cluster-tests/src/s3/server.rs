@@ -115,7 +115,7 @@ async fn accept(listener: TcpListener, service: S3Service, plan: Arc<S3Faults>) 
     let listener = tokio::net::TcpListener::from_std(listener).expect("within a runtime");
     loop {
         let Ok((stream, _)) = listener.accept().await else { continue };
-        if set_up(&stream).is_err() || plan.is_away() {
+        if set_up(&stream).is_err() || plan.refuses_connection() {
             continue;
         }
         let service = service.clone();

@@ -3,6 +3,7 @@
 
 use std::time::{Duration, Instant};
 
+use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{Options, PASSWORD, Service, TestServer, address};
 
@@ -156,15 +157,12 @@ fn slow_clients_hit_command_timeout() {
     let server = TestServer::start_with(&["ann", "bob"], &Options { settings, ..Options::default() });
     let mut slow: Vec<LineClient> =
         all_plain().into_iter().map(|service| LineClient::connect(server.port(service))).collect();
-    let begin = Instant::now();
-    // Each octet arrives long before an idle timeout would expire.
-    while begin.elapsed() < Duration::from_secs(11) {
-        for wire in &mut slow {
-            // The server may have closed the connection, as it should.
-            let _ = wire.try_send(b"N");
-        }
+    wait_for("the server to close the connections that go on sending", || {
+        // Each octet arrives long before an idle timeout would expire, and the line stays short.
         std::thread::park_timeout(Duration::from_millis(500));
-    }
+        let open: usize = slow.iter_mut().map(|wire| usize::from(wire.try_send(b"N").is_ok())).sum();
+        (open == 0).then_some(())
+    });
     others_are_served(&server);
     for (wire, service) in slow.iter_mut().zip(all_plain()) {
         wire.await_now(format!("on {service:?}"));

@@ -10,8 +10,8 @@ use super::support::{BucketFixture, commit, noise, owner, read, settings};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn reads_fail_fast_while_bucket_is_unavailable() {
-    let patience = Duration::from_millis(300);
-    let fixture = BucketFixture::new(BodyStoreConfig { retry_timeout: patience, ..settings() }).await;
+    let retry_timeout = Duration::from_millis(300);
+    let fixture = BucketFixture::new(BodyStoreConfig { retry_timeout, ..settings() }).await;
     let id = fixture.put(&noise(1, 1000), owner(1)).await;
     fixture.bodies.pack_once().await.expect("packs");
     fixture.server.plan().set_away(true);
@@ -19,12 +19,15 @@ async fn reads_fail_fast_while_bucket_is_unavailable() {
         matches!(read(&fixture.bodies, id).await, Err(Error::Unavailable(_))),
         "the first read fails after the timeout"
     );
-    let start = Instant::now();
+    let before = fixture.server.plan().refused();
     for _ in 0..100 {
         assert!(matches!(read(&fixture.bodies, id).await, Err(Error::Unavailable(_))));
     }
-    assert!(start.elapsed() < patience, "later reads must fail fast: {:?}", start.elapsed());
+    // A read that reaches the bucket connects at least once. One in five seconds is let through as a probe.
+    let connections = fixture.server.plan().refused() - before;
+    assert!(connections < 20, "later reads must not wait for the bucket: {connections} connections");
     fixture.server.plan().set_away(false);
+    let start = Instant::now();
     while let Err(error) = read(&fixture.bodies, id).await {
         assert!(matches!(error, Error::Unavailable(_)), "{error}");
         tokio::time::sleep(Duration::from_millis(20)).await;
@@ -48,8 +51,9 @@ async fn bodies_staged_during_outage_are_packed_once() {
     }
     let long = noise(99, 2_000_000);
     kept.push((fixture.put(&long, owner(99)).await, long));
+    let too_long = noise(100, 2_000_000);
     let start = Instant::now();
-    let refused = fixture.bodies.write(super::support::DOMAIN, &noise(100, 2_000_000)).await;
+    let refused = fixture.bodies.write(super::support::DOMAIN, &too_long).await;
     assert!(matches!(refused, Err(Error::DiskFull(_))), "{refused:?}");
     assert!(start.elapsed() < Duration::from_secs(1), "{:?}", start.elapsed());
     for _ in 0..3 {
