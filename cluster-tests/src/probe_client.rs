@@ -13,6 +13,9 @@ use crate::server::{PASSWORD, Service, TestServer, address};
 /// two cores with the test's load generator, with other tests, and perhaps with a compiler.
 pub const SERVED_WITHIN: Duration = Duration::from_secs(20);
 
+/// Pause between two rounds. Without it, the client would take more processor time than most of the attacks.
+const ROUND_INTERVAL: Duration = Duration::from_millis(100);
+
 /// Measurements of a client.
 #[derive(Debug, Clone, Copy)]
 pub struct Served {
@@ -52,6 +55,7 @@ impl ProbeClient {
             let mut served = Served { rounds: 0, longest: Duration::ZERO };
             while served.rounds == 0 || !stopped.load(Ordering::Relaxed) {
                 place.round(&mut served);
+                std::thread::park_timeout(ROUND_INTERVAL);
             }
             served
         });

@@ -33,7 +33,9 @@ function answerConfirmations(secret) {
 
 /** Runs `work` with a Playwright page. Fails if a script has thrown, or was stopped by the content security policy. */
 export async function withBrowser(work, options = {}) {
-  const executablePath = process.env.PATH.split(delimiter).map((folder) => join(folder, 'chromium')).find(existsSync);
+  // The headless shell has no user interface of its own, and takes a third less processor time.
+  const folders = process.env.PATH.split(delimiter);
+  const executablePath = ['chromium-headless-shell', 'chromium'].flatMap((name) => folders.map((folder) => join(folder, name))).find(existsSync);
   const args = ['--disable-gpu', '--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost'];
   const browser = await chromium.launch({ executablePath, args });
   const page = await browser.newPage({ viewport: DESKTOP, locale: 'en-US', timezoneId: 'UTC', reducedMotion: 'reduce', ...options });

@@ -27,7 +27,8 @@ pub fn python_module(name: &str) -> Need {
 
 /// Looks for a package of Node.js.
 pub fn node_package(name: &str) -> Need {
-    let script = format!("require({name:?})");
+    // Loading the package would take up to half a second.
+    let script = format!("require.resolve({name:?})");
     succeeds(Command::new("node").args(["-e", &script]), format!("the npm package {name} is missing"))
 }
 
