@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Writes the initial inputs for fuzzing: generate.py FOLDER. Dialogues are the client lines of the packages' test
 transcripts, prefixed with the octets of settings that the targets read first. Messages come from the files beside this
-script. All other inputs are random data from a fixed seed."""
+script. Inputs that fuzzing has found are copied from the folder `found`. All others are random data from a fixed seed."""
 
 import random
 import re
@@ -92,8 +92,14 @@ def noise(seeds):
         seeds.add("log", (), bytes(octets))
 
 
+def findings(seeds):
+    for path in sorted(HERE.glob("found/*")):
+        seeds.add(path.name.split("-")[0], (), path.read_bytes())
+
+
 if __name__ == "__main__":
     all_seeds = Seeds(Path(sys.argv[1]))
     dialogues(all_seeds)
     messages(all_seeds)
     noise(all_seeds)
+    findings(all_seeds)

@@ -122,7 +122,11 @@ fn protocols_do_not_use_each_other() {
 fn unsafe_code_is_limited_to_ffi_packages() {
     let may: Vec<_> =
         members().into_iter().filter(|one| !manifest(one).contains("[lints]\nworkspace = true")).collect();
-    assert_eq!(may, ["storage/fdb-client", "cluster-tests/fdb-double"], "only these may use `unsafe`");
+    assert_eq!(
+        may,
+        ["storage/fdb-client", "cluster-tests/fdb-double", "cluster-tests/fuzz"],
+        "only these may use `unsafe`"
+    );
     let lax = may.into_iter().filter(|one| !manifest(one).contains("undocumented_unsafe_blocks = \"deny\""));
     offenders(lax.map(|one| format!("{one}: does not deny undocumented_unsafe_blocks")));
 }

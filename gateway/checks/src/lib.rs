@@ -12,7 +12,7 @@ pub mod dmarc;
 mod domain_names;
 mod domain_verdicts;
 pub mod facts;
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 mod gather;
 pub mod greylist;

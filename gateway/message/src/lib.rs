@@ -44,7 +44,7 @@ pub mod raw_files;
 pub mod received;
 pub mod seven_bit;
 
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 
 pub mod documents;

@@ -53,7 +53,7 @@ pub use eviction::Eviction;
 pub use handshake_signature::SignatureCheck;
 pub use ip_network::{source_key, source_networks};
 pub use listener::{Listener, TlsMode};
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub use proxy_header::check as check_proxy_header;
 pub use proxy_protocol::ProxyProtocol;
 pub use tls::{LoadedFiles, ServerTls, certified_key, crypto_provider, load_certificate};

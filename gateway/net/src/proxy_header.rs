@@ -108,7 +108,7 @@ where
 
 /// Checks the parser on arbitrary octets: a header must end at the same position no matter how much input has
 /// arrived, and the octets after it must not change the result.
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub fn check(octets: &[u8]) {
     let whole = parse(octets);
     let header_octets = match whole {

@@ -1,7 +1,7 @@
 //! Copies an installation's data elsewhere: to backups, to a standby region, and to other engines or buckets.
 
 pub mod backup;
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 pub mod migrate;
 pub mod standby;

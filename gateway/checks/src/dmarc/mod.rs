@@ -10,5 +10,5 @@ mod tests;
 
 pub use evaluation::{DmarcOutcome, DmarcResult, Identifier, evaluate};
 pub use record::Policy;
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub(super) use record::parse_any;

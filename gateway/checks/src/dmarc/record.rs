@@ -106,7 +106,7 @@ impl Record {
 }
 
 /// Runs the record parser on arbitrary input, for fuzzing.
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub(crate) fn parse_any(text: &[u8]) {
     let _ = (is_dmarc(text), Record::parse(text));
 }

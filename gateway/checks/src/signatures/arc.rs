@@ -190,7 +190,7 @@ fn seal(field: &[u8], expected_validity: &str) -> Result<Seal, &'static str> {
 }
 
 /// Runs the DKIM and ARC parsers on an arbitrary message, for fuzzing.
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub(crate) fn parse_any(message: &[u8], now: Timestamp) {
     let signed = SignedMessage::new(message);
     for (_, value) in signed.fields("dkim-signature") {

@@ -11,7 +11,7 @@ mod signature;
 #[cfg(test)]
 mod tests;
 
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub(super) use arc::parse_any;
 pub use arc::{ArcChain, ArcResult, verify as verify_arc};
 pub use dkim::{DkimSignature, verify as verify_dkim};

@@ -99,7 +99,7 @@ pub async fn has_record(resolver: &Resolver, domain: &str) -> bool {
 }
 
 /// Parses arbitrary input as a record and expands its macros, for fuzzing.
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub(crate) fn parse_any(text: &[u8]) {
     let _ = is_spf(text);
     let Ok(record) = Record::parse(text) else { return };

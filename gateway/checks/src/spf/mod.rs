@@ -9,6 +9,6 @@ mod record;
 #[cfg(test)]
 mod tests;
 
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub(super) use evaluation::parse_any;
 pub use evaluation::{SpfRequest, SpfResult, check_host, has_record};

@@ -15,7 +15,7 @@ mod copied_objects;
 mod engine;
 mod expiry;
 pub(crate) mod foreign_message;
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub(crate) mod fuzzing;
 mod inventory;
 mod keep_rule;

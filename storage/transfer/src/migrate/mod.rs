@@ -12,7 +12,7 @@ mod checksum;
 mod diff;
 #[cfg(test)]
 mod foundationdb_tests;
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub(crate) mod fuzzing;
 mod key_ranges;
 mod live_copy;

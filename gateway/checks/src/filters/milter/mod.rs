@@ -6,7 +6,7 @@
 
 mod connection;
 mod edit;
-#[cfg(any(test, fuzzing))]
+#[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 pub(crate) mod packet;
 mod session;

@@ -5,15 +5,10 @@
 //! selects the policy: the configuration, and the requests that the server rejects. The third selects how the
 //! input is split.
 
-#![no_main]
-
 use std::sync::{Arc, LazyLock};
 use std::time::Instant;
 
 use bytes::BytesMut;
-use libfuzzer_sys::fuzz_target;
-use sterna_fuzz::wire::{self, Cut};
-use sterna_fuzz::{memory, replies};
 use sterna_gateway_login::sasl::Mechanisms;
 use sterna_gateway_net as net;
 use sterna_gateway_smtp::CONNECTION_LOGIN_FAILURES;
@@ -26,10 +21,14 @@ use sterna_gateway_smtp::session::{
     REFUSED_RECIPIENTS, Role, Session, Step,
 };
 
+use crate::wire::{self, Cut};
+use crate::{memory, replies};
+
 /// The session reads no clock; everything happens at this time.
 static NOW: LazyLock<Instant> = LazyLock::new(Instant::now);
 
-fuzz_target!(|input: &[u8]| {
+/// Checks one input.
+pub fn check(input: &[u8]) {
     let Some(([role, policy, seed], wire)) = wire::settings::<3>(input) else { return };
     LazyLock::force(&NOW);
     // Also parse the input as a PROXY header, which is how a connection through a load balancer begins.
@@ -40,7 +39,7 @@ fuzz_target!(|input: &[u8]| {
         2 => server(Role::Lmtp, policy, seed, wire),
         _ => client_side(policy, seed, wire),
     }
-});
+}
 
 fn server(role: Role, policy: u8, seed: u8, wire: &[u8]) {
     let bound = 64 * wire.len() + 4 * message_octets(policy) + (256 << 10);

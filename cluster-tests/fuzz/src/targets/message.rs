@@ -5,11 +5,6 @@
 //! message. If the first octet is at least [`WITH_SCRIPT`], a Sieve script and a NUL precede the message, and
 //! the script is compiled and run on it instead.
 
-#![no_main]
-
-use libfuzzer_sys::fuzz_target;
-use sterna_fuzz::wire::{self, Cut};
-use sterna_fuzz::{memory, sieve};
 use sterna_gateway_checks as checks;
 use sterna_gateway_checks::filters::milter;
 use sterna_gateway_delivery::inbound::REPORT_MEMORY_OCTETS;
@@ -27,9 +22,13 @@ use sterna_gateway_message::{
 };
 use sterna_storage_types::Timestamp;
 
+use crate::wire::{self, Cut};
+use crate::{memory, sieve};
+
 const WITH_SCRIPT: u8 = 192;
 
-fuzz_target!(|input: &[u8]| {
+/// Checks one input.
+pub fn check(input: &[u8]) {
     let Some(([seed, position], message)) = wire::settings::<2>(input) else { return };
     if seed >= WITH_SCRIPT {
         return sieve::compile_and_run(message);
@@ -38,7 +37,7 @@ fuzz_target!(|input: &[u8]| {
     // structure, and each check copies the text.
     memory::bounded(600 * message.len() + (256 << 10), || look_at(message, seed, position));
     memory::bounded(REPORT_MEMORY_OCTETS, || reports::parse(message));
-});
+}
 
 fn look_at(message: &[u8], seed: u8, position: u8) {
     fuzzing::assert_sound(message);

@@ -5,18 +5,16 @@
 //! Input: two octets of settings, then what the client sends. The first octet selects the properties of the
 //! connection and how logins fail. The second octet selects how the input is split.
 
-#![no_main]
-
 use bytes::BytesMut;
-use libfuzzer_sys::fuzz_target;
-use sterna_fuzz::wire::{self, Cut};
-use sterna_fuzz::{memory, replies};
 use sterna_gateway_login::sasl::Mechanisms;
 use sterna_node_pop3::POP3_FAILED_LOGINS;
 use sterna_node_pop3::codec::{LineDecoder, POP3_LINE_OCTETS, Stuffer, TopCutter};
 use sterna_node_pop3::maildrop::Maildrop;
 use sterna_node_pop3::session::{ConnectionInfo, LoginRefusal, Retrieval, Session, Step};
 use sterna_storage_types::Uid;
+
+use crate::wire::{self, Cut};
+use crate::{memory, replies};
 
 const MESSAGES: [&[u8]; 5] = [
     b"Subject: dots\r\n\r\n.\r\n..two\r\nthree.\r\n.",
@@ -26,7 +24,8 @@ const MESSAGES: [&[u8]; 5] = [
     b"Subject: no body\r\n",
 ];
 
-fuzz_target!(|input: &[u8]| {
+/// Checks one input.
+pub fn check(input: &[u8]) {
     let Some(([settings, seed], wire)) = wire::settings::<2>(input) else { return };
     // The memory limit is high because even the shortest command can return a whole message, or a listing of
     // all five messages.
@@ -35,7 +34,7 @@ fuzz_target!(|input: &[u8]| {
     let whole = run(Cut::Whole);
     assert_eq!(run(Cut::Octets), whole);
     assert_eq!(run(Cut::Pieces(seed)), whole);
-});
+}
 
 struct Dialogue {
     settings: u8,

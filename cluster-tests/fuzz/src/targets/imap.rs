@@ -6,11 +6,6 @@
 //! first octet, the data is used as a client's commands, as a message, or as a single word such as a mailbox
 //! name.
 
-#![no_main]
-
-use libfuzzer_sys::fuzz_target;
-use sterna_fuzz::wire::{self, Cut};
-use sterna_fuzz::{memory, replies};
 use sterna_gateway_message::Summary;
 use sterna_node_imap::codec::command::{Command, FetchItem, SearchKey};
 use sterna_node_imap::codec::cursor::Cursor;
@@ -24,14 +19,18 @@ use sterna_node_imap::codec::{
 use sterna_node_imap::{IMAP_COMMAND_OCTETS, IMAP_COMMAND_OCTETS_BEFORE_LOGIN};
 use sterna_node_mailbox::mailbox_name::{self, NameEncoding};
 
-fuzz_target!(|input: &[u8]| {
+use crate::wire::{self, Cut};
+use crate::{memory, replies};
+
+/// Checks one input.
+pub fn check(input: &[u8]) {
     let Some(([mode, seed], wire)) = wire::settings::<2>(input) else { return };
     match mode & 7 {
         6 => memory::bounded(2_000 * wire.len() + (256 << 10), || shown(wire)),
         7 => memory::bounded(200 * wire.len() + (64 << 10), || words(wire)),
         mode => dialogue(wire, if mode & 1 == 0 { IMAP_COMMAND_OCTETS } else { BEFORE_LOGIN }, seed),
     }
-});
+}
 
 const BEFORE_LOGIN: usize = IMAP_COMMAND_OCTETS_BEFORE_LOGIN;
 

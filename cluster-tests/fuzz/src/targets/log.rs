@@ -5,25 +5,26 @@
 //! The input has one of two forms. `Story` is a sequence of appends, truncations and crashes, followed by
 //! damage to the files. `File` describes the octets of one log file.
 
-#![no_main]
-
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::{Arc, mpsc};
 
-use arbitrary::Arbitrary;
+use arbitrary::{Arbitrary, Unstructured};
 use bytes::Bytes;
-use libfuzzer_sys::fuzz_target;
 use sterna_storage_kv::simulation::disk::SimulatedDisk;
 use sterna_storage_kv::wal::record::{self, HEADER_OCTETS, Header};
 use sterna_storage_kv::wal::segment::{self, SEGMENT_HEADER_OCTETS};
 use sterna_storage_kv::wal::{Config, Entry, Log};
 use sterna_storage_types::{Error, Result};
 
-fuzz_target!(|input: Input| match input {
-    Input::Story { segment_octets, acts, damage } => story(segment_octets, acts, &damage),
-    Input::File { first_index, is_last, pieces } => file(u64::from(first_index) + 1, is_last, pieces),
-});
+/// Checks one input.
+pub fn check(input: &[u8]) {
+    match Input::arbitrary_take_rest(Unstructured::new(input)) {
+        Ok(Input::Story { segment_octets, acts, damage }) => story(segment_octets, acts, &damage),
+        Ok(Input::File { first_index, is_last, pieces }) => file(u64::from(first_index) + 1, is_last, pieces),
+        Err(_) => {}
+    }
+}
 
 #[derive(Debug, Arbitrary)]
 enum Input {

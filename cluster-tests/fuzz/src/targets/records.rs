@@ -3,11 +3,7 @@
 //!
 //! Input: one octet that selects the decoder, then its input.
 
-#![no_main]
-
 use bytes::Bytes;
-use libfuzzer_sys::fuzz_target;
-use sterna_fuzz::{memory, wire};
 use sterna_gateway_delivery::deliver::envelope::Envelope;
 use sterna_gateway_message::Summary;
 use sterna_storage_kv::fuzzing::{self, Check};
@@ -15,11 +11,14 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_transfer::fuzzing::all_checks;
 use sterna_storage_types::Result;
 
+use crate::{memory, wire};
+
 /// Checks for the decoders outside the storage layer. The storage layer's checks are appended to this list,
 /// and the first octet of the input is an index into the combined list.
 const ABOVE: [Check; 2] = [envelope, summary];
 
-fuzz_target!(|input: &[u8]| {
+/// Checks one input.
+pub fn check(input: &[u8]) {
     let Some(([which], octets)) = wire::settings::<1>(input) else { return };
     let octets = Bytes::copy_from_slice(octets);
     let checks = [&ABOVE[..], &all_checks()].concat();
@@ -29,7 +28,7 @@ fuzz_target!(|input: &[u8]| {
     // declares, even if the input is shorter.
     let bound = 512 * octets.len() + (512 << 10);
     memory::bounded(bound, || fuzzing::check(check, &octets));
-});
+}
 
 fn envelope(octets: &Bytes) -> Result<()> {
     let envelope = Envelope::decode(octets)?;

@@ -5,30 +5,29 @@
 //! Input: one octet that selects the session's first commands (such as LOGIN, ENABLE and SELECT), then what
 //! the client sends.
 
-#![no_main]
-
-use std::cell::RefCell;
 use std::net::Ipv4Addr;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use libfuzzer_sys::fuzz_target;
-use sterna_fuzz::replies::ImapClient;
-use sterna_fuzz::{memory, wire};
 use sterna_gateway_login::{Authenticator, LoginConfig};
 use sterna_gateway_message::Summary;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::{Connection, Drain};
 use sterna_node_imap::session::recent::RecentMarks;
 use sterna_node_imap::{self as imap, ImapConfig, ImapContext};
-use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
-use sterna_storage_mail::mailstore::{BodySource, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota};
+use sterna_storage_kv::{Database, MemoryEngine};
+use sterna_storage_mail::mailstore::{
+    BodySource, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota,
+};
 use sterna_storage_types::{Flags, Secret, SystemFlag, Timestamp};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::runtime::Runtime;
+
+use crate::replies::ImapClient;
+use crate::{memory, wire};
 
 /// Number of sessions after which the store is replaced. It must be replaced because it keeps everything that
 /// was ever written.
@@ -36,9 +35,9 @@ const SESSIONS: u32 = 500;
 
 /// Messages in every INBOX.
 const MESSAGES: [&[u8]; 3] = [
-    include_bytes!("../seeds/plain.eml"),
-    include_bytes!("../seeds/mixed.eml"),
-    include_bytes!("../seeds/odd.eml"),
+    include_bytes!("../../seeds/plain.eml"),
+    include_bytes!("../../seeds/mixed.eml"),
+    include_bytes!("../../seeds/odd.eml"),
 ];
 
 /// An account's quota is this multiple of the size of [`MESSAGES`]. Each `COPY 1:* INBOX` doubles the
@@ -49,21 +48,20 @@ const QUOTA_COPIES: usize = 8192;
 /// of an account that fills its quota, and the responses that the client collects.
 const SESSION_OCTETS: usize = 512 << 20;
 
-thread_local! {
-    static STATE: RefCell<Option<State>> = const { RefCell::new(None) };
-}
+/// Not thread-local, because a runtime must not be dropped while its thread ends.
+static STATE: Mutex<Option<State>> = Mutex::new(None);
 
-fuzz_target!(|input: &[u8]| {
+/// Checks one input.
+pub fn check(input: &[u8]) {
     let Some(([settings], wire)) = wire::settings::<1>(input) else { return };
-    STATE.with_borrow_mut(|state| {
-        state.take_if(|state| state.sessions >= SESSIONS);
-        let state = state.get_or_insert_with(State::new);
-        state.sessions += 1;
-        let session = state.node.session(state.sessions, settings, wire);
-        let said = memory::bounded(SESSION_OCTETS, || state.runtime.block_on(session));
-        ImapClient::default().hears(&said);
-    });
-});
+    let mut state = STATE.lock().expect("no earlier input has failed");
+    state.take_if(|state| state.sessions >= SESSIONS);
+    let state = state.get_or_insert_with(State::new);
+    state.sessions += 1;
+    let session = state.node.session(state.sessions, settings, wire);
+    let said = memory::bounded(SESSION_OCTETS, || state.runtime.block_on(session));
+    ImapClient::default().hears(&said);
+}
 
 struct State {
     runtime: Runtime,

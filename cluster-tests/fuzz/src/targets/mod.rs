@@ -1,0 +1,9 @@
+//! The targets. Each has a function `check`, which panics if an input violates an invariant.
+
+pub mod imap;
+pub mod log;
+pub mod message;
+pub mod pop3;
+pub mod records;
+pub mod session;
+pub mod smtp;

@@ -1,0 +1,69 @@
+//! Runs each target on its seeds and on the inputs that fuzzing has found, without libFuzzer.
+
+use std::fs;
+use std::process::Command;
+use std::sync::{Mutex, PoisonError};
+
+use sterna_require::{needs, require};
+
+use crate::targets;
+
+fn replay(target: &str, check: fn(&[u8])) {
+    // The limits on memory count the allocations of all threads.
+    static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
+    let _turn = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let script = concat!(env!("CARGO_MANIFEST_DIR"), "/seeds/generate.py");
+    assert!(Command::new("python3").arg(script).arg(folder.path()).status().expect("Python runs").success());
+    // The script creates this folder with the first seed.
+    let seeds = fs::read_dir(folder.path().join(target)).expect("seeds of the target");
+    let mut paths: Vec<_> = seeds.map(|seed| seed.expect("a readable folder").path()).collect();
+    paths.sort();
+    for path in paths {
+        // The output of a failed test ends with the name of its input.
+        println!("{}", path.display());
+        check(&fs::read(&path).expect("a seed"));
+    }
+}
+
+#[test]
+fn smtp_target_accepts_its_seeds() {
+    require!(needs::program("python3"));
+    replay("smtp", targets::smtp::check);
+}
+
+#[test]
+fn imap_target_accepts_its_seeds() {
+    require!(needs::program("python3"));
+    replay("imap", targets::imap::check);
+}
+
+#[test]
+fn session_target_accepts_its_seeds() {
+    require!(needs::program("python3"));
+    replay("session", targets::session::check);
+}
+
+#[test]
+fn pop3_target_accepts_its_seeds() {
+    require!(needs::program("python3"));
+    replay("pop3", targets::pop3::check);
+}
+
+#[test]
+fn message_target_accepts_its_seeds() {
+    require!(needs::program("python3"));
+    replay("message", targets::message::check);
+}
+
+#[test]
+fn log_target_accepts_its_seeds() {
+    require!(needs::program("python3"));
+    replay("log", targets::log::check);
+}
+
+#[test]
+fn records_target_accepts_its_seeds() {
+    require!(needs::program("python3"));
+    replay("records", targets::records::check);
+}
