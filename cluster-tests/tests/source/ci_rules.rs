@@ -3,7 +3,7 @@
 use std::fs;
 use std::process::Command;
 
-use super::source_rules::{offenders, root, sources};
+use super::source_rules::{function_names, offenders, root};
 
 /// Most tests that `.ci/run` may repeat.
 const MOST_REPEATABLE: usize = 8;
@@ -25,18 +25,16 @@ fn read(path: &str) -> String {
     fs::read_to_string(root().join(path)).expect("a file of the repository")
 }
 
-fn all_sources() -> String {
-    sources(&["storage", "gateway", "node", "cluster-tests"]).into_iter().map(|(_, text)| text).collect()
-}
-
-/// Returns the output of `.ci/repeatable` for a log in which these tests failed, or `None` if it refuses.
-fn repeated(failed: &[&str], failed_binaries: usize) -> Option<String> {
-    let names: String = failed.iter().map(|name| format!("    {name}\n")).collect();
-    let log = tempfile::NamedTempFile::new().expect("a temporary file");
-    let text = format!("failures:\n{names}\ntest result: FAILED.\nerror: {failed_binaries} target failed:\n");
-    fs::write(&log, text).expect("a writable file");
+/// Returns the output of `.ci/repeatable` for results in which these tests failed and one more test has the
+/// outcome `other`, or `None` if it refuses.
+fn repeated(failed: &[&str], other: &str) -> Option<String> {
+    let line = |outcome: &str, name: &str| format!("{outcome}\t1.00\t0.50\tcluster-tests\t{name}\n");
+    let mut text = line(other, "console::browser::console_of_backup_node_shows_regions");
+    text.extend(failed.iter().map(|name| line("failed", name)));
+    let results = tempfile::NamedTempFile::new().expect("a temporary file");
+    fs::write(&results, text).expect("a writable file");
     let output =
-        Command::new(root().join(".ci/repeatable")).arg(log.path()).output().expect("the script runs");
+        Command::new(root().join(".ci/repeatable")).arg(results.path()).output().expect("the script runs");
     output.status.success().then(|| String::from_utf8(output.stdout).expect("names of tests"))
 }
 
@@ -44,12 +42,14 @@ fn repeated(failed: &[&str], failed_binaries: usize) -> Option<String> {
 fn only_listed_tests_are_repeated() {
     let listed = "console::browser::every_page_passes_axe_core";
     let invariant = "durability::kills::repeated_kills_lose_no_acknowledged_mail";
-    assert_eq!(repeated(&[listed], 1), Some(format!("{listed}\n")));
-    assert_eq!(repeated(&[invariant], 1), None);
-    assert_eq!(repeated(&[listed, invariant], 1), None);
-    assert_eq!(repeated(&[listed, "test_outside_of_modules"], 1), None);
-    assert_eq!(repeated(&["console::browser::every_page"], 1), None, "part of a listed name");
-    assert_eq!(repeated(&[listed], 2), None, "another binary has crashed");
+    assert_eq!(repeated(&[listed], "passed"), Some(format!("{listed}\n")));
+    assert_eq!(repeated(&[invariant], "passed"), None);
+    assert_eq!(repeated(&[listed, invariant], "passed"), None);
+    assert_eq!(repeated(&[listed, "test_outside_of_modules"], "passed"), None);
+    assert_eq!(repeated(&["console::browser::every_page"], "passed"), None, "part of a listed name");
+    for other in ["crashed", "timeout", "pending"] {
+        assert_eq!(repeated(&[listed], other), None, "another test has not ended by itself");
+    }
 }
 
 #[test]
@@ -57,7 +57,7 @@ fn repeatable_tests_have_reasons_and_check_no_invariant() {
     let list = read(".ci/repeatable.txt");
     let lines: Vec<&str> = list.lines().filter(|line| !line.starts_with('#')).collect();
     assert!(lines.len() <= MOST_REPEATABLE, "the list is too long: make a test reliable instead");
-    let sources = all_sources();
+    let functions = function_names();
     let promises = read("docs/develop/architecture.md") + &read("docs/operate/security.md");
     offenders(lines.into_iter().filter_map(|line| {
         let Some((path, _reason)) = line.split_once(' ') else {
@@ -69,7 +69,7 @@ fn repeatable_tests_have_reasons_and_check_no_invariant() {
         if promises.contains(name) || INVARIANT_MODULES.iter().any(is_in_module) {
             return Some(format!("{path}: checks an invariant"));
         }
-        (!sources.contains(&format!("fn {name}("))).then(|| format!("{path}: no such test"))
+        (!functions.contains(name)).then(|| format!("{path}: no such test"))
     }));
 }
 
@@ -79,12 +79,12 @@ fn each_security_guarantee_names_its_tests() {
     let rows = page.lines().filter(|line| line.starts_with("| ") && !line.starts_with("| ---"));
     let rows: Vec<&str> = rows.filter(|line| !line.ends_with("| tests |")).collect();
     assert!(!rows.is_empty(), "the page has no table");
-    let sources = all_sources();
+    let functions = function_names();
     let mut wrong = Vec::new();
     for row in rows {
         let cell = row.trim_end_matches('|').rsplit('|').next().expect("at least one cell");
         for name in cell.split(',').map(|name| name.trim().trim_matches('`')) {
-            if !sources.contains(&format!("fn {name}(")) {
+            if !functions.contains(name) {
                 wrong.push(format!("no test {name:?}, in {row:.60}"));
             }
         }

@@ -5,5 +5,6 @@ mod delivery_paths;
 mod image_files;
 mod import_cycles;
 mod links;
+mod pool;
 mod source_rules;
 mod translations;

@@ -2,6 +2,7 @@
 //! dependencies between the layers. Two lists must also be complete: the limits in
 //! `docs/reference/limits.md`, and the files that read the wall clock.
 
+use std::collections::HashSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -37,6 +38,16 @@ pub(super) fn sources(folders: &[&str]) -> Vec<(String, String)> {
         (path.strip_prefix(root()).expect("below the root").display().to_string(), text)
     };
     found.into_iter().map(read).collect()
+}
+
+/// Returns the names of all functions without type parameters, such as tests.
+pub(super) fn function_names() -> HashSet<String> {
+    let mut names = HashSet::new();
+    for (_, text) in sources(&FOLDERS) {
+        let signatures = text.split("fn ").skip(1).filter_map(|rest| rest.split_once('('));
+        names.extend(signatures.map(|(name, _)| name.to_owned()));
+    }
+    names
 }
 
 /// Panics with the list of offenders, unless the list is empty.
@@ -327,7 +338,7 @@ fn rows(package: &str) -> Vec<(String, String, String)> {
 
 #[test]
 fn limits_page_matches_constants_and_tests() {
-    let sources: String = sources(&FOLDERS).into_iter().map(|(_, text)| text).collect();
+    let functions = function_names();
     let transcript = |name: &str| {
         let folders =
             ["gateway/smtp/tests/transcripts", "node/imap/tests/transcripts", "node/pop3/tests/transcripts"];
@@ -344,7 +355,7 @@ fn limits_page_matches_constants_and_tests() {
             if !constants.iter().any(|constant| constant.0 == *name && constant.1 == *value) {
                 wrong.push(format!("{package}: {name} = {value} is not a constant in the code"));
             }
-            let has_test = sources.contains(&format!("fn {test}(")) || transcript(test);
+            let has_test = functions.contains(test) || transcript(test);
             if !has_test && !test.starts_with("none: ") {
                 wrong.push(format!("{package}: {name}: no test {test:?}"));
             }
