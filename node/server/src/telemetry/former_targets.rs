@@ -1,8 +1,8 @@
-//! Log filters name modules by their paths. A filter that was written when each layer was one crate, such as
-//! `sterna_gateway::outbound=debug`, still selects the same code.
+//! Log filters name modules by their paths. A filter that was written for an earlier release, such as
+//! `sterna_gateway::outbound=debug`, still selects the same code. All paths in the tables omit `sterna_`.
 
-/// The former path of a module, and its present one. Both omit `sterna_`.
-const MOVED: &[(&str, &str)] = &[
+/// The path of a module when each layer was one crate, and its path in release 6efe6cf2.
+const FIRST_LAYOUT: &[(&str, &str)] = &[
     ("storage::wal", "storage_kv::wal"),
     ("storage::kv", "storage_kv"),
     ("storage::durable_fs", "storage_kv::durable_fs"),
@@ -69,15 +69,93 @@ const MOVED: &[(&str, &str)] = &[
     ("node::telemetry", "node_server::telemetry"),
 ];
 
-/// Returns the filter with present paths in place of former ones.
+/// A path in release 6efe6cf2, and a path at which some of its code logs now.
+const MOVED: &[(&str, &str)] = &[
+    ("storage_stores", "storage_mail"),
+    ("storage_stores::directory", "storage_directory"),
+    ("storage_stores::bodies", "storage_bodies"),
+    ("storage_stores::auxiliary", "storage_auxiliary"),
+    ("storage_stores::spam", "storage_auxiliary::spam"),
+    ("node_admin", "node_operations"),
+    ("node_admin::http::audit_log", "node_operations::audit_log"),
+    ("node_admin::http::dkim_tasks", "node_operations::dkim::tasks"),
+    ("node_admin::http::api::webhook_events", "node_operations::webhooks::events"),
+    ("node_admin::http::api::domain", "node_operations::domain_rules"),
+    ("node_admin::http::api::account", "node_provision::account_mail"),
+    ("node_admin::http::api::account", "node_provision::administration::account_change"),
+    ("node_admin::http::api::account", "node_provision::administration::accounts"),
+    ("node_admin::http::api::deleted_account", "node_provision::administration::accounts"),
+    ("node_admin::http::api::alias", "node_provision::administration::aliases"),
+    ("node_admin::http::api::group", "node_provision::administration::groups"),
+    ("node_admin::http::api::role", "node_provision::administration::roles"),
+    ("node_admin::http::api::credentials", "node_provision::administration::roles"),
+    ("node_cluster::region_merge", "node_cluster::merge::own_past"),
+    ("node_provision::execute", "node_provision::account_mail"),
+];
+
+const API: &str = "node_admin::http::api";
+
+/// Modules that log and have moved into a folder: their parent in release 6efe6cf2, the folder, and their names.
+const GROUPED: &[(&str, &str, &str)] = &[
+    ("storage_stores::directory", "storage_directory::addresses", "former_places resolve"),
+    ("storage_stores::directory", "storage_directory::caching", "cache cache_invalidator"),
+    ("storage_stores::directory", "storage_directory::domains", "dkim_keys domain"),
+    ("node_cluster", "node_cluster::copies", "generation mirror old_copies standby"),
+    ("node_cluster", "node_cluster::keys", "key_distribution key_file key_rotation"),
+    ("node_cluster", "node_cluster::lifecycle", "moving startup workers"),
+    ("node_cluster", "node_cluster::membership", "frontends node_sync renewal"),
+    ("node_cluster", "node_cluster::merge", "region_merge"),
+    ("node_server", "node_server::background", "mailbox_upkeep probes sampling spared_accounts"),
+    (API, "node_admin::http::api::access", "app_password credentials devices login_link password"),
+    (API, "node_admin::http::api::access", "password_link second_factor session single_sign_on tokens"),
+    (API, "node_admin::http::api::domains", "dkim domain_alias relay_recipients scripts settings"),
+    (API, "node_admin::http::api::flow", "quarantine queue queue_filter recall webhook"),
+    (API, "node_admin::http::api::installation", "cluster region region_merge"),
+    (API, "node_admin::http::api::mail", "deleted hold import mail_archive mail_export mail_import spam"),
+    (API, "node_admin::http::api::people", "filter personal_alias share"),
+];
+
+/// Returns the filter with the present paths of the modules that it names.
 pub(super) fn renamed(directives: &str) -> String {
-    let rename = |directive: &str| {
-        let path = directive.trim_start().strip_prefix("sterna_")?;
-        MOVED.iter().find_map(|(former, present)| {
-            let rest = path.strip_prefix(former)?;
-            (rest.is_empty() || rest.starts_with([':', '=', '['])).then(|| format!("sterna_{present}{rest}"))
-        })
-    };
-    let directives = directives.split(',').map(|one| rename(one).unwrap_or_else(|| one.to_owned()));
-    directives.collect::<Vec<_>>().join(",")
+    let mut result = Vec::new();
+    for directive in directives.split(',') {
+        let Some(text) = directive.trim_start().strip_prefix("sterna_") else {
+            result.push((0, directive.to_owned()));
+            continue;
+        };
+        let (path, rule) = text.split_at(text.find(['=', '[']).unwrap_or(text.len()));
+        let path = FIRST_LAYOUT
+            .iter()
+            .find_map(|(former, later)| replace_module(path, former, later))
+            .unwrap_or_else(|| path.to_owned());
+        result.extend(present_paths(&path).iter().map(|one| (path.len(), format!("sterna_{one}{rule}"))));
+    }
+    // Of two directives with one path the later counts, and that must be the one that named the narrower module.
+    result.sort_by_key(|(length, _)| *length);
+    result.into_iter().map(|(_, directive)| directive).collect::<Vec<_>>().join(",")
+}
+
+/// Returns the path itself, and the paths of the code that has moved away from it. Like a filter, a path
+/// selects all paths that begin with its text.
+fn present_paths(path: &str) -> Vec<String> {
+    let moved = MOVED.iter().map(|(former, present)| (former.to_string(), present.to_string()));
+    let grouped = GROUPED.iter().flat_map(|(parent, folder, names)| {
+        names.split(' ').map(move |name| (format!("{parent}::{name}"), format!("{folder}::{name}")))
+    });
+    let mut paths = vec![path.to_owned()];
+    for (former, present) in moved.chain(grouped) {
+        let found = match former.starts_with(path) {
+            true => Some(present),
+            false => replace_module(path, &former, &present),
+        };
+        let new = found.filter(|found| !paths.iter().any(|known| found.starts_with(known.as_str())));
+        paths.extend(new);
+    }
+    paths
+}
+
+/// Puts `present` in place of `former`, if the path is that module or lies below it.
+fn replace_module(path: &str, former: &str, present: &str) -> Option<String> {
+    let rest = path.strip_prefix(former)?;
+    (rest.is_empty() || rest.starts_with(':')).then(|| format!("{present}{rest}"))
 }

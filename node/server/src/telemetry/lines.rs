@@ -97,21 +97,47 @@ mod tests {
             ("sterna_gateway=debug,sterna_gateway::smtp=warn", "sender"),
             ("info,sterna_node_imap=debug", "imap"),
         ] {
-            let file = tempfile::NamedTempFile::new().expect("a temporary file");
-            let lines = fmt::layer().without_time().with_ansi(false);
-            let lines = lines.with_writer(file.reopen().expect("writable"));
-            tracing::dispatcher::with_default(
-                &subscriber(lines, filter(directives).expect("valid"), None),
-                || {
-                    tracing::debug!(target: "sterna_gateway_delivery::outbound::sender", "sender");
-                    tracing::debug!(target: "sterna_gateway_smtp::driver", "smtp");
-                    tracing::debug!(target: "sterna_node_imap::driver", "imap");
-                },
-            );
-            let written = std::fs::read_to_string(file.path()).expect("readable");
-            let messages: Vec<_> = written.lines().filter_map(|line| line.rsplit(' ').next()).collect();
-            assert_eq!(messages.join(" "), expected, "{directives}");
+            let lines = selected(directives, || {
+                tracing::debug!(target: "sterna_gateway_delivery::outbound::sender", "sender");
+                tracing::debug!(target: "sterna_gateway_smtp::driver", "smtp");
+                tracing::debug!(target: "sterna_node_imap::driver", "imap");
+            });
+            assert_eq!(lines, expected, "{directives}");
         }
+    }
+
+    #[test]
+    fn former_path_selects_lines_of_several_crates() {
+        for (directives, expected) in [
+            ("sterna_storage_stores=debug", "cache queue"),
+            ("sterna_storage_stores::directory=warn,sterna_storage_stores=debug", "queue"),
+            ("sterna_storage::directory::cache", "cache"),
+            ("sterna_node_admin=debug", "acme alias tokens"),
+            ("sterna_node::http=debug", "alias tokens"),
+            ("sterna_node_admin::http::api::tokens=debug,sterna_node::acme=debug", "acme tokens"),
+            ("sterna_node_admin::http::api::alias=off,sterna_node_admin=debug", "acme tokens"),
+            ("sterna_node_operations=warn,sterna_node=debug", "alias tokens"),
+            ("debug,info", ""),
+        ] {
+            let lines = selected(directives, || {
+                tracing::debug!(target: "sterna_storage_directory::caching::cache", "cache");
+                tracing::debug!(target: "sterna_storage_mail::queue::claim", "queue");
+                tracing::debug!(target: "sterna_node_operations::acme::order", "acme");
+                tracing::debug!(target: "sterna_node_provision::administration::aliases", "alias");
+                tracing::debug!(target: "sterna_node_admin::http::api::access::tokens", "tokens");
+            });
+            assert_eq!(lines, expected, "{directives}");
+        }
+    }
+
+    /// Returns the last word of each line that passes the filter.
+    fn selected(directives: &str, log: impl FnOnce()) -> String {
+        let file = tempfile::NamedTempFile::new().expect("a temporary file");
+        let lines = fmt::layer().without_time().with_ansi(false);
+        let lines = lines.with_writer(file.reopen().expect("writable"));
+        tracing::dispatcher::with_default(&subscriber(lines, filter(directives).expect("valid"), None), log);
+        let written = std::fs::read_to_string(file.path()).expect("readable");
+        written.lines().filter_map(|line| line.rsplit(' ').next()).collect::<Vec<_>>().join(" ")
     }
 
     #[test]
