@@ -1,5 +1,5 @@
 //! A separate wall clock for one process. A test can set the clock while the process runs. It uses
-//! libfaketime (Debian's package `faketime`). Monotonic clocks are not changed.
+//! libfaketime (Debian's package `faketime`). Monotonic clocks are changed only on request.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -34,16 +34,26 @@ impl FakeClock {
 
     /// Returns the environment variables that make a process use this clock.
     pub fn environment(&self) -> Vec<(&'static str, &'static str)> {
+        self.variables(&[("FAKETIME_NO_CACHE", "1"), ("FAKETIME_DONT_FAKE_MONOTONIC", "1")])
+    }
+
+    /// Like [`Self::environment`], but the monotonic clock moves too, and with it all timers of the process. Set the
+    /// clock only forward. The process notices that within two seconds, so that reading the time stays cheap.
+    pub fn environment_with_timers(&self) -> Vec<(&'static str, &'static str)> {
+        self.variables(&[("FAKETIME_CACHE_DURATION", "1"), ("FAKETIME_DONT_FAKE_MONOTONIC", "0")])
+    }
+
+    fn variables(&self, more: &[(&'static str, &'static str)]) -> Vec<(&'static str, &'static str)> {
         // A leak is acceptable: a test creates only a few clocks.
         let leaked = |path: &Path| &*path.to_str().expect("UTF-8").to_owned().leak();
-        vec![
+        let mut variables = vec![
             ("LD_PRELOAD", leaked(&library().expect("libfaketime is installed"))),
             ("FAKETIME_TIMESTAMP_FILE", leaked(&self.file())),
-            ("FAKETIME_NO_CACHE", "1"),
-            ("FAKETIME_DONT_FAKE_MONOTONIC", "1"),
             // Do not fake the timestamps of files.
             ("NO_FAKE_STAT", "1"),
-        ]
+        ];
+        variables.extend_from_slice(more);
+        variables
     }
 
     fn file(&self) -> PathBuf {

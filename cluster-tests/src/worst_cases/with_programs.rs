@@ -15,10 +15,12 @@ use crate::fake_clock::FakeClock;
 use crate::host::{TIMEOUT, free_port, wait_for, wait_within};
 use crate::identity_provider::IdentityProvider;
 use crate::knot::Knot;
-use crate::server::{DOMAIN, address};
+use crate::server::{DOMAIN, Service, TestServer, address};
 
 /// The alias domains whose records are published. Each connection publishes three.
 const PUBLISHED_NAMES: usize = 300;
+/// Seconds by which the clock is set forward: 15 less than a server waits for its first upkeep.
+const SKIPPED_SECONDS: i64 = 30 * 60 - 15;
 
 /// The cases.
 pub const CASES: &[FeatureCase] = &[AGE_LIMITS, SINGLE_SIGN_ON, PUBLISHING];
@@ -51,7 +53,7 @@ fn first_failure(mut outcomes: impl Iterator<Item = String>, success: &str) -> S
     outcomes.find(|outcome| outcome != success).unwrap_or_else(|| success.to_owned())
 }
 
-/// Stores mail while the server's clock is two days behind. The daily upkeep begins soon after the last start.
+/// Stores mail while the server's clock is two days behind. The daily upkeep begins soon after this function returns.
 fn old_mail(stage: &mut Stage) {
     stage.create_accounts(DOMAIN, 1000);
     // Only the last limit applies to a folder, so each folder is compared with all.
@@ -66,7 +68,23 @@ fn old_mail(stage: &mut Stage) {
     client.run("SELECT INBOX");
     (0..8).for_each(|_| client.run("COPY 1:* INBOX"));
     drop(client);
-    stage.server.restart_in(vec![(crate::server::INTERVALS, "upkeep=2")]);
+
+    clock.set(0);
+    stage.server.restart_in(clock.environment_with_timers());
+    let age = || upkeep_metric(&stage.server, "oldest_task_age_seconds");
+    wait_for("the pause of the upkeep", || age().filter(|seconds| *seconds > 0.0));
+    clock.set(SKIPPED_SECONDS);
+    // The jump must precede the measurement, whose connections would time out.
+    wait_for("the jump of the clock", || {
+        (age()? > 600.0 || upkeep_metric(&stage.server, "done_total")? > 0.0).then_some(())
+    });
+    stage.keep(clock);
+}
+
+fn upkeep_metric(server: &TestServer, name: &str) -> Option<f64> {
+    let series = format!("sterna_background_{name}{{kind=\"upkeep\"}} ");
+    let (_, text) = server.get(Service::Monitoring, "/metrics")?;
+    text.lines().find_map(|line| line.strip_prefix(&series)?.parse().ok())
 }
 
 /// The work is the server's own, so only one connection asks for its end.

@@ -14,7 +14,7 @@ use super::worker::{FailureLog, Worker};
 use crate::priority::in_background;
 
 /// Environment variable with which a test limits the pauses of some workers, such as `purges=1,packing=5`, in
-/// seconds. Release builds read it too, for benchmarks of work that begins only after a long pause.
+/// seconds. Only debug builds read it.
 const TEST_INTERVALS: &str = "STERNA_TEST_INTERVALS";
 
 #[boxed]
@@ -49,7 +49,7 @@ impl Worker {
     }
 
     async fn repeat(&mut self, shards: &Shards, stop: &CancellationToken) {
-        let test_intervals = std::env::var(TEST_INTERVALS).ok();
+        let test_intervals = std::env::var(TEST_INTERVALS).ok().filter(|_| cfg!(debug_assertions));
         let longest = longest_pause(test_intervals.as_deref().unwrap_or_default(), self.name);
         let place = shards.add_worker();
         if self.waits_first {
