@@ -48,6 +48,8 @@ fn report_names_only_changes_of_gap() {
     begin_gap(&mut north);
     change_everything(&south, "ann");
     mail::deliver(&south, "bob", "new");
+    mail::wait_for_messages(&south, "bob", 6);
+    imap(&south, "bob", &["CREATE Mixed", "SELECT INBOX", "COPY 1 Mixed", "MOVE 6 Mixed"]);
     take_over(&mut south, &mut north);
     change_everything(&north, "bob");
     imap(&north, "ann", &["SELECT INBOX", "UID STORE 5 +FLAGS (\\Seen)"]);
@@ -60,6 +62,7 @@ fn report_names_only_changes_of_gap() {
         "JMAP identities of ann@: 1 changed",
         "folders of ann@: 1 created, 1 renamed or changed, 1 deleted",
         "older messages of ann@: 1 moved, 1 copied, 1 deleted",
+        "older messages of bob@: 1 copied",
         "older messages of ann@: 1 with other flags",
     ];
     assert_eq!(lines, expected);

@@ -1,7 +1,7 @@
 //! Counts the changes of a former primary region that a merge leaves there: those of older messages, of mailboxes
 //! and of identities. A change counts while this installation differs.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 
 use futures::TryStreamExt as _;
 use sterna_storage_kv::RangeOptions;
@@ -62,16 +62,18 @@ impl MailStore {
         let at_loss = at_loss::mailboxes(&mut self.inner.db.begin(), loss, account, &ids).await?;
         let here = all_mailboxes(&mut self.inner.db.begin(), account).await?;
         let here: HashMap<_, _> = here.into_iter().collect();
-        let names: HashSet<_> = here.values().map(|record| record.name.as_str()).collect();
+        let by_name: HashMap<_, _> = here.iter().map(|(id, record)| (record.name.as_str(), *id)).collect();
         let mut comparison = AccountComparison { here: self, former, at_loss, left: LeftChanges::default() };
         for (mailbox, (_, value)) in ids.into_iter().zip(pairs) {
             let there = MailboxRecord::decode(&value)?;
             let left = &mut comparison.left;
             match (comparison.at_loss.get(&mailbox).copied(), here.get(&mailbox)) {
-                (None, _) => {
-                    let is_missing = there.deleted.is_none() && !names.contains(there.name.as_str());
-                    left.created_mailboxes += u64::from(is_missing);
-                }
+                (None, _) if there.deleted.is_some() => {}
+                (None, _) => match by_name.get(there.name.as_str()).copied() {
+                    // The merge creates a mailbox for its new messages, and leaves out the copies.
+                    Some(own) => comparison.copies(MailboxKey { account, mailbox }, Uid::MIN, own).await?,
+                    None => left.created_mailboxes += 1,
+                },
                 (Some(_), None) => {}
                 (Some(_), Some(_)) if there.deleted.is_some() => left.deleted_mailboxes += 1,
                 (Some(then), Some(own)) => {
@@ -127,7 +129,7 @@ impl AccountComparison<'_> {
         while let Some(next) = cursor {
             cursor = self.older_messages(next, since).await?;
         }
-        self.copies(mailbox, then).await
+        self.copies(mailbox, Uid::new(then.uid_next).unwrap_or(Uid::MIN), mailbox.mailbox).await
     }
 
     /// Compares the next messages that the mailbox shows here. Returns the rest.
@@ -161,10 +163,10 @@ impl AccountComparison<'_> {
         Ok(rest)
     }
 
-    /// Counts the new messages of a mailbox whose originals are older, and still in place.
-    async fn copies(&mut self, mailbox: MailboxKey, then: MailboxAtLoss) -> Result<()> {
+    /// Counts the messages of a mailbox from `first` on whose originals are older, and still in place. `target` is
+    /// the id of that mailbox here.
+    async fn copies(&mut self, mailbox: MailboxKey, first: Uid, target: MailboxId) -> Result<()> {
         let MailboxKey { account, mailbox } = mailbox;
-        let first = Uid::new(then.uid_next).unwrap_or(Uid::MIN);
         let mut new = Box::pin(self.former.records(account, mailbox, first..=Uid::MAX));
         while let Some((_, record)) = new.try_next().await? {
             let mut tx = self.former.inner.db.begin();
@@ -185,7 +187,7 @@ impl AccountComparison<'_> {
                     .bodies
                     .messages_with(&mut tx, record.body, account, MERGED_BODY_OWNERS)
                     .await?;
-                let is_missing = !own.is_empty() && own.iter().all(|(place, _)| place.mailbox != mailbox);
+                let is_missing = !own.is_empty() && own.iter().all(|(place, _)| place.mailbox != target);
                 self.left.copied += u64::from(is_missing);
             }
         }
