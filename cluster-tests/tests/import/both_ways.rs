@@ -18,8 +18,9 @@ const ACCOUNTS: &str = "address,name,password,quota,forward,active,aliases\n\
     cid@.,Cid,,,,1,\n\
     eve@none.example,Eve,a third password,,,1,\n";
 
-/// The second line names an account by a domain alias.
-const ALIASES: &str = "sales@. ann@.\ncid@second.example cid@second.example, far@remote.example\n";
+/// Line 2 names an account by a domain alias. Line 3 is rejected, because no alias can be created there.
+const ALIASES: &str =
+    "sales@. ann@.\ncid@second.example cid@second.example, far@remote.example\nnew@second.example ann@.\n";
 
 /// Imports a file with accounts or aliases, and returns the totals.
 type Import = fn(&TestServer, &str, &str) -> Value;
@@ -61,12 +62,12 @@ fn check(server: &mut TestServer, import: Import) -> Value {
     assert_eq!(counts(&totals), json!([3, 0, 3, [4, 5, 7]]), "{totals}");
     assert_eq!(totals["aliases_made"], 1, "{totals}");
     assert_eq!(counts(&import(server, "accounts", &file(ACCOUNTS))), json!([0, 3, 3, [4, 5, 7]]));
-    assert_eq!(counts(&import(server, "aliases", &file(ALIASES))), json!([1, 0, 1, [2]]));
+    assert_eq!(counts(&import(server, "aliases", &file(ALIASES))), json!([2, 0, 1, [3]]));
     let token = ApiCaller::token(server);
     for (name, expected) in [
         ("ann", json!(["Ann", true, true, 5_000_000_000_u64, ["far@remote.example"]])),
         ("bob", json!(["Bob", false, true, null, []])),
-        ("cid", json!(["Cid", true, false, null, []])),
+        ("cid", json!(["Cid", true, false, null, ["far@remote.example"]])),
     ] {
         let account = token.get(&format!("/accounts/{}", address(name)));
         let found =

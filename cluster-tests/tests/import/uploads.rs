@@ -87,6 +87,11 @@ fn uploaded_aliases_stay_within_rights() {
     let audit = admin.get(&format!("/audit?object={}", address("old")));
     assert!(audit["items"][0]["changes"].to_string().contains("x@remote.example"), "{audit}");
     assert_eq!(counts(&upload(&admin, "kind=aliases", file).1), [0, 2, 4, 0]);
+    let reason = |name: &str| {
+        let file = format!("{name}@other.example {name}@other.example, old@.\n");
+        upload(&admin, "kind=aliases", &file).1["refused_lines"][0]["message"].clone()
+    };
+    assert_eq!([reason("eve"), reason("none")], ["you do not administer the domain other.example"; 2]);
 
     let role = json!({ "domains": [DOMAIN], "mail_access": false });
     ApiCaller::token(&server).ok("PUT", &format!("/accounts/{}/role", address("admin")), &role);

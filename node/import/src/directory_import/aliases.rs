@@ -40,12 +40,20 @@ impl AliasImport {
 /// forwarding addresses of that account.
 async fn import(target: &mut dyn Target, line: u64, mut alias: AliasView) -> anyhow::Result<bool> {
     let keep_copy = forwarding::take_own_address(&mut alias);
-    target.check_alias(&alias).await?;
-    if !keep_copy && target.create_alias(&alias).await? {
-        return Ok(true);
+    // A line that lists its own address may name the account by a domain alias.
+    let mut found = if keep_copy { target.account(&alias.address).await? } else { None };
+    if let Some(found) = &found {
+        alias.address = found.account.address.clone().into();
     }
+    target.check_alias(&alias).await?;
     let address = &alias.address;
-    let Some(AccountDetails { account, messages, .. }) = target.account(address).await? else {
+    if !keep_copy {
+        if target.create_alias(&alias).await? {
+            return Ok(true);
+        }
+        found = target.account(address).await?;
+    }
+    let Some(AccountDetails { account, messages, .. }) = found else {
         if keep_copy {
             return Err(invalid(format!(
                 "{address} lists itself as a target, but no account has this address"
@@ -56,10 +64,6 @@ async fn import(target: &mut dyn Target, line: u64, mut alias: AliasView) -> any
         }
         return Ok(false);
     };
-    let name = address.domain();
-    if name != account.address.domain() {
-        return Err(invalid(format!("{name} is another name of the domain {}", account.address.domain())));
-    }
     if !forwarding::changes_account(&alias, keep_copy, &account, messages).map_err(invalid)? {
         return Ok(false);
     }

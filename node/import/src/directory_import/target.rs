@@ -56,14 +56,14 @@ pub trait Target: Send {
     /// only it can derive their SCRAM keys.
     async fn create_accounts(&mut self, lines: &[ValidLine]) -> anyhow::Result<Created>;
 
-    /// Returns the account at an address, which may be in a domain alias.
+    /// Returns the account at an address, which may be in a domain alias. Fails for a domain of others.
     async fn account(&mut self, address: &Address) -> anyhow::Result<Option<AccountDetails>>;
 
     /// Sets the forwarding of an account.
     async fn change_account(&mut self, address: &Address, change: AccountChange) -> anyhow::Result<()>;
 
-    /// Fails unless the administrator may import this alias. Precedes every other call about the alias, so that a
-    /// result tells nothing about a domain of others. A target that checks each call needs no such check.
+    /// Fails unless the administrator may import this alias. Precedes the two calls below, so that their
+    /// results tell nothing about a domain of others. A target that checks each call needs no such check.
     async fn check_alias(&mut self, _alias: &AliasView) -> anyhow::Result<()> {
         Ok(())
     }

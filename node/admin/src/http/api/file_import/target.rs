@@ -20,6 +20,7 @@ impl Target for Job {
     }
 
     async fn account(&mut self, address: &Address) -> anyhow::Result<Option<AccountDetails>> {
+        self.author.caller.check_domain(&self.state, address.domain()).await.map_err(failure)?;
         match self.state.directory.account_by_address(address).await.map_err(failure)? {
             Some(account) => Ok(Some(details(&self.state, &account).await.map_err(failure)?)),
             None => Ok(None),
