@@ -1,19 +1,8 @@
 //! Keeps the mail store in step with the accounts of the directory. Administrators and sources share these rules.
 
-use sterna_storage_directory::{AccountCreation, Directory, NewAccount};
+use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::MailStore;
-use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Result, boxed};
-
-/// Creates a batch of accounts with their mailboxes, and returns a result for each.
-#[boxed]
-pub(crate) async fn create_accounts(
-    directory: &Directory,
-    mail: &MailStore,
-    new: Vec<NewAccount>,
-) -> Result<Vec<Result<AccountCreation>>> {
-    let mailboxes = |accounts: Vec<(AccountId, DomainId)>| async move { mail.add_accounts(&accounts).await };
-    directory.create_accounts(new, mailboxes).await
-}
+use sterna_storage_types::{AccountId, Address, DomainName, Result};
 
 /// Returns whether the mail of an account that is about to join a domain exceeds the rest of that domain's quota.
 pub(crate) async fn exceeds_domain_quota(

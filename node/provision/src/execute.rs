@@ -1,18 +1,19 @@
 //! Makes plans, and applies them to the stores in batches. A run may stop at any point: the next plan has what is
-//! left.
+//! left. Accounts and groups are created, and members changed, by the functions that the admin API calls.
 
 use std::collections::HashSet;
 use std::sync::Arc;
 
 use async_trait::async_trait;
+use sterna_node_api::{MembersChange, NewGroupView, TypedAddress};
 use sterna_storage_directory::{
-    AccountCreation, Directory, GROUP_MEMBERS_BATCH, LinkEdit, LinkKind, Linked, NewAccount, NewGroup,
+    AccountCreation, Directory, GROUP_MEMBERS_BATCH, LinkEdit, LinkKind, Linked, NewAccount, Precondition,
     interim_address,
 };
-use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_types::{Address, Error, Result, boxed};
 
 use crate::account_mail;
+use crate::administration::{Actor, AdminError, Administration, Cause};
 use crate::changes::{Change, Fate, Member, Plan};
 use crate::plan::Step;
 use crate::present::Present;
@@ -41,35 +42,37 @@ pub struct Outcome {
 /// Makes accounts and groups follow sources. Cheap to clone.
 #[derive(Clone)]
 pub struct Provisioner {
-    directory: Directory,
-    mail: MailStore,
+    administration: Administration,
     audit: Option<Arc<dyn AuditLog>>,
 }
 
 #[boxed]
 impl Provisioner {
-    /// Creates a provisioner for these stores.
-    pub fn new(directory: Directory, mail: MailStore, audit: Option<Arc<dyn AuditLog>>) -> Self {
-        Self { directory, mail, audit }
+    /// Creates a provisioner that follows these rules.
+    pub fn new(administration: Administration, audit: Option<Arc<dyn AuditLog>>) -> Self {
+        Self { administration, audit }
     }
 
     pub(crate) fn directory(&self) -> &Directory {
-        &self.directory
+        &self.administration.directory
     }
 
     /// Returns the changes that give the source what it wants. Writes nothing.
     pub async fn plan(&self, source: &SyncSource, wanted: Wanted) -> Result<Plan> {
-        let present = Box::pin(Present::read(&self.directory, &self.mail, source, &wanted)).await?;
+        let Administration { directory, mail, .. } = &self.administration;
+        let present = Box::pin(Present::read(directory, mail, source, &wanted)).await?;
         let source = source.clone();
         let plan = tokio::task::spawn_blocking(move || Plan::new(&source, &wanted, &present)).await;
         plan.map_err(|_| Error::Closed)?.map_err(|error| Error::Invalid(error.to_string().into()))
     }
 
-    /// Applies a plan. A change that the directory refuses does not stop the others.
-    pub async fn execute(&self, source: &SyncSource, plan: Plan) -> Result<Outcome> {
-        self.directory.check_links_allowed()?;
+    /// Applies a plan. A change that the directory refuses does not stop the others. The caller must have checked
+    /// that the actor may change the plan's accounts.
+    pub async fn execute(&self, actor: Actor<'_>, source: &SyncSource, plan: Plan) -> Result<Outcome> {
+        self.directory().check_links_allowed()?;
         let mut execution = Execution {
             provisioner: self,
+            actor,
             source,
             outcome: Outcome::default(),
             failed_users: HashSet::new(),
@@ -88,6 +91,7 @@ impl Provisioner {
 
 struct Execution<'a> {
     provisioner: &'a Provisioner,
+    actor: Actor<'a>,
     source: &'a SyncSource,
     outcome: Outcome,
     /// Ids of the users whose changes have failed. They may not have the addresses that the plan expects.
@@ -95,8 +99,12 @@ struct Execution<'a> {
 }
 
 impl<'a> Execution<'a> {
+    fn administration(&self) -> &'a Administration {
+        &self.provisioner.administration
+    }
+
     fn directory(&self) -> &'a Directory {
-        &self.provisioner.directory
+        &self.administration().directory
     }
 
     async fn run(&mut self, changes: Vec<Change>) -> Result<()> {
@@ -165,7 +173,7 @@ impl<'a> Execution<'a> {
         if new.is_empty() {
             return Ok(());
         }
-        let created = account_mail::create_accounts(self.directory(), &self.provisioner.mail, new).await?;
+        let created = self.administration().import_accounts(new).await?;
         for (place, created) in places.into_iter().zip(created) {
             let change = &mut batch[place];
             match created {
@@ -227,7 +235,7 @@ impl<'a> Execution<'a> {
         if let (Linked::Account(id), Some(new)) = (change.edit.link.object, &change.edit.address)
             && new.domain() != change.address.domain()
         {
-            account_mail::settle(self.directory(), &self.provisioner.mail, id, new).await;
+            account_mail::settle(self.directory(), &self.administration().mail, id, new).await;
         }
     }
 
@@ -250,19 +258,22 @@ impl<'a> Execution<'a> {
     }
 
     async fn change_group(&self, change: &mut Change) -> Result<()> {
+        let administration = self.administration();
         let directory = self.directory();
         match change.fate {
             Fate::Deleted => {
                 for (alias, owner) in &change.edit.freed {
                     directory.free_alias(alias, *owner).await?;
                 }
-                return directory.delete_group(&change.address).await;
+                let deleted =
+                    administration.delete_group(self.actor, &change.address, Precondition::default());
+                return deleted.await.map_err(store_error);
             }
             Fate::Created => {
                 self.free_address(change).await?;
-                let address = change.address.clone();
-                let owners = Vec::from_iter(default_owner(&address));
-                let group = directory.create_group(NewGroup { address, is_list: false, owners }).await?;
+                let owners = Vec::from_iter(default_owner(&change.address).map(TypedAddress::from));
+                let new = NewGroupView { address: change.address.clone().into(), list: false, owners };
+                let group = administration.create_group(self.actor, new).await.map_err(store_error)?;
                 change.edit.link.object = Linked::Group(group.domain, group.id);
             }
             Fate::Kept => {}
@@ -271,18 +282,20 @@ impl<'a> Execution<'a> {
         let address = change.edit.address.as_ref().unwrap_or(&change.address);
         let leaving = self.addresses(&change.leaving);
         for members in leaving.chunks(GROUP_MEMBERS_BATCH) {
-            directory.remove_group_members(address, members).await?;
+            let members = MembersChange { add: Vec::new(), remove: members.to_vec() };
+            administration.change_members(self.actor, address, members).await.map_err(store_error)?;
         }
         let joining = self.addresses(&change.joining);
         for members in joining.chunks(GROUP_MEMBERS_BATCH) {
-            directory.add_group_members(address, members).await?;
+            let members = MembersChange { add: members.to_vec(), remove: Vec::new() };
+            administration.change_members(self.actor, address, members).await.map_err(store_error)?;
         }
         Ok(())
     }
 
-    fn addresses(&self, members: &[Member]) -> Vec<Address> {
+    fn addresses(&self, members: &[Member]) -> Vec<TypedAddress> {
         let known = members.iter().filter(|member| !self.failed_users.contains(&member.id));
-        known.map(|member| member.address.clone()).collect()
+        known.map(|member| TypedAddress::from(member.address.clone())).collect()
     }
 
     async fn record(&mut self, steps: Vec<Step>) {
@@ -297,6 +310,19 @@ impl<'a> Execution<'a> {
             self.failed_users.insert(change.edit.link.id.clone());
         }
         Ok(())
+    }
+}
+
+/// Returns the refusal of a rule as an error of the stores, by which a run decides whether to go on.
+fn store_error(error: AdminError) -> Error {
+    match error.cause {
+        Cause::Store(error) => error,
+        Cause::Invalid(text) => Error::Invalid(text.into()),
+        Cause::Forbidden(text) => Error::Denied(text.into()),
+        Cause::Unavailable(text) => Error::Unavailable(text.into()),
+        Cause::Unconfirmed | Cause::Password(_) => {
+            Error::Denied("a source has no session, and sets no password".into())
+        }
     }
 }
 

@@ -16,6 +16,7 @@ use sterna_storage_kv::shards::{self, Duty, FailureLog, Shard, Shards, Work, Wor
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 use tokio::sync::Mutex;
 
+use crate::administration::Actor;
 use crate::changes::{Fate, Plan};
 use crate::execute::{Outcome, Provisioner};
 use crate::ldap;
@@ -263,7 +264,11 @@ impl SyncService {
             let guard = Guard { percent: ldap.sync.max_changes_percent };
             let suspensions = review.plan.suspensions(guard, review.summary.managed, approved);
             if !suspensions.is_empty() {
-                early = Box::pin(self.provisioner().execute(&source, suspensions)).await.map_err(text)?;
+                early = self
+                    .provisioner()
+                    .execute(Actor::AdminToken, &source, suspensions)
+                    .await
+                    .map_err(text)?;
                 // The plan that waits must be the one that the next run makes.
                 review = Box::pin(self.plan(ldap)).await?;
             }
@@ -276,7 +281,7 @@ impl SyncService {
             problems = [std::mem::take(&mut plan.concerns), problems].concat();
             plan = plan.interrupted_part();
         }
-        let outcome = self.provisioner().execute(&source, plan).await.map_err(text)?;
+        let outcome = self.provisioner().execute(Actor::AdminToken, &source, plan).await.map_err(text)?;
         problems.extend(outcome.failed);
         let changes = early.done.len() + outcome.done.len();
         counter!(CHANGES, "source" => name.clone()).increment(changes as u64);

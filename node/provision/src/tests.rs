@@ -3,13 +3,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use proptest::prelude::*;
+use sterna_gateway_login::{Authenticator, LoginConfig};
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::{Directory, Holder, LinkKind, Linked, NewDomain, Occupant, interim_address};
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
+use sterna_storage_mail::queue::{Queue, QueueConfig};
 use sterna_storage_types::{Address, Secret};
 use tempfile::TempDir;
 
+use crate::administration::{Actor, Administration};
 use crate::{Entry, Guard, Problem, Provisioner, SyncSource, Wanted};
 
 const USERS: usize = 4;
@@ -34,8 +37,16 @@ impl Fixture {
         let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
         let bodies =
             BodyStore::open(database.clone(), objects, Secret::new([7; 32]), BodyStoreConfig::default());
-        let mail =
-            MailStore::new(database, Box::pin(bodies).await.expect("opens"), MailStoreConfig::default());
+        let bodies = Box::pin(bodies).await.expect("opens");
+        let login = LoginConfig { hash_memory_kib: 64, hash_passes: 1, ..LoginConfig::default() };
+        let administration = Administration {
+            directory: directory.clone(),
+            mail: MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default()),
+            queue: Queue::open(database, bodies, QueueConfig::default()).await.expect("opens"),
+            authenticator: Authenticator::new(directory.clone(), &login).expect("valid costs"),
+            password_characters: 12,
+            confirm_changes: true,
+        };
         let domain = address(0).domain().clone();
         directory.create_domain(NewDomain::named(domain.clone())).await.expect("created");
         let source = SyncSource {
@@ -45,7 +56,7 @@ impl Fixture {
             reserved_names: Vec::new(),
             revokes: true,
         };
-        Self { provisioner: Provisioner::new(directory, mail, None), source, _folder: folder }
+        Self { provisioner: Provisioner::new(administration, None), source, _folder: folder }
     }
 
     /// Runs a sync with these users, and a group of them all. Returns the problems of its plan.
@@ -57,7 +68,8 @@ impl Fixture {
             Wanted { users: users.to_vec(), groups: vec![group], is_complete: true, ..Wanted::default() };
         let plan = self.provisioner.plan(&self.source, wanted).await.expect("a plan");
         let problems = plan.problems.clone();
-        assert_eq!(self.provisioner.execute(&self.source, plan).await.expect("runs").failed, []);
+        let outcome = self.provisioner.execute(Actor::AdminToken, &self.source, plan).await;
+        assert_eq!(outcome.expect("runs").failed, []);
         problems
     }
 
@@ -161,7 +173,11 @@ async fn interrupted_swap_is_finished_alone() {
     let wanted =
         Wanted { users: vec![user(0, 1), user(1, 0), user(2, 3)], is_complete: true, ..Wanted::default() };
     let plan = fixture.provisioner.plan(&fixture.source, wanted).await.expect("a plan");
-    fixture.provisioner.execute(&fixture.source, plan.interrupted_part()).await.expect("runs");
+    fixture
+        .provisioner
+        .execute(Actor::AdminToken, &fixture.source, plan.interrupted_part())
+        .await
+        .expect("runs");
     let addresses: Vec<Address> = fixture.accounts().await.into_values().map(|one| one.address).collect();
     assert_eq!(addresses, [1, 0, 2].map(address));
 }

@@ -5,12 +5,14 @@ use std::sync::Arc;
 
 use anyhow::Context as _;
 use sterna_gateway_delivery::backup_mx::BackupMx;
+use sterna_gateway_login::Authenticator;
 use sterna_node_admin::http::{
     AccessSettings, ApiServices, ApiState, Logs, Maintenance, PublicEndpoints, RegionState, SpamState, auth,
 };
 use sterna_node_admin::mail_imports::MailImports;
 use sterna_node_cluster::keys::key_rotation::KeyRotation;
 use sterna_node_cluster::merge::region_merge::RegionMerge;
+use sterna_node_cluster::stores::Stores;
 use sterna_node_config::Config;
 use sterna_node_jmap::JmapContext;
 use sterna_node_operations::client_setup::ClientSetup;
@@ -40,7 +42,7 @@ pub(super) fn api_state(
         RegionState { cluster: context.cluster.clone(), backup, directory: stores.directory.clone() };
     Ok(ApiState::new(ApiServices {
         directory: stores.directory.clone(),
-        administration: administration(config, context),
+        administration: administration(config, stores, &context.authenticator),
         authenticator: context.authenticator.clone(),
         jmap: Some(jmap),
         mail: stores.mail.clone(),
@@ -118,12 +120,17 @@ fn maintenance(config: &Config, context: &NodeContext, is_primary: bool) -> Main
     }
 }
 
-fn administration(config: &Config, context: &NodeContext) -> Administration {
+/// Returns the rules for administrators, which the API and the directory sync follow.
+pub(super) fn administration(
+    config: &Config,
+    stores: &Stores,
+    authenticator: &Authenticator,
+) -> Administration {
     Administration {
-        directory: context.stores.directory.clone(),
-        mail: context.stores.mail.clone(),
-        queue: context.stores.queue.clone(),
-        authenticator: context.authenticator.clone(),
+        directory: stores.directory.clone(),
+        mail: stores.mail.clone(),
+        queue: stores.queue.clone(),
+        authenticator: authenticator.clone(),
         password_characters: config.login.password_characters,
         confirm_changes: config.login.confirm_changes,
     }

@@ -20,6 +20,7 @@ use sterna_node_operations::dkim::{KeyManager, dkim_worker};
 use sterna_node_operations::webhooks::{Owners, WebhookEvents, Webhooks};
 use sterna_node_operations::{backups, doctor};
 use sterna_node_provision::SyncService;
+use sterna_node_provision::administration::Administration;
 use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_auxiliary::sync_status::SyncStore;
 use sterna_storage_auxiliary::trace::TraceStore;
@@ -210,9 +211,9 @@ pub(crate) async fn take_part_in_move(context: NodeContext, is_backup: bool) {
 }
 
 /// Returns the service that makes accounts follow the configured LDAP directories.
-pub(crate) fn sync_service(config: &Config, stores: &Stores) -> SyncService {
+pub(crate) fn sync_service(config: &Config, stores: &Stores, administration: Administration) -> SyncService {
     let audit = config.audit.is_on().then(|| TraceStore::audit(stores.mail_db.clone()));
-    let provisioner = provisioner(stores.directory.clone(), stores.mail.clone(), audit);
+    let provisioner = provisioner(administration, audit);
     let sources = config.login.ldap.iter().filter_map(LdapSection::source).collect();
     SyncService::new(provisioner, SyncStore::new(stores.mail_db.clone()), sources)
 }

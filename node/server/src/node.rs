@@ -35,6 +35,7 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use super::api_state::administration;
 use super::backup_region::{BackupParts, BackupRegion};
 use super::client_admission::ClientAdmission;
 use super::context::{NodeContext, SessionResources};
@@ -276,7 +277,7 @@ impl NodeStart<'_> {
         let push = config.push.enabled.then(|| push_client(config, &stores)).transpose()?;
         let intake = || Intake::new(stores.spam.clone(), stores.mail.clone(), stores.directory.clone());
         Ok(NodeContext {
-            sync: background::sync_service(config, &stores),
+            sync: background::sync_service(config, &stores, administration(config, &stores, &authenticator)),
             intake: config.policy.learns().then(intake),
             webhooks: background::webhooks(config, &stores)?,
             deliverer: Deliverer::with_limits(parts, config.smtp.sending_limits())

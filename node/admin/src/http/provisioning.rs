@@ -6,11 +6,10 @@ use async_trait::async_trait;
 use futures::future::join_all;
 use serde_json::Value;
 use sterna_node_operations::audit_log::{RecordedChange, store};
+use sterna_node_provision::administration::Administration;
 use sterna_node_provision::plan::{Action, Step};
 use sterna_node_provision::{AuditLog, Provisioner};
 use sterna_storage_auxiliary::trace::TraceStore;
-use sterna_storage_directory::Directory;
-use sterna_storage_mail::mailstore::MailStore;
 
 use super::state::ApiState;
 
@@ -18,12 +17,8 @@ use super::state::ApiState;
 const CONCURRENT_ENTRIES: usize = 100;
 
 /// Returns a provisioner that records its changes in the audit log, unless that is off.
-pub fn provisioner(directory: Directory, mail: MailStore, audit: Option<TraceStore>) -> Provisioner {
-    Provisioner::new(
-        directory,
-        mail,
-        audit.map(|audit| Arc::new(SyncSourceAudit(audit)) as Arc<dyn AuditLog>),
-    )
+pub fn provisioner(administration: Administration, audit: Option<TraceStore>) -> Provisioner {
+    Provisioner::new(administration, audit.map(|audit| Arc::new(SyncSourceAudit(audit)) as Arc<dyn AuditLog>))
 }
 
 impl ApiState {

@@ -13,7 +13,8 @@ const CONFIRMATION_LIFETIME: Duration = Duration::from_secs(5 * 60);
 /// The party that makes a change.
 #[derive(Debug, Clone, Copy)]
 pub enum Actor<'a> {
-    /// A program with the admin token, which allows everything.
+    /// A program with the admin token, which allows everything. The directory sync acts in this way too, because the
+    /// operator has configured it; its plans stay within its domains.
     AdminToken,
     /// An account, with a session or one of its API tokens.
     Account(ActingAccount<'a>),

@@ -118,6 +118,9 @@ impl Administration {
         group: &Address,
         receivers: &[Address],
     ) -> AdminResult<()> {
+        if actor.is_server_admin() {
+            return Ok(());
+        }
         let own = self.directory.domain(group.domain()).await?.map(|domain| domain.id);
         for receiver in receivers {
             if self.directory.domain(receiver.domain()).await?.map(|domain| domain.id) != own {

@@ -2,13 +2,12 @@
 
 use sterna_node_api::{ImportedAccountView, into_addresses};
 use sterna_storage_directory::{AccountCreation, NewAccount, check_display_name, check_targets};
-use sterna_storage_types::{Address, Result, boxed};
+use sterna_storage_types::{AccountId, Address, DomainId, Result, boxed};
 
 use super::actor::Actor;
 use super::error::{AdminError, AdminResult};
 use super::passwords::check_hash;
 use super::services::Administration;
-use crate::account_mail::create_accounts;
 
 /// Returns the account to create. Fails if its password hash cannot be used.
 pub fn imported_account(view: ImportedAccountView) -> AdminResult<NewAccount> {
@@ -69,8 +68,11 @@ impl Administration {
     }
 
     /// Creates those accounts that do not exist, and returns a result for each. Checks no rights: the accounts
-    /// come from [`Self::check_imported`], or from an administrator of the server.
+    /// come from [`Self::check_imported`], from the plan of a source, or from an administrator of the server.
     pub async fn import_accounts(&self, new: Vec<NewAccount>) -> Result<Vec<Result<AccountCreation>>> {
-        create_accounts(&self.directory, &self.mail, new).await
+        let mail = &self.mail;
+        let mailboxes =
+            |accounts: Vec<(AccountId, DomainId)>| async move { mail.add_accounts(&accounts).await };
+        self.directory.create_accounts(new, mailboxes).await
     }
 }

@@ -1,5 +1,6 @@
 //! The rules for administrators: who may create, change, rename or delete an account, alias or group, and what is
-//! checked, hashed and lifted then. The admin API, the import of files and SCIM call them. They know nothing of HTTP.
+//! checked, hashed and lifted then. The admin API, the import of files, the directory sync and SCIM call them. They
+//! know nothing of HTTP.
 //!
 //! The right `mail_access` is not checked here, since it depends on the request as a whole: the table of routes and
 //! SCIM check it, and ask [`Administration::is_in_use`] about a new account.

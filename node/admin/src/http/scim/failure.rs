@@ -1,6 +1,6 @@
 //! Why a SCIM request has not succeeded.
 
-use sterna_node_provision::administration::AdminError;
+use sterna_node_provision::administration::{AdminError, Cause};
 use sterna_node_scim::error::ScimError;
 use sterna_storage_types::Error;
 
@@ -44,7 +44,10 @@ impl From<ApiError> for Failure {
 
 impl From<AdminError> for Failure {
     fn from(error: AdminError) -> Self {
-        ApiError::from(error).into()
+        match error.cause {
+            Cause::Store(error) => error.into(),
+            cause => ApiError::from(AdminError::from(cause)).into(),
+        }
     }
 }
 

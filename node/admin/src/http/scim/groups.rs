@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde_json::Value;
+use sterna_node_api::{MembersChange, MembersChanged, TypedAddress};
 use sterna_node_provision::plan::{Action, Difference, Kind, Step};
 use sterna_node_provision::{AuditLog as _, Entry, Wanted};
 use sterna_node_scim::document::Document;
@@ -189,11 +190,14 @@ impl Endpoint {
         addresses: &[Address],
         joins: bool,
     ) -> Outcome<usize> {
-        let directory = &self.state.directory;
-        let changed = match joins {
-            true => directory.add_group_members(group, addresses).await?,
-            false => directory.remove_group_members(group, addresses).await?,
+        let members: Vec<TypedAddress> = addresses.iter().cloned().map(TypedAddress::from).collect();
+        let change = match joins {
+            true => MembersChange { add: members, remove: Vec::new() },
+            false => MembersChange { add: Vec::new(), remove: members },
         };
+        let MembersChanged { added, removed } =
+            self.state.administration.change_members(self.author.caller.actor(), group, change).await?;
+        let changed = added + removed;
         if changed > 0 {
             let listed: Value = addresses.iter().map(ToString::to_string).collect();
             let [old, new] = if joins { [Value::Null, listed] } else { [listed, Value::Null] };

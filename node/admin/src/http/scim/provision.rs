@@ -150,8 +150,8 @@ impl Endpoint {
             }
         }
         let audit: Arc<dyn AuditLog> = Arc::new(self.audit(uses_mail_access));
-        let provisioner = Provisioner::new(directory.clone(), self.state.mail.clone(), Some(audit));
-        let outcome = Box::pin(provisioner.execute(&source, plan)).await?;
+        let provisioner = Provisioner::new(self.state.administration.clone(), Some(audit));
+        let outcome = provisioner.execute(self.author.caller.actor(), &source, plan).await?;
         check(&outcome.failed)?;
         Ok(outcome.done.len())
     }

@@ -154,7 +154,6 @@ impl Server {
         let mut with_dns = Config::default();
         with_dns.dns.servers = vec![name_server.0.local_addr().expect("bound")];
         let region = RegionState { cluster: cluster.clone(), backup: None, directory: directory.clone() };
-        let provisioner = crate::http::provisioner(directory.clone(), mail.clone(), None);
         let status = sterna_storage_auxiliary::sync_status::SyncStore::new(database.clone());
         let administration = sterna_node_provision::administration::Administration {
             directory: directory.clone(),
@@ -166,6 +165,7 @@ impl Server {
             password_characters: 12,
             confirm_changes: true,
         };
+        let provisioner = crate::http::provisioner(administration.clone(), None);
         let state = ApiState::new(ApiServices {
             sync: sterna_node_provision::SyncService::new(provisioner, status, Vec::new()),
             authenticator: administration.authenticator.clone(),
