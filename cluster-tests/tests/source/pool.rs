@@ -1,4 +1,4 @@
-//! `.ci/pool`, which runs the tests. It runs this file's test again here, which then acts out a case.
+//! `.ci/pool`, which runs the tests. It runs this file's first test again here, which then acts out a case.
 
 use std::path::Path;
 use std::process::{self, Command};
@@ -33,7 +33,7 @@ fn pool(folder: &Path, case: &str, options: &[&str]) -> (String, String) {
     let binary = env::current_exe().expect("a test knows its path");
     fs::write(&binaries, format!("cluster-tests\t{}\n", binary.display())).expect("a writable folder");
     let mut command = Command::new(root().join(".ci/pool"));
-    command.arg("--binaries").arg(binaries).args(options).arg("source::pool::");
+    command.arg("--binaries").arg(binaries).args(options).arg("source::pool::pool_reports_");
     let ended = run(command.env(CASE, case).env_remove("STERNA_NO_SKIPS"));
     let results = fs::read_to_string(folder.join("test-results.tsv")).unwrap_or_default();
     let outcome = results.lines().last().and_then(|line| line.split('\t').next()).unwrap_or_default();
@@ -61,4 +61,17 @@ fn pool_reports_outcomes_and_kills_leftovers() {
     assert_eq!(outcome, "passed");
     let daemon = output.lines().find_map(|line| line.trim().strip_prefix("daemon ")).expect("a process id");
     assert!(!Path::new("/proc").join(daemon).exists(), "the daemon still runs");
+}
+
+#[test]
+fn binary_that_lists_no_tests_stops_the_run() {
+    require!(needs::program("python3"));
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let binaries = folder.path().join("binaries");
+    for binary in ["/bin/true", "/bin/false", "missing"] {
+        fs::write(&binaries, format!("cluster-tests\t{binary}\n")).expect("a writable folder");
+        let ended = run(Command::new(root().join(".ci/pool")).arg("--binaries").arg(&binaries));
+        assert!(ended.stderr.contains("cannot list the tests"), "{}", ended.all());
+        assert_eq!(ended.status.code(), Some(2));
+    }
 }
