@@ -2,10 +2,6 @@
 //! never goes back, and never runs faster than the monotonic clocks of the processes that sync it. The store
 //! clock stops while no process syncs it.
 //!
-//! | key | value |
-//! | --- | --- |
-//! | `t` | the time last written |
-//!
 //! Each process extrapolates the time: it takes its last reading of the store clock, and adds the time that
 //! has since passed on its monotonic clock. A sync writes the extrapolated time if it is ahead of the stored
 //! time. Because a sync replaces the stored time instead of adding to it, an interval that several processes
@@ -14,7 +10,6 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::Bytes;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
@@ -23,9 +18,10 @@ use tokio::time::Instant;
 use crate::clock::reading::{Clock, Inner, LastReading, LazyClock};
 use crate::database::Database;
 use crate::engine::Engine;
-use crate::key::{KeyWriter, subspace};
 use crate::record::Record;
 use crate::shards::{FailureLog, Outcome, Worker};
+use crate::table::presets;
+use crate::tables;
 use crate::transaction::Transaction;
 
 /// Interval at which each node syncs the store clock. If the last node stops, the store clock loses the time
@@ -36,8 +32,18 @@ pub(crate) const CLOCK_SYNC_INTERVAL: Duration = Duration::from_secs(5);
 /// once every few seconds, regardless of the number of nodes.
 pub(crate) const CLOCK_WRITE_THRESHOLD: Duration = Duration::from_secs(3);
 
+tables! {
+    /// The time last written.
+    pub(crate) CLOCK: ClockRecord {
+        key: [b"t"],
+        database: Each, stripe: Subspace, owner: Installation,
+        migration: OnlyLive("it sets the clock of each database by itself"),
+        ..presets::INTERNAL
+    }
+}
+
 #[derive(Serialize, Deserialize)]
-struct ClockRecord {
+pub(crate) struct ClockRecord {
     at: Timestamp,
 }
 
@@ -156,7 +162,7 @@ impl Database {
     /// lag of a few seconds, because the time is stored only every few seconds.
     pub async fn replica_lag(&self) -> Result<Option<Duration>> {
         let Some(replica) = self.local_replica() else { return Ok(None) };
-        let Some(copied) = replica.get(&key()).await? else { return Ok(None) };
+        let Some(copied) = replica.get(&CLOCK.key()).await? else { return Ok(None) };
         let stored = self.run(async |tx| read(tx).await).await?;
         let copied = ClockRecord::decode(&copied)?.at;
         Ok(stored.map(|stored| stored.since(copied)))
@@ -175,18 +181,13 @@ impl Database {
     }
 }
 
-fn key() -> Bytes {
-    KeyWriter::new(subspace::CLOCK).finish()
-}
-
 /// Returns the stored time; `None` before the clock is created.
 #[boxed]
 pub async fn read(tx: &mut Transaction) -> Result<Option<Timestamp>> {
-    let value = tx.get(&key()).await?;
-    Ok(value.map(|value| ClockRecord::decode(&value)).transpose()?.map(|reading| reading.at))
+    Ok(CLOCK.at().get(tx).await?.map(|reading| reading.at))
 }
 
 /// Stores a time. This is used when the clock is created, synced, or migrated from another store.
 pub fn write(tx: &mut Transaction, at: Timestamp) {
-    tx.set(key(), ClockRecord { at }.encode());
+    CLOCK.at().set(tx, &ClockRecord { at });
 }

@@ -1,11 +1,6 @@
 //! A commit journal lists the keys that each commit has written, without their values. A reader that copies the
 //! current value of each listed key stays up to date without scanning the store.
 //!
-//! | key | value |
-//! | --- | --- |
-//! | `subspace j versionstamp random part` | written keys and cleared ranges |
-//! | `subspace J` | the version before which entries were deleted |
-//!
 //! FoundationDB's engine always keeps a journal, in the engine's subspace. Other engines have one in the subspace
 //! of migrations while an installation moves. Versionstamped keys are not listed.
 
@@ -15,10 +10,28 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{Error, Result, boxed};
 
-use crate::engine::{ChunkLimit, CommitRequest, Engine, Mutation, Version};
-use crate::key::{KeyWriter, subspace};
+use crate::engine::{ChunkLimit, CommitRequest, Engine, Mutation, Version, Versionstamp};
+use crate::key::subspace;
 use crate::range::KeyRange;
 use crate::record::Record;
+use crate::table::presets;
+use crate::tables;
+
+tables! {
+    /// The keys that a commit has written, and the ranges that it has cleared, during a move. An engine's own journal
+    /// has the same keys in the engine's subspace.
+    pub(crate) MOVE_JOURNAL: Entry {
+        key: [b"wj", stamp: Versionstamp, random: u8, part: u32],
+        database: Each, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+    /// The position before which entries were deleted.
+    pub(crate) MOVE_JOURNAL_START: Bytes {
+        key: [b"wJ"],
+        database: Each, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+}
 
 const ENTRY: u8 = b'j';
 const EXPIRED: u8 = b'J';
@@ -28,7 +41,7 @@ const PART_OCTETS: usize = 64_000;
 const KEPT_VERSIONS: u64 = 3_600_000_000;
 
 #[derive(Default, Serialize, Deserialize)]
-struct Entry {
+pub(crate) struct Entry {
     /// In ascending order.
     writes: Vec<Write>,
 }
@@ -138,8 +151,12 @@ impl CommitJournal {
     }
 }
 
-/// Returns the keys of the entries before a position.
-pub fn entries_before(subspace: u8, position: &JournalPosition) -> KeyRange {
+/// Returns the keys of the entries before a position, in the journal of a move.
+pub fn move_entries_before(position: &JournalPosition) -> KeyRange {
+    entries_before(subspace::MIGRATION, position)
+}
+
+fn entries_before(subspace: u8, position: &JournalPosition) -> KeyRange {
     KeyRange::new(vec![subspace, ENTRY], [&[subspace, ENTRY], &position.0[..]].concat())
 }
 
@@ -151,9 +168,10 @@ pub(crate) fn append(subspace: u8, commit: &mut CommitRequest) {
     let mut left = &written[..];
     let mut part = 0;
     while !left.is_empty() {
-        let key = KeyWriter::new(subspace).u8(ENTRY).fixed(&[0; 10]).u8(rand::random()).u32(part).finish();
+        let mut key = Vec::from(MOVE_JOURNAL.key(Versionstamp::default(), rand::random(), part));
+        key[0] = subspace;
         commit.mutations.push(Mutation::SetVersionstampedKey {
-            key,
+            key: key.into(),
             offset: 2,
             value: encode_part(&mut left),
         });

@@ -1,26 +1,31 @@
 //! Counts data losses. After a loss, the store may have no record of ids that were already assigned, so each
 //! id allocator skips ahead once before it assigns another id (`docs/develop/decisions/0015`). Each allocator
 //! decides which of its ids to skip, and how many.
-//!
-//! | key | value |
-//! | --- | --- |
-//! | `l` | number of data losses |
-//! | `l allocator` | the losses that the allocator has handled, and its progress with the current loss |
-//!
-//! In the same subspace, the mail store and the queue record what they still contained after each loss
-//! (`l u`, `l q`).
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{Result, boxed};
 
 use super::database::Database;
 use super::engine::Mutation;
-use super::key::{KeyWriter, subspace};
 use super::record::Record;
 use super::transaction::Transaction;
+use crate::table::{Counter, presets};
+use crate::{key_part, tables};
 
-const COUNT: &[u8] = &[subspace::DATA_LOSS];
+tables! {
+    /// The number of data losses.
+    pub(crate) DATA_LOSSES: Counter {
+        key: [b"l"],
+        database: Each, stripe: Subspace, owner: Installation,
+        ..presets::INTERNAL
+    }
+    /// The losses that an allocator has handled, and its progress with the current one.
+    pub(crate) SKIP_PROGRESS: SkipProgress {
+        key: [b"l", allocator: IdAllocator],
+        database: Each, stripe: Subspace, owner: Installation,
+        ..presets::INTERNAL
+    }
+}
 
 /// An allocator of ids.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -34,9 +39,11 @@ pub enum IdAllocator {
     Cluster = b'n',
 }
 
+key_part!(IdAllocator { Mail, Directory, Cluster });
+
 /// Returns the mutation that records a data loss.
 pub fn data_loss_mutation() -> Mutation {
-    Mutation::Add(Bytes::from_static(COUNT), 1)
+    Mutation::Add(DATA_LOSSES.key(), 1)
 }
 
 /// Records that the latest acknowledged commits may be lost, for example after restoring a backup. No other
@@ -44,7 +51,7 @@ pub fn data_loss_mutation() -> Mutation {
 #[boxed]
 pub async fn record_data_loss(database: &Database) -> Result<()> {
     let note = async |tx: &mut Transaction| {
-        tx.add(COUNT, 1);
+        DATA_LOSSES.at().add(tx, 1);
         Ok(())
     };
     database.run_idempotent(note).await
@@ -66,7 +73,7 @@ impl Record for SkipProgress {
 /// The work that an allocator still has to do after a data loss. It may take several transactions.
 #[derive(Debug)]
 pub struct PendingSkip {
-    key: Bytes,
+    allocator: IdAllocator,
     losses: u64,
     /// Where to continue; empty at the beginning.
     pub next: Vec<u8>,
@@ -75,8 +82,7 @@ pub struct PendingSkip {
 /// Returns the number of data losses.
 #[boxed]
 pub async fn count(tx: &mut Transaction) -> Result<u64> {
-    let count = tx.get(COUNT).await?;
-    Ok(count.and_then(|value| value.first_chunk().map(|octets| u64::from_le_bytes(*octets))).unwrap_or(0))
+    Ok(DATA_LOSSES.at().get(tx).await?.unwrap_or_default().0)
 }
 
 #[boxed]
@@ -87,15 +93,13 @@ impl PendingSkip {
         if losses == 0 {
             return Ok(None);
         }
-        let key = KeyWriter::new(subspace::DATA_LOSS).u8(who as u8).finish();
-        let passed =
-            tx.get(&key).await?.map(|value| SkipProgress::decode(&value)).transpose()?.unwrap_or_default();
+        let passed = SKIP_PROGRESS.at(who).get(tx).await?.unwrap_or_default();
         let next = match passed {
             SkipProgress { losses: known, next: None } if known == losses => return Ok(None),
             SkipProgress { losses: known, next: Some(next) } if known == losses => next,
             _ => Vec::new(),
         };
-        Ok(Some(Self { key, losses, next }))
+        Ok(Some(Self { allocator: who, losses, next }))
     }
 
     /// Returns the number of the loss that is being handled. Losses are counted from 1.
@@ -106,7 +110,7 @@ impl PendingSkip {
     /// Saves the progress, in the same transaction as the work. `next` is where to continue, or `None` if the
     /// work is finished.
     pub fn save_progress(self, tx: &mut Transaction, next: Option<Vec<u8>>) {
-        tx.set(self.key, SkipProgress { losses: self.losses, next }.encode());
+        SKIP_PROGRESS.at(self.allocator).set(tx, &SkipProgress { losses: self.losses, next });
     }
 }
 

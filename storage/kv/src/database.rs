@@ -5,7 +5,6 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use bytes::Bytes;
 use futures::future::BoxFuture;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -18,9 +17,9 @@ use super::commit_journal::CommitJournal;
 use super::data_format::CommonFormat;
 use super::engine::{Committed, Engine, LocalReplica, PairScan, batch_limit};
 use super::idempotency;
-use super::key::{KeyWriter, subspace};
+use super::key::subspace;
 use super::latest_state::LatestState;
-use super::range::{KeyRange, RangeOptions, key_after};
+use super::range::{KeyRange, Page, PageOptions, key_after};
 use super::retry::{COMMIT_UNKNOWN_TIMEOUT, RetryPolicy};
 use super::transaction::Transaction;
 use crate::engine::RANGE_CHUNK_PAIRS;
@@ -311,15 +310,10 @@ impl Database {
     pub async fn delete_expired_results(&self, now: Timestamp) -> Result<usize> {
         let mut removed = 0;
         for mut range in idempotency::expired_ranges(now) {
-            loop {
-                let from = range.clone();
-                let (last, count) =
-                    self.run(async |tx| idempotency::delete_expired_batch(tx, &from).await).await?;
-                removed += count;
-                match last {
-                    Some(last) => range.begin = key_after(&last),
-                    None => break,
-                }
+            while !range.is_empty() {
+                let page = self.run(async |tx| idempotency::delete_expired_batch(tx, &range).await).await?;
+                removed += page.pairs.len();
+                range = page.rest;
             }
         }
         Ok(removed)
@@ -329,13 +323,10 @@ impl Database {
     /// may take several transactions. Meant for background workers. Keys that are added to the range during
     /// the call may remain.
     pub async fn clear_range_in_batches(&self, mut range: KeyRange) -> Result<()> {
-        loop {
-            let from = range.clone();
-            match self.run(async |tx| clear_some(tx, &from).await).await? {
-                Some(end) => range.begin = end,
-                None => return Ok(()),
-            }
+        while !range.is_empty() {
+            range = self.run(async |tx| clear_some(tx, &range).await).await?;
         }
+        Ok(())
     }
 
     /// Commits a transaction that changes nothing, to find out whether commits work. The engine writes it to
@@ -343,8 +334,7 @@ impl Database {
     pub async fn probe_commit(&self) -> Result<()> {
         let mut transaction = self.begin();
         // No transaction reads this key, so the probe causes no conflicts.
-        let unused = KeyWriter::new(subspace::CLOCK).u8(0).finish();
-        transaction.add_write_conflict(KeyRange::key(&unused));
+        transaction.add_write_conflict(KeyRange::key(&[subspace::CLOCK, 0]));
         transaction.commit().await.map(drop)
     }
 
@@ -359,15 +349,13 @@ impl Database {
     }
 }
 
-/// Clears the first keys of the range. Returns the key at which to continue, if more keys may remain.
-async fn clear_some(tx: &mut Transaction, range: &KeyRange) -> Result<Option<Bytes>> {
-    let limit = RANGE_CHUNK_PAIRS;
-    let options = RangeOptions { limit: Some(limit), snapshot: true, ..RangeOptions::default() };
-    let pairs = tx.range(range.clone(), options).collect().await?;
-    let Some((last, _)) = pairs.last() else { return Ok(None) };
-    let end = key_after(last);
-    tx.clear_range(KeyRange::new(range.begin.clone(), end.clone()));
-    Ok((pairs.len() == limit).then_some(end))
+/// Clears the first keys of the range, and returns its rest.
+async fn clear_some(tx: &mut Transaction, range: &KeyRange) -> Result<KeyRange> {
+    let Page { pairs, rest } = tx.page(range, PageOptions::pairs(RANGE_CHUNK_PAIRS)).await?;
+    if let Some((last, _)) = pairs.last() {
+        tx.clear_range(KeyRange::new(range.begin.clone(), key_after(last)));
+    }
+    Ok(rest)
 }
 
 #[cfg(test)]
@@ -375,8 +363,8 @@ mod tests {
     use sterna_storage_types::Error;
 
     use super::*;
-    use crate::MemoryEngine;
     use crate::retry::TRANSACTION_ATTEMPTS;
+    use crate::{MemoryEngine, RangeOptions};
 
     #[tokio::test]
     async fn transaction_retries_are_limited() {

@@ -1,13 +1,5 @@
 //! Stores results of operations under their ids, so that a retry returns the first result. An index by expiry
 //! time lets a worker read only the results that have expired.
-//!
-//! | key | value |
-//! | --- | --- |
-//! | `I id` | the result |
-//! | `i shard slot id` | empty |
-//!
-//! `slot` is the ten-minute interval of the store clock in which the result expires. The index is split into
-//! 16 shards, so that concurrent commits do not all write to the same key range.
 
 use std::time::Duration;
 
@@ -16,12 +8,13 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{Error, OperationId, Result, Timestamp, boxed};
 
-use super::key::{KeyReader, KeyWriter, subspace};
-use super::range::{KeyRange, RangeOptions};
+use super::range::{KeyRange, Page, PageOptions};
 use super::record::Record;
 use super::transaction::Transaction;
 use crate::engine::RANGE_CHUNK_PAIRS;
 use crate::retry::COMMIT_UNKNOWN_TIMEOUT;
+use crate::table::{Row, presets};
+use crate::tables;
 
 /// How long a commit's result is kept if only the caller knows its operation id. This time covers the
 /// caller's retries, plus a margin of 23 hours. The margin is for a machine that has just resumed from
@@ -34,8 +27,26 @@ const _: () = assert!(COMMIT_RETENTION.as_secs() > 23 * 60 * 60 + 2 * COMMIT_UNK
 const SHARDS: u8 = 16;
 const SLOT_MILLIS: i64 = 10 * 60 * 1000;
 
+tables! {
+    /// The result of an operation.
+    pub OPERATION_RESULTS: StoredResult {
+        key: [b"I", operation: OperationId],
+        database: Each, stripe: Part("operation"), owner: Installation,
+        merge: By("merge_queue"),
+        ..presets::INTERNAL
+    }
+    /// The results by the ten-minute `slot` of the store clock in which they expire. The shards keep concurrent commits
+    /// from all writing to the same key range.
+    pub(crate) RESULT_EXPIRIES: () {
+        key: [b"i", shard: u8, slot: u32, operation: OperationId],
+        database: Each, stripe: Part("operation"), owner: Installation,
+        ..presets::follows("OPERATION_RESULTS")
+    }
+}
+
+/// The encoded result of an operation.
 #[derive(Serialize, Deserialize)]
-struct StoredResult {
+pub struct StoredResult {
     result: Vec<u8>,
 }
 
@@ -49,8 +60,8 @@ pub async fn load_result<T: DeserializeOwned>(
     tx: &mut Transaction,
     operation: OperationId,
 ) -> Result<Option<T>> {
-    let Some(value) = tx.get(&key(operation)).await? else { return Ok(None) };
-    let result = postcard::from_bytes(&StoredResult::decode(&value)?.result);
+    let Some(stored) = OPERATION_RESULTS.at(operation).get(tx).await? else { return Ok(None) };
+    let result = postcard::from_bytes(&stored.result);
     result.map(Some).map_err(|error| Error::Corrupt(format!("result of an operation: {error}").into()))
 }
 
@@ -70,8 +81,8 @@ pub fn store_result<T: Serialize>(
 ) -> Result<()> {
     let result = postcard::to_stdvec(value)
         .map_err(|error| Error::Invalid(format!("result of an operation: {error}").into()))?;
-    tx.set(key(operation), StoredResult { result }.encode());
-    tx.set(expiry_key(operation, until), Bytes::new());
+    OPERATION_RESULTS.at(operation).set(tx, &StoredResult { result });
+    expiry(operation, until).set(tx, &());
     Ok(())
 }
 
@@ -83,49 +94,36 @@ pub fn store_result<T: Serialize>(
 /// unchanged.
 #[boxed]
 pub async fn renew_marker(tx: &mut Transaction, operation: OperationId, until: Timestamp) -> Result<()> {
-    if let Some(value) = tx.get(&key(operation)).await? {
-        let stored = StoredResult::decode(&value)?;
+    if let Some(stored) = OPERATION_RESULTS.at(operation).get(tx).await? {
         let Ok(earlier) = postcard::from_bytes::<Timestamp>(&stored.result) else { return Ok(()) };
-        tx.clear(expiry_key(operation, earlier));
+        expiry(operation, earlier).clear(tx);
     }
     store_result(tx, operation, until, &until)
 }
 
 /// Returns the ranges of the expiry index that have expired.
 pub(super) fn expired_ranges(now: Timestamp) -> impl Iterator<Item = KeyRange> {
-    (0..SHARDS)
-        .map(move |number| KeyRange::new(shard(number).finish(), shard(number).u32(slot(now)).finish()))
+    (0..SHARDS).map(move |shard| RESULT_EXPIRIES.of(shard).before(slot(now)))
 }
 
-/// Deletes one batch of expired results. Returns the last index key (`None` at the end of the range) and the
-/// number of deleted results.
-pub(super) async fn delete_expired_batch(
-    tx: &mut Transaction,
-    due: &KeyRange,
-) -> Result<(Option<Bytes>, usize)> {
-    let limit = Some(RANGE_CHUNK_PAIRS);
-    let options = RangeOptions { limit, snapshot: true, ..RangeOptions::default() };
-    let pairs = tx.range(due.clone(), options).collect().await?;
-    for (entry, _) in &pairs {
-        let mut parts = KeyReader::new(entry, subspace::OPERATION_EXPIRY)?;
-        let (_, _, id) = (parts.u8()?, parts.u32()?, parts.fixed()?);
-        tx.clear(key(OperationId(id)));
+/// Deletes one batch of expired results, and returns their page of the index.
+pub(super) async fn delete_expired_batch(tx: &mut Transaction, due: &KeyRange) -> Result<Page> {
+    let page = tx.page(due, PageOptions::pairs(RANGE_CHUNK_PAIRS)).await?;
+    for (entry, _) in &page.pairs {
+        let (_, _, operation) = RESULT_EXPIRIES.parse(entry)?;
+        tx.clear(key(operation));
         tx.clear(entry.clone());
     }
-    Ok((pairs.last().map(|(key, _)| key.clone()), pairs.len()))
+    Ok(page)
 }
 
 /// Returns the key of an operation's result.
 pub fn key(operation: OperationId) -> Bytes {
-    KeyWriter::new(subspace::OPERATION).fixed(&operation.0).finish()
+    OPERATION_RESULTS.key(operation)
 }
 
-fn expiry_key(operation: OperationId, until: Timestamp) -> Bytes {
-    shard(operation.0[0] % SHARDS).u32(slot(until)).fixed(&operation.0).finish()
-}
-
-fn shard(number: u8) -> KeyWriter {
-    KeyWriter::new(subspace::OPERATION_EXPIRY).u8(number)
+fn expiry(operation: OperationId, until: Timestamp) -> Row<()> {
+    RESULT_EXPIRIES.at(operation.0[0] % SHARDS, slot(until), operation)
 }
 
 fn slot(time: Timestamp) -> u32 {
@@ -138,7 +136,7 @@ mod tests {
 
     use super::*;
     use crate::database::OPERATION_RETENTION;
-    use crate::{Database, MemoryEngine};
+    use crate::{Database, MemoryEngine, RangeOptions};
 
     async fn now(database: &Database) -> Timestamp {
         database.now().await.expect("reads")

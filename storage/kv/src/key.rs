@@ -1,5 +1,5 @@
 //! Encoding of keys: a subspace octet, then parts. Each part is encoded so that its octets sort in the same
-//! order as the values that they encode.
+//! order as the values that they encode. Only [tables](crate::table) begin keys.
 
 use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
@@ -121,7 +121,7 @@ pub mod subspace {
 /// the string. A string therefore sorts before all longer strings that start with it. The key part that
 /// follows a string must not start with `FF`, because the terminating `00` and that `FF` would look like an
 /// escaped zero octet.
-#[derive(Debug, Default)]
+#[derive(Debug, Clone, Default)]
 pub struct KeyWriter(SmallVec<[u8; 48]>);
 
 impl KeyWriter {
@@ -158,6 +158,13 @@ impl KeyWriter {
         self
     }
 
+    /// Appends octets as they are.
+    #[must_use]
+    pub fn raw(mut self, value: &[u8]) -> Self {
+        self.0.extend_from_slice(value);
+        self
+    }
+
     /// Appends an octet string of any length.
     #[must_use]
     pub fn octets(mut self, value: &[u8]) -> Self {
@@ -175,6 +182,11 @@ impl KeyWriter {
     #[must_use]
     pub fn text(self, value: &str) -> Self {
         self.octets(value.as_bytes())
+    }
+
+    /// Returns the octets so far.
+    pub(crate) fn as_slice(&self) -> &[u8] {
+        &self.0
     }
 
     /// Returns the key.
@@ -195,6 +207,22 @@ impl<'a> KeyReader<'a> {
             Some((first, rest)) if *first == subspace => Ok(Self(rest)),
             _ => Err(Error::Corrupt("key in the wrong subspace".into())),
         }
+    }
+
+    /// Starts at the first octet.
+    pub(crate) fn whole(key: &'a [u8]) -> Self {
+        Self(key)
+    }
+
+    /// Reads octets that must be these.
+    pub fn expect(&mut self, octets: &[u8]) -> Result<()> {
+        self.0 = self.0.strip_prefix(octets).ok_or_else(of_another_table)?;
+        Ok(())
+    }
+
+    /// Fails if the key has further octets.
+    pub(crate) fn expect_end(&self) -> Result<()> {
+        if self.0.is_empty() { Ok(()) } else { Err(of_another_table()) }
     }
 
     /// Reads one octet.
@@ -252,4 +280,13 @@ impl<'a> KeyReader<'a> {
     pub fn rest(&self) -> &'a [u8] {
         self.0
     }
+
+    /// Reads the rest of the key.
+    pub fn take_rest(&mut self) -> &'a [u8] {
+        std::mem::take(&mut self.0)
+    }
+}
+
+fn of_another_table() -> Error {
+    Error::Corrupt("key of another table".into())
 }

@@ -6,22 +6,29 @@ use bytes::Bytes;
 use sterna_storage_types::{ClusterKey, Error, Result, boxed};
 use tokio::time::{Instant, sleep};
 
-use crate::KeyWriter;
-use crate::key::subspace;
+use crate::table::presets;
+use crate::tables;
 
 /// How long a node waits for a key that other nodes already use. A connected node needs milliseconds.
 const KEY_ARRIVAL_TIMEOUT: Duration = Duration::from_secs(5);
 /// Interval at which a waiting task looks for the key.
 const KEY_ARRIVAL_INTERVAL: Duration = Duration::from_millis(20);
 
-/// `d K`: the announcement of the last rotation in the directory's database.
-pub fn config_announcement_key() -> Bytes {
-    KeyWriter::new(subspace::DIRECTORY).u8(b'K').finish()
-}
-
-/// `b r`: the same announcement in the mail database.
-pub fn mail_announcement_key() -> Bytes {
-    KeyWriter::new(subspace::BODY_PIECE).u8(b'r').finish()
+tables! {
+    /// The announcement of the last rotation. The nodes encode it, because they have the key pairs.
+    pub CONFIG_ANNOUNCEMENT: Bytes {
+        key: [b"dK"],
+        database: Config, stripe: Subspace, owner: Installation,
+        rotation: By("KeyDistribution::announce"),
+        ..presets::INTERNAL
+    }
+    /// The same announcement in the mail database.
+    pub MAIL_ANNOUNCEMENT: Bytes {
+        key: [b"br"],
+        database: Mail, stripe: Kind, owner: Installation,
+        rotation: By("KeyDistribution::receive"),
+        ..presets::INTERNAL
+    }
 }
 
 /// Waits until `cluster_key` has been rotated so often. Fails with `Unavailable` after a few seconds.

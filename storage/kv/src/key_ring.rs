@@ -9,7 +9,7 @@ use sterna_storage_types::{Cache, ClusterKey, DomainId, Error, Result, Secret, b
 
 use crate::database::Database;
 use crate::key_arrival::wait_for_rotation;
-use crate::range::{KeyRange, RangeOptions, key_after};
+use crate::range::{KeyRange, PageOptions};
 use crate::transaction::Transaction;
 
 /// Maximum domains in the cache, about 200 octets each, and 32 more for each rotation.
@@ -123,12 +123,11 @@ impl KeyRings {
     pub async fn renew_all(&self) -> Result<Vec<DomainId>> {
         let mut domains = Vec::new();
         let mut rest = self.format.all();
-        let options = RangeOptions { limit: Some(RENEWAL_BATCH), ..RangeOptions::SNAPSHOT };
-        loop {
-            let page = self.db.run(async |tx| tx.range(rest.clone(), options).collect().await).await?;
-            let Some((last, _)) = page.last() else { return Ok(domains) };
-            rest.begin = key_after(last);
-            for (key, _) in page {
+        while !rest.is_empty() {
+            let page =
+                self.db.run(async |tx| tx.page(&rest, PageOptions::pairs(RENEWAL_BATCH)).await).await?;
+            rest = page.rest;
+            for (key, _) in page.pairs {
                 let id = key.last_chunk::<8>().ok_or_else(|| Error::Corrupt("key of a key ring".into()))?;
                 let domain = DomainId(u64::from_be_bytes(*id));
                 match self.renew(key, domain).await {
@@ -138,6 +137,7 @@ impl KeyRings {
                 }
             }
         }
+        Ok(domains)
     }
 
     async fn renew_in(

@@ -16,16 +16,22 @@
 //! 9. The engines implement [`engine`].
 //! 10. `replica_database` reads the local replica like a database. `replica_observer` reports its changes.
 //! 11. [`commit_journal`] lists written keys, and [`moving`] changes the engine of a running node.
+//! 12. [`table`] declares what is stored. [`Pager`], [`mark`] and [`reseal`] work on any table.
 
+mod all_tables;
 pub mod cache_requests;
 pub mod clock_sync;
 pub mod key;
 pub mod key_arrival;
 pub mod key_ring;
+pub mod mark;
 pub mod merge;
+mod pager;
 pub mod range;
 pub mod record;
 mod record_fields;
+pub mod reseal;
+pub mod table;
 pub mod testing;
 
 pub mod atomic;
@@ -69,6 +75,7 @@ pub mod durable_fs;
 pub mod simulation;
 pub mod wal;
 
+pub use all_tables::TABLES;
 pub use clock::Clock;
 pub use commit_activity::CommitActivity;
 pub use data_format::{CommonFormat, DataFormat};
@@ -85,9 +92,10 @@ pub use lsm::commit_queue::WRITE_BATCH_OCTETS;
 pub use lsm::read::CLEAR_RANGE_KEYS;
 pub use lsm::store::VALUE_SEPARATION_OCTETS;
 pub use memory::MemoryEngine;
+pub use pager::Pager;
 pub use priority::in_background;
-pub use range::{KeyRange, RangeOptions};
+pub use range::{KeyRange, Page, PageOptions, RangeOptions};
 pub use range_reader::RangeReader;
 pub use replica_database::read_replica;
 pub use transaction::Transaction;
-pub use validation::{TRANSACTION_OCTETS, VALUE_OCTETS};
+pub use validation::{KEY_OCTETS, TRANSACTION_OCTETS, VALUE_OCTETS};

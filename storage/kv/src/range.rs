@@ -33,6 +33,12 @@ impl KeyRange {
         Self { begin: end.slice(..key.len()), end }
     }
 
+    /// Returns the part of the range after the key `last`, or all of it for `None`.
+    #[must_use]
+    pub fn after(self, last: Option<&[u8]>) -> Self {
+        Self { begin: last.map_or(self.begin, key_after), end: self.end }
+    }
+
     /// Returns the key if the range contains exactly one possible key.
     pub fn as_key(&self) -> Option<&Bytes> {
         let (zero, head) = self.end.split_last()?;
@@ -89,6 +95,44 @@ pub struct RangeOptions {
 impl RangeOptions {
     /// Options that read all pairs without a read conflict.
     pub const SNAPSHOT: Self = Self { limit: None, reverse: false, snapshot: true };
+}
+
+/// Limits of one page of a range.
+#[derive(Debug, Clone, Copy)]
+pub struct PageOptions {
+    /// Maximum number of pairs; at least 1.
+    pub pairs: usize,
+    /// The page ends with the pair at which its keys and values reach this size.
+    pub octets: usize,
+    /// Whether to read without a read conflict.
+    pub snapshot: bool,
+}
+
+impl PageOptions {
+    /// Options that read without a read conflict.
+    pub const fn new(pairs: usize, octets: usize) -> Self {
+        Self { pairs, octets, snapshot: true }
+    }
+
+    /// Like [`Self::new`], for pages of about a megabyte at most.
+    pub const fn pairs(pairs: usize) -> Self {
+        Self::new(pairs, 1 << 20)
+    }
+
+    /// Makes the keys up to the end of the page a read conflict.
+    #[must_use]
+    pub const fn conflicting(self) -> Self {
+        Self { snapshot: false, ..self }
+    }
+}
+
+/// The first pairs of a range.
+#[derive(Debug)]
+pub struct Page {
+    /// The pairs, in key order.
+    pub pairs: Vec<(Bytes, Bytes)>,
+    /// The keys after them. It is empty unless the page has reached a limit.
+    pub rest: KeyRange,
 }
 
 #[cfg(test)]

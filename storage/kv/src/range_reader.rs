@@ -7,15 +7,34 @@ use bytes::Bytes;
 use sterna_storage_types::{Result, boxed};
 
 use super::engine::ChunkLimit;
-use super::range::{KeyRange, RangeOptions, key_after};
+use super::range::{KeyRange, Page, PageOptions, RangeOptions, key_after};
 use super::transaction::Transaction;
 use crate::engine::{RANGE_CHUNK_OCTETS, RANGE_CHUNK_PAIRS};
 
+#[boxed]
 impl Transaction {
     /// Reads a range in steps. See [`RangeReader`].
     pub fn range(&mut self, range: KeyRange, options: RangeOptions) -> RangeReader<'_> {
         self.update_overlay();
         RangeReader::new(self, range, options)
+    }
+
+    /// Reads the first page of a range. [`Pager`](crate::Pager) reads one after the other.
+    pub async fn page(&mut self, range: &KeyRange, options: PageOptions) -> Result<Page> {
+        let read = RangeOptions { limit: Some(options.pairs), reverse: false, snapshot: options.snapshot };
+        let mut reader = self.range(range.clone(), read);
+        let mut pairs = Vec::new();
+        let mut octets = 0;
+        while let Some((key, value)) = reader.next().await? {
+            octets += key.len() + value.len();
+            let is_full = pairs.len() + 1 == options.pairs || octets >= options.octets;
+            let next = is_full.then(|| key_after(&key));
+            pairs.push((key, value));
+            if let Some(next) = next {
+                return Ok(Page { pairs, rest: KeyRange::new(next, range.end.clone()) });
+            }
+        }
+        Ok(Page { pairs, rest: KeyRange::new(range.end.clone(), range.end.clone()) })
     }
 }
 

@@ -6,8 +6,10 @@ use sterna_storage_types::{Error, Result};
 use super::engine::{CommitRequest, Mutation, Read};
 use super::key::subspace;
 use super::range::KeyRange;
-use crate::foundationdb::key_prefix::KEY_OCTETS;
 
+/// Longest key, in octets: FoundationDB's limit of 10,000, minus the prefix and suffix that the FoundationDB
+/// engine adds.
+pub const KEY_OCTETS: usize = 9_900;
 /// Longest value, in octets. FoundationDB's own limit.
 pub const VALUE_OCTETS: usize = 100_000;
 /// Maximum size of a transaction (keys, values and conflict ranges), in octets. FoundationDB's own limit.

@@ -9,8 +9,7 @@ use sterna_storage_types::{Error, OperationId};
 
 use super::local_replica;
 use crate::engine::RANGE_CHUNK_PAIRS;
-use crate::foundationdb::key_prefix::KEY_OCTETS;
-use crate::validation::{TRANSACTION_OCTETS, VALUE_OCTETS};
+use crate::validation::{KEY_OCTETS, TRANSACTION_OCTETS, VALUE_OCTETS};
 use crate::{Database, KeyRange, RangeOptions, Transaction, Version, Versionstamp};
 
 /// Lifetime of read versions for [`old_transactions_are_refused`].

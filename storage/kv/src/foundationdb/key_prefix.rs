@@ -8,10 +8,7 @@ use sterna_storage_types::{Error, Result};
 use super::config::{FOUNDATIONDB_PREFIX_OCTETS, check_prefix};
 use crate::key::subspace;
 use crate::range::KeyRange;
-
-/// Longest key, in octets: FoundationDB's limit of 10,000, minus the prefix and suffix that the FoundationDB
-/// engine adds.
-pub const KEY_OCTETS: usize = 9_900;
+use crate::validation::KEY_OCTETS;
 
 const STRING: u8 = 0x02;
 const STRING_END: u8 = 0x00;

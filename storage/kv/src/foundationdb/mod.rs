@@ -25,7 +25,7 @@ mod engine;
 #[cfg(feature = "foundationdb")]
 mod errors;
 #[cfg(feature = "foundationdb")]
-pub(crate) mod key_prefix;
+mod key_prefix;
 #[cfg(feature = "foundationdb")]
 mod layout;
 #[cfg(feature = "foundationdb")]
@@ -34,8 +34,9 @@ mod long_scan;
 mod merged_range;
 #[cfg(feature = "foundationdb")]
 pub(crate) mod shared_watch;
-#[cfg(feature = "foundationdb")]
-mod stripes;
+#[cfg(any(test, feature = "foundationdb", feature = "testing"))]
+#[cfg_attr(not(feature = "foundationdb"), expect(dead_code, reason = "only the check of tables uses it"))]
+pub(crate) mod stripes;
 #[cfg(feature = "foundationdb")]
 mod versions;
 
@@ -49,5 +50,4 @@ pub use sterna_fdb_client::stop as stop_client;
 #[cfg(all(test, feature = "foundationdb"))]
 mod tests;
 
-pub use key_prefix::KEY_OCTETS;
 pub use shared_watch::WATCHED_KEYS;

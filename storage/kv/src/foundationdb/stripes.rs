@@ -1,7 +1,8 @@
 //! Assigns each key to one of 32 stripes. The stripe stands in front of the key in FoundationDB, so that keys that
 //! ascend with time, and small subspaces that every delivery writes, are spread over the storage servers.
 //!
-//! **This assignment is a stored format.** A rule may be added only together with a new kind of key.
+//! **This assignment is a stored format.** A rule may be added only together with a new kind of key. Each table
+//! declares its stripe, and a test compares that with these rules.
 
 use std::ops::Range;
 
@@ -19,7 +20,7 @@ const ACCOUNT_OFFSET: usize = 8;
 
 /// Returns the offset of the octet that selects the stripe of keys with this beginning. It is the last octet of an
 /// id, so that all keys of one account, body or queue entry are in one stripe.
-pub(super) fn selecting_offset(key: &[u8]) -> usize {
+pub(crate) fn selecting_offset(key: &[u8]) -> usize {
     match *key {
         [ACCOUNT | MAILBOX | MAILBOX_NAME | COUNTERS | MESSAGE | SUMMARY | CHANGE | EXPUNGED, ..]
         | [CHECKPOINT | IMPORTED | KEYWORD | ACL | SENT, ..] => ACCOUNT_OFFSET,

@@ -7,15 +7,30 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{Result, boxed};
 
-use super::facts::Table;
-use super::keys;
-use super::pairs::next_batch;
+use super::compared_range::ComparedRange;
+use super::pairs::MERGE_PAGE;
 use crate::data_loss::{IdAllocator, PendingSkip};
 use crate::moving::DatabaseRole;
 use crate::record::Record;
-use crate::{DataFormat, Database, KeyRange, RangeOptions, Transaction};
+use crate::table::presets;
+use crate::{DataFormat, Database, KeyRange, Page, RangeOptions, Transaction, tables};
 
-/// The last data format that has changed the facts or the list of tables. A baseline of another one is unusable.
+tables! {
+    /// How far the baseline of a data loss is recorded.
+    pub(crate) BASELINES: Progress {
+        key: [b"cMb", loss: u64],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+    /// The digests of a record at that loss, or the earlier forms of a fact.
+    pub(crate) BASELINE_DIGESTS: Bytes {
+        key: [b"cMe", loss: u64, hash: [u8; 16]],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+}
+
+/// The last data format that has changed the facts or the list of ranges. A baseline of another one is unusable.
 const FACTS_FORMAT: DataFormat = DataFormat::LASTING_REVOCATIONS;
 /// Number of data losses whose baselines are kept.
 const KEPT_BASELINES: u64 = 4;
@@ -24,12 +39,12 @@ const BATCH_DIGEST_OCTETS: usize = 1 << 20;
 
 /// How far a baseline is recorded.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Progress {
+pub(crate) struct Progress {
     /// The `FACTS_FORMAT` of the release that records it.
     format: DataFormat,
-    /// Position of the table that is being recorded.
-    table: usize,
-    /// The next key in that table; empty at its start.
+    /// Position of the range that is being recorded.
+    range: usize,
+    /// The next key in that range; empty at its start.
     next: Vec<u8>,
     is_complete: bool,
 }
@@ -38,8 +53,9 @@ impl Record for Progress {
     const VERSION: u8 = 1;
 }
 
-async fn progress_in(tx: &mut Transaction, loss: u64) -> Result<Option<Progress>> {
-    tx.get(&keys::baseline(loss)).await?.map(|value| Progress::decode(&value)).transpose()
+fn digests_key(loss: u64, identity: &[u8]) -> Bytes {
+    BASELINE_DIGESTS
+        .key(loss, *blake3::hash(identity).as_bytes().first_chunk().expect("a hash has 32 octets"))
 }
 
 /// Returns the number of the loss from which the mail store has yet to recover. No client is served until then.
@@ -60,9 +76,8 @@ fn decode(value: &[u8]) -> BTreeSet<u64> {
 async fn form_keys(tx: &mut Transaction, digest: u64) -> Result<Vec<Bytes>> {
     // No record's key begins with this octet.
     let identity = [&[0xff_u8][..], &digest.to_be_bytes()[..]].concat();
-    let baselines = tx.range(keys::all_baselines(), RangeOptions::SNAPSHOT).collect().await?;
-    let losses = baselines.iter().filter_map(|(key, _)| key.last_chunk::<8>().copied());
-    Ok(losses.map(|loss| keys::entry(u64::from_be_bytes(loss), &identity)).collect())
+    let baselines = tx.range(BASELINES.all(), RangeOptions::SNAPSHOT).collect().await?;
+    Ok(BASELINES.keys(&baselines)?.into_iter().map(|loss| digests_key(loss, &identity)).collect())
 }
 
 /// Returns the digests that a fact had before [`note_new_form`].
@@ -88,28 +103,29 @@ pub async fn note_new_form(tx: &mut Transaction, old: u64, new: u64) -> Result<(
 /// Records the baseline of a pending data loss. Several nodes may do so at once, and a later call continues an
 /// interrupted one.
 #[boxed]
-pub async fn record(config: &Database, mail: &Database, tables: &[Table]) -> Result<()> {
+pub async fn record(config: &Database, mail: &Database, ranges: &[ComparedRange]) -> Result<()> {
     let Some(loss) = pending_loss(mail).await? else { return Ok(()) };
-    for range in keys::baselines_before((loss + 1).saturating_sub(KEPT_BASELINES)) {
+    let oldest = (loss + 1).saturating_sub(KEPT_BASELINES);
+    for range in [BASELINES.prefix().before(oldest), BASELINE_DIGESTS.prefix().before(oldest)] {
         config.clear_range_in_batches(range).await?;
     }
     loop {
-        let before = config.run(async |tx| progress_in(tx, loss).await).await?;
-        let start = Progress { format: FACTS_FORMAT, table: 0, next: Vec::new(), is_complete: false };
+        let before = config.run(async |tx| BASELINES.at(loss).get(tx).await).await?;
+        let start = Progress { format: FACTS_FORMAT, range: 0, next: Vec::new(), is_complete: false };
         let mut after = before.clone().unwrap_or(start);
         let is_open = !after.is_complete && after.format == FACTS_FORMAT;
-        let Some(table) = tables.get(after.table).filter(|_| is_open) else { return Ok(()) };
-        let whole = table.range();
-        let mut rest = KeyRange::new(whole.begin.max(Bytes::from(after.next)), whole.end);
-        let pairs =
-            next_batch(if table.role == DatabaseRole::Mail { mail } else { config }, &mut rest).await?;
+        let Some(range) = ranges.get(after.range).filter(|_| is_open) else { return Ok(()) };
+        let whole = range.range();
+        let unread = KeyRange::new(whole.begin.max(Bytes::from(after.next)), whole.end);
+        let database = if range.role == DatabaseRole::Mail { mail } else { config };
+        let Page { pairs, rest } = database.begin().page(&unread, MERGE_PAGE).await?;
         // A node of an earlier release may have finished the recovery, and its clients may have changed the pairs.
         if pending_loss(mail).await? != Some(loss) {
             return Ok(());
         }
         after.next = if pairs.is_empty() { Vec::new() } else { rest.begin.to_vec() };
-        after.table += usize::from(pairs.is_empty());
-        after.is_complete = after.table == tables.len();
+        after.range += usize::from(pairs.is_empty());
+        after.is_complete = after.range == ranges.len();
         let mut entries = Vec::new();
         let mut octets = 0;
         for (key, value) in &pairs {
@@ -117,17 +133,17 @@ pub async fn record(config: &Database, mail: &Database, tables: &[Table]) -> Res
                 after.next = key.to_vec();
                 break;
             }
-            let facts = table.facts(key, Some(value));
+            let facts = range.facts(key, Some(value));
             octets += facts.list.len() * size_of::<u64>();
             if !facts.list.is_empty() {
                 let identity = facts.identity.as_ref().unwrap_or(key);
-                entries.push((keys::entry(loss, identity), encode(&facts.digests())));
+                entries.push((digests_key(loss, identity), encode(&facts.digests())));
             }
         }
         let write = config.run_idempotent(async |tx| {
-            if progress_in(tx, loss).await? == before {
+            if BASELINES.at(loss).get(tx).await? == before {
                 entries.iter().for_each(|(key, value)| tx.set(key.clone(), value.clone()));
-                tx.set(keys::baseline(loss), after.encode());
+                BASELINES.at(loss).set(tx, &after);
             }
             Ok(())
         });
@@ -146,20 +162,20 @@ pub struct Baseline {
 impl Baseline {
     /// Returns `None` if no release with the same facts has recorded one for the loss.
     pub async fn open(config: &Database, loss: u64) -> Result<Option<Self>> {
-        let progress = progress_in(&mut config.begin(), loss).await?;
+        let progress = BASELINES.at(loss).get(&mut config.begin()).await?;
         let is_usable = progress.is_some_and(|it| it.is_complete && it.format == FACTS_FORMAT);
         Ok(is_usable.then(|| Self { config: config.clone(), loss }))
     }
 
     /// Returns the digests of a record; none if it did not exist.
     pub(super) async fn digests(&self, identity: &[u8]) -> Result<BTreeSet<u64>> {
-        let value = self.config.begin().get_snapshot(&keys::entry(self.loss, identity)).await?;
+        let value = self.config.begin().get_snapshot(&digests_key(self.loss, identity)).await?;
         Ok(decode(&value.unwrap_or_default()))
     }
 
     /// Replaces the digests of a record, after a merge has applied its changes.
     pub(super) async fn advance(&self, identity: &[u8], digests: &BTreeSet<u64>) -> Result<()> {
-        let key = keys::entry(self.loss, identity);
+        let key = digests_key(self.loss, identity);
         let value = encode(digests);
         let write = self.config.run_idempotent(async |tx| {
             tx.set(key.clone(), value.clone());
@@ -173,7 +189,7 @@ impl Baseline {
 mod tests {
     use super::*;
     use crate::key::subspace;
-    use crate::merge::facts::Facts;
+    use crate::table::facts::Facts;
     use crate::{MemoryEngine, record_data_loss};
 
     /// As many facts as the longest access control list has.
@@ -187,10 +203,7 @@ mod tests {
         for (octet, is_usable) in [(10_u8, false), (11, true), (u8::MAX, false)] {
             let format = DataFormat::stated(Some(&octet));
             let mut tx = database.begin();
-            tx.set(
-                keys::baseline(1),
-                Progress { format, table: 1, next: Vec::new(), is_complete: true }.encode(),
-            );
+            BASELINES.at(1).set(&mut tx, &Progress { format, range: 1, next: Vec::new(), is_complete: true });
             tx.commit().await.expect("commits");
             assert_eq!(Baseline::open(&database, 1).await.expect("reads").is_some(), is_usable, "{octet}");
         }
@@ -204,8 +217,8 @@ mod tests {
         keys.iter().for_each(|key| tx.set(key.clone(), Bytes::new()));
         tx.commit().await.expect("commits");
         record_data_loss(&database).await.expect("commits");
-        let table = Table { role: DatabaseRole::Mail, prefix: &[subspace::ACL], read: many_facts };
-        record(&database, &database, &[table]).await.expect("records");
+        let range = ComparedRange { role: DatabaseRole::Mail, prefix: &[subspace::ACL], read: many_facts };
+        record(&database, &database, &[range]).await.expect("records");
         let baseline = Baseline::open(&database, 1).await.expect("reads").expect("complete");
         for key in &keys {
             assert_eq!(baseline.digests(key).await.expect("reads").len(), 11_000);

@@ -9,13 +9,15 @@ use bytes::Bytes;
 use sterna_storage_types::{Result, boxed};
 
 use super::baseline::Baseline;
-use super::facts::{EXISTS, Fact, Facts, Table, digest};
+use super::compared_range::ComparedRange;
 use super::pairs::Pairs;
 use super::unmerged::Unmerged;
 use crate::Database;
+use crate::table::facts::{EXISTS, Fact, Facts, digest};
 
 /// A record that the former primary region has changed after the regions were separated.
 pub struct Change {
+    /// Its key.
     pub key: Bytes,
     /// Its value in the former region.
     pub former: Option<Bytes>,
@@ -51,10 +53,12 @@ impl Change {
         !self.base_digests.contains(&digest) && self.former_digests.contains(&digest)
     }
 
+    /// Returns whether the former region has deleted the record.
     pub fn is_deletion(&self) -> bool {
         self.removes(EXISTS, ())
     }
 
+    /// Returns whether the former region has created the record.
     pub fn is_creation(&self) -> bool {
         self.adds(EXISTS, ())
     }
@@ -100,7 +104,7 @@ pub trait Merger: Sync {
         Ok(None)
     }
 
-    /// Applies changes that no record of the table shows, before those that do. Must be safe to repeat.
+    /// Applies changes that no record of the range shows, before those that do. Must be safe to repeat.
     async fn apply_first(&self, _baseline: &Baseline) -> Result<()> {
         Ok(())
     }
@@ -124,23 +128,26 @@ pub fn unless_permanent(applied: Result<()>) -> Result<()> {
 
 /// The comparison of one database with that of the former primary region.
 pub struct Comparison<'a> {
+    /// The database of a node of the former region.
     pub former: &'a Database,
+    /// The same database of this installation.
     pub here: &'a Database,
     /// Without a baseline, each difference is reported and none is applied.
     pub baseline: Option<&'a Baseline>,
+    /// Whether changes are applied, and not only reported.
     pub applies: bool,
 }
 
 #[boxed]
 impl Comparison<'_> {
-    /// Merges a table, and returns what stays unmerged.
-    pub async fn run(&self, table: Table, merger: &dyn Merger) -> Result<Vec<Unmerged>> {
+    /// Merges a range, and returns what stays unmerged.
+    pub async fn run(&self, range: ComparedRange, merger: &dyn Merger) -> Result<Vec<Unmerged>> {
         let applied = self.baseline.filter(|_| self.applies);
         if let Some(baseline) = applied {
             unless_permanent(merger.apply_first(baseline).await)?;
         }
-        let mut former = Pairs::new(self.former, table.range());
-        let mut here = Pairs::new(self.here, table.range());
+        let mut former = Pairs::new(self.former, range.range());
+        let mut here = Pairs::new(self.here, range.range());
         let mut unmerged = Vec::new();
         loop {
             let next = [former.peek().await?, here.peek().await?];
@@ -148,10 +155,10 @@ impl Comparison<'_> {
             let value = former.take(&key);
             let present = here.take(&key);
             if value != present
-                && table.facts(&key, value.as_ref()).digests()
-                    != table.facts(&key, present.as_ref()).digests()
+                && range.facts(&key, value.as_ref()).digests()
+                    != range.facts(&key, present.as_ref()).digests()
             {
-                unmerged.extend(self.merge_record(table, merger, key, value).await?);
+                unmerged.extend(self.merge_record(range, merger, key, value).await?);
             }
         }
         if applied.is_some() {
@@ -162,15 +169,15 @@ impl Comparison<'_> {
 
     async fn merge_record(
         &self,
-        table: Table,
+        range: ComparedRange,
         merger: &dyn Merger,
         key: Bytes,
         value: Option<Bytes>,
     ) -> Result<Option<Unmerged>> {
         // The merge of an earlier record may have changed this one.
         let present = self.here.begin().get_snapshot(&key).await?;
-        let former = table.facts(&key, value.as_ref());
-        let here = table.facts(&key, present.as_ref());
+        let former = range.facts(&key, value.as_ref());
+        let here = range.facts(&key, present.as_ref());
         let identity = former.identity.as_ref().or(here.identity.as_ref()).unwrap_or(&key).clone();
         let base_digests = match self.baseline {
             Some(baseline) => baseline.digests(&identity).await?,
@@ -189,7 +196,7 @@ impl Comparison<'_> {
         if change.here.is_none() && change.former.is_some() && !change.is_creation() {
             change.here = merger.retained(&change.key).await?;
         }
-        let here = table.facts(&change.key, change.here.as_ref());
+        let here = range.facts(&change.key, change.here.as_ref());
         if let Some(baseline) = applied {
             baseline.advance(&identity, &change.advanced(&former, &here)).await?;
         }

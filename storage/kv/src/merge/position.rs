@@ -4,10 +4,19 @@
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{Result, boxed};
 
-use super::keys;
 use crate::moving::DatabaseRole;
 use crate::record::Record;
-use crate::{Database, Transaction};
+use crate::table::{Row, presets};
+use crate::{Database, tables};
+
+tables! {
+    /// Which versions of a former primary region's database are merged.
+    MERGE_POSITIONS: Position {
+        key: [b"cMp", is_mail: u8, era: u64],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+}
 
 /// A version of a database.
 #[derive(Debug, Clone, Copy)]
@@ -19,7 +28,7 @@ pub struct EraVersion {
 }
 
 #[derive(Default, Clone, PartialEq, Eq, Serialize, Deserialize)]
-struct Position {
+pub(crate) struct Position {
     /// The last version that the promoted region has received.
     promoted: u64,
     /// The latest version whose merge has begun.
@@ -39,21 +48,22 @@ pub enum Treatment {
     Skip,
     /// Its changes, or later ones, were applied before, or its age is unknown.
     Report,
+    /// Its changes are applied now.
     Apply,
 }
 
-async fn position_in(tx: &mut Transaction, key: &[u8]) -> Result<Option<Position>> {
-    tx.get(key).await?.map(|value| Position::decode(&value)).transpose()
+pub(crate) fn row(role: DatabaseRole, era: u64) -> Row<Position> {
+    MERGE_POSITIONS.at(u8::from(role == DatabaseRole::Mail), era)
 }
 
 /// Records the last version that a promoted node had received of a database. May be repeated.
 #[boxed]
 pub async fn note_promotion(config: &Database, role: DatabaseRole, last: EraVersion) -> Result<()> {
-    let key = keys::position(role, last.era);
+    let stored = || row(role, last.era);
     let note = config.run_idempotent(async |tx| {
-        let position = position_in(tx, &key).await?.unwrap_or_default();
+        let position = stored().get(tx).await?.unwrap_or_default();
         if position.promoted < last.version {
-            tx.set(key.clone(), Position { promoted: last.version, ..position }.encode());
+            stored().set(tx, &Position { promoted: last.version, ..position });
         }
         Ok(())
     });
@@ -69,17 +79,17 @@ pub async fn begin(
     former: EraVersion,
     may_apply: bool,
 ) -> Result<Treatment> {
-    let key = keys::position(role, former.era);
+    let stored = || row(role, former.era);
     let version = former.version;
     let begin = config.run_idempotent(async |tx| {
-        let Some(position) = position_in(tx, &key).await? else { return Ok(Treatment::Report) };
+        let Some(position) = stored().get(tx).await? else { return Ok(Treatment::Report) };
         if version <= position.promoted {
             return Ok(Treatment::Skip);
         }
         if !may_apply || version < position.begun || version <= position.applied {
             return Ok(Treatment::Report);
         }
-        tx.set(key.clone(), Position { begun: version, ..position }.encode());
+        stored().set(tx, &Position { begun: version, ..position });
         Ok(Treatment::Apply)
     });
     begin.await
@@ -88,10 +98,10 @@ pub async fn begin(
 /// Records that all changes of a former state are applied.
 #[boxed]
 pub async fn finish(config: &Database, role: DatabaseRole, former: EraVersion) -> Result<()> {
-    let key = keys::position(role, former.era);
+    let stored = || row(role, former.era);
     let finish = config.run_idempotent(async |tx| {
-        let position = position_in(tx, &key).await?.unwrap_or_default();
-        tx.set(key.clone(), Position { applied: position.applied.max(former.version), ..position }.encode());
+        let position = stored().get(tx).await?.unwrap_or_default();
+        stored().set(tx, &Position { applied: position.applied.max(former.version), ..position });
         Ok(())
     });
     finish.await

@@ -4,10 +4,31 @@
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{Result, boxed};
 
-use super::keys;
 use super::unmerged::Unmerged;
 use crate::record::Record;
-use crate::{Database, RangeOptions};
+use crate::table::{Text, presets};
+use crate::{Database, RangeOptions, tables};
+
+tables! {
+    /// The unfinished merge of a former node.
+    pub(crate) UNFINISHED_MERGES: UnfinishedMerge {
+        key: [b"cMu", former_node: u64],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+    /// The lines of its report.
+    pub(crate) REPORT_LINES: Lines {
+        key: [b"cMl", former_node: u64, number: u32],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+    /// The reports that the operator has confirmed.
+    pub(crate) CONFIRMED_REPORTS: () {
+        key: [b"cMc", report: Text],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+}
 
 /// Lines in one value. Each has at most two addresses and a name.
 const LINES_PER_VALUE: usize = 25;
@@ -32,7 +53,7 @@ impl Record for UnfinishedMerge {
 }
 
 #[derive(Serialize, Deserialize)]
-struct Lines {
+pub(crate) struct Lines {
     lines: Vec<Unmerged>,
 }
 
@@ -61,12 +82,12 @@ impl MergeReports {
     /// Stores a merge with the lines of its report, which must fit into a transaction.
     pub async fn publish(&self, merge: &UnfinishedMerge, lines: &[Unmerged]) -> Result<()> {
         let values: Vec<_> =
-            lines.chunks(LINES_PER_VALUE).map(|lines| Lines { lines: lines.to_vec() }.encode()).collect();
+            lines.chunks(LINES_PER_VALUE).map(|lines| Lines { lines: lines.to_vec() }).collect();
         let write = self.0.run_idempotent(async |tx| {
-            tx.set(keys::unfinished(merge.former_node), merge.encode());
-            tx.clear_range(keys::all_lines(merge.former_node));
+            UNFINISHED_MERGES.at(merge.former_node).set(tx, merge);
+            tx.clear_range(REPORT_LINES.of(merge.former_node).range());
             for (number, value) in (0..).zip(&values) {
-                tx.set(keys::lines(merge.former_node, number), value.clone());
+                REPORT_LINES.at(merge.former_node, number).set(tx, value);
             }
             Ok(())
         });
@@ -76,8 +97,8 @@ impl MergeReports {
     /// Deletes a merge that has finished.
     pub async fn withdraw(&self, former_node: u64) -> Result<()> {
         let delete = self.0.run_idempotent(async |tx| {
-            tx.clear(keys::unfinished(former_node));
-            tx.clear_range(keys::all_lines(former_node));
+            UNFINISHED_MERGES.at(former_node).clear(tx);
+            tx.clear_range(REPORT_LINES.of(former_node).range());
             Ok(())
         });
         delete.await
@@ -85,26 +106,25 @@ impl MergeReports {
 
     /// Lists the merges, including those of nodes that have left the cluster since.
     pub async fn list(&self) -> Result<Vec<UnfinishedMerge>> {
-        let pairs = self.0.begin().range(keys::all_unfinished(), RangeOptions::SNAPSHOT).collect().await?;
-        pairs.iter().map(|(_, value)| UnfinishedMerge::decode(value)).collect()
+        let pairs = self.0.begin().range(UNFINISHED_MERGES.all(), RangeOptions::SNAPSHOT).collect().await?;
+        UNFINISHED_MERGES.values(&pairs)
     }
 
     /// Returns the lines of a merge's report.
     pub async fn lines(&self, former_node: u64) -> Result<Vec<Unmerged>> {
-        let pairs =
-            self.0.begin().range(keys::all_lines(former_node), RangeOptions::SNAPSHOT).collect().await?;
-        let mut lines = Vec::new();
-        for (_, value) in &pairs {
-            lines.extend(Lines::decode(value)?.lines);
-        }
-        Ok(lines)
+        let pairs = self
+            .0
+            .begin()
+            .range(REPORT_LINES.of(former_node).range(), RangeOptions::SNAPSHOT)
+            .collect()
+            .await?;
+        Ok(REPORT_LINES.values(&pairs)?.into_iter().flat_map(|value| value.lines).collect())
     }
 
     /// Records that the operator has seen a report.
     pub async fn confirm(&self, report: &str) -> Result<()> {
-        let key = keys::confirmed(report);
         let write = self.0.run_idempotent(async |tx| {
-            tx.set(key.clone(), bytes::Bytes::new());
+            CONFIRMED_REPORTS.at(report).set(tx, &());
             Ok(())
         });
         write.await
@@ -112,6 +132,6 @@ impl MergeReports {
 
     /// Returns whether the operator has seen a report.
     pub async fn is_confirmed(&self, report: &str) -> Result<bool> {
-        Ok(self.0.begin().get_snapshot(&keys::confirmed(report)).await?.is_some())
+        CONFIRMED_REPORTS.at(report).exists(&mut self.0.begin()).await
     }
 }

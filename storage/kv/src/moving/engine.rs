@@ -12,7 +12,7 @@ use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::record::{DatabaseRole, MoveRecord, Phase};
+use super::record::{COPY_PROGRESS, DatabaseRole, MOVES, MoveRecord, Phase};
 use crate::commit_journal::{self, CommitJournal};
 use crate::database::Database;
 use crate::engine::{
@@ -88,7 +88,7 @@ impl MovingEngine {
 
     /// Returns the phase of the old database at a version. Switches to the new one if it is `Moved`.
     async fn phase(&self, at: Version) -> Result<Option<Phase>> {
-        let Some(value) = self.old.get(at, &self.role.move_key()).await? else { return Ok(None) };
+        let Some(value) = self.old.get(at, &MOVES.key(self.role)).await? else { return Ok(None) };
         let record = MoveRecord::decode(&value)?;
         if record.phase == Phase::Moved && !self.has_moved() {
             self.arrive(record).await?;
@@ -103,8 +103,8 @@ impl MovingEngine {
         let arrive = target.run_idempotent(async |tx| match MoveRecord::read(tx, self.role).await? {
             Some(found) if found == record.with(Phase::Arrived) => Ok(()),
             Some(found) if found == record.with(Phase::Filling) => {
-                tx.set(self.role.move_key(), record.with(Phase::Arrived).encode());
-                tx.clear(self.role.progress_key());
+                MOVES.at(self.role).set(tx, &record.with(Phase::Arrived));
+                COPY_PROGRESS.at(self.role).clear(tx);
                 Ok(())
             }
             _ => Err(Error::Unavailable(
@@ -124,7 +124,7 @@ impl MovingEngine {
             if !matches!(self.phase(at).await?, Some(Phase::Frozen(_))) {
                 return Ok(());
             }
-            let changed = self.old.watch(self.role.move_key(), at);
+            let changed = self.old.watch(MOVES.key(self.role), at);
             tokio::time::timeout(FROZEN_CHECK_INTERVAL, changed).await.unwrap_or(Ok(()))?;
         }
         Err(Error::Unavailable("the metadata is switching to another database".into()))
@@ -144,7 +144,7 @@ impl MovingEngine {
             _ => {}
         }
         commit.read_version = Some(at);
-        commit.read_conflicts.push(KeyRange::key(&self.role.move_key()));
+        commit.read_conflicts.push(KeyRange::key(&MOVES.key(self.role)));
         self.old.commit(commit).await
     }
 

@@ -3,7 +3,7 @@
 //! `record` is the stored phase of a move, and `engine` obeys it. The copying is in `storage/transfer`.
 
 mod engine;
-mod record;
+pub(crate) mod record;
 
 pub use engine::MovingEngine;
-pub use record::{DatabaseRole, MoveRecord, Phase};
+pub use record::{COPY_PROGRESS, DatabaseRole, MOVES, MoveRecord, Phase};

@@ -1,17 +1,28 @@
 //! The phase of a move, which both databases store.
-//!
-//! | key | value |
-//! | --- | --- |
-//! | `w m role` | a [`MoveRecord`] |
-//! | `w p role` | in the new database: progress of the copy. Without this key, nothing may be copied |
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{Result, boxed};
 
-use crate::key::{KeyWriter, subspace};
 use crate::record::Record;
+use crate::table::presets;
 use crate::transaction::Transaction;
+use crate::{key_part, tables};
+
+tables! {
+    /// The last move that a database has taken part in.
+    pub MOVES: MoveRecord {
+        key: [b"wm", role: DatabaseRole],
+        database: Each, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+    /// In the new database: how far the copy has come, as its copier encodes it. Without this key, nothing may be copied.
+    pub COPY_PROGRESS: Bytes {
+        key: [b"wp", role: DatabaseRole],
+        database: Each, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+}
 
 /// A database of an installation. One engine can hold both.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -22,17 +33,7 @@ pub enum DatabaseRole {
     Config = 1,
 }
 
-impl DatabaseRole {
-    /// Returns the key of the [`MoveRecord`].
-    pub fn move_key(self) -> Bytes {
-        KeyWriter::new(subspace::MIGRATION).u8(b'm').u8(self as u8).finish()
-    }
-
-    /// Returns the key of the copy's progress.
-    pub fn progress_key(self) -> Bytes {
-        KeyWriter::new(subspace::MIGRATION).u8(b'p').u8(self as u8).finish()
-    }
-}
+key_part!(DatabaseRole { Mail, Config });
 
 /// What a database does in a move.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
@@ -66,7 +67,7 @@ impl Record for MoveRecord {
 impl MoveRecord {
     /// Reads the record, with a read conflict.
     pub async fn read(tx: &mut Transaction, role: DatabaseRole) -> Result<Option<Self>> {
-        tx.get(&role.move_key()).await?.as_deref().map(Self::decode).transpose()
+        MOVES.at(role).get(tx).await
     }
 
     /// Returns the record of the same move in another phase.

@@ -1,9 +1,5 @@
 //! Converts data that earlier releases have stored, once, on one node.
 //!
-//! | key | value |
-//! | --- | --- |
-//! | `W c name` | `r` and the cursor while the conversion runs; `d` when it is done |
-//!
 //! The marker is in the database that has the data, so a data loss cannot separate the two. It is written only when
 //! no node of an earlier release can run again. Backups and migrations leave it out, so a conversion is repeated
 //! after a restore or a migration.
@@ -18,8 +14,18 @@ use super::duty::{Duty, Shards};
 use super::set::Shard;
 use super::work::Outcome;
 use super::worker::{FailureLog, Worker};
-use crate::key::subspace;
-use crate::{DataFormat, Database, Transaction};
+use crate::table::{Rest, presets};
+use crate::{DataFormat, Database, Transaction, tables};
+
+tables! {
+    /// The marker of a conversion: `r` and the cursor while it runs, `d` when it is done.
+    pub(crate) CONVERSIONS: Bytes {
+        key: [b"Wc", name: Rest],
+        database: Each, stripe: Subspace, owner: Installation,
+        backup: Dropped("the conversion is repeated"), migration: OnlyLive("the conversion is repeated"),
+        ..presets::INTERNAL
+    }
+}
 
 /// Interval at which the marker is read, and at which a failed step is retried.
 const CONVERSION_INTERVAL: Duration = Duration::from_secs(60);
@@ -125,7 +131,7 @@ impl Conversion {
 }
 
 fn marker(name: &str) -> Bytes {
-    [&[subspace::WORKER, b'c'][..], name.as_bytes()].concat().into()
+    CONVERSIONS.key(name.as_bytes())
 }
 
 #[cfg(test)]

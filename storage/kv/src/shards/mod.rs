@@ -3,11 +3,11 @@
 //! Reading order: `set` (shards and their owners), `duty` (kinds of work, and a worker's handle), `work` (a round),
 //! `worker` (when rounds run), `runner` (the loop), `sharing` (the leases of the nodes), `conversion` (old data).
 
-mod conversion;
+pub(crate) mod conversion;
 mod duty;
 mod runner;
 mod set;
-mod sharing;
+pub(crate) mod sharing;
 mod work;
 mod worker;
 

@@ -1,9 +1,4 @@
 //! Each node keeps a lease that lists its duties. All nodes compute the owners of the shards from the leases.
-//!
-//! | key | value |
-//! | --- | --- |
-//! | `W l node` | the duties, one bit for each in four octets; then a number that differs with each renewal |
-//! | `W r` | a number that changes when a lease is added or removed, or lists other duties |
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,9 +13,9 @@ use tokio_util::task::TaskTracker;
 use super::duty::{Duty, Shards};
 use super::set::{Shard, ShardSet};
 use super::worker::Worker;
-use crate::key::subspace;
 use crate::liveness::LastSeen;
-use crate::{DataFormat, Database, KeyRange, KeyReader, KeyWriter, Lease, RangeOptions, Transaction, Watch};
+use crate::table::{Counter, presets};
+use crate::{DataFormat, Database, KeyRange, Lease, RangeOptions, Transaction, Watch, tables};
 
 /// Interval at which a node renews its lease.
 const RENEW_INTERVAL: Duration = Duration::from_secs(3);
@@ -29,8 +24,20 @@ const LEASE_TIMEOUT: Duration = Duration::from_secs(12);
 /// Shortest time between two renewals, since a watch may fail or complete without a change.
 const LEAST_INTERVAL: Duration = Duration::from_millis(200);
 
-const LEASES: [u8; 2] = [subspace::WORKER, b'l'];
-const REVISION: &[u8] = &[subspace::WORKER, b'r'];
+tables! {
+    /// A node's duties, one bit for each in four octets; then a number that differs with each renewal.
+    pub(crate) WORKER_LEASES: Bytes {
+        key: [b"Wl", node: u64],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+    /// Changes when a lease is added or removed, or lists other duties.
+    pub(crate) WORKERS_REVISION: Counter {
+        key: [b"Wr"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+}
 
 /// A node's share in the background work; cheap to clone.
 #[derive(Clone)]
@@ -145,11 +152,11 @@ impl WorkSharing {
         let renew = database.run(async |tx| {
             let mut leases = read_live(tx, seen, begun).await?;
             let value = Bytes::from([&duties.to_be_bytes()[..], &rand::random::<[u8; 8]>()].concat());
-            tx.set(lease_key(*own), value.clone());
+            WORKER_LEASES.at(*own).set(tx, &value);
             if leases.insert(*own, value).is_none_or(|before| duties_of(&before) != duties) {
-                tx.add(REVISION, 1);
+                WORKERS_REVISION.at().add(tx, 1);
             }
-            Ok((leases, tx.watch(REVISION).await?))
+            Ok((leases, tx.watch(&WORKERS_REVISION.key()).await?))
         });
         let (leases, changed) = renew.await?;
         for (duty, shards) in Duty::ALL.into_iter().zip(&self.shards) {
@@ -169,10 +176,8 @@ impl WorkSharing {
 /// Reads the leases, and removes those that have expired at `now`.
 async fn read_live(tx: &mut Transaction, seen: &Sightings, now: Instant) -> Result<BTreeMap<u64, Bytes>> {
     let mut live = BTreeMap::new();
-    for (key, value) in tx.range(KeyRange::prefix(&LEASES), RangeOptions::SNAPSHOT).collect().await? {
-        let mut parts = KeyReader::new(&key, subspace::WORKER)?;
-        parts.u8()?;
-        let node = parts.u64()?;
+    for (key, value) in tx.range(WORKER_LEASES.all(), RangeOptions::SNAPSHOT).collect().await? {
+        let node = WORKER_LEASES.parse(&key)?;
         if seen
             .get(&node)
             .is_some_and(|seen| *seen.value() == value && seen.unchanged_for(now) >= LEASE_TIMEOUT)
@@ -187,12 +192,8 @@ async fn read_live(tx: &mut Transaction, seen: &Sightings, now: Instant) -> Resu
 }
 
 fn remove_lease(tx: &mut Transaction, node: u64) {
-    tx.clear(lease_key(node));
-    tx.add(REVISION, 1);
-}
-
-fn lease_key(node: u64) -> Bytes {
-    KeyWriter::new(LEASES[0]).u8(LEASES[1]).u64(node).finish()
+    WORKER_LEASES.at(node).clear(tx);
+    WORKERS_REVISION.at().add(tx, 1);
 }
 
 fn duties_of(lease: &[u8]) -> u32 {

@@ -1,5 +1,5 @@
 //! Test support: engines with a hook before each call, with seeded faults, and with counted round trips, and a
-//! way to set the store clock ahead.
+//! way to set the store clock ahead. `tables` checks declarations.
 
 #[cfg(any(test, feature = "faults"))]
 mod advance_clock;
@@ -9,3 +9,5 @@ pub mod distant;
 pub mod faulty;
 #[cfg(any(test, feature = "faults"))]
 pub mod intercepted;
+#[cfg(any(test, feature = "testing"))]
+pub mod tables;

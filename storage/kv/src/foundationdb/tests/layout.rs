@@ -8,7 +8,7 @@ use sterna_require::require;
 
 use super::test_cluster::Cluster;
 use crate::foundationdb::stripes;
-use crate::{KeyRange, KeyWriter, RangeOptions};
+use crate::{KeyRange, RangeOptions};
 
 /// Returns a key that shares much with others, and often ends near the octet that selects its stripe.
 fn random_key(random: &mut StdRng) -> Bytes {
@@ -58,8 +58,8 @@ async fn ranges_across_stripes_match_a_sorted_map() {
 
 #[test]
 fn keys_of_one_account_need_one_stripe() {
-    for account in 0..1000 {
-        let prefix = KeyWriter::new(b'M').u64(account).finish();
+    for account in 0..1000_u64 {
+        let prefix = [&b"M"[..], &account.to_be_bytes()].concat();
         assert_eq!(stripes::of_range(&KeyRange::prefix(&prefix)).len(), 1, "{account}");
     }
 }

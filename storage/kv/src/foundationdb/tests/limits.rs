@@ -10,8 +10,7 @@ use sterna_storage_types::Error;
 use super::test_cluster::Cluster;
 use crate::engine::{CommitRequest, Engine, Mutation};
 use crate::foundationdb::errors::{FOUNDATIONDB_COMMIT_TIMEOUT, FOUNDATIONDB_READ_TIMEOUT};
-use crate::foundationdb::key_prefix::KEY_OCTETS;
-use crate::validation::VALUE_OCTETS;
+use crate::validation::{KEY_OCTETS, VALUE_OCTETS};
 use crate::{Database, KeyRange, Version};
 
 fn set(key: impl Into<Bytes>, octets: usize) -> CommitRequest {

@@ -4,10 +4,10 @@ use bytes::Bytes;
 use sterna_require::require;
 
 use super::test_cluster::Cluster;
-use crate::{Database, KeyRange, KeyWriter, PairScan};
+use crate::{Database, KeyRange, PairScan};
 
 fn key(number: u64) -> Bytes {
-    KeyWriter::new(b'M').u64(number).finish()
+    [&b"M"[..], &number.to_be_bytes()].concat().into()
 }
 
 async fn set(database: &Database, numbers: std::ops::Range<u64>, value: &'static str) {

@@ -7,50 +7,36 @@ use std::fmt::Debug;
 use bytes::Bytes;
 use sterna_storage_types::Result;
 
-use crate::KeyRange;
-use crate::moving::DatabaseRole;
-
 /// Name of the fact that every record has.
-pub(super) const EXISTS: &str = "";
+pub(crate) const EXISTS: &str = "";
 
 /// Returns the facts of a key and its value, or `None` for a pair that a merge ignores, such as an index entry.
 pub type ReadFacts = fn(&[u8], &[u8]) -> Result<Option<Facts>>;
 
-/// The records in one subspace that a merge compares.
-#[derive(Clone, Copy)]
-pub struct Table {
-    pub role: DatabaseRole,
-    /// Start of all keys.
-    pub prefix: &'static [u8],
-    pub read: ReadFacts,
+/// Returns the facts of a pair of which only the existence matters.
+pub fn existence(_: &[u8], _: &[u8]) -> Result<Option<Facts>> {
+    Ok(Some(Facts::existing()))
 }
 
-impl Table {
-    pub(super) fn range(&self) -> KeyRange {
-        KeyRange::prefix(self.prefix)
-    }
-
-    /// Returns no facts for a missing or ignored record. A record that cannot be decoded is compared as a whole.
-    pub(super) fn facts(&self, key: &[u8], value: Option<&Bytes>) -> Facts {
-        let read = |value: &Bytes| (self.read)(key, value).unwrap_or_else(|_| Some(Facts::whole(value)));
-        value.and_then(read).unwrap_or_default()
-    }
+/// Returns the facts of a pair whose value is compared as a whole.
+pub fn whole_value(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
+    Ok(Some(Facts::whole(value)))
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct Fact {
+pub(crate) struct Fact {
     /// What a report calls the field.
-    pub(super) name: &'static str,
-    pub(super) digest: u64,
-    pub(super) is_reported: bool,
+    pub(crate) name: &'static str,
+    pub(crate) digest: u64,
+    pub(crate) is_reported: bool,
 }
 
 /// The facts of a record. The default stands for a record that does not exist.
 #[derive(Clone, Default)]
 pub struct Facts {
-    pub(super) list: Vec<Fact>,
+    pub(crate) list: Vec<Fact>,
     /// Identifies a record whose key can change.
-    pub(super) identity: Option<Bytes>,
+    pub identity: Option<Bytes>,
 }
 
 /// Hashes the `Debug` text, which must show all of the value: expose secrets first.
@@ -70,11 +56,13 @@ impl Facts {
         Self::existing().with("content", blake3::hash(value).as_bytes())
     }
 
+    /// Adds the fact that the field `name` has this value.
     pub fn with(mut self, name: &'static str, value: impl Debug) -> Self {
         self.list.push(Fact { name, digest: digest(name, &value), is_reported: true });
         self
     }
 
+    /// Adds one fact for each element of a list.
     pub fn with_each(self, name: &'static str, values: impl IntoIterator<Item: Debug>) -> Self {
         values.into_iter().fold(self, |facts, value| facts.with(name, value))
     }
@@ -91,11 +79,12 @@ impl Facts {
         self
     }
 
+    /// Gives the record an identity that outlasts a change of its key.
     pub fn identified_by(self, identity: Bytes) -> Self {
         Self { identity: Some(identity), ..self }
     }
 
-    pub(super) fn digests(&self) -> BTreeSet<u64> {
+    pub(crate) fn digests(&self) -> BTreeSet<u64> {
         self.list.iter().map(|fact| fact.digest).collect()
     }
 }
