@@ -6,7 +6,7 @@ use aws_lc_rs::agreement::{self, ECDH_P256, PrivateKey, UnparsedPublicKey};
 use aws_lc_rs::hkdf;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::Transaction;
-use sterna_storage_kv::key_arrival::config_announcement_key;
+use sterna_storage_kv::key_arrival::CONFIG_ANNOUNCEMENT;
 use sterna_storage_kv::record::Record;
 use sterna_storage_raft::NodeId;
 use sterna_storage_types::{ClusterKey, Error, Result, Secret, sealed};
@@ -75,7 +75,7 @@ impl Announcement {
 
 /// Returns the number of the last rotation that is announced in the directory's database.
 pub(crate) async fn announced_rotations(tx: &mut Transaction) -> Result<u16> {
-    Ok(Announcement::read(tx, &config_announcement_key()).await?.map_or(0, |it| it.rotations))
+    Ok(Announcement::read(tx, &CONFIG_ANNOUNCEMENT.key()).await?.map_or(0, |it| it.rotations))
 }
 
 /// Derives the key of an envelope from one side's private key and the other side's public key.

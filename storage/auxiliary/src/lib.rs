@@ -1,5 +1,6 @@
 //! Small stores that serve one feature each.
 
+mod all_tables;
 pub mod certificates;
 pub mod counters;
 pub mod doctor;
@@ -11,3 +12,5 @@ pub mod statistics;
 pub mod sync_status;
 pub mod trace;
 pub mod webhooks;
+
+pub use all_tables::TABLES;

@@ -8,6 +8,7 @@
 //! `encryption` (domain keys and frames), `records` (stored records and their database keys) and `objects`
 //! (the client of the object store). `sterna_storage_transfer::migrate` copies bodies to another bucket.
 
+mod all_tables;
 mod background;
 mod config;
 mod disk_cache;
@@ -38,6 +39,7 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 
+pub use all_tables::TABLES;
 pub use config::BODIES_BATCH;
 pub use config::{BodyStoreConfig, DiskCacheConfig};
 pub use gc_state::GcTotals;

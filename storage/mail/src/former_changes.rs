@@ -1,12 +1,12 @@
 //! Merges what a former primary region has changed apart from mail. Changes that took access away are applied
 //! (invariant I13). All others are reported.
 
-use sterna_storage_auxiliary::webhooks::{WEBHOOK_TABLE, WebhookStore};
-use sterna_storage_directory::{DIRECTORY_TABLE, Directory, DirectoryMerger};
+use sterna_storage_auxiliary::webhooks::{WEBHOOK_RANGE, WebhookStore};
+use sterna_storage_directory::{DIRECTORY_RANGE, Directory, DirectoryMerger};
+use sterna_storage_kv::merge::ComparedRange;
 use sterna_storage_kv::merge::baseline;
 use sterna_storage_kv::merge::baseline::Baseline;
 use sterna_storage_kv::merge::compare::{Comparison, Merger};
-use sterna_storage_kv::merge::facts::Table;
 use sterna_storage_kv::merge::position;
 use sterna_storage_kv::merge::position::Treatment;
 use sterna_storage_kv::merge::{EraVersion, Unmerged};
@@ -14,13 +14,13 @@ use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::{Database, data_loss};
 use sterna_storage_types::{Result, boxed};
 
-use crate::mailstore::{ACCOUNT_TABLE, ACL_TABLE, MailStore, RightsMerger};
+use crate::mailstore::{ACCOUNT_RANGE, ACL_RANGE, MailStore, RightsMerger};
 
 /// Records the state that later merges compare with, if the stores have yet to recover from a data loss. Must be
 /// called before that recovery.
 #[boxed]
 pub async fn record_baseline(config: &Database, mail: &Database) -> Result<()> {
-    baseline::record(config, mail, &[DIRECTORY_TABLE, ACCOUNT_TABLE, ACL_TABLE, WEBHOOK_TABLE]).await
+    baseline::record(config, mail, &[DIRECTORY_RANGE, ACCOUNT_RANGE, ACL_RANGE, WEBHOOK_RANGE]).await
 }
 
 /// One of the two databases, in both regions.
@@ -62,11 +62,11 @@ impl FormerChanges<'_> {
         let directory = DirectoryMerger { directory: self.directory, former: self.config_db.former };
         let rights = RightsMerger { mail: self.mail, directory: &directory, former: self.mail_db.former };
         // Legal holds come first, so that they protect their accounts from the changes of the directory.
-        let tables: [(Table, &dyn Merger); 3] =
-            [(ACCOUNT_TABLE, &rights), (ACL_TABLE, &rights), (WEBHOOK_TABLE, self.webhooks)];
-        let mut unmerged = self.merge(DatabaseRole::Mail, baseline.as_ref(), &tables).await?;
-        let tables: [(Table, &dyn Merger); 1] = [(DIRECTORY_TABLE, &directory)];
-        unmerged.extend(self.merge(DatabaseRole::Config, baseline.as_ref(), &tables).await?);
+        let ranges: [(ComparedRange, &dyn Merger); 3] =
+            [(ACCOUNT_RANGE, &rights), (ACL_RANGE, &rights), (WEBHOOK_RANGE, self.webhooks)];
+        let mut unmerged = self.merge(DatabaseRole::Mail, baseline.as_ref(), &ranges).await?;
+        let ranges: [(ComparedRange, &dyn Merger); 1] = [(DIRECTORY_RANGE, &directory)];
+        unmerged.extend(self.merge(DatabaseRole::Config, baseline.as_ref(), &ranges).await?);
         if !self.is_dry_run {
             Box::pin(self.mail.settle_accounts(self.directory)).await?;
         }
@@ -77,7 +77,7 @@ impl FormerChanges<'_> {
         &self,
         role: DatabaseRole,
         baseline: Option<&Baseline>,
-        tables: &[(Table, &dyn Merger)],
+        ranges: &[(ComparedRange, &dyn Merger)],
     ) -> Result<Vec<Unmerged>> {
         let config = self.config_db.here;
         let pair = if role == DatabaseRole::Mail { &self.mail_db } else { &self.config_db };
@@ -89,8 +89,8 @@ impl FormerChanges<'_> {
         }
         let applies = treatment == Treatment::Apply;
         let comparison = Comparison { former: pair.former, here: pair.here, baseline, applies };
-        for (table, merger) in tables {
-            unmerged.extend(comparison.run(*table, *merger).await?);
+        for (range, merger) in ranges {
+            unmerged.extend(comparison.run(*range, *merger).await?);
         }
         if applies {
             position::finish(config, role, pair.former_version).await?;

@@ -2,9 +2,12 @@
 //! Contains no mail protocol and no listeners.
 
 pub mod account_index;
+mod all_tables;
 pub mod former_changes;
 pub mod mailstore;
 pub mod metrics;
 mod object_keys;
 pub mod queue;
 pub mod submissions;
+
+pub use all_tables::TABLES;

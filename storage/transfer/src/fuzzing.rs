@@ -9,7 +9,10 @@ use sterna_storage_kv::fuzzing::Check;
 use sterna_storage_mail::{mailstore, queue};
 use sterna_storage_raft::{self as raft, cluster};
 
-use crate::{backup, migrate};
+use crate::{ALL_TABLES, backup, migrate};
+
+/// Covers the keys and values of all tables, so a new table needs no check of its own.
+const TABLE_CHECKS: &[Check] = &[|octets| kv::fuzzing::any_table(&ALL_TABLES, octets)];
 
 /// Returns all checks. Only append: the fuzz corpus refers to their positions.
 pub fn all_checks() -> Vec<Check> {
@@ -49,6 +52,7 @@ pub fn all_checks() -> Vec<Check> {
         sterna_storage_auxiliary::sync_status::CHECKS,
         sterna_storage_mail::account_index::fuzzing::CHECKS,
         directory::fuzzing::LAST_ACCESS_CHECKS,
+        TABLE_CHECKS,
     ]
     .concat()
 }

@@ -1,8 +1,11 @@
 //! Copies an installation's data elsewhere: to backups, to a standby region, and to other engines or buckets.
 
+mod all_tables;
 pub mod backup;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 pub mod migrate;
 pub mod standby;
 mod upload_records;
+
+pub use all_tables::ALL_TABLES;

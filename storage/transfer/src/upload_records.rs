@@ -3,20 +3,21 @@
 
 use bytes::Bytes;
 use sterna_storage_bodies::ObjectName;
-use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
+use sterna_storage_kv::table::Table;
+use sterna_storage_kv::{Database, RangeOptions, Transaction};
 use sterna_storage_types::Result;
 
-/// The uploads to one target. Each is a key that ends with the object's name; its value is the upload's id.
+/// The uploads to one target.
 pub(crate) struct UploadRecords {
     pub(crate) db: Database,
-    /// Writes the two octets with which the keys begin: the subspace, and the kind of key.
-    pub(crate) prefix: fn() -> KeyWriter,
+    /// Has the id of each upload, by the name of its object.
+    pub(crate) table: &'static Table<(ObjectName,), Bytes>,
 }
 
 impl UploadRecords {
     /// Returns the key of an object's upload.
     pub(crate) fn key(&self, name: ObjectName) -> Bytes {
-        name.append_to((self.prefix)()).finish()
+        self.table.key(name)
     }
 
     /// Records that an upload has begun.
@@ -39,16 +40,10 @@ impl UploadRecords {
 
     /// Returns the object and the id of each recorded upload.
     pub(crate) async fn unfinished(&self) -> Result<Vec<(ObjectName, Bytes)>> {
-        let prefix = (self.prefix)().finish();
-        let read = async |tx: &mut Transaction| {
-            tx.range(KeyRange::prefix(&prefix), RangeOptions::default()).collect().await
-        };
-        let mut uploads = Vec::new();
-        for (key, id) in self.db.run(read).await? {
-            let mut reader = KeyReader::new(&key, prefix[0])?;
-            reader.u8()?;
-            uploads.push((ObjectName::read(reader)?, id));
-        }
-        Ok(uploads)
+        let all = self.table.all();
+        let read =
+            async |tx: &mut Transaction| tx.range(all.clone(), RangeOptions::default()).collect().await;
+        let pairs = self.db.run(read).await?;
+        self.table.entries(&pairs)
     }
 }

@@ -1,11 +1,12 @@
 //! Answers the calls of the other nodes of a backup region.
 
 use bytes::Bytes;
+use sterna_storage_transfer::standby::Original;
 use sterna_storage_types::{Error, Result, boxed};
 
 use super::accept::{BackupMx, Inner};
 use super::holding_store::HOLDING_KEY;
-use super::peers::{self, COPY_PART_OCTETS, Original, PEER_CALL_TIMEOUT, Request, Response};
+use super::peers::{self, COPY_PART_OCTETS, PEER_CALL_TIMEOUT, Request, Response};
 
 #[boxed]
 impl BackupMx {

@@ -1,47 +1,19 @@
 //! Records of the copies that the holding store keeps for other nodes of the region. A copy has no queue
 //! entry, so only the accepting node lists and counts a message.
-//!
-//! | key | value |
-//! | --- | --- |
-//! | `o c body` | [`HeldCopy`]; `body` is the id of the original's body |
 
-use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use sterna_storage_bodies::StagedBody;
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, KeyWriter, RangeOptions, idempotency};
+use sterna_storage_kv::{PageOptions, Pager, idempotency};
 use sterna_storage_mail::queue::{Entry, Queue};
-use sterna_storage_transfer::standby::Receipt;
+use sterna_storage_transfer::standby::{HELD_COPIES, HeldCopy, Original, Receipt};
 use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result, boxed};
 
 use super::hand_over::HAND_OVER_BATCH;
 use super::holding_store::HoldingStore;
 use super::kept::owner;
-use super::peers::{Original, OriginalState};
+use super::peers::OriginalState;
 use super::primary::HAND_OVER_RETENTION;
 
-const PREFIX: [u8; 2] = [subspace::HAND_OVER, b'c'];
-
-/// A copy of a message that another node has accepted.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(super) struct HeldCopy {
-    /// The accepting node.
-    pub(super) node: u64,
-    pub(super) original: Original,
-    /// The body in this holding store: the message, followed by its encoded envelope.
-    pub(super) body: BodyId,
-    /// Set once this node knows that the message was handed over.
-    pub(super) receipt: Option<Receipt>,
-}
-
-impl Record for HeldCopy {
-    const VERSION: u8 = 1;
-}
-
-fn key(original: BodyId) -> Bytes {
-    KeyWriter::new(PREFIX[0]).u8(PREFIX[1]).fixed(&original.0).finish()
-}
+const COPIES_PAGE: PageOptions = PageOptions::pairs(HAND_OVER_BATCH);
 
 /// Returns the id of the operation whose result marks a message as withdrawn.
 fn withdrawal(body: BodyId) -> OperationId {
@@ -54,9 +26,9 @@ impl HoldingStore {
     pub(super) async fn put_copy(&self, node: u64, original: Original, staged: &StagedBody) -> Result<()> {
         let copy = HeldCopy { node, original, body: staged.id, receipt: None };
         let put = self.database().run_idempotent(async |tx| {
-            if tx.get(&key(original.body)).await?.is_none() {
+            if !HELD_COPIES.at(original.body).exists(tx).await? {
                 staged.commit_into(tx, owner(staged.id)).await?;
-                tx.set(key(original.body), copy.encode());
+                HELD_COPIES.at(original.body).set(tx, &copy);
             }
             Ok(())
         });
@@ -65,20 +37,15 @@ impl HoldingStore {
 
     /// Returns those of the originals that have no copy here.
     pub(super) async fn missing_copies(&self, originals: Vec<BodyId>) -> Result<Vec<BodyId>> {
-        let keys: Vec<_> = originals.iter().copied().map(key).collect();
+        let keys: Vec<_> = originals.iter().map(|original| HELD_COPIES.key(*original)).collect();
         let found = self.database().begin().get_many(&keys, true).await?;
         Ok(originals.into_iter().zip(found).filter(|(_, copy)| copy.is_none()).map(|(id, _)| id).collect())
     }
 
     /// Returns the copies whose originals' body ids follow `after`, in the order of these ids.
     pub(super) async fn copy_page(&self, after: Option<BodyId>) -> Result<Vec<HeldCopy>> {
-        let mut range = KeyRange::prefix(&PREFIX);
-        if let Some(after) = after {
-            range.begin = KeyRange::key(&key(after)).end;
-        }
-        let options = RangeOptions { limit: Some(HAND_OVER_BATCH), ..RangeOptions::SNAPSHOT };
-        let pairs = self.database().begin().range(range, options).collect().await?;
-        pairs.iter().map(|(_, value)| HeldCopy::decode(value)).collect()
+        let page = self.database().begin().page(&HELD_COPIES.after(after), COPIES_PAGE).await?;
+        HELD_COPIES.values(&page.pairs)
     }
 
     /// Changes the receipt of a copy, unless the copy was deleted meanwhile.
@@ -97,12 +64,11 @@ impl HoldingStore {
         change: impl Fn(HeldCopy) -> Option<HeldCopy> + Send + Sync,
     ) -> Result<()> {
         let changed = self.database().run_idempotent(async |tx| {
-            let Some(value) = tx.get(&key(original)).await? else { return Ok(()) };
-            let stored = HeldCopy::decode(&value)?;
+            let Some(stored) = HELD_COPIES.at(original).get(tx).await? else { return Ok(()) };
             match change(stored) {
-                Some(copy) => tx.set(key(original), copy.encode()),
+                Some(copy) => HELD_COPIES.at(original).set(tx, &copy),
                 None => {
-                    tx.clear(key(original));
+                    HELD_COPIES.at(original).clear(tx);
                     self.bodies().drop_reference(tx, stored.body, owner(stored.body));
                 }
             }
@@ -114,24 +80,21 @@ impl HoldingStore {
     /// Counts the copies of messages that other nodes have accepted.
     pub async fn count_copies(&self) -> Result<u64> {
         let mut count = 0;
-        let mut after = None;
-        loop {
-            let page = self.copy_page(after).await?;
-            let Some(last) = page.last() else { return Ok(count) };
-            after = Some(last.original.body);
+        let mut pager = Pager::new(HELD_COPIES.all(), COPIES_PAGE);
+        while let Some(page) = pager.next(self.database()).await? {
             count += page.len() as u64;
         }
+        Ok(count)
     }
 
     /// Adds the queue ids of all copies to `known`; see [`Queue::add_known_ids`].
     pub async fn record_copied_ids(&self, known: &Queue) -> Result<()> {
-        let mut after = None;
-        loop {
-            let page = self.copy_page(after).await?;
-            let Some(last) = page.last() else { return Ok(()) };
-            after = Some(last.original.body);
-            known.add_known_ids(&page.iter().map(|copy| copy.original.id).collect::<Vec<_>>()).await?;
+        let mut pager = Pager::new(HELD_COPIES.all(), COPIES_PAGE);
+        while let Some(page) = pager.next(self.database()).await? {
+            let ids: Vec<_> = HELD_COPIES.values(&page)?.iter().map(|copy| copy.original.id).collect();
+            known.add_known_ids(&ids).await?;
         }
+        Ok(())
     }
 
     /// Deletes a message without delivery. If this node has accepted it, the other nodes then drop their
@@ -143,15 +106,14 @@ impl HoldingStore {
             Err(error @ Error::NotFound(_)) => error,
             Err(error) => return Err(error),
         };
-        let mut after = None;
-        loop {
-            let page = self.copy_page(after).await?;
-            if let Some(copy) = page.iter().find(|copy| copy.original.id == id) {
-                return self.drop_copy(copy).await;
+        let mut pager = Pager::new(HELD_COPIES.all(), COPIES_PAGE);
+        while let Some(page) = pager.next(self.database()).await? {
+            let found = HELD_COPIES.values(&page)?.into_iter().find(|copy| copy.original.id == id);
+            if let Some(copy) = found {
+                return self.drop_copy(&copy).await;
             }
-            let Some(last) = page.last() else { return Err(missing) };
-            after = Some(last.original.body);
         }
+        Err(missing)
     }
 
     /// Deletes a message of this node, and leaves a mark that tells the other nodes to drop their copies.

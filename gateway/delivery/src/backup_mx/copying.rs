@@ -8,12 +8,13 @@ use bytes::Bytes;
 use futures::stream::FuturesUnordered;
 use futures::{StreamExt, TryStreamExt, future, stream};
 use sterna_storage_mail::queue::Entry;
+use sterna_storage_transfer::standby::Original;
 use sterna_storage_types::{BodyId, Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::accept::BackupMx;
 use super::hand_over::HAND_OVER_BATCH;
-use super::peers::{self, COPY_PART_OCTETS, Original, PEER_CALL_TIMEOUT, PeerError, Peers, Request};
+use super::peers::{self, COPY_PART_OCTETS, PEER_CALL_TIMEOUT, PeerError, Peers, Request};
 
 /// Slowest rate at which another node may store a copy before the call times out, in octets per second.
 const COPY_OCTETS_PER_SECOND: u64 = 500_000;

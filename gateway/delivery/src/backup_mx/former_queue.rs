@@ -4,10 +4,10 @@
 use std::collections::HashSet;
 
 use sterna_storage_bodies::Owner;
-use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::idempotency::OPERATION_RESULTS;
 use sterna_storage_kv::merge::Unmerged;
 use sterna_storage_kv::merge::former_pairs::next_missing;
-use sterna_storage_kv::{KeyRange, Transaction, idempotency};
+use sterna_storage_kv::{Transaction, idempotency};
 use sterna_storage_mail::queue::{Entry, FormerEntry, entry_ids};
 use sterna_storage_transfer::standby::FormerPrimary;
 use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result, Timestamp};
@@ -80,11 +80,11 @@ async fn record_finished(
     here: &PrimaryStores,
     queued: &HashSet<OperationId>,
 ) -> Result<()> {
-    let mut left = KeyRange::prefix(&[subspace::OPERATION]);
+    let mut left = OPERATION_RESULTS.all();
     while !left.is_empty() {
         let mut markers = Vec::new();
         for (key, _) in next_missing(former.database(), &here.database, &mut left).await? {
-            let Some(operation) = key.last_chunk().copied().map(OperationId) else { continue };
+            let Ok(operation) = OPERATION_RESULTS.parse(&key) else { continue };
             // The result of a reservation is a body id. A marker for any other operation does no harm.
             let result = idempotency::load_result::<BodyId>(&mut former.database().begin(), operation).await;
             match result {

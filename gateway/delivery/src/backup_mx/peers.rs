@@ -7,7 +7,8 @@ use futures::future::BoxFuture;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{BodyId, Error, QueueId, Result, Timestamp};
+use sterna_storage_transfer::standby::Original;
+use sterna_storage_types::{BodyId, Error, QueueId, Result};
 
 /// Longest part of a message in one call, in octets. A copy of any size needs memory for one part only.
 pub(super) const COPY_PART_OCTETS: u64 = 256 << 10;
@@ -47,17 +48,6 @@ impl From<PeerError> for Error {
     fn from(error: PeerError) -> Self {
         Self::Unavailable(error.to_string().into())
     }
-}
-
-/// A held message on the node that has accepted it.
-#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
-pub(super) struct Original {
-    pub(super) id: QueueId,
-    /// When the message was accepted, by the clock of that node's holding store.
-    pub(super) created: Timestamp,
-    /// Its body on that node. This id identifies the hand-over, whichever node makes it.
-    pub(super) body: BodyId,
-    pub(super) body_size: u64,
 }
 
 /// A request. The type of each response is named with the request.

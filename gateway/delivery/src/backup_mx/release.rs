@@ -5,13 +5,12 @@
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
-use sterna_storage_transfer::standby::{Derivation, DerivedBody, Protection};
+use sterna_storage_transfer::standby::{Derivation, DerivedBody, Kept, Protection};
 use sterna_storage_types::{BodyId, Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::accept::{BackupMx, Inner};
 use super::hand_over::{HAND_OVER_BATCH, HAND_OVERS_PARALLEL, HELD_CHECK_INTERVAL, PRIMARY_PROBE_INTERVAL};
-use super::kept::Kept;
 use super::primary::PrimaryStores;
 
 /// Shortest interval at which a backup node reads the standbys' answers about its kept messages.

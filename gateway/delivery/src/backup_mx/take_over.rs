@@ -9,15 +9,13 @@ use futures::{StreamExt, stream};
 use parking_lot::Mutex;
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_mail::queue::Entry;
-use sterna_storage_transfer::standby::{Protection, Receipt};
+use sterna_storage_transfer::standby::{HeldCopy, Kept, Original, Protection, Receipt};
 use sterna_storage_types::{BodyId, Result};
 use tokio::time::Instant;
 
 use super::accept::{BackupMx, Inner, Orphans};
-use super::copies::HeldCopy;
 use super::hand_over::{HAND_OVERS_PARALLEL, HELD_CHECK_INTERVAL, PRIMARY_PROBE_INTERVAL};
-use super::kept::Kept;
-use super::peers::{self, Original, OriginalState, Request};
+use super::peers::{self, OriginalState, Request};
 use crate::deliver::Envelope;
 
 /// Shortest interval at which a backup node checks its copies.

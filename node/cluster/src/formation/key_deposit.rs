@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use sterna_storage_kv::{Database, Transaction};
-use sterna_storage_raft::cluster::deposited_key;
+use sterna_storage_raft::cluster::DEPOSITED_KEY;
 use sterna_storage_types::{ClusterKey, Error, Result, sealed};
 
 use super::secret::{ClusterSecret, SecretFile};
@@ -27,14 +27,14 @@ pub(super) enum Deposit {
 }
 
 pub(super) async fn read(tx: &mut Transaction, secret: &ClusterSecret) -> Result<Deposit> {
-    let Some(value) = tx.get(&deposited_key()).await? else { return Ok(Deposit::Missing) };
+    let Some(value) = tx.get(&DEPOSITED_KEY.key()).await? else { return Ok(Deposit::Missing) };
     let key = sealed::open(&secret.deposit_key(), CONTEXT, &value);
     let key = key.and_then(|key| ClusterKey::from_octets(key.expose()));
     Ok(key.map_or(Deposit::OtherSecret, Deposit::Key))
 }
 
 pub(super) fn write(tx: &mut Transaction, secret: &ClusterSecret, key: &ClusterKey) {
-    tx.set(deposited_key(), sealed::seal(&secret.deposit_key(), CONTEXT, key.to_octets().expose()));
+    tx.set(DEPOSITED_KEY.key(), sealed::seal(&secret.deposit_key(), CONTEXT, key.to_octets().expose()));
 }
 
 /// Deposits a rotated key. Fails with `Invalid` unless `secret` is the cluster's, because nodes without a disk
@@ -49,7 +49,7 @@ pub(crate) async fn replace(
             write(tx, secret, key);
             Ok(())
         }
-        None if tx.get(&deposited_key()).await?.is_none() => Ok(()),
+        None if tx.get(&DEPOSITED_KEY.key()).await?.is_none() => Ok(()),
         _ => Err(Error::Invalid(
             "rotate the key on a node whose cluster.secret_file has the cluster's secret".into(),
         )),
@@ -65,7 +65,7 @@ pub(crate) async fn keep_deposited(database: Database, secret: SecretFile, key: 
     loop {
         let secret = secret.current();
         let check = database.run(async |tx| {
-            let is_renewed = tx.get(&deposited_key()).await? != last;
+            let is_renewed = tx.get(&DEPOSITED_KEY.key()).await? != last;
             let found = read(tx, &secret).await?;
             // A node that has not received the last rotation yet must not deposit its key.
             let is_behind = announced_rotations(tx).await? > key.rotations();
@@ -79,7 +79,7 @@ pub(crate) async fn keep_deposited(database: Database, secret: SecretFile, key: 
                 // The random nonce makes it a new value.
                 write(tx, &secret, &key);
             }
-            Ok((matches!(found, Deposit::Key(_)), writes, tx.get(&deposited_key()).await?))
+            Ok((matches!(found, Deposit::Key(_)), writes, tx.get(&DEPOSITED_KEY.key()).await?))
         });
         match check.await {
             Ok((was_open, has_written, value)) => {

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use rcgen::PublicKeyData;
-use sterna_storage_kv::key_arrival::{config_announcement_key, mail_announcement_key};
+use sterna_storage_kv::key_arrival::{CONFIG_ANNOUNCEMENT, MAIL_ANNOUNCEMENT};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, LocalReplica, Transaction, Watch};
 use sterna_storage_raft::NodeId;
@@ -61,7 +61,7 @@ impl KeyDistribution {
     /// Receives and confirms the announced key. Returns a watch for the next announcement.
     async fn check(&self) -> Result<Watch> {
         let check = async {
-            let watch = async |tx: &mut Transaction| tx.watch(&config_announcement_key()).await;
+            let watch = async |tx: &mut Transaction| tx.watch(&CONFIG_ANNOUNCEMENT.key()).await;
             let changed = self.roster.database().run(watch).await?;
             let announced = self.receive().await?;
             // An announcement can be lost, with the last commits or in a restore, while this node has its key.
@@ -77,7 +77,7 @@ impl KeyDistribution {
     /// announced rotation. Fails with `Invalid` if this node cannot use the announcement.
     pub(crate) async fn receive(&self) -> Result<u16> {
         let places =
-            [(self.roster.database(), config_announcement_key()), (&self.mail, mail_announcement_key())];
+            [(self.roster.database(), CONFIG_ANNOUNCEMENT.key()), (&self.mail, MAIL_ANNOUNCEMENT.key())];
         let mut found = Vec::new();
         for (database, key) in &places {
             found.extend(database.run(async |tx| Announcement::read(tx, key).await).await?);
@@ -97,7 +97,7 @@ impl KeyDistribution {
 
     /// Adopts the key that a replica of the directory announces, if the mail database is known to have it too.
     async fn receive_from(&self, replica: &dyn LocalReplica) -> Result<()> {
-        let Some(value) = replica.get(&config_announcement_key()).await? else { return Ok(()) };
+        let Some(value) = replica.get(&CONFIG_ANNOUNCEMENT.key()).await? else { return Ok(()) };
         let announcement = Announcement::decode(&value)?;
         if announcement.is_complete { self.adopt(&announcement).await } else { Ok(()) }
     }
@@ -132,7 +132,7 @@ impl KeyDistribution {
     pub(crate) async fn announce(&self, cluster_key: &ClusterKey) -> Result<()> {
         let secret = self.secret.as_ref().map(SecretFile::current);
         let announce = async |tx: &mut Transaction| {
-            let last = Announcement::read(tx, &config_announcement_key()).await?;
+            let last = Announcement::read(tx, &CONFIG_ANNOUNCEMENT.key()).await?;
             if let Some(last) = last.filter(|last| last.rotations >= cluster_key.rotations()) {
                 let other = || Error::Overloaded("another rotation of the cluster key has just begun".into());
                 return if last.is_known_to(cluster_key) { Ok(()) } else { Err(other()) };
@@ -141,7 +141,7 @@ impl KeyDistribution {
             if self.has_deposit {
                 key_deposit::replace(tx, secret.as_ref(), cluster_key).await?;
             }
-            tx.set(config_announcement_key(), announcement.encode());
+            tx.set(CONFIG_ANNOUNCEMENT.key(), announcement.encode());
             Ok(())
         };
         self.roster.database().run_idempotent(announce).await
@@ -166,10 +166,10 @@ async fn complete(tx: &mut Transaction, key: &Bytes, announcement: &Announcement
 
 /// Records in the directory's database that both databases announce this rotation.
 async fn mark_complete(tx: &mut Transaction, rotations: u16) -> Result<()> {
-    let stored = Announcement::read(tx, &config_announcement_key()).await?;
+    let stored = Announcement::read(tx, &CONFIG_ANNOUNCEMENT.key()).await?;
     if let Some(mut stored) = stored.filter(|it| it.rotations == rotations && !it.is_complete) {
         stored.is_complete = true;
-        tx.set(config_announcement_key(), stored.encode());
+        tx.set(CONFIG_ANNOUNCEMENT.key(), stored.encode());
     }
     Ok(())
 }

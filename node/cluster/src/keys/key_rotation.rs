@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use sterna_node_config::Config;
 use sterna_storage_auxiliary::webhooks::WebhookStore;
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
+use sterna_storage_mail::queue::HEARTBEATS;
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{Roster, key_holders};
 use sterna_storage_types::{ClusterKey, Error, Result, boxed};
@@ -145,6 +145,6 @@ impl KeyRotation {
 /// Returns whether the database has neither the nodes of a cluster nor the heartbeat of another server.
 async fn is_only_server(tx: &mut Transaction) -> Result<bool> {
     let options = RangeOptions { limit: Some(2), ..RangeOptions::SNAPSHOT };
-    let heartbeats = tx.range(KeyRange::prefix(&[subspace::NODE]), options).collect().await?;
+    let heartbeats = tx.range(HEARTBEATS.all(), options).collect().await?;
     Ok(heartbeats.len() < 2 && key_holders(tx).await?.is_empty())
 }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use sterna_storage_kv::shards::{FailureLog, Outcome, Worker};
 use sterna_storage_kv::{CommonFormat, DataFormat, Lease};
-use sterna_storage_raft::cluster::frontends_lease;
+use sterna_storage_raft::cluster::FRONTENDS_LEASE;
 use sterna_storage_raft::{Group, Role};
 use sterna_storage_transfer::standby;
 use tokio::sync::watch;
@@ -92,7 +92,8 @@ impl ClusterNode {
     /// Returns the worker that removes lost frontends from the node list.
     fn frontends_worker(self: &Arc<Self>) -> Worker {
         let frontends = SilentFrontends::new(self.registrar.roster().clone());
-        let lease = Lease::new(self.config_database(), frontends_lease(), Some(self.identity.node.0), false);
+        let lease =
+            Lease::new(self.config_database(), FRONTENDS_LEASE.key(), Some(self.identity.node.0), false);
         let state = (self.clone(), frontends, lease);
         Worker::calling("lost_frontends", FRONTENDS_CHECK_INTERVAL, state, |(node, frontends, lease), _| {
             Box::pin(async move {

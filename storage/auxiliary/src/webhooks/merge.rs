@@ -2,18 +2,19 @@
 
 use async_trait::async_trait;
 use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::merge::ComparedRange;
 use sterna_storage_kv::merge::compare::{Change, Merger};
-use sterna_storage_kv::merge::facts::{Facts, Table};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::facts::Facts;
 use sterna_storage_types::Result;
 
 use super::records::Webhook;
 use super::store::WebhookStore;
 
 /// The records of webhooks, as a merge compares them.
-pub const WEBHOOK_TABLE: Table =
-    Table { role: DatabaseRole::Mail, prefix: &[subspace::WEBHOOK, b'h'], read: facts };
+pub const WEBHOOK_RANGE: ComparedRange =
+    ComparedRange { role: DatabaseRole::Mail, prefix: &[subspace::WEBHOOK, b'h'], read: facts };
 
 fn facts(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
     let webhook = Webhook::decode(value)?;

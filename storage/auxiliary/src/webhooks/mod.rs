@@ -12,7 +12,7 @@ mod store;
 mod tests;
 
 pub use backlog::{Attempt, EventsOfEntry, NewEvent, WaitingEvent};
-pub use merge::WEBHOOK_TABLE;
+pub use merge::WEBHOOK_RANGE;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub use records::CHECKS;
 pub use records::{DeliveryState, Ownership, Webhook, WebhookId};

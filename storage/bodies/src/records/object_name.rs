@@ -4,6 +4,7 @@
 use bytes::Bytes;
 use object_store::path::Path;
 use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::table::Part;
 use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter};
 use sterna_storage_types::{BodyId, DomainId, Error, Result};
 
@@ -52,7 +53,7 @@ impl ObjectName {
     }
 
     /// Appends this name to a key.
-    pub fn append_to(self, key: KeyWriter) -> KeyWriter {
+    pub(crate) fn append_to(self, key: KeyWriter) -> KeyWriter {
         match self {
             Self::Body(id) => key.u8(0).fixed(&id.0),
             Self::Segment(id) => key.u8(1).fixed(&id.0),
@@ -70,15 +71,22 @@ impl ObjectName {
         Self::read(KeyReader::new(key, subspace::UPLOAD)?)
     }
 
-    /// Returns the object name in the key of a migration's record.
-    pub fn from_migration_key(key: &[u8]) -> Result<Self> {
-        let mut reader = KeyReader::new(key, subspace::MIGRATION)?;
-        reader.u8()?;
-        Self::read(reader)
+    /// Reads a name that [`Self::append_to`] has written.
+    pub(crate) fn read(mut reader: KeyReader<'_>) -> Result<Self> {
+        <Self as Part>::read(&mut reader)
+    }
+}
+
+impl Part for ObjectName {
+    type Given<'a> = Self;
+    type Parsed = Self;
+    const OCTETS: Option<usize> = None;
+
+    fn write(key: KeyWriter, name: Self) -> KeyWriter {
+        name.append_to(key)
     }
 
-    /// Reads a name that [`Self::append_to`] has written.
-    pub fn read(mut reader: KeyReader<'_>) -> Result<Self> {
+    fn read(reader: &mut KeyReader<'_>) -> Result<Self> {
         match reader.u8()? {
             0 => Ok(Self::Body(BodyId(reader.fixed()?))),
             1 => Ok(Self::Segment(SegmentId(reader.fixed()?))),

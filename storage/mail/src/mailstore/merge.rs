@@ -3,10 +3,11 @@
 use async_trait::async_trait;
 use sterna_storage_directory::DirectoryMerger;
 use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::merge::ComparedRange;
 use sterna_storage_kv::merge::compare::{Change, Merger};
-use sterna_storage_kv::merge::facts::{Facts, Table};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::facts::Facts;
 use sterna_storage_kv::{Database, KeyReader, Transaction};
 use sterna_storage_types::{AccountId, MailboxKey, Result};
 
@@ -18,9 +19,10 @@ use super::sharing::acl_edit::{effective_acl, own_acl, write_acl};
 use super::sharing::rights::Rights;
 use super::{MailStore, MailboxName, keys};
 
-pub(crate) const ACCOUNT_TABLE: Table =
-    Table { role: DatabaseRole::Mail, prefix: &[subspace::ACCOUNT], read: facts };
-pub(crate) const ACL_TABLE: Table = Table { role: DatabaseRole::Mail, prefix: &[subspace::ACL], read: facts };
+pub(crate) const ACCOUNT_RANGE: ComparedRange =
+    ComparedRange { role: DatabaseRole::Mail, prefix: &[subspace::ACCOUNT], read: facts };
+pub(crate) const ACL_RANGE: ComparedRange =
+    ComparedRange { role: DatabaseRole::Mail, prefix: &[subspace::ACL], read: facts };
 
 const RIGHTS: &str = "rights";
 const SUBSCRIPTION: &str = "subscription";

@@ -87,7 +87,7 @@ pub use imported_message::{ImportOutcome, ImportedMessage};
 pub(crate) use keys::ACTIVITY_MARK;
 pub use mailbox_name::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS};
 pub use mailbox_name::{MailboxName, SpecialUse};
-pub(crate) use merge::{ACCOUNT_TABLE, ACL_TABLE, RightsMerger};
+pub(crate) use merge::{ACCOUNT_RANGE, ACL_RANGE, RightsMerger};
 pub use message::{Arrival, Quarantine};
 pub use message::{BodyRef, BodySource, Delivered, Delivery, MailboxTarget, MessageMetadata, NewMessage};
 pub use message::{KEYWORDS_PER_MESSAGE, SUMMARY_OCTETS};

@@ -65,6 +65,8 @@ pub struct ListedEntry {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Incarnation(pub(crate) [u8; 16]);
 
+sterna_storage_kv::key_part!(Incarnation([u8; 16]));
+
 /// An entry without its payload. Invariant: it has a claim key while claimed, a due key while neither claimed
 /// nor held, and never has both keys.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

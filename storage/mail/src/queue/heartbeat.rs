@@ -9,18 +9,26 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::liveness::LastSeen;
-use sterna_storage_kv::{DataFormat, KeyWriter, Transaction};
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{DataFormat, Transaction, tables};
 
 use super::entry::Incarnation;
 
 /// Heartbeats of other incarnations; `None` for an incarnation that has claims but no heartbeat.
 pub(super) type HeartbeatHistory = HashMap<Incarnation, LastSeen<Option<Bytes>>>;
 
-/// `N incarnation`: a heartbeat.
+tables! {
+    /// The heartbeat of a running process.
+    pub HEARTBEATS: Bytes {
+        key: [b"N", incarnation: Incarnation],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+}
+
 pub(crate) fn heartbeat_key(incarnation: Incarnation) -> Bytes {
-    KeyWriter::new(subspace::NODE).fixed(&incarnation.0).finish()
+    HEARTBEATS.key(incarnation)
 }
 
 /// Octets of the random number in a heartbeat. The number is followed by the data format, except in

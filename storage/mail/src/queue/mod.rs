@@ -16,7 +16,7 @@ mod entry;
 mod former;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
-mod heartbeat;
+pub(crate) mod heartbeat;
 mod held_junk;
 mod known_ids;
 mod late_entries;
@@ -35,6 +35,7 @@ pub use claim::Claim;
 pub use entry::QUEUE_PAYLOAD_OCTETS;
 pub use entry::{Entry, Incarnation, ListedEntry};
 pub use former::{FormerEntry, entry_ids};
+pub use heartbeat::HEARTBEATS;
 pub(crate) use heartbeat::heartbeat_key;
 pub use sent::{DailyLimit, RecipientCounter, SentRecipients};
 pub use store::{Counts, Queue, QueueConfig};

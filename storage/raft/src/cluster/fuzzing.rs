@@ -2,9 +2,10 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::fuzzing::{Check, assert_round_trip, record};
+use sterna_storage_kv::table::Value;
 use sterna_storage_types::Result;
 
-use super::records::{self, ClusterRecord, KeyHolderRecord, NodeRecord, PrimaryRegionRecord, TokenRecord};
+use super::records::{ClusterRecord, KeyHolderRecord, NodeRecord, PrimaryRegionRecord, TokenRecord};
 use super::regions::{Abilities, NamedStandbys, Regions};
 
 /// Checks of this module's decoders.
@@ -21,5 +22,5 @@ pub const CHECKS: &[Check] = &[
 ];
 
 fn last_node(octets: &Bytes) -> Result<()> {
-    assert_round_trip(octets, |octets| Ok(Bytes::copy_from_slice(&records::node_id(octets)?.0.to_be_bytes())))
+    assert_round_trip(octets, |octets| Ok(u64::from_value(octets)?.to_value()))
 }

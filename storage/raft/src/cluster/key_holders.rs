@@ -6,7 +6,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{Result, boxed};
 
 use super::model::Fingerprint;
-use super::records::{self, KeyHolderRecord};
+use super::records::{KEY_HOLDERS, KeyHolderRecord, NODES};
 use super::roster::{Roster, all};
 use crate::NodeId;
 
@@ -25,7 +25,7 @@ pub struct KeyHolder {
 pub async fn key_holders(tx: &mut Transaction) -> Result<Vec<(NodeId, Option<KeyHolder>)>> {
     let mut nodes = all(tx).await?;
     nodes.retain(|node| node.removed.is_none());
-    let keys: Vec<_> = nodes.iter().map(|node| records::key_holder_key(node.id)).collect();
+    let keys: Vec<_> = nodes.iter().map(|node| KEY_HOLDERS.key(node.id)).collect();
     let mut holders = Vec::with_capacity(nodes.len());
     for (node, value) in nodes.iter().zip(tx.get_many(&keys, true).await?) {
         let record = value.map(|value| KeyHolderRecord::decode(&value)).transpose()?;
@@ -46,11 +46,10 @@ impl Roster {
         let fingerprint = Fingerprint::of(&public_key);
         let record = KeyHolderRecord { public_key, rotations }.encode();
         let publish = async |tx: &mut Transaction| {
-            let key = records::node_key(id);
-            let node = tx.get(&key).await?.map(|value| records::node(&key, &value)).transpose()?;
+            let node = NODES.at(id).get(tx).await?;
             let is_listed = node.is_some_and(|node| node.removed.is_none() && node.key == fingerprint);
-            if is_listed && tx.get(&records::key_holder_key(id)).await?.as_ref() != Some(&record) {
-                tx.set(records::key_holder_key(id), record.clone());
+            if is_listed && tx.get(&KEY_HOLDERS.key(id)).await?.as_ref() != Some(&record) {
+                tx.set(KEY_HOLDERS.key(id), record.clone());
             }
             Ok(is_listed)
         };

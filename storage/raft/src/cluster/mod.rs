@@ -6,6 +6,7 @@
 //! key), [`roster`] (changes and queries), `key_holders` (the nodes' part in key rotations), `regions` (switches,
 //! promotions, standbys).
 
+mod all_tables;
 mod ca_key;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
@@ -17,8 +18,9 @@ pub mod roster;
 #[cfg(test)]
 mod tests;
 
+pub use all_tables::TABLES;
 pub use key_holders::{KeyHolder, key_holders};
 pub use model::{ClusterId, ClusterIdentity, Fingerprint, JoinSecret, Node, NodeAddress, RegionName, Site};
-pub use records::{deposited_key, frontends_lease};
+pub use records::{DEPOSITED_KEY, FRONTENDS_LEASE};
 pub use regions::{Abilities, NamedStandbys, Regions, Succession, Switch, Topology};
 pub use roster::{ClusterBootstrap, NewNode, Roster, TrustedNode};

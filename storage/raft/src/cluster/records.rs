@@ -1,27 +1,74 @@
-//! Keys and records of the cluster, its nodes and its join tokens.
+//! Tables and records of the cluster, its nodes and its join tokens.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{DataFormat, KeyRange, KeyReader, KeyWriter};
-use sterna_storage_types::{DomainName, Error, Result, Timestamp};
+use sterna_storage_kv::table::{Counter, Sealed, presets};
+use sterna_storage_kv::{DataFormat, tables};
+use sterna_storage_types::{DomainName, Result, Timestamp, boxed};
 
+use super::ca_key;
 use super::model::{ClusterId, Fingerprint, Node, NodeAddress, RegionName, Site};
 use crate::NodeId;
 
-const CLUSTER: u8 = 1;
-const LAST_NODE: u8 = 2;
-const NODE: u8 = 3;
-const TOKEN: u8 = 4;
-const CHANGED: u8 = 5;
-const PRIMARY_REGION: u8 = 6;
-const DEPOSITED_KEY: u8 = 7;
-const FRONTENDS_LEASE: u8 = 8;
-const KEY_HOLDER: u8 = 9;
-const REGIONS: u8 = 20;
-const ABILITIES: u8 = 21;
-const NAMED_STANDBYS: u8 = 22;
+tables! {
+    /// The id and the CA of the cluster.
+    pub(super) CLUSTER: ClusterRecord {
+        key: [b"c\x01"],
+        database: Config, stripe: Subspace, owner: Installation,
+        rotation: Resealed(reseal_ca_key),
+        ..presets::OF_NODES
+    }
+    /// The highest node id ever assigned.
+    pub(super) LAST_NODE: u64 {
+        key: [b"c\x02"],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+    /// The node list.
+    pub(super) NODES: NodeRecord {
+        key: [b"c\x03", node: NodeId],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+    /// A join token, by its hash.
+    pub(super) JOIN_TOKENS: TokenRecord {
+        key: [b"c\x04", hash: [u8; 32]],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+    /// Rises whenever a node changes, so that other nodes can watch it.
+    pub(super) NODES_REVISION: Counter {
+        key: [b"c\x05"],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+    /// The region of the Raft voters.
+    pub(super) PRIMARY_REGION: PrimaryRegionRecord {
+        key: [b"c\x06"],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+    /// On FoundationDB: the cluster key, encrypted with the cluster's secret.
+    pub DEPOSITED_KEY: Bytes {
+        key: [b"c\x07"],
+        database: Config, stripe: Subspace, owner: Installation,
+        rotation: By("KeyDistribution::announce"),
+        ..presets::OF_NODES
+    }
+    /// The lease for removing lost frontends, where no Raft leader does that.
+    pub FRONTENDS_LEASE: Bytes {
+        key: [b"c\x08"],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+    /// What a node has published for rotations of the cluster key.
+    pub(super) KEY_HOLDERS: KeyHolderRecord {
+        key: [b"c\x09", node: NodeId],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+}
 
 #[derive(Serialize, Deserialize)]
 pub(super) struct ClusterRecord {
@@ -113,88 +160,8 @@ impl From<&Node> for NodeRecord {
     }
 }
 
-fn below(kind: u8) -> KeyWriter {
-    KeyWriter::new(subspace::CLUSTER).u8(kind)
-}
-
-pub(super) fn cluster_key() -> Bytes {
-    below(CLUSTER).finish()
-}
-
-/// Key that stores the highest node id ever assigned.
-pub(super) fn last_node_key() -> Bytes {
-    below(LAST_NODE).finish()
-}
-
-/// Key that stores the primary region, which is the region of the Raft voters.
-pub(super) fn primary_region_key() -> Bytes {
-    below(PRIMARY_REGION).finish()
-}
-
-/// Key of a counter that is incremented whenever a node changes, so that other nodes can watch it.
-pub(super) fn changed_key() -> Bytes {
-    below(CHANGED).finish()
-}
-
-pub(super) fn node_key(id: NodeId) -> Bytes {
-    below(NODE).u64(id.0).finish()
-}
-
-pub(super) fn key_holder_key(id: NodeId) -> Bytes {
-    below(KEY_HOLDER).u64(id.0).finish()
-}
-
-pub(super) fn nodes() -> KeyRange {
-    KeyRange::prefix(&below(NODE).finish())
-}
-
-pub(super) fn token_key(hash: &[u8; 32]) -> Bytes {
-    below(TOKEN).fixed(hash).finish()
-}
-
-pub(super) fn tokens() -> KeyRange {
-    KeyRange::prefix(&below(TOKEN).finish())
-}
-
-/// Decodes a node from a key-value pair in the range [`nodes`].
-pub(super) fn node(key: &[u8], value: &[u8]) -> Result<Node> {
-    Ok(NodeRecord::decode(value)?.into_node(node_in(key)?))
-}
-
-/// Returns the node id in a key of the range [`nodes`] or [`abilities`].
-pub(super) fn node_in(key: &[u8]) -> Result<NodeId> {
-    let mut reader = KeyReader::new(key, subspace::CLUSTER)?;
-    reader.u8()?;
-    Ok(NodeId(reader.u64()?))
-}
-
-pub(super) fn regions_key() -> Bytes {
-    below(REGIONS).finish()
-}
-
-pub(super) fn named_standbys_key() -> Bytes {
-    below(NAMED_STANDBYS).finish()
-}
-
-pub(super) fn abilities_key(id: NodeId) -> Bytes {
-    below(ABILITIES).u64(id.0).finish()
-}
-
-pub(super) fn abilities() -> KeyRange {
-    KeyRange::prefix(&below(ABILITIES).finish())
-}
-
-pub(super) fn node_id(value: &[u8]) -> Result<NodeId> {
-    let octets = value.try_into().map_err(|_| Error::Corrupt("malformed last node id".into()))?;
-    Ok(NodeId(u64::from_be_bytes(octets)))
-}
-
-/// Returns the key under which FoundationDB keeps the cluster key, encrypted with the cluster's secret.
-pub fn deposited_key() -> Bytes {
-    KeyWriter::new(subspace::CLUSTER).u8(DEPOSITED_KEY).finish()
-}
-
-/// Returns the key of the lease for removing lost frontends, where no Raft leader does that.
-pub fn frontends_lease() -> Bytes {
-    KeyWriter::new(subspace::CLUSTER).u8(FRONTENDS_LEASE).finish()
+#[boxed]
+async fn reseal_ca_key(sealed: Sealed<'_>) -> Result<Option<Bytes>> {
+    let mut record = ClusterRecord::decode(sealed.value)?;
+    Ok(ca_key::reseal(sealed.cluster_key, record.id, &mut record.sealed_key).then(|| record.encode()))
 }

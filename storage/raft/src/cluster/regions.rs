@@ -4,13 +4,35 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, RangeOptions, Transaction};
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{Database, RangeOptions, Transaction, tables};
 use sterna_storage_types::{Result, boxed};
 
 use super::model::{Node, NodeAddress, RegionName};
-use super::records::{self, PrimaryRegionRecord};
+use super::records::{NODES_REVISION, PRIMARY_REGION, PrimaryRegionRecord};
 use super::roster::{self, Roster};
 use crate::NodeId;
+
+tables! {
+    /// What switches and promotions have decided.
+    pub(super) REGIONS: Regions {
+        key: [b"c\x14"],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+    /// What a node has said that it can do.
+    pub(super) ABILITIES: Abilities {
+        key: [b"c\x15", node: NodeId],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+    /// The lists of standbys that the witness may have.
+    pub(super) NAMED_STANDBYS: NamedStandbys {
+        key: [b"c\x16"],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+}
 
 /// What switches and promotions have decided. The default value means that there was none.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -174,11 +196,11 @@ impl Roster {
             let mut after = before.clone();
             change(&mut after)?;
             if after != before {
-                tx.set(records::regions_key(), after.regions.encode());
+                REGIONS.at().set(tx, &after.regions);
                 if let Some(region) = after.primary {
-                    tx.set(records::primary_region_key(), PrimaryRegionRecord { region }.encode());
+                    PRIMARY_REGION.at().set(tx, &PrimaryRegionRecord { region });
                 }
-                tx.add(records::changed_key(), 1);
+                NODES_REVISION.at().add(tx, 1);
             }
             Ok(())
         };
@@ -192,7 +214,7 @@ impl Roster {
         let write = async |tx: &mut Transaction| {
             let now = read(tx).await?;
             if now.regions.epoch == record.epoch && now.named_standbys == seen.named_standbys {
-                tx.set(records::named_standbys_key(), record.encode());
+                NAMED_STANDBYS.at().set(tx, &record);
             }
             Ok(())
         };
@@ -202,7 +224,7 @@ impl Roster {
     /// Stores a node's abilities.
     pub async fn set_abilities(&self, node: NodeId, abilities: Abilities) -> Result<()> {
         let write = async |tx: &mut Transaction| {
-            tx.set(records::abilities_key(node), abilities.encode());
+            ABILITIES.at(node).set(tx, &abilities);
             Ok(())
         };
         self.database.run_idempotent(write).await
@@ -211,15 +233,11 @@ impl Roster {
 
 async fn read(tx: &mut Transaction) -> Result<Topology> {
     let nodes = roster::all(tx).await?;
-    let pairs = tx.range(records::abilities(), RangeOptions::default()).collect().await?;
-    let abilities = pairs.iter().map(|(key, value)| Ok((records::node_in(key)?, Abilities::decode(value)?)));
-    let abilities = abilities.collect::<Result<_>>()?;
-    let primary = tx.get(&records::primary_region_key()).await?;
-    let primary = primary.map(|value| PrimaryRegionRecord::decode(&value)).transpose()?;
-    let regions = tx.get(&records::regions_key()).await?.map(|value| Regions::decode(&value)).transpose()?;
-    let regions = regions.unwrap_or_default();
-    let named = tx.get(&records::named_standbys_key()).await?;
-    let named = named.map(|value| NamedStandbys::decode(&value)).transpose()?;
+    let pairs = tx.range(ABILITIES.all(), RangeOptions::default()).collect().await?;
+    let abilities = ABILITIES.entries(&pairs)?.into_iter().collect();
+    let primary = PRIMARY_REGION.at().get(tx).await?;
+    let regions = REGIONS.at().get(tx).await?.unwrap_or_default();
+    let named = NAMED_STANDBYS.at().get(tx).await?;
     let named_standbys = named.filter(|it| it.epoch == regions.epoch).unwrap_or_default().lists;
     Ok(Topology { nodes, abilities, primary: primary.map(|record| record.region), regions, named_standbys })
 }

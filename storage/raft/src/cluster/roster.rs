@@ -2,12 +2,16 @@
 
 use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::reseal::reseal;
 use sterna_storage_kv::{DataFormat, Database, RangeOptions, Transaction, Watch, idempotency};
 use sterna_storage_types::{ClusterKey, Error, OperationId, Result, Timestamp, boxed};
 
 use super::ca_key;
 use super::model::{ClusterIdentity, Fingerprint, JoinSecret, Node, NodeAddress, RegionName, Site};
-use super::records::{self, ClusterRecord, NodeRecord, PrimaryRegionRecord, TokenRecord};
+use super::records::{
+    self, CLUSTER, ClusterRecord, JOIN_TOKENS, KEY_HOLDERS, LAST_NODE, NODES, NODES_REVISION, NodeRecord,
+    PRIMARY_REGION, PrimaryRegionRecord, TokenRecord,
+};
 use crate::NodeId;
 
 /// Node ids skipped after a data loss: more nodes than the lost commits can have added.
@@ -84,15 +88,14 @@ impl Roster {
     pub async fn create(&self, cluster: &ClusterIdentity, first: Option<&Node>) -> Result<()> {
         let ClusterIdentity { id, ca_certificate: authority, authority_key, founded } = cluster;
         let sealed_key = ca_key::seal(&self.cluster_key, *id, authority_key);
-        let record =
-            ClusterRecord { id: *id, authority: authority.clone(), sealed_key, founded: *founded }.encode();
+        let record = ClusterRecord { id: *id, authority: authority.clone(), sealed_key, founded: *founded };
         let found = async |tx: &mut Transaction| {
-            if let Some(value) = tx.get(&records::cluster_key()).await? {
-                let is_same = ClusterRecord::decode(&value)?.id == *id;
+            if let Some(known) = CLUSTER.at().get(tx).await? {
+                let is_same = known.id == *id;
                 return if is_same { Ok(()) } else { Err(Error::Exists("another cluster".into())) };
             }
-            tx.set(records::cluster_key(), record.clone());
-            tx.set(records::last_node_key(), first.map_or(0, |node| node.id.0).to_be_bytes().to_vec());
+            CLUSTER.at().set(tx, &record);
+            LAST_NODE.at().set(tx, &first.map_or(0, |node| node.id.0));
             first.into_iter().for_each(|node| put(tx, node));
             Ok(())
         };
@@ -101,25 +104,16 @@ impl Roster {
 
     /// Returns the cluster's identity with the decrypted CA key; `NotFound` before the cluster is created.
     pub async fn cluster(&self) -> Result<ClusterIdentity> {
-        let value = self.database.run(async |tx| tx.get(&records::cluster_key()).await).await?;
-        let value = value.ok_or_else(|| Error::NotFound("cluster".into()))?;
-        let ClusterRecord { id, authority, sealed_key, founded } = ClusterRecord::decode(&value)?;
+        let record = self.database.run(async |tx| CLUSTER.at().get(tx).await).await?;
+        let ClusterRecord { id, authority, sealed_key, founded } =
+            record.ok_or_else(|| Error::NotFound("cluster".into()))?;
         let authority_key = ca_key::open(&self.cluster_key, id, &sealed_key)?;
         Ok(ClusterIdentity { id, ca_certificate: authority, authority_key, founded })
     }
 
     /// Encrypts the CA key with the newest cluster key. Returns the number of changed records.
     pub async fn reseal(&self) -> Result<u64> {
-        let reseal = async |tx: &mut Transaction| {
-            let Some(value) = tx.get(&records::cluster_key()).await? else { return Ok(0) };
-            let mut record = ClusterRecord::decode(&value)?;
-            let is_changed = ca_key::reseal(&self.cluster_key, record.id, &mut record.sealed_key);
-            if is_changed {
-                tx.set(records::cluster_key(), record.encode());
-            }
-            Ok(u64::from(is_changed))
-        };
-        self.database.run_idempotent(reseal).await
+        reseal(&self.database, &self.cluster_key, &records::TABLES).await
     }
 
     /// Returns all nodes, sorted by id, including removed ones.
@@ -132,24 +126,24 @@ impl Roster {
         self.database
             .run(async |tx| {
                 let nodes = all(tx).await?;
-                Ok((nodes, tx.watch(&records::changed_key()).await?))
+                Ok((nodes, tx.watch(&NODES_REVISION.key()).await?))
             })
             .await
     }
 
     /// Returns the region of the Raft voters, or `None` if the voters have no region configured.
     pub async fn primary_region(&self) -> Result<Option<RegionName>> {
-        let value = self.database.run(async |tx| tx.get(&records::primary_region_key()).await).await?;
-        Ok(value.map(|value| PrimaryRegionRecord::decode(&value)).transpose()?.map(|record| record.region))
+        let record = self.database.run(async |tx| PRIMARY_REGION.at().get(tx).await).await?;
+        Ok(record.map(|record| record.region))
     }
 
     /// Stores the region of the voters.
     pub async fn set_primary_region(&self, region: &RegionName) -> Result<()> {
         let record = PrimaryRegionRecord { region: region.clone() }.encode();
         let write = async |tx: &mut Transaction| {
-            if tx.get(&records::primary_region_key()).await?.as_ref() != Some(&record) {
-                tx.set(records::primary_region_key(), record.clone());
-                tx.add(records::changed_key(), 1);
+            if tx.get(&PRIMARY_REGION.key()).await?.as_ref() != Some(&record) {
+                tx.set(PRIMARY_REGION.key(), record.clone());
+                NODES_REVISION.at().add(tx, 1);
             }
             Ok(())
         };
@@ -165,10 +159,10 @@ impl Roster {
         expires: Timestamp,
         now: Timestamp,
     ) -> Result<()> {
-        let key = records::token_key(&token.hash());
+        let hash = token.hash();
         let create = async |tx: &mut Transaction| {
             let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-            let known = tx.range(records::tokens(), options).collect().await?;
+            let known = tx.range(JOIN_TOKENS.all(), options).collect().await?;
             let mut kept = 0;
             for (key, value) in known {
                 match TokenRecord::decode(&value)?.expires < now {
@@ -185,7 +179,7 @@ impl Roster {
                     .into(),
                 ));
             }
-            tx.set(key.clone(), TokenRecord { uses, expires }.encode());
+            JOIN_TOKENS.at(hash).set(tx, &TokenRecord { uses, expires });
             Ok(())
         };
         self.database.run_once(OperationId::random(), create).await
@@ -195,7 +189,7 @@ impl Roster {
     pub async fn revoke_tokens(&self, now: Timestamp) -> Result<u64> {
         let withdraw = async |tx: &mut Transaction| {
             let mut good = 0;
-            for (key, value) in tx.range(records::tokens(), RangeOptions::default()).collect().await? {
+            for (key, value) in tx.range(JOIN_TOKENS.all(), RangeOptions::default()).collect().await? {
                 good += u64::from(TokenRecord::decode(&value)?.expires >= now);
                 tx.clear(key);
             }
@@ -211,7 +205,7 @@ impl Roster {
         let operation = admission_operation(token, key);
         let check = async |tx: &mut Transaction| match idempotency::load_result::<u64>(tx, operation).await? {
             Some(_) => Ok(()),
-            None => good_token(tx, &records::token_key(&hash), now).await.map(drop),
+            None => good_token(tx, &hash, now).await.map(drop),
         };
         self.database.run(check).await
     }
@@ -284,9 +278,9 @@ impl Roster {
             let mut forgotten = 0;
             for node in all(tx).await? {
                 if node.site.is_frontend && node.removed.is_some() && node.certified_until < now {
-                    tx.clear(records::node_key(node.id));
-                    tx.clear(records::key_holder_key(node.id));
-                    tx.add(records::changed_key(), 1);
+                    NODES.at(node.id).clear(tx);
+                    KEY_HOLDERS.at(node.id).clear(tx);
+                    NODES_REVISION.at().add(tx, 1);
                     forgotten += 1;
                 }
             }
@@ -309,7 +303,7 @@ impl Roster {
                 }
             }
             let last = last_node(tx).await?.0;
-            tx.set(records::last_node_key(), (last + SKIPPED_NODES).to_be_bytes().to_vec());
+            LAST_NODE.at().set(tx, &(last + SKIPPED_NODES));
             pending.save_progress(tx, None);
             Ok(())
         };
@@ -339,14 +333,14 @@ fn removed(id: NodeId) -> Error {
 }
 
 fn put(tx: &mut Transaction, node: &Node) {
-    tx.set(records::node_key(node.id), NodeRecord::from(node).encode());
-    tx.add(records::changed_key(), 1);
+    NODES.at(node.id).set(tx, &NodeRecord::from(node));
+    NODES_REVISION.at().add(tx, 1);
 }
 
 /// Stores a new node, and returns the id that it gets.
 async fn put_new(tx: &mut Transaction, new: TrustedNode, now: Timestamp) -> Result<u64> {
     let id = NodeId(last_node(tx).await?.0 + 1);
-    tx.set(records::last_node_key(), id.0.to_be_bytes().to_vec());
+    LAST_NODE.at().set(tx, &id.0);
     let TrustedNode { address, key, certified_until, data_format, is_frontend } = new;
     let site = Site { is_frontend, ..Site::default() };
     put(tx, &Node { id, address, key, certified_until, joined: now, removed: None, data_format, site });
@@ -354,39 +348,36 @@ async fn put_new(tx: &mut Transaction, new: TrustedNode, now: Timestamp) -> Resu
 }
 
 async fn last_node(tx: &mut Transaction) -> Result<NodeId> {
-    let last = tx.get(&records::last_node_key()).await?;
-    records::node_id(&last.ok_or_else(|| Error::NotFound("cluster".into()))?)
+    LAST_NODE.at().get(tx).await?.map(NodeId).ok_or_else(|| Error::NotFound("cluster".into()))
 }
 
 async fn existing(tx: &mut Transaction, id: NodeId) -> Result<Node> {
-    let value = tx.get(&records::node_key(id)).await?;
-    let value = value.ok_or_else(|| Error::NotFound(format!("node {id}").into()))?;
-    Ok(NodeRecord::decode(&value)?.into_node(id))
+    let record = NODES.at(id).get(tx).await?;
+    Ok(record.ok_or_else(|| Error::NotFound(format!("node {id}").into()))?.into_node(id))
 }
 
 pub(super) async fn all(tx: &mut Transaction) -> Result<Vec<Node>> {
-    let pairs = tx.range(records::nodes(), RangeOptions::default()).collect().await?;
-    pairs.iter().map(|(key, value)| records::node(key, value)).collect()
+    let pairs = tx.range(NODES.all(), RangeOptions::default()).collect().await?;
+    Ok(NODES.entries(&pairs)?.into_iter().map(|(id, record)| record.into_node(id)).collect())
 }
 
 fn admission_operation(token: &JoinSecret, key: &Fingerprint) -> OperationId {
     OperationId::derived(&[b"admission", &token.hash(), &key.0])
 }
 
-async fn good_token(tx: &mut Transaction, key: &[u8], now: Timestamp) -> Result<TokenRecord> {
+async fn good_token(tx: &mut Transaction, hash: &[u8; 32], now: Timestamp) -> Result<TokenRecord> {
     let refused = || Error::Invalid("the token is unknown, used up or expired".into());
-    let token = TokenRecord::decode(&tx.get(key).await?.ok_or_else(refused)?)?;
+    let token = JOIN_TOKENS.at(*hash).get(tx).await?.ok_or_else(refused)?;
     if token.expires < now || token.uses == 0 { Err(refused()) } else { Ok(token) }
 }
 
 async fn consume_token(tx: &mut Transaction, hash: &[u8; 32], now: Timestamp) -> Result<()> {
-    let key = records::token_key(hash);
-    let mut token = good_token(tx, &key, now).await?;
+    let mut token = good_token(tx, hash, now).await?;
     match token.uses {
-        1 => tx.clear(key),
+        1 => JOIN_TOKENS.at(*hash).clear(tx),
         _ => {
             token.uses -= 1;
-            tx.set(key, token.encode());
+            JOIN_TOKENS.at(*hash).set(tx, &token);
         }
     }
     Ok(())

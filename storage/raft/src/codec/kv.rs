@@ -2,10 +2,10 @@
 //! because the tree cannot store them.
 
 use bytes::Bytes;
+use sterna_storage_kv::KEY_OCTETS;
 use sterna_storage_kv::engine::{
     Answer, Answers, Chunk, ChunkLimit, CommitRequest, Committed, Mutation, Read, Version, Versionstamp,
 };
-use sterna_storage_kv::foundationdb::KEY_OCTETS;
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_types::{Error, Result};
 

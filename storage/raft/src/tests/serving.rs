@@ -3,8 +3,7 @@
 use bytes::Bytes;
 use futures::FutureExt;
 use sterna_storage_kv::engine::{ChunkLimit, CommitRequest, Mutation, Version};
-use sterna_storage_kv::foundationdb::KEY_OCTETS;
-use sterna_storage_kv::{Engine, KeyRange, VALUE_OCTETS, durable_fs};
+use sterna_storage_kv::{Engine, KEY_OCTETS, KeyRange, VALUE_OCTETS, durable_fs};
 
 use super::*;
 use crate::rpc::message::{Get, GetRange, GroupRequest, Request, Response};

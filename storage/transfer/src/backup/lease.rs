@@ -5,7 +5,7 @@ use sterna_storage_kv::lease::{Lease, RENEW_INTERVAL};
 use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::Instant;
 
-use super::state;
+use super::state::BACKUP_LEASE;
 
 /// Number of attempts to acquire the lease. Together the attempts last long enough for the lease of a stopped
 /// node to expire.
@@ -19,7 +19,7 @@ impl BackupLease {
     /// Acquires the lease. Fails with `Overloaded` if another node holds it. For `node_id` and `single_node`,
     /// see [`Lease::new`].
     pub async fn acquire(db: &Database, node_id: Option<u64>, single_node: bool) -> Result<Self> {
-        let mut lease = Lease::new(db.clone(), state::lease(), node_id, single_node);
+        let mut lease = Lease::new(db.clone(), BACKUP_LEASE.key(), node_id, single_node);
         for attempt in 1..=ATTEMPTS {
             if lease.acquire(Instant::now).await? {
                 return Ok(Self(lease));

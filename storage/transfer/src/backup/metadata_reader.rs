@@ -4,9 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::write_tracker::WriteTracker;
-use sterna_storage_kv::{Database, KeyRange, PairScan, RangeOptions, Transaction};
+use sterna_storage_kv::{Database, KeyRange, PageOptions, Pager, PairScan, Transaction};
 use sterna_storage_types::{Backoff, Error, Result, spawn_blocking};
 use tokio::time::Instant;
 
@@ -29,8 +28,7 @@ pub(super) enum MetadataReader {
 pub(super) struct PagedReader {
     db: Database,
     tx: Option<Transaction>,
-    // The keys that have not been read yet.
-    left: KeyRange,
+    pager: Pager,
     transactions: u32,
 }
 
@@ -41,7 +39,10 @@ impl MetadataReader {
             None => Self::Pages(Box::new(PagedReader {
                 db: db.clone(),
                 tx: None,
-                left: KeyRange::new("", ""),
+                pager: Pager::new(
+                    KeyRange::new("", ""),
+                    PageOptions::new(BACKUP_PAGE_PAIRS, BACKUP_PAGE_OCTETS),
+                ),
                 transactions: 0,
             })),
         })
@@ -51,7 +52,7 @@ impl MetadataReader {
     pub(super) fn seek(&mut self, range: KeyRange) {
         match self {
             Self::Scan(scan) => scan.iter_mut().for_each(|scan| scan.seek(&range)),
-            Self::Pages(pages) => pages.left = range,
+            Self::Pages(pages) => pages.pager.rest = range,
         }
     }
 
@@ -121,22 +122,6 @@ impl PagedReader {
             self.transactions += 1;
         }
         let tx = self.tx.get_or_insert_with(|| self.db.begin());
-
-        let options =
-            RangeOptions { limit: Some(BACKUP_PAGE_PAIRS), snapshot: true, ..RangeOptions::default() };
-        let mut pairs = Vec::new();
-        let mut octets = 0;
-        let mut reader = tx.range(self.left.clone(), options);
-        while octets < BACKUP_PAGE_OCTETS
-            && let Some((key, value)) = reader.next().await?
-        {
-            octets += key.len() + value.len();
-            pairs.push((key, value));
-        }
-        drop(reader);
-        if let Some((last, _)) = pairs.last() {
-            self.left.begin = key_after(last);
-        }
-        Ok(pairs)
+        Ok(self.pager.next_in(tx).await?.unwrap_or_default())
     }
 }

@@ -25,7 +25,7 @@ mod metadata_reader;
 mod missing;
 mod recorded_copier;
 mod records;
-mod request;
+pub(crate) mod request;
 mod restore;
 mod restore_objects;
 mod run;

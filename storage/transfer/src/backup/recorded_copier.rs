@@ -9,7 +9,7 @@ use sterna_storage_kv::Database;
 use sterna_storage_types::{Error, Result};
 
 use super::records::CopiedObject;
-use super::state;
+use super::state::BACKUP_UPLOADS;
 use crate::upload_records::UploadRecords;
 
 /// Longest object that a backup copies with one request, in octets: longer than a segment.
@@ -39,7 +39,7 @@ impl RecordedCopier {
         target_name: &'static str,
     ) -> Self {
         let copier = ObjectCopier { source, target, whole_octets: BACKUP_WHOLE_OCTETS, rate };
-        Self { copier, uploads: UploadRecords { db, prefix: state::upload_prefix }, target_name }
+        Self { copier, uploads: UploadRecords { db, table: &BACKUP_UPLOADS }, target_name }
     }
 
     /// Copies an object and reads the copy back. `octets` is the object's length, if known. Returns `None` if

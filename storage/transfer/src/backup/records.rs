@@ -4,6 +4,7 @@ use bytes::{Buf, BufMut, Bytes};
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::DataFormat;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::Value;
 use sterna_storage_types::{Error, Result, Timestamp};
 
 use super::sealing::BlobId;
@@ -92,5 +93,15 @@ impl CopiedObject {
         let corrupt = || Error::Corrupt("entry of an object in a backup".into());
         let octets = value.try_get_u64().map_err(|_| corrupt())?;
         Ok(Self { octets, hash: value.try_into().map_err(|_| corrupt())? })
+    }
+}
+
+impl Value for CopiedObject {
+    fn to_value(&self) -> Bytes {
+        self.encode()
+    }
+
+    fn from_value(value: &Bytes) -> Result<Self> {
+        Self::decode(value)
     }
 }

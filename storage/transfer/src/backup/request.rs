@@ -7,14 +7,23 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::engine::ChunkLimit;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, Transaction};
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{Database, Transaction, tables};
 use sterna_storage_types::{Error, OperationId, Result, boxed};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
 use super::records::BackupSummary;
 use super::run::BackupProgress;
-use super::state;
+
+tables! {
+    /// A node's request for a backup, and how far a voter has come with it.
+    pub(crate) BACKUP_REQUESTS: Entry {
+        key: [b"kr", node: u64],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
+}
 
 /// How often a voter reports its progress.
 const REPORT_INTERVAL: Duration = Duration::from_secs(1);
@@ -34,7 +43,7 @@ enum Stage {
 }
 
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-struct Entry {
+pub(crate) struct Entry {
     /// Changes when a voter takes the request, so that only this voter writes the later stages.
     writer: OperationId,
     stage: Stage,
@@ -63,7 +72,7 @@ impl BackupRequest {
         on_progress: &(dyn Fn(BackupProgress) + Send + Sync),
     ) -> Result<Option<BackupSummary>> {
         let writer = OperationId::random();
-        let request = Self { db: db.clone(), key: state::request(node), writer, is_new_target };
+        let request = Self { db: db.clone(), key: BACKUP_REQUESTS.key(node), writer, is_new_target };
         let mut last = Entry { writer, stage: Stage::Waiting { is_new_target } };
         let write = async |tx: &mut Transaction| {
             tx.set(request.key.clone(), last.encode());
@@ -104,7 +113,7 @@ impl BackupRequest {
     pub async fn waiting(db: &Database) -> Result<Option<Self>> {
         let Some(replica) = db.local_replica() else { return Ok(None) };
         let limit = ChunkLimit { pairs: 1_000, octets: 1 << 20, reverse: false };
-        for (key, value) in replica.range(state::requests(), limit).await?.pairs {
+        for (key, value) in replica.range(BACKUP_REQUESTS.all(), limit).await?.pairs {
             if let Entry { writer, stage: Stage::Waiting { is_new_target } } = Entry::decode(&value)? {
                 return Ok(Some(Self { db: db.clone(), key, writer, is_new_target }));
             }

@@ -155,7 +155,7 @@ impl BackupTarget {
         };
         let Some(id) = id_in(&marker) else { return Ok(()) };
         let remember = db.run_idempotent(async |tx| {
-            tx.set(super::state::former_id(id.0), Bytes::new());
+            tx.set(super::state::FORMER_IDS.key(id.0), Bytes::new());
             Ok(())
         });
         remember.await
@@ -386,7 +386,7 @@ pub(super) fn blob_path(id: BlobId) -> Path {
 /// Returns whether a target's marker has an id that this installation had before a switch or a promotion.
 async fn names_former_id(db: &Database, marker: &[u8]) -> Result<bool> {
     let Some(id) = id_in(marker) else { return Ok(false) };
-    db.run(async |tx| Ok(tx.get(&super::state::former_id(id.0)).await?.is_some())).await
+    db.run(async |tx| Ok(tx.get(&super::state::FORMER_IDS.key(id.0)).await?.is_some())).await
 }
 
 /// Returns the id of the installation that a target's marker names.

@@ -7,6 +7,16 @@ use sterna_storage_directory as directory;
 use sterna_storage_kv::KeyRange;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::moving::DatabaseRole;
+use sterna_storage_kv::table::Migration;
+
+/// Returns the ranges of the directory that no migration copies.
+fn bound_to_engine() -> Vec<KeyRange> {
+    let tables = directory::TABLES.to_vec().into_iter();
+    tables
+        .filter(|table| matches!(table.fates.migration, Migration::Dropped(_)))
+        .map(|table| table.range())
+        .collect()
+}
 
 /// Returns the ranges that are not copied.
 fn skipped_ranges() -> Vec<KeyRange> {
@@ -25,7 +35,7 @@ fn skipped_ranges() -> Vec<KeyRange> {
     let backups = KeyRange::prefix(&[subspace::BACKUP]);
     let mut all = vec![heartbeats, workers, outbox, cluster, clock, marks, backups];
     all.extend(bodies::not_migrated());
-    all.extend(directory::bound_to_engine());
+    all.extend(bound_to_engine());
     all
 }
 
@@ -45,7 +55,7 @@ pub(super) fn live_ranges(role: DatabaseRole) -> Vec<KeyRange> {
             KeyRange::prefix(&[subspace::MIGRATION]),
         ]),
         DatabaseRole::Config => {
-            let all = all_but(directory::bound_to_engine().collect());
+            let all = all_but(bound_to_engine());
             all.iter().filter_map(|range| range.intersection(&config)).collect()
         }
     }
@@ -88,7 +98,31 @@ fn by_role(range: KeyRange) -> impl Iterator<Item = (KeyRange, DatabaseRole)> {
 
 #[cfg(test)]
 mod tests {
+    use sterna_storage_kv::table::{Backup, DatabaseKind, Fates};
+
     use super::*;
+
+    #[test]
+    fn ranges_follow_the_fates_of_tables() {
+        for table in crate::ALL_TABLES.to_vec() {
+            let role = match table.database {
+                DatabaseKind::Mail | DatabaseKind::Each => DatabaseRole::Mail,
+                DatabaseKind::Config => DatabaseRole::Config,
+                DatabaseKind::Node => continue,
+            };
+            let stopped = copied_ranges().into_iter().filter(|(_, of)| *of == role).map(|(range, _)| range);
+            let found = [backed_up_ranges(role), stopped.collect(), live_ranges(role)]
+                .map(|ranges| ranges.iter().any(|range| range.contains(table.prefix)));
+            let Fates { backup, migration, .. } = table.fates;
+            let is_dropped = matches!(migration, Migration::Dropped(_));
+            assert_eq!(
+                found,
+                [backup == Backup::Copied, migration == Migration::Copied, !is_dropped],
+                "{}",
+                table.name
+            );
+        }
+    }
 
     #[test]
     fn every_key_is_copied_once_or_skipped() {

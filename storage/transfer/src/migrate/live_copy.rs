@@ -10,7 +10,7 @@ use futures::future::try_join_all;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::commit_journal::{CommitJournal, JournalPosition};
 use sterna_storage_kv::engine::READ_BATCH;
-use sterna_storage_kv::moving::DatabaseRole;
+use sterna_storage_kv::moving::{COPY_PROGRESS, DatabaseRole};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, Transaction};
 use sterna_storage_types::{Error, Result};
@@ -48,12 +48,12 @@ impl Record for CopyProgress {
 
 impl CopyProgress {
     pub(super) async fn read(tx: &mut Transaction, role: DatabaseRole) -> Result<Option<Self>> {
-        tx.get(&role.progress_key()).await?.as_deref().map(Self::decode).transpose()
+        tx.get(&COPY_PROGRESS.key(role)).await?.as_deref().map(Self::decode).transpose()
     }
 
     /// Allows a new copy into this database.
     pub(super) fn reset(tx: &mut Transaction, role: DatabaseRole) {
-        tx.set(role.progress_key(), Self { random: rand::random(), ..Self::default() }.encode());
+        tx.set(COPY_PROGRESS.key(role), Self { random: rand::random(), ..Self::default() }.encode());
     }
 }
 
@@ -187,7 +187,7 @@ impl LiveCopy {
         let this = &*self;
         let save = this.target.run_idempotent(async |tx| {
             this.check_turn(tx, before).await?;
-            tx.set(this.role.progress_key(), this.progress.encode());
+            tx.set(COPY_PROGRESS.key(this.role), this.progress.encode());
             Ok(())
         });
         save.await

@@ -1,25 +1,41 @@
 //! A migration copies a source installation to a target installation. It leaves markers in both, so that at
 //! most one of them serves clients at any time.
-//!
-//! | key | value |
-//! | --- | --- |
-//! | `w s` | in a retired source: where it was migrated to |
-//! | `w t` | in a target: id and progress of the migration |
-//! | `w o name` | in a target: an object that was copied and read back |
-//! | `w u name` | in a target: id of an unfinished multipart upload |
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::key::subspace;
+use sterna_storage_bodies::ObjectName;
 use sterna_storage_kv::moving::{DatabaseRole, MoveRecord, Phase};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, KeyRange, KeyWriter, Transaction};
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{Database, tables};
 use sterna_storage_types::{Error, Result, boxed};
 
-const SOURCE: u8 = b's';
-const TARGET: u8 = b't';
-const OBJECT: u8 = b'o';
-const UPLOAD: u8 = b'u';
+tables! {
+    /// In a retired source: where it was migrated to.
+    pub(crate) SOURCE_MARKER: SourceMarker {
+        key: [b"ws"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+    /// In a target: id and progress of the migration.
+    pub(crate) TARGET_MARKER: TargetMarker {
+        key: [b"wt"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+    /// In a target: length and hash of an object that was copied and read back.
+    pub(crate) MIGRATED_OBJECTS: Bytes {
+        key: [b"wo", object: ObjectName],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+    /// In a target: the id of an unfinished multipart upload.
+    pub(crate) MIGRATION_UPLOADS: Bytes {
+        key: [b"wu", object: ObjectName],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+}
 
 /// Whether an installation may serve clients, according to its migration markers.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -36,7 +52,7 @@ pub enum MigrationState {
 
 /// Marker of a retired source.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct SourceMarker {
+pub(crate) struct SourceMarker {
     /// Id of the migration.
     pub(super) migration: [u8; 16],
     /// Where the source was migrated to, for display.
@@ -49,7 +65,7 @@ impl Record for SourceMarker {
 
 /// Marker of a target.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct TargetMarker {
+pub(crate) struct TargetMarker {
     /// Id of the migration, the same in all its runs.
     pub(super) id: [u8; 16],
     /// Id of the latest run. Earlier runs must not write any more.
@@ -77,10 +93,10 @@ pub async fn standing(db: &Database) -> Result<MigrationState> {
             Some(Phase::Filling) => return Ok(MigrationState::Incomplete),
             _ => {}
         }
-        if let Some(left) = left(tx).await? {
+        if let Some(left) = SOURCE_MARKER.at().get(tx).await? {
             return Ok(MigrationState::Retired(left.to));
         }
-        let is_partial = target_marker(tx).await?.is_some_and(|marker| !marker.is_whole);
+        let is_partial = TARGET_MARKER.at().get(tx).await?.is_some_and(|marker| !marker.is_whole);
         Ok(if is_partial { MigrationState::Incomplete } else { MigrationState::Active })
     })
     .await
@@ -92,7 +108,7 @@ pub async fn standing(db: &Database) -> Result<MigrationState> {
 #[boxed]
 pub async fn reactivate_source(db: &Database) -> Result<()> {
     db.run_idempotent(async |tx| {
-        if left(tx).await?.is_none() {
+        if SOURCE_MARKER.at().get(tx).await?.is_none() {
             return Err(Error::Invalid("this installation was not retired by a migration".into()));
         }
         if MoveRecord::read(tx, DatabaseRole::Mail)
@@ -103,52 +119,10 @@ pub async fn reactivate_source(db: &Database) -> Result<()> {
                 "this installation was moved while it served: use `sterna move cancel`, or move it back";
             return Err(Error::Invalid(text.into()));
         }
-        clear_left(tx);
+        SOURCE_MARKER.at().clear(tx);
         Ok(())
     })
     .await
-}
-
-pub(super) async fn left(tx: &mut Transaction) -> Result<Option<SourceMarker>> {
-    tx.get(&key(SOURCE).finish()).await?.map(|value| SourceMarker::decode(&value)).transpose()
-}
-
-pub(super) fn set_left(tx: &mut Transaction, left: &SourceMarker) {
-    tx.set(key(SOURCE).finish(), left.encode());
-}
-
-pub(super) fn clear_left(tx: &mut Transaction) {
-    tx.clear(key(SOURCE).finish());
-}
-
-pub(super) async fn target_marker(tx: &mut Transaction) -> Result<Option<TargetMarker>> {
-    tx.get(&key(TARGET).finish()).await?.map(|value| TargetMarker::decode(&value)).transpose()
-}
-
-pub(super) fn set_target_marker(tx: &mut Transaction, marker: &TargetMarker) {
-    tx.set(key(TARGET).finish(), marker.encode());
-}
-
-fn key(kind: u8) -> KeyWriter {
-    KeyWriter::new(subspace::MIGRATION).u8(kind)
-}
-
-/// Returns the key that marks an object as copied and read back. `name` appends the object's name to the key.
-pub(crate) fn copied_object(name: impl FnOnce(KeyWriter) -> KeyWriter) -> Bytes {
-    name(key(OBJECT)).finish()
-}
-
-pub(crate) fn copied_objects() -> KeyRange {
-    KeyRange::prefix(&key(OBJECT).finish())
-}
-
-/// Begins a key that holds the id of an unfinished multipart upload.
-pub(crate) fn upload_prefix() -> KeyWriter {
-    key(UPLOAD)
-}
-
-pub(crate) fn uploads() -> KeyRange {
-    KeyRange::prefix(&key(UPLOAD).finish())
 }
 
 #[cfg(test)]

@@ -9,12 +9,15 @@ use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction, clock_sync};
+use sterna_storage_mail::queue::HEARTBEATS;
 use sterna_storage_types::{Error, Result};
 
 use super::checksum::Checksums;
 use super::diff::Difference;
 use super::key_ranges::copied_ranges;
-use super::markers::{self, SourceMarker, TargetMarker};
+use super::markers::{
+    MIGRATED_OBJECTS, MIGRATION_UPLOADS, SOURCE_MARKER, SourceMarker, TARGET_MARKER, TargetMarker,
+};
 use super::objects::{identity, set_placed};
 use super::page::Page;
 use super::retry::Side;
@@ -108,7 +111,7 @@ impl MetadataMigration {
             target
                 .mail
                 .run_idempotent(async |tx| {
-                    let (mut marker, beginning) = match markers::target_marker(tx).await? {
+                    let (mut marker, beginning) = match TARGET_MARKER.at().get(tx).await? {
                         None if left.is_some() => return Err(moved_elsewhere(&left)),
                         None if !is_empty => return Err(not_empty()),
                         None => {
@@ -124,7 +127,7 @@ impl MetadataMigration {
                     if beginning != ResumePoint::Done {
                         marker.run = run;
                         marker.source = marker.source.or(known);
-                        markers::set_target_marker(tx, &marker);
+                        TARGET_MARKER.at().set(tx, &marker);
                     }
                     Ok((marker, beginning))
                 })
@@ -208,7 +211,7 @@ impl MetadataMigration {
                 if !is_apart {
                     difference.write(tx);
                 }
-                markers::set_target_marker(tx, &self.marker);
+                TARGET_MARKER.at().set(tx, &self.marker);
                 Ok(())
             });
             run.await
@@ -217,7 +220,7 @@ impl MetadataMigration {
     }
 
     async fn check_current_run(&self, tx: &mut Transaction) -> Result<()> {
-        match markers::target_marker(tx).await? {
+        match TARGET_MARKER.at().get(tx).await? {
             Some(marker) if marker.run == self.marker.run => Ok(()),
             _ => Err(refused("another run has taken over this migration")),
         }
@@ -265,7 +268,7 @@ impl MetadataMigration {
                             "a server of the old installation ran meanwhile: stop it and run the migration again",
                         ));
                     }
-                    markers::set_left(tx, &mark);
+                    SOURCE_MARKER.at().set(tx, &mark);
                     Ok(())
                 })
                 .await
@@ -304,7 +307,7 @@ impl MetadataMigration {
                 .mail
                 .run_idempotent(async |tx| {
                     self.check_current_run(tx).await?;
-                    markers::set_target_marker(tx, &self.marker);
+                    TARGET_MARKER.at().set(tx, &self.marker);
                     if has_moved_bodies {
                         set_placed(tx);
                     }
@@ -320,7 +323,7 @@ impl MetadataMigration {
     /// [`MetadataMigration::begin`] returned [`ResumePoint::Done`], since the earlier run may have been
     /// interrupted before its clean-up.
     pub async fn clean_up(&self) -> Result<()> {
-        for range in [markers::copied_objects(), markers::uploads()] {
+        for range in [MIGRATED_OBJECTS.all(), MIGRATION_UPLOADS.all()] {
             Side::Target.retry(async || self.target.mail.clear_range_in_batches(range.clone()).await).await?;
         }
         Ok(())
@@ -343,12 +346,12 @@ async fn look_at_source(source: &InstallationDatabases) -> Result<(Option<[u8; 1
     source
         .mail
         .run(async |tx| {
-            if markers::target_marker(tx).await?.is_some_and(|marker| !marker.is_whole) {
+            if TARGET_MARKER.at().get(tx).await?.is_some_and(|marker| !marker.is_whole) {
                 return Err(refused("the old installation is an unfinished migration target: are the two configurations swapped?"));
             }
             let id =
                 id.ok_or_else(|| refused("the old installation is empty: are the two configurations swapped?"))?;
-            Ok((Some(id.cluster()), markers::left(tx).await?))
+            Ok((Some(id.cluster()), SOURCE_MARKER.at().get(tx).await?))
         })
         .await
 }
@@ -403,6 +406,5 @@ async fn is_empty(home: &InstallationDatabases) -> Result<bool> {
 }
 
 async fn heartbeats(tx: &mut Transaction) -> Result<BTreeMap<Bytes, Bytes>> {
-    let all = KeyRange::prefix(&[subspace::NODE]);
-    Ok(tx.range(all, RangeOptions::default()).collect().await?.into_iter().collect())
+    Ok(tx.range(HEARTBEATS.all(), RangeOptions::default()).collect().await?.into_iter().collect())
 }

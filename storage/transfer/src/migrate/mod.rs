@@ -16,7 +16,7 @@ mod foundationdb_tests;
 pub(crate) mod fuzzing;
 mod key_ranges;
 mod live_copy;
-mod markers;
+pub(crate) mod markers;
 pub mod metadata;
 mod mirror;
 #[cfg(test)]
@@ -31,7 +31,6 @@ mod tests;
 pub use checksum::{Checksums, SubspaceChecksum};
 pub(crate) use key_ranges::backed_up_ranges;
 pub use markers::{MigrationState, reactivate_source, standing};
-pub(crate) use markers::{copied_object, copied_objects, upload_prefix};
 pub use metadata::{InstallationDatabases, MetadataMigration, PassProgress, PassResult, ResumePoint};
 pub use mirror::DirectoryMirror;
 pub use objects::{Identity, ObjectMigration, ObjectProgress, ObjectTotals, identity};

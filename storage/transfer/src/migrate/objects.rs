@@ -13,12 +13,13 @@ use sterna_storage_bodies::objects::{
     Bucket, CopySide, ExpectedOwner, ObjectClient, ObjectCopier, TransferRate,
 };
 use sterna_storage_bodies::records::keys;
-use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{Database, KeyRange, Transaction};
 use sterna_storage_types::{Error, Result, boxed};
 
-use super::page::MIGRATION_PAGE_PAIRS;
+use super::markers::{MIGRATED_OBJECTS, MIGRATION_UPLOADS};
+use super::page::Page;
 use super::retry::MIGRATION_TIMEOUT;
-use crate::migrate::{Side, copied_object, copied_objects, upload_prefix};
+use crate::migrate::Side;
 use crate::upload_records::UploadRecords;
 
 /// Objects that a migration copies in parallel, to hide the bucket's latency.
@@ -114,7 +115,7 @@ impl ObjectMigration {
             whole_octets: MIGRATION_PART_OCTETS,
             rate: TransferRate::default(),
         };
-        let uploads = UploadRecords { db: progress_db.clone(), prefix: upload_prefix };
+        let uploads = UploadRecords { db: progress_db.clone(), table: &MIGRATION_UPLOADS };
         Self { copier, progress_db, uploads, identity }
     }
 
@@ -183,7 +184,7 @@ impl ObjectMigration {
 
     /// Copies one object, unless an earlier run has copied it.
     async fn move_one(&self, name: ObjectName, octets: u64) -> Result<CopyOutcome> {
-        let key = copied_object(|key| name.append_to(key));
+        let key = MIGRATED_OBJECTS.key(name);
         let noted = Side::Target.retry(async || self.progress_db.begin().get_snapshot(&key).await).await?;
         if noted.is_some_and(|noted| noted.starts_with(&octets.to_be_bytes())) {
             return Ok(CopyOutcome::AlreadyCopied);
@@ -235,26 +236,21 @@ impl ObjectMigration {
     /// delete, and no request is sent to either bucket.
     async fn delete_gone(&self, there: u64) -> Result<()> {
         let mut noted = 0;
-        let mut left = copied_objects();
-        loop {
-            let page = self.noted(&left).await?;
-            let Some((last, _)) = page.last() else { break };
-            left.begin = KeyRange::key(last).end;
-            noted += page.len() as u64;
+        let mut left = MIGRATED_OBJECTS.all();
+        while !left.is_empty() {
+            noted += self.noted(&mut left).await?.len() as u64;
         }
-        let mut left = if noted == there { return Ok(()) } else { copied_objects() };
-        loop {
-            let page = self.noted(&left).await?;
-            let Some((last, _)) = page.last() else { return Ok(()) };
-            left.begin = KeyRange::key(last).end;
-            for (key, _) in page {
+        let mut left = if noted == there { return Ok(()) } else { MIGRATED_OBJECTS.all() };
+        while !left.is_empty() {
+            for (key, _) in self.noted(&mut left).await? {
                 self.delete_if_gone(key).await?;
             }
         }
+        Ok(())
     }
 
     async fn delete_if_gone(&self, key: Bytes) -> Result<()> {
-        let name = ObjectName::from_migration_key(&key)?;
+        let name = MIGRATED_OBJECTS.parse(&key)?;
         if self.copier.source.size(name).await.map_err(|error| Side::Source.label_error(error))?.is_some() {
             return Ok(());
         }
@@ -262,11 +258,11 @@ impl ObjectMigration {
         self.note(|tx| tx.clear(key.clone())).await
     }
 
-    async fn noted(&self, range: &KeyRange) -> Result<Vec<(Bytes, Bytes)>> {
-        let options =
-            RangeOptions { limit: Some(MIGRATION_PAGE_PAIRS), snapshot: true, ..RangeOptions::default() };
-        let read =
-            async || self.progress_db.run(async |tx| tx.range(range.clone(), options).collect().await).await;
-        Side::Target.retry(read).await
+    /// Reads the first records of copied objects in `left`, and removes them from that range.
+    async fn noted(&self, left: &mut KeyRange) -> Result<Vec<(Bytes, Bytes)>> {
+        let range = &*left;
+        let page = Side::Target.retry(async || Page::read(&self.progress_db, range).await).await?;
+        left.begin = page.end;
+        Ok(page.pairs)
     }
 }

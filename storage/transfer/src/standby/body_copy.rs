@@ -13,14 +13,15 @@ use sterna_storage_bodies::objects::{BucketOwnerId, ExpectedOwner, ObjectClient,
 use sterna_storage_bodies::{
     BODIES_BATCH, Bucket, announce_standby, confirm_copy, is_known, naming_ranges, object_named_by,
 };
-use sterna_storage_kv::{Database, KeyRange, RangeOptions, read_replica};
+use sterna_storage_kv::{Database, PageOptions, Pager, RangeOptions, read_replica};
 use sterna_storage_raft::Group;
 use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::copy_queue::{CopyQueue, Origin, Wanted};
 use super::journal_reader::{JOURNAL_INTERVAL, catch_up};
-use crate::backup::{CopiedObject, RecordedCopier, state};
+use crate::backup::state::STANDBY_OBJECTS;
+use crate::backup::{CopiedObject, RecordedCopier};
 use crate::migrate::retry::MIGRATION_TIMEOUT;
 
 /// Objects that a standby copies in parallel. Each takes up to `BACKUP_WHOLE_OCTETS` of memory.
@@ -33,6 +34,9 @@ const STANDBY_DELETE_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 
 const STANDBY_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval at which a standby announces itself to the node that packs bodies.
 const STANDBY_ANNOUNCE_INTERVAL: Duration = Duration::from_secs(5);
+
+/// What a standby reads of the metadata or its own records at once.
+pub(super) const STANDBY_PAGE: PageOptions = PageOptions::pairs(BODIES_BATCH);
 
 /// Placeholder hash in the record of an unfinished copy. If copying is interrupted, a later run deletes the
 /// partial copy or copies the object again.
@@ -94,7 +98,7 @@ impl BodyCopy {
     pub async fn open(group: Option<Arc<Group>>, metadata: Database, config: BodyCopyConfig) -> Result<Self> {
         let BodyCopyConfig { node, source, target, owner, records, octets_per_second } = config;
         let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
-        let is_used = !records.begin().range(state::copies(), one).collect().await?.is_empty();
+        let is_used = !records.begin().range(STANDBY_OBJECTS.all(), one).collect().await?.is_empty();
         let owner = ExpectedOwner { cluster: BucketOwnerId(owner), is_placed: is_used, is_used };
         let target = ObjectClient::new(target, MIGRATION_TIMEOUT, Some(owner));
         let source = ObjectClient::new(source, MIGRATION_TIMEOUT, None);
@@ -216,7 +220,7 @@ impl BodyCopy {
         }
         // Another standby may have copied the object, or the bucket is that of a former primary region. An
         // object that this node has begun to copy may have failed its check, so it is written again.
-        let is_begun = self.records.begin().get_snapshot(&state::copy(name)).await?.is_some();
+        let is_begun = self.records.begin().get_snapshot(&STANDBY_OBJECTS.key(name)).await?.is_some();
         self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
         let copied = match is_begun {
             true => self.copier.copy(name, octets).await?,
@@ -238,7 +242,7 @@ impl BodyCopy {
 
     async fn record(&self, name: ObjectName, copied: CopiedObject) -> Result<()> {
         let run = self.records.run_idempotent(async |tx| {
-            tx.set(state::copy(name), copied.encode());
+            STANDBY_OBJECTS.at(name).set(tx, &copied);
             Ok(())
         });
         run.await
@@ -273,8 +277,8 @@ impl BodyCopy {
     async fn compare(&self) -> Result<()> {
         let replica = self.replica()?;
         for range in naming_ranges() {
-            let mut left = range;
-            while let Some(page) = next_page(&replica, &mut left).await? {
+            let mut pager = Pager::new(range, STANDBY_PAGE);
+            while let Some(page) = pager.next(&replica).await? {
                 for (key, value) in page {
                     match object_named_by(&key, &value) {
                         Ok(Some((name, octets))) if !is_copied(&self.records, name).await? => {
@@ -306,10 +310,10 @@ impl BodyCopy {
     }
 
     async fn delete_unknown(&self) -> Result<()> {
-        let mut left = state::copies();
-        while let Some(page) = next_page(&self.records, &mut left).await? {
+        let mut pager = Pager::new(STANDBY_OBJECTS.all(), STANDBY_PAGE);
+        while let Some(page) = pager.next(&self.records).await? {
             for (key, _) in page {
-                self.delete_if_unknown(state::object_of(&key)?).await?;
+                self.delete_if_unknown(STANDBY_OBJECTS.parse(&key)?).await?;
             }
         }
         Ok(())
@@ -319,7 +323,7 @@ impl BodyCopy {
     /// decide this, because after a restart the replica may not yet have applied the commit that added the
     /// object. So if the replica does not refer to an object, the primary region's metadata is checked too.
     async fn delete_if_unknown(&self, name: ObjectName) -> Result<()> {
-        let is_recorded = self.records.begin().get_snapshot(&state::copy(name)).await?.is_some();
+        let is_recorded = self.records.begin().get_snapshot(&STANDBY_OBJECTS.key(name)).await?.is_some();
         if !is_recorded
             || is_known(&mut self.replica()?.begin(), name).await?
             || is_known(&mut self.metadata.begin(), name).await?
@@ -328,7 +332,7 @@ impl BodyCopy {
         }
         self.copier.delete(name).await?;
         let run = self.records.run_idempotent(async |tx| {
-            tx.clear(state::copy(name));
+            STANDBY_OBJECTS.at(name).clear(tx);
             Ok(())
         });
         run.await
@@ -353,21 +357,6 @@ impl BodyCopy {
 
 /// Returns whether the standby's records show that it has copied the object.
 pub(super) async fn is_copied(records: &Database, name: ObjectName) -> Result<bool> {
-    let value = records.begin().get_snapshot(&state::copy(name)).await?;
-    Ok(value
-        .map(|value| CopiedObject::decode(&value))
-        .transpose()?
-        .is_some_and(|copied| copied.hash != BEGUN))
-}
-
-/// Returns the next key-value pairs, and advances the start of the range past them. `None` at the end.
-pub(super) async fn next_page(
-    database: &Database,
-    left: &mut KeyRange,
-) -> Result<Option<Vec<(bytes::Bytes, bytes::Bytes)>>> {
-    let options = RangeOptions { limit: Some(BODIES_BATCH), snapshot: true, ..RangeOptions::default() };
-    let page = database.begin().range(left.clone(), options).collect().await?;
-    let Some((last, _)) = page.last() else { return Ok(None) };
-    left.begin = KeyRange::key(last).end;
-    Ok(Some(page))
+    let copied = STANDBY_OBJECTS.at(name).get_snapshot(&mut records.begin()).await?;
+    Ok(copied.is_some_and(|copied| copied.hash != BEGUN))
 }

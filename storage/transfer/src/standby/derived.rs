@@ -6,14 +6,11 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{Database, PageOptions, Pager, Transaction};
 use sterna_storage_types::{BodyId, Error, Result, boxed};
 
-use super::hand_over_keys::{
-    derivations_before, derived_body_of, derived_from, derived_key, origin_key, request_key,
-};
+use super::hand_over_tables::{BODY_ORIGINS, CONFIRMATION_REQUESTS, DERIVATIONS, Derivation, Origin};
 
 /// Longest changed header that is recorded, in octets. It must fit into one value.
 const DERIVED_HEADER_OCTETS: usize = 96_000;
@@ -21,34 +18,6 @@ const DERIVED_HEADER_OCTETS: usize = 96_000;
 const DERIVED_BATCH: usize = 64;
 /// Records that no standby has deleted expire after this time, as the result of a hand-over does.
 const DERIVED_RETENTION: Duration = Duration::from_secs(35 * 24 * 60 * 60);
-
-/// The hand-over from which a body stems.
-#[derive(Serialize, Deserialize)]
-struct Origin {
-    held: BodyId,
-    original: BodyId,
-    /// The body ends with at most this many octets of the original.
-    tail_octets: u64,
-    /// The standbys that were asked to confirm the message.
-    nodes: Vec<u64>,
-}
-
-impl Record for Origin {
-    const VERSION: u8 = 1;
-}
-
-/// How a body is made from the message that was handed over.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Derivation {
-    /// The body ends with this many octets of the message.
-    pub tail_octets: u64,
-    /// The octets before them.
-    pub front: Vec<u8>,
-}
-
-impl Record for Derivation {
-    const VERSION: u8 = 1;
-}
 
 /// A body with its plaintext.
 #[derive(Clone, Copy)]
@@ -61,31 +30,31 @@ pub struct BodyText<'a> {
 
 /// Records that these standbys are asked to confirm `original`, and all bodies that are made from it.
 pub(super) fn track(tx: &mut Transaction, held: BodyId, original: BodyId, nodes: Vec<u64>) {
-    tx.set(origin_key(original), Origin { held, original, tail_octets: u64::MAX, nodes }.encode());
+    BODY_ORIGINS.at(original).set(tx, &Origin { held, original, tail_octets: u64::MAX, nodes });
 }
 
 /// Records that `body` is made from the queued body `source`, if a backup node keeps that message. Must be called
 /// before `body` is committed.
 #[boxed]
 pub async fn record_derived(metadata: &Database, source: BodyText<'_>, body: BodyText<'_>) -> Result<()> {
-    let key = origin_key(source.id);
-    let origin = metadata.run(async |tx| tx.get_snapshot(&key).await).await?;
-    let Some(origin) = origin.map(|value| Origin::decode(&value)).transpose()? else { return Ok(()) };
+    let id = source.id;
+    let origin = metadata.run(async |tx| BODY_ORIGINS.at(id).get_snapshot(tx).await).await?;
+    let Some(origin) = origin else { return Ok(()) };
     let tail_octets = origin.tail_octets.min(common_tail(source.text, body.text) as u64);
     let front = &body.text[..body.text.len() - tail_octets as usize];
     if front.len() > DERIVED_HEADER_OCTETS {
         tracing::warn!(body = %body.id, "changed header is too long, the backup region cannot protect this copy");
         return Ok(());
     }
-    let derivation = Derivation { tail_octets, front: front.to_vec() }.encode();
+    let derivation = Derivation { tail_octets, front: front.to_vec() };
     let origin = Origin { tail_octets, ..origin };
     let id = body.id;
     let record = metadata.run_idempotent(async |tx| {
         for node in &origin.nodes {
             // A standby deletes its records together with its request.
-            if tx.get(&request_key(*node, origin.held)).await?.is_some() {
-                tx.set(derived_key(origin.original, *node, id), derivation.clone());
-                tx.set(origin_key(id), origin.encode());
+            if CONFIRMATION_REQUESTS.at(*node, origin.held).exists(tx).await? {
+                DERIVATIONS.at(origin.original, *node, id).set(tx, &derivation);
+                BODY_ORIGINS.at(id).set(tx, &origin);
             }
         }
         Ok(())
@@ -115,19 +84,14 @@ impl DerivedBody {
     /// Returns the bodies that were made from `original`, and that some standby has not confirmed.
     pub async fn all(metadata: &Database, original: BodyId) -> Result<Vec<Self>> {
         let mut found = BTreeMap::new();
-        let mut left = derived_from(original);
-        loop {
-            let options = RangeOptions { limit: Some(DERIVED_BATCH), ..RangeOptions::SNAPSHOT };
-            let page = metadata.begin().range(left.clone(), options).collect().await?;
-            for (key, _) in &page {
-                let id = derived_body_of(key)?;
-                found.insert(id.0, Self { id, key: Bytes::copy_from_slice(key) });
-            }
-            match page.last().filter(|_| page.len() == DERIVED_BATCH) {
-                Some((last, _)) => left.begin = KeyRange::key(last).end,
-                None => return Ok(found.into_values().collect()),
+        let mut pager = Pager::new(DERIVATIONS.of(original).range(), PageOptions::pairs(DERIVED_BATCH));
+        while let Some(page) = pager.next(metadata).await? {
+            for (key, _) in page {
+                let (_, _, id) = DERIVATIONS.parse(&key)?;
+                found.insert(id.0, Self { id, key: Bytes::copy_from_slice(&key) });
             }
         }
+        Ok(found.into_values().collect())
     }
 
     /// Returns how the body is made. Fails with `NotFound` if its record was deleted meanwhile.
@@ -139,8 +103,8 @@ impl DerivedBody {
     /// Deletes the records of all bodies that were made from `original`, and stops tracking it.
     pub async fn forget_all(metadata: &Database, original: BodyId) -> Result<()> {
         let forget = metadata.run_idempotent(async |tx| {
-            tx.clear(origin_key(original));
-            tx.clear_range(derived_from(original));
+            BODY_ORIGINS.at(original).clear(tx);
+            tx.clear_range(DERIVATIONS.of(original).range());
             Ok(())
         });
         forget.await
@@ -150,7 +114,8 @@ impl DerivedBody {
 /// Deletes the records of old messages.
 #[boxed]
 pub async fn delete_expired_derivations(metadata: &Database) -> Result<()> {
-    for range in derivations_before(BodyId::new(metadata.now().await?.minus(DERIVED_RETENTION))) {
+    let oldest = BodyId::new(metadata.now().await?.minus(DERIVED_RETENTION));
+    for range in [BODY_ORIGINS.prefix().before(oldest), DERIVATIONS.prefix().before(oldest)] {
         metadata.clear_range_in_batches(range).await?;
     }
     Ok(())

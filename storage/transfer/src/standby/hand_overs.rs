@@ -9,13 +9,13 @@ use std::time::Duration;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_bodies::{body_after, has_body, is_queued, withdraw_standby};
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction, data_loss};
-use sterna_storage_types::{BodyId, Error, Result, boxed};
+use sterna_storage_kv::table::Value;
+use sterna_storage_kv::{Database, Pager, RangeOptions, Transaction, data_loss};
+use sterna_storage_types::{BodyId, Result, boxed};
 
-use super::body_copy::{is_copied, next_page};
+use super::body_copy::{STANDBY_PAGE, is_copied};
 use super::derived::{self, DerivedBody};
-use super::hand_over_keys::{STANDBY, derived_for, held_of, request_key, requests_of};
+use super::hand_over_tables::{CONFIRMATION_REQUESTS, CONFIRMING_STANDBYS, DERIVATIONS, Request};
 
 /// Interval at which a standby looks whether its replica has applied its own answers.
 const APPLIED_INTERVAL: Duration = Duration::from_millis(200);
@@ -77,7 +77,7 @@ impl Standbys {
     pub async fn request(&self, tx: &mut Transaction, held: BodyId, body: BodyId) -> Result<Receipt> {
         let nodes = self.nodes(tx).await?;
         for node in &nodes {
-            tx.set(request_key(*node, held), Request { body, is_staged: false }.encode());
+            CONFIRMATION_REQUESTS.at(*node, held).set(tx, &Request { body, is_staged: false });
         }
         let is_awaited = !nodes.is_empty();
         if is_awaited {
@@ -105,12 +105,13 @@ impl Standbys {
         let mut found: HashMap<_, _> =
             messages.iter().map(|(held, receipt)| (*held, at_best(receipt))).collect();
         for node in self.nodes(tx).await? {
-            let end = KeyRange::key(&request_key(node, *last)).end;
-            let mut open = tx.range(KeyRange::new(request_key(node, *first), end), RangeOptions::SNAPSHOT);
+            let requests = CONFIRMATION_REQUESTS.of(node).between(*first, *last);
+            let mut open = tx.range(requests, RangeOptions::SNAPSHOT);
             while let Some((key, value)) = open.next().await? {
                 // The range also contains the requests of other backup nodes.
-                let Some(protection) = found.get_mut(&held_of(&key)?) else { continue };
-                let is_staged = Request::decode(&value)?.is_staged;
+                let (_, held) = CONFIRMATION_REQUESTS.parse(&key)?;
+                let Some(protection) = found.get_mut(&held) else { continue };
+                let is_staged = Request::from_value(&value)?.is_staged;
                 *protection =
                     (*protection).min(if is_staged { Protection::Staged } else { Protection::Missing });
             }
@@ -121,10 +122,8 @@ impl Standbys {
     async fn nodes(&self, tx: &mut Transaction) -> Result<Vec<u64>> {
         let mut nodes = Vec::from_iter(self.own);
         let Some(is_member) = &self.is_member else { return Ok(nodes) };
-        let registered = KeyRange::prefix(&[subspace::HAND_OVER, STANDBY]);
-        for (key, _) in tx.range(registered, RangeOptions::SNAPSHOT).collect().await? {
-            let mut reader = KeyReader::new(&key, subspace::HAND_OVER)?;
-            let (_, node) = (reader.u8()?, reader.u64()?);
+        let registered = tx.range(CONFIRMING_STANDBYS.all(), RangeOptions::SNAPSHOT).collect().await?;
+        for node in CONFIRMING_STANDBYS.keys(&registered)? {
             if is_member(node) && self.own != Some(node) {
                 nodes.push(node);
             }
@@ -136,7 +135,7 @@ impl Standbys {
 /// Records whether a node is a standby, so that all backup nodes keep their mail for it or stop doing so.
 #[boxed]
 pub async fn register(metadata: &Database, node: u64, is_standby: bool) -> Result<()> {
-    let key = KeyWriter::new(subspace::HAND_OVER).u8(STANDBY).u64(node).finish();
+    let key = CONFIRMING_STANDBYS.key(node);
     let change = metadata.run_idempotent(async |tx| {
         let was_standby = tx.get(&key).await?.is_some();
         if is_standby && !was_standby {
@@ -167,15 +166,15 @@ pub struct Confirmer<'a> {
 impl Confirmer<'_> {
     /// Answers the requests that the replica has now.
     pub async fn answer_requests(&self) -> Result<()> {
-        let mut left = KeyRange::prefix(&requests_of(self.node).finish());
-        while let Some(page) = next_page(self.replica, &mut left).await? {
+        let mut pager = Pager::new(CONFIRMATION_REQUESTS.of(self.node).range(), STANDBY_PAGE);
+        while let Some(page) = pager.next(self.replica).await? {
             let mut answers = Vec::new();
             for (key, value) in page {
-                let request = Request::decode(&value)?;
+                let request = Request::from_value(&value)?;
                 match self.protection(request.body).await? {
                     Protection::Safe => answers.push(Answer { key, body: request.body, value: None }),
                     Protection::Staged if !request.is_staged => {
-                        let value = Some(Request { is_staged: true, ..request }.encode());
+                        let value = Some(Request { is_staged: true, ..request }.to_value());
                         answers.push(Answer { key, body: request.body, value });
                     }
                     _ => {}
@@ -226,7 +225,7 @@ impl Confirmer<'_> {
                     Some(value) => tx.set(key.clone(), value.clone()),
                     None => {
                         tx.clear(key.clone());
-                        tx.clear_range(derived_for(*body, self.node));
+                        tx.clear_range(DERIVATIONS.of(*body).and(self.node).range());
                     }
                 }
             }
@@ -248,23 +247,4 @@ struct Answer {
     key: Bytes,
     body: BodyId,
     value: Option<Bytes>,
-}
-
-#[derive(Clone, Copy)]
-struct Request {
-    body: BodyId,
-    is_staged: bool,
-}
-
-impl Request {
-    fn encode(self) -> Bytes {
-        self.body.0.into_iter().chain([u8::from(self.is_staged)]).collect()
-    }
-
-    fn decode(value: &[u8]) -> Result<Self> {
-        match value.split_first_chunk() {
-            Some((body, [is_staged, ..])) => Ok(Self { body: BodyId(*body), is_staged: *is_staged == 1 }),
-            _ => Err(Error::Corrupt("request to confirm a hand-over".into())),
-        }
-    }
 }

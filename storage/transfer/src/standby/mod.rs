@@ -3,7 +3,8 @@
 //!
 //! Reading order: `copy_queue` (the objects to copy, as found in the node's replica of the metadata),
 //! `body_copy` (copies objects and deletes copies), `hand_overs` (confirms held mail to the backup nodes) with
-//! `hand_over_keys` and `derived` (further bodies of such mail), `missing` (messages that would lack their bodies if the
+//! `hand_over_tables` and `derived` (further bodies of such mail), `held_mail` (what those nodes store),
+//! `missing` (messages that would lack their bodies if the
 //! standby were promoted now), `rehearsal` (dry run of a promotion), `takeover` (switches the body store to
 //! the standby's copy). After a promotion: `former` (the stores of the former primary region), `twins` (messages
 //! that both regions have), `merge` and `merge_accounts` (add the mail that only that region has accepted),
@@ -13,8 +14,9 @@ mod body_copy;
 mod copy_queue;
 mod derived;
 mod former;
-mod hand_over_keys;
+pub(crate) mod hand_over_tables;
 mod hand_overs;
+pub(crate) mod held_mail;
 mod journal_reader;
 mod merge;
 mod merge_accounts;
@@ -27,9 +29,11 @@ mod tests;
 mod twins;
 
 pub use body_copy::{BodyCopy, BodyCopyConfig, BodyCopyStatus};
-pub use derived::{BodyText, Derivation, DerivedBody, delete_expired_derivations, record_derived};
+pub use derived::{BodyText, DerivedBody, delete_expired_derivations, record_derived};
 pub use former::FormerPrimary;
+pub use hand_over_tables::Derivation;
 pub use hand_overs::{Confirmer, Protection, Receipt, Standbys, register};
+pub use held_mail::{HELD_COPIES, HeldCopy, KEPT_MESSAGES, Kept, Original};
 pub use merge::{AccountMerge, MergedMailbox};
 pub use merge_accounts::MergedAccounts;
 pub use missing::{MissingBodies, missing_bodies};

@@ -6,10 +6,10 @@ use std::sync::Arc;
 use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_bodies::objects::{ExpectedOwner, ObjectClient, ObjectCopier, TransferRate};
 use sterna_storage_bodies::{BodyStore, ObjectName, is_known, naming_ranges, object_named_by};
-use sterna_storage_kv::Database;
+use sterna_storage_kv::{Database, Pager};
 use sterna_storage_types::{Error, Result, boxed};
 
-use super::body_copy::next_page;
+use super::body_copy::STANDBY_PAGE;
 use super::former::FormerPrimary;
 use crate::migrate::retry::MIGRATION_TIMEOUT;
 
@@ -42,8 +42,9 @@ pub async fn refill(former: &FormerPrimary, database: &Database, bodies: &BodySt
         whole_octets: REFILL_WHOLE_OCTETS,
         rate: TransferRate::new(None),
     });
-    for mut left in naming_ranges() {
-        while let Some(page) = next_page(&former.database, &mut left).await? {
+    for range in naming_ranges() {
+        let mut pager = Pager::new(range, STANDBY_PAGE);
+        while let Some(page) = pager.next(&former.database).await? {
             let mut names = Vec::new();
             for (key, value) in &page {
                 names.extend(object_named_by(key, value)?.map(|(name, _)| name));

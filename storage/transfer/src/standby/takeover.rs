@@ -1,12 +1,11 @@
 //! Switches the body store to the standby's copy, after the standby's region has become the primary region.
 
-use bytes::Bytes;
 use sterna_storage_bodies as bodies;
 use sterna_storage_bodies::objects::{BucketOwnerId, ExpectedOwner};
 use sterna_storage_kv::Database;
 use sterna_storage_types::{Result, boxed};
 
-use crate::backup::state;
+use crate::backup::state::FORMER_IDS;
 
 /// Returns the id in the ownership marker of a standby's bucket. This id differs from the owner id of the
 /// primary region's bucket, so that no node of either region uses the other region's bucket by mistake.
@@ -26,7 +25,7 @@ pub async fn take_over(metadata: &Database, owner: [u8; 16]) -> Result<()> {
     // The marker of the backup target still has the old id.
     let remember = metadata.run_idempotent(async |tx| {
         if let Some(former) = ExpectedOwner::known(tx).await?.filter(|former| former.cluster.0 != owner) {
-            tx.set(state::former_id(former.cluster.0), Bytes::new());
+            FORMER_IDS.at(former.cluster.0).set(tx, &());
         }
         Ok(())
     });

@@ -32,7 +32,7 @@ impl MailStore {
             let step = async |tx: &mut Transaction| settle(tx, directory, account).await;
             match self.inner.db.run_idempotent(step).await {
                 Ok(Progress::Settled) | Err(Error::NotFound(_)) => {
-                    return directory.mark_settled(account, mark).await;
+                    return directory.mark_settled(mark).await;
                 }
                 Ok(Progress::Unfinished) => {}
                 Ok(Progress::AfterUpgrade) => return Ok(()),

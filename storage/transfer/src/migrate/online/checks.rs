@@ -2,32 +2,30 @@
 
 use std::collections::BTreeSet;
 
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::moving::{DatabaseRole, MoveRecord, Phase};
-use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::moving::{DatabaseRole, MOVES, MoveRecord, Phase};
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_mail::queue::HEARTBEATS;
 use sterna_storage_types::{Error, Result};
 
-use super::phases::{OnlineMove, PREPARED};
+use super::phases::{OnlineMove, PREPARED_PROCESSES};
 use crate::migrate::key_ranges::live_ranges;
 use crate::migrate::live_copy::CopyProgress;
-use crate::migrate::markers;
+use crate::migrate::markers::SOURCE_MARKER;
 use crate::migrate::objects::identity;
 
 impl OnlineMove {
     /// Records in the new database that the process with this heartbeat reaches it.
     pub(super) async fn register(&self, heartbeat: &[u8], node: Option<u64>) -> Result<()> {
         let mut tx = self.mail.target().begin();
-        tx.set([&PREPARED, heartbeat].concat(), node.unwrap_or(0).to_be_bytes().to_vec());
+        PREPARED_PROCESSES.at(heartbeat).set(&mut tx, &node.unwrap_or(0));
         tx.commit().await.map(drop)
     }
 
     /// Fails with `Invalid` unless these nodes run, and all processes have registered. `tx` is a transaction of
     /// the old database.
     pub(super) async fn check_nodes(&self, tx: &mut Transaction, nodes: &[u64]) -> Result<()> {
-        let heartbeats =
-            tx.range(KeyRange::prefix(&[subspace::NODE]), RangeOptions::default()).collect().await?;
-        let keys: Vec<_> = heartbeats.iter().map(|(key, _)| [&PREPARED[..], key].concat().into()).collect();
+        let heartbeats = tx.range(HEARTBEATS.all(), RangeOptions::default()).collect().await?;
+        let keys: Vec<_> = heartbeats.iter().map(|(key, _)| PREPARED_PROCESSES.key(key)).collect();
         let registered = self.mail.target().begin().get_many(&keys, true).await?;
         let prepared: BTreeSet<_> = registered.iter().flatten().map(|node| &node[..]).collect();
         let text = match nodes.iter().find(|node| !prepared.contains(&node.to_be_bytes()[..])) {
@@ -63,9 +61,9 @@ impl OnlineMove {
             let claim = target.run_idempotent(async |tx| {
                 let last = last_move(tx, engine.role()).await?;
                 if last < record.id {
-                    tx.set(engine.role().move_key(), record.with(Phase::Filling).encode());
+                    MOVES.at(engine.role()).set(tx, &record.with(Phase::Filling));
                     CopyProgress::reset(tx, engine.role());
-                    markers::clear_left(tx);
+                    SOURCE_MARKER.at().clear(tx);
                 }
                 if last > record.id { Err(in_use()) } else { Ok(()) }
             });

@@ -1,15 +1,12 @@
 //! Starts, shows and calls off a move.
 
-use bytes::Bytes;
-use sterna_storage_kv::commit_journal::entries_before;
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::moving::{DatabaseRole, MoveRecord, Phase};
-use sterna_storage_kv::record::Record;
+use sterna_storage_kv::commit_journal::move_entries_before;
+use sterna_storage_kv::moving::{DatabaseRole, MOVES, MoveRecord, Phase};
 use sterna_storage_types::{Error, Result, boxed};
 
-use super::phases::{HELD, LAST_ID, OnlineMove, PROBLEM};
+use super::phases::{LAST_MOVE, MOVE_HOLD, MOVE_PROBLEM, OnlineMove};
 use crate::migrate::live_copy::CopyProgress;
-use crate::migrate::markers::{self, SourceMarker};
+use crate::migrate::markers::{SOURCE_MARKER, SourceMarker};
 
 /// The stages of a move, in order.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -48,8 +45,8 @@ impl OnlineMove {
         let source = self.mail.source();
         let start = source.run_idempotent(async |tx| {
             match is_held {
-                true => tx.set(HELD, Bytes::new()),
-                false => tx.clear(HELD),
+                true => MOVE_HOLD.at().set(tx, &()),
+                false => MOVE_HOLD.at().clear(tx),
             }
             if MoveRecord::read(tx, DatabaseRole::Mail)
                 .await?
@@ -57,19 +54,17 @@ impl OnlineMove {
             {
                 return Ok(());
             }
-            let last = tx
-                .get(&LAST_ID)
-                .await?
-                .and_then(|id| id.first_chunk().copied())
-                .map_or(0, u64::from_be_bytes);
+            let last = LAST_MOVE.at().get(tx).await?.unwrap_or(0);
             // The random step keeps two installations with the same target apart.
             let id = last.max(self.check_target().await?) + 1 + u64::from(rand::random::<u32>());
             // A server writes its heartbeat and then reads the marker, so it is either seen here or stops.
             self.check_nodes(tx, nodes).await?;
-            markers::set_left(tx, &SourceMarker { migration: rand::random(), to: self.destination.clone() });
-            tx.set(LAST_ID, id.to_be_bytes().to_vec());
-            tx.set(DatabaseRole::Mail.move_key(), MoveRecord { id, phase: Phase::Copying }.encode());
-            tx.clear(PROBLEM);
+            SOURCE_MARKER
+                .at()
+                .set(tx, &SourceMarker { migration: rand::random(), to: self.destination.clone() });
+            LAST_MOVE.at().set(tx, &id);
+            MOVES.at(DatabaseRole::Mail).set(tx, &MoveRecord { id, phase: Phase::Copying });
+            MOVE_PROBLEM.at().clear(tx);
             Ok(())
         });
         start.await
@@ -90,8 +85,8 @@ impl OnlineMove {
         let cancel =
             source.run_idempotent(async |tx| match MoveRecord::read(tx, DatabaseRole::Mail).await? {
                 Some(record) if record.is_leaving() => {
-                    tx.clear(DatabaseRole::Mail.move_key());
-                    markers::clear_left(tx);
+                    MOVES.at(DatabaseRole::Mail).clear(tx);
+                    SOURCE_MARKER.at().clear(tx);
                     Ok(())
                 }
                 Some(record) if record.phase == Phase::Moved => Err(too_late()),
@@ -100,7 +95,7 @@ impl OnlineMove {
         cancel.await?;
         self.settle().await?;
         for (source, end) in unread {
-            source.clear_range_in_batches(entries_before(subspace::MIGRATION, &end)).await?;
+            source.clear_range_in_batches(move_entries_before(&end)).await?;
         }
         Ok(())
     }
@@ -123,8 +118,10 @@ impl OnlineMove {
                 ..status
             });
         };
-        status.stage = if tx.get(&HELD).await?.is_some() { MoveStage::Held } else { MoveStage::Switching };
-        status.problem = tx.get(&PROBLEM).await?.map(|text| String::from_utf8_lossy(&text).into_owned());
+        status.stage =
+            if MOVE_HOLD.at().exists(&mut tx).await? { MoveStage::Held } else { MoveStage::Switching };
+        status.problem =
+            tx.get(&MOVE_PROBLEM.key()).await?.map(|text| String::from_utf8_lossy(&text).into_owned());
         for engine in [&self.mail, &self.config] {
             let progress = async {
                 let mut tx = engine.target().begin();

@@ -5,7 +5,7 @@
 
 mod checks;
 mod control;
-mod phases;
+pub(crate) mod phases;
 #[cfg(test)]
 mod tests;
 mod worker;

@@ -1,27 +1,45 @@
 //! Changes the phases of a move. The record of the old mail database decides; that of the directory follows it.
-//!
-//! | key | value |
-//! | --- | --- |
-//! | `w c` | in the old database: the id of the last move |
-//! | `w h` | in the old database: the operator has asked not to switch yet |
-//! | `w e` | in the old database: why the move does not advance |
-//! | `w l` | in the old database: lease of the node that copies |
-//! | `w n heartbeat` | in the new database: this process is prepared. The value is its node's number |
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use sterna_storage_kv::Engine;
-use sterna_storage_kv::key::subspace::MIGRATION;
-use sterna_storage_kv::moving::{MoveRecord, MovingEngine, Phase};
-use sterna_storage_kv::record::Record;
+use sterna_storage_kv::moving::{MOVES, MoveRecord, MovingEngine, Phase};
+use sterna_storage_kv::table::{Rest, presets};
+use sterna_storage_kv::{Engine, tables};
 use sterna_storage_types::{Result, boxed};
 
-pub(super) const LAST_ID: Bytes = Bytes::from_static(&[MIGRATION, b'c']);
-pub(super) const HELD: Bytes = Bytes::from_static(&[MIGRATION, b'h']);
-pub(super) const PROBLEM: Bytes = Bytes::from_static(&[MIGRATION, b'e']);
-pub(super) const LEASE: Bytes = Bytes::from_static(&[MIGRATION, b'l']);
-pub(super) const PREPARED: Bytes = Bytes::from_static(&[MIGRATION, b'n']);
+tables! {
+    /// In the old database: the id of the last move.
+    pub(crate) LAST_MOVE: u64 {
+        key: [b"wc"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+    /// In the old database: the operator has asked not to switch yet.
+    pub(crate) MOVE_HOLD: () {
+        key: [b"wh"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+    /// In the old database: why the move does not advance.
+    pub(crate) MOVE_PROBLEM: Bytes {
+        key: [b"we"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+    /// In the old database: the lease of the node that copies.
+    pub(crate) MOVE_LEASE: Bytes {
+        key: [b"wl"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+    /// In the new database: the node of a process that is prepared, by the key of its heartbeat.
+    pub(crate) PREPARED_PROCESSES: u64 {
+        key: [b"wn", heartbeat: Rest],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_DATABASE
+    }
+}
 
 /// The move that this node is prepared for; cheap to clone.
 #[derive(Clone)]
@@ -84,8 +102,8 @@ pub(super) async fn replace(
         let found = MoveRecord::read(tx, engine.role()).await?;
         match to {
             _ if found != from => return Ok(found == to),
-            Some(to) => tx.set(engine.role().move_key(), to.encode()),
-            None => tx.clear(engine.role().move_key()),
+            Some(to) => MOVES.at(engine.role()).set(tx, &to),
+            None => MOVES.at(engine.role()).clear(tx),
         }
         Ok(true)
     });

@@ -3,8 +3,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_kv::commit_journal::entries_before;
-use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::commit_journal::move_entries_before;
 use sterna_storage_kv::liveness::LastSeen;
 use sterna_storage_kv::moving::{MoveRecord, MovingEngine, Phase};
 use sterna_storage_kv::{Lease, clock_sync, in_background};
@@ -12,7 +11,7 @@ use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::control::reason;
-use super::phases::{HELD, LEASE, OnlineMove, PROBLEM, read, replace};
+use super::phases::{MOVE_HOLD, MOVE_LEASE, MOVE_PROBLEM, OnlineMove, read, replace};
 use crate::migrate::live_copy::LiveCopy;
 
 /// Interval at which a node reads the phase, and at which a held copy reads the journal.
@@ -60,7 +59,7 @@ impl OnlineMove {
             tracing::warn!(%error, "the database of metadata.move_to does not answer, retrying");
             sleep(MOVE_RETRY_INTERVAL).await;
         }
-        let mut lease = Lease::new(self.mail.source(), LEASE, node, false);
+        let mut lease = Lease::new(self.mail.source(), MOVE_LEASE.key(), node, false);
         loop {
             if may_copy && let Err(error) = self.copy_and_switch(&mut lease).await {
                 tracing::warn!(%error, "the move is interrupted, retrying");
@@ -75,8 +74,8 @@ impl OnlineMove {
     async fn set_problem(&self, text: Option<String>) -> Result<()> {
         let mut tx = self.mail.source().begin();
         match text {
-            Some(text) => tx.set(PROBLEM, text),
-            None => tx.clear(PROBLEM),
+            Some(text) => tx.set(MOVE_PROBLEM.key(), text),
+            None => tx.clear(MOVE_PROBLEM.key()),
         }
         tx.commit().await.map(drop)
     }
@@ -101,7 +100,7 @@ impl OnlineMove {
                 continue;
             }
             let mut tx = self.mail.source().begin();
-            if tx.get(&HELD).await?.is_none() {
+            if !MOVE_HOLD.at().exists(&mut tx).await? {
                 self.check_nodes(&mut tx, &[]).await?;
                 let switched = timeout(FREEZE_TIMEOUT, self.switch(record, &mut copies)).await;
                 self.settle().await?;
@@ -120,7 +119,7 @@ impl OnlineMove {
         }
         for (engine, passed) in [&self.mail, &self.config].into_iter().zip(passed) {
             if let Some(passed) = passed {
-                engine.source().clear_range_in_batches(entries_before(subspace::MIGRATION, passed)).await?;
+                engine.source().clear_range_in_batches(move_entries_before(passed)).await?;
             }
         }
         Ok(())
