@@ -15,6 +15,8 @@ const [SOURCES, EXCEPTIONS] = read('cluster-tests/tests/console/server_texts.txt
 const TOKEN = /\/\/.*|(?<!\w)b?r(#*)"[^]*?"\1|b?'(?:\\.|[^'\\])'|b?"(?:\\[^]|[^"\\])*"|[\w:]+!?\(|#\[\w+\(|[()]/g;
 /** Calls whose texts reach no client, or have their own translations. */
 const HIDDEN = /(^|::)(trace!|debug!|info!|warn!|error!|expect|panic!|unreachable!|\w*assert\w*!|Corrupt|internal|on_failure|text!|describe_\w+!)\($|^#\[(?!error)/;
+/** The fates of tables that give a reason, which is written for developers. */
+const FATE = /^(Dropped|OnlyLive|Expires|Kept|Cleared)\($/;
 
 /** Returns the string literals of a Rust file that a client may get. */
 function literals(path) {
@@ -23,7 +25,7 @@ function literals(path) {
   for (const [token] of read(path).split(/^#\[cfg\(test\)\]\nmod tests \{/m)[0].matchAll(TOKEN)) {
     if (token === ')') calls.pop();
     else if (token.endsWith('(') && !token.startsWith('//')) calls.push(token);
-    else if (token.startsWith('"') && !calls.some((call) => HIDDEN.test(call))) found.push(token.slice(1, -1));
+    else if (token.startsWith('"') && !calls.some((call) => HIDDEN.test(call) || FATE.test(call))) found.push(token.slice(1, -1));
   }
   return found.map((text) => text.replaceAll(/\\\n\s*/g, '').replaceAll(/\\(["\\])/g, '$1'));
 }

@@ -7,4 +7,5 @@ mod import_cycles;
 mod links;
 mod pool;
 mod source_rules;
+mod stored_keys;
 mod translations;

@@ -5,27 +5,15 @@ use bytes::Bytes;
 use sterna_storage_kv::fuzzing::{Check, assert_round_trip, record};
 use sterna_storage_types::Result;
 
-use super::change_log::Change;
-use super::keys;
-use super::link_edits::PendingRename;
-use super::links::Link;
 use super::records::{
     AccountRecord, AddressRecord, DeletedAccountRecord, DomainRecord, NameRecord, SettingsRecord,
 };
-use super::scim::{Endpoint, ScimResource};
-use crate::access::admin_role::AdminRoleRecord;
-use crate::access::api_token::ApiToken;
-use crate::access::app_password::AppPasswordRecord;
-use crate::access::password_link::PasswordLinkRecord;
-use crate::access::second_factor::SecondFactorRecord;
-use crate::access::web_session::WebSessionRecord;
-use crate::addresses::former_places::FormerPlace;
-use crate::addresses::personal_alias::PersonalAliasRecord;
-use crate::domains::dkim_tasks::DkimTask;
-use crate::filters::scripts::{ActiveScriptRecord, ScriptRecord};
-use crate::groups::group::GroupRecord;
-use crate::groups::group_members::GroupMemberRecord;
-use crate::lifecycle::last_access::LastAccess;
+use crate::records::{
+    ActiveScriptRecord, AdminRoleRecord, ApiToken, AppPasswordRecord, Change, DkimTask, Endpoint,
+    FormerPlace, GroupMemberRecord, GroupRecord, LastAccess, Link, PasswordLinkRecord, PendingRename,
+    PersonalAliasRecord, ScimResource, ScriptRecord, SecondFactorRecord, WebSessionRecord,
+};
+use crate::tables::DOMAIN_NAMES;
 
 /// Checks of this module's decoders.
 pub const CHECKS: &[Check] = &[
@@ -67,5 +55,5 @@ pub const LINK_CHECKS: &[Check] = &[record::<Link>, record::<PendingRename>];
 pub const LAST_ACCESS_CHECKS: &[Check] = &[record::<LastAccess>];
 
 fn name(octets: &Bytes) -> Result<()> {
-    assert_round_trip(octets, |octets| Ok(keys::name(&keys::read_name(octets)?)))
+    assert_round_trip(octets, |octets| Ok(DOMAIN_NAMES.key(&DOMAIN_NAMES.parse(octets)?)))
 }

@@ -1,7 +1,7 @@
 //! The directory: domains, accounts and aliases, and the resolution of addresses to recipients.
 //!
 //! Reading order:
-//! - public types with the declarations of settings, stored records, their keys and their revisions
+//! - public types with the declarations of settings, stored records, their tables and their revisions
 //! - the change log, the cache that it invalidates, and notifications of changed accounts
 //! - lookups of single records, in the database or the local replica
 //! - [`Directory`] with its operations on domains, accounts, aliases, personal aliases, groups and recipients
@@ -30,7 +30,6 @@ mod filters;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 mod groups;
-mod keys;
 mod lifecycle;
 mod link_edits;
 mod linked;
@@ -44,14 +43,13 @@ mod reseal;
 mod revision;
 mod scim;
 mod store;
+mod tables;
 #[cfg(test)]
 mod tests;
 
-pub use access::admin_role::{AdminRole, RoleParts, StoredRole};
-pub use access::api_token::ApiToken;
 pub use access::app_password::{AppPassword, Restrictions};
 pub use access::second_factor::{CodeMatch, CodeResult, SecondFactor};
-pub use access::web_session::{SingleSignOn, WebSession};
+pub use access::web_session::WebSession;
 pub use accounts::account::{NewAccount, check_targets, held_error};
 pub use accounts::create_accounts::ACCOUNTS_BATCH;
 pub use accounts::create_accounts::AccountCreation;
@@ -62,23 +60,20 @@ pub use addresses::prefix_search::{AddressKind, FoundAddresses};
 pub use addresses::references::{Reference, ReferenceKind};
 pub use addresses::resolve::{ExternalForwards, Resolution, is_role};
 pub use age_limit::AgeLimit;
-pub use domains::dkim_tasks::{DkimTask, DkimWork};
+pub use domains::dkim_tasks::DkimWork;
 pub use domains::domain::{DKIM_KEYS, NewDomain};
 pub use domains::relay_recipients::RELAY_RECIPIENTS_BATCH;
 pub use filters::script_set::{ScriptId, ScriptSet, StoredScript};
 pub use filters::scripts::{ACCOUNT_SCRIPTS, SCRIPT_NAME_CHARACTERS, check_script_name};
-pub use groups::group::{AddressGroup, GroupSenders, NewGroup, SendAs};
+pub use groups::group::NewGroup;
 pub use groups::group_members::GROUP_MEMBERS_BATCH;
 pub use groups::group_members::{GroupMember, MemberCursor, MemberToken};
-pub use keys::all_of_log as bound_to_engine;
-pub use keys::is_account_key;
 pub use lifecycle::deletion::{ACCOUNT_RETENTION, RestorableAccount};
-pub use lifecycle::last_access::LastAccess;
 pub use link_edits::{LinkEdit, interim_address};
 pub use linked::{LinkKind, Linked};
-pub use links::{LINK_ID_OCTETS, Link};
+pub use links::LINK_ID_OCTETS;
 pub use mail_rule::{MailRule, RuleAction, RuleTest, SenderPattern};
-pub use merge::{DIRECTORY_TABLE, DirectoryMerger};
+pub use merge::{DIRECTORY_RANGE, DirectoryMerger};
 pub use model::account::{AccountDefaults, check_display_name};
 pub use model::domain::{DomainDefaults, NEW_DOMAIN_TRASH_DAYS};
 pub use model::setting::{ChangedBy, NeedsMailAccess, Setting, SettingError};
@@ -88,9 +83,14 @@ pub use model::{
     FilterScriptEntry, ListedAction, MailGroup, MaybeStale, Page, ScramKeys, ScramVerifier, ScriptOwner,
     ScriptStage, Settings, StsMode, TemporaryPassword,
 };
+pub use model::{AddressGroup, AdminRole, GroupSenders, RoleParts, SendAs};
 pub use model::{InactiveKey, InactiveState, Tenths};
+pub use records::{
+    ApiToken, DkimTask, LastAccess, Link, ScimId, ScimKind, ScimResource, SingleSignOn, StoredRole,
+};
 pub use revision::of_octets as revision_of;
 pub use revision::{Precondition, Revised};
-pub use scim::{Departure, HeldSuspensions, ScimId, ScimKind, ScimResource, ScimStore, Suspension};
+pub use scim::{Departure, HeldSuspensions, ScimStore, Suspension};
 pub use store::DIRECTORY_PAGE_ITEMS;
 pub use store::{Directory, DirectoryConfig, PAGE_ADDRESSES};
+pub use tables::{TABLES, is_account_key};

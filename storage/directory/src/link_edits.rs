@@ -3,28 +3,31 @@
 
 use bytes::Bytes;
 use futures::future::try_join_all;
-use serde::{Deserialize, Serialize};
-use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
+use sterna_storage_kv::{Pager, Transaction};
+use sterna_storage_types::{AccountId, Address, Error, Result, boxed};
 
-use super::change_log::{self, CacheKey};
-use super::keys;
+use super::change_log;
 use super::linked::Linked;
-use super::links::{self, Link};
+use super::links;
 use super::model::Account;
 use super::records::{AccountRecord, AddressRecord};
-use super::store::{Directory, encode_bounded, next_batch};
+use super::store::{Directory, encode_bounded};
 use crate::accounts::account::{check, claim_address};
 use crate::accounts::revocation;
 use crate::addresses::alias_index::retarget;
 use crate::addresses::personal_alias::disown;
 use crate::domains::domain::domain_in;
 use crate::groups::group;
-use crate::groups::group::{AddressGroup, GroupRecord};
 use crate::groups::group_references::Spellings;
 use crate::lifecycle::alias_removal::remove_alias;
 use crate::lifecycle::rename::readdress;
+use crate::model::AddressGroup;
+use crate::records::{CacheKey, GroupRecord, Link, PendingRename};
+use crate::store::DIRECTORY_PAGE;
+use crate::tables::{
+    ACCOUNTS, BROWSER_SESSIONS, GROUPS, PENDING_RENAMES, address_of, canonical_address, former_address,
+};
 
 /// Renamed accounts for which the groups are read once.
 const RENAME_BATCH: usize = 100;
@@ -66,19 +69,6 @@ impl LinkEdit {
             aliases: Vec::new(),
         }
     }
-}
-
-/// A rename by a source, until groups have the new address.
-#[derive(Serialize, Deserialize)]
-pub(super) struct PendingRename {
-    account: AccountId,
-    old: Address,
-    old_domain: DomainId,
-    new: Address,
-}
-
-impl Record for PendingRename {
-    const VERSION: u8 = 1;
 }
 
 /// Returns an address that an account can have while another one takes its address. Unlike other old addresses,
@@ -128,12 +118,8 @@ impl Directory {
     /// Replaces the old addresses of the accounts that a source has renamed in all groups. Costs one read if
     /// there are none.
     pub async fn finish_renames(&self, source: &str) -> Result<()> {
-        let mut rest = keys::pending_renames(source);
-        loop {
-            let pairs = next_batch(&mut self.shared.database.begin(), &mut rest).await?;
-            if pairs.is_empty() {
-                return Ok(());
-            }
+        let mut pager = Pager::new(PENDING_RENAMES.of(source).range(), DIRECTORY_PAGE);
+        while let Some(pairs) = pager.next(&self.shared.database).await? {
             for pairs in pairs.chunks(RENAME_BATCH) {
                 Box::pin(self.update_groups(pairs)).await?;
                 self.change(async |tx| {
@@ -146,6 +132,7 @@ impl Directory {
                 .await?;
             }
         }
+        Ok(())
     }
 
     /// Updates the groups for the [`PendingRename`] in each pair's value.
@@ -175,7 +162,7 @@ async fn finish_rename(tx: &mut Transaction, key: Bytes) -> Result<Vec<CacheKey>
     let Some(value) = tx.get(&key).await? else { return Ok(Vec::new()) };
     let PendingRename { account, old, new, .. } = PendingRename::decode(&value)?;
     tx.clear(key);
-    let former = keys::former_address(account, &old, &new);
+    let former = former_address(account, &old, &new).key();
     if tx.get(&former).await?.is_none() {
         return Ok(Vec::new());
     }
@@ -194,7 +181,7 @@ async fn apply(tx: &mut Transaction, edit: &LinkEdit) -> Result<Vec<CacheKey>> {
     }
     let address = match edit.link.object {
         Linked::Account(id) => edit_account(tx, id, edit, &mut touched).await?,
-        Linked::Group(domain, id) => edit_group(tx, keys::group(domain, id), edit, &mut touched).await?,
+        Linked::Group(domain, id) => edit_group(tx, GROUPS.key(domain, id), edit, &mut touched).await?,
     };
     for alias in &edit.aliases {
         touched.extend(add_alias(tx, alias, &address).await?);
@@ -218,7 +205,7 @@ async fn edit_account(
     edit: &LinkEdit,
     touched: &mut Vec<CacheKey>,
 ) -> Result<Address> {
-    let value = tx.get(&keys::account(id)).await?;
+    let value = tx.get(&ACCOUNTS.key(id)).await?;
     let value = value.ok_or_else(|| Error::NotFound(format!("account {id}").into()))?;
     let mut account = Account::from(AccountRecord::decode(&value)?);
     if let Some(new) = &edit.address {
@@ -226,7 +213,7 @@ async fn edit_account(
         let rename = PendingRename { account: id, old, old_domain: account.domain, new: new.clone() };
         touched.extend(readdress(tx, &mut account, new).await?);
         if rename.old.lookup_key() != new.lookup_key() {
-            tx.set(keys::pending_rename(&edit.link.source, id, &rename.old), rename.encode());
+            PENDING_RENAMES.at(&edit.link.source, id, &canonical_address(&rename.old)).set(tx, &rename);
         }
     }
     if let Some(name) = &edit.name {
@@ -237,14 +224,14 @@ async fn edit_account(
         account.set_left(!enabled && (account.has_left || !edit.only_disables));
         account.session_epoch += 1;
         account.revocations += 1;
-        tx.clear_range(keys::web_sessions(id));
+        tx.clear_range(BROWSER_SESSIONS.of(id).range());
         if !enabled && !edit.only_disables {
             revocation::clear_credentials(tx, id);
             revocation::withdraw(&mut account);
         }
     }
     check(&account)?;
-    tx.set(keys::account(id), encode_bounded(&AccountRecord::from(&account))?);
+    tx.set(ACCOUNTS.key(id), encode_bounded(&AccountRecord::from(&account))?);
     touched.push(CacheKey::Account(id));
     Ok(account.address)
 }
@@ -264,7 +251,7 @@ async fn edit_group(
         }
         let old = std::mem::replace(&mut group.address, new.clone());
         touched.push(claim_address(tx, group.domain, new, &AddressRecord::Group(group.id)).await?);
-        tx.clear(keys::address_of(group.domain, &old));
+        address_of(group.domain, &old).clear(tx);
         touched.extend(add_alias(tx, &old, new).await?);
     }
     if let Some(name) = &edit.name {

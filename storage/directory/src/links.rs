@@ -2,54 +2,29 @@
 //! has the source's stable id, so an entry keeps its account when its address changes.
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{DataFormat, KeyRange, Transaction};
-use sterna_storage_types::{AccountId, Address, DomainId, Error, OperationId, Result, boxed};
+use sterna_storage_kv::{DataFormat, KeyRange, Pager, Transaction};
+use sterna_storage_types::{AccountId, DomainId, Error, OperationId, Result, boxed};
 
-use super::keys;
 use super::linked::{LinkKind, Linked};
 use super::model::{Account, Page};
-use super::store::{Directory, encode_bounded, next_batch};
+use super::store::{Directory, encode_bounded};
+use crate::records::Link;
+use crate::store::DIRECTORY_PAGE;
+use crate::tables::{LINK_COUNTS, LINKS, LINKS_OF_GROUPS, link_of};
 
 /// Longest id of an entry in a source, in octets. The id is part of a key.
 pub const LINK_ID_OCTETS: usize = 256;
 
-/// An entry of a source, and the account or group that follows it. The link of a deleted account lasts as long
-/// as the account can be restored, so that no other entry can adopt the restored account.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Link {
-    /// Name of the source.
-    pub source: String,
-    /// The source's stable id of the entry.
-    pub id: String,
-    /// The account or group.
-    pub object: Linked,
-    /// The aliases that the source manages for it.
-    pub aliases: Vec<Address>,
-    /// Whether the entry exists and is enabled.
-    pub is_active: bool,
-    /// Whether the source no longer has the entry.
-    pub is_gone: bool,
-    /// Whether the source has disabled the account. Only then may it enable the account again.
-    pub has_suspended: bool,
-    /// What else the source stores about the entry.
-    pub data: Vec<u8>,
-}
-
-impl Record for Link {
-    const VERSION: u8 = 1;
-}
-
 impl Link {
     pub(super) fn key(&self) -> Bytes {
-        keys::link(&self.source, self.object.kind(), &self.id)
+        LINKS.key(&self.source, self.object.kind(), &self.id)
     }
 
     /// Adds `sign` to the number of the source's links, unless the entry is gone.
     fn count(&self, tx: &mut Transaction, sign: i64) {
         if !self.is_gone {
-            tx.add(keys::link_count(&self.source, self.object.kind()), sign);
+            LINK_COUNTS.at(&self.source, self.object.kind()).add(tx, sign);
         }
     }
 }
@@ -69,7 +44,7 @@ impl Directory {
         if id.len() > LINK_ID_OCTETS {
             return Ok(None);
         }
-        read(&mut self.shared.database.begin(), &keys::link(source, kind, id)).await
+        read(&mut self.shared.database.begin(), &LINKS.key(source, kind, id)).await
     }
 
     /// Lists the links of a source, sorted by id, starting after the id `after`.
@@ -80,7 +55,7 @@ impl Directory {
         after: Option<&str>,
         limit: usize,
     ) -> Result<Page<Link>> {
-        self.page(keys::links(source, kind, after), limit, async |_, _, value| {
+        self.page(LINKS.of(source).and(kind).after(after), limit, async |_, _, value| {
             let link = Link::decode(value)?;
             Ok(Some((link.id.clone(), link)))
         })
@@ -107,15 +82,14 @@ impl Directory {
     /// Like [`Directory::last_link_of`], but falls back to the local replica as [`Directory::id_in_source`] does.
     pub async fn link_for_login(&self, account: AccountId) -> Result<Option<Link>> {
         let reads = self.uncached_source();
-        let Some(key) = reads.value(&keys::link_of(Linked::Account(account))).await? else { return Ok(None) };
+        let Some(key) = reads.value(&link_of(Linked::Account(account)).key()).await? else { return Ok(None) };
         reads.value(&key).await?.map(|value| Link::decode(&value)).transpose()
     }
 
     /// Returns the number of a source's links, without those of entries that are gone.
     pub async fn count_links(&self, source: &str, kind: LinkKind) -> Result<u64> {
-        let value = self.shared.database.begin().get_snapshot(&keys::link_count(source, kind)).await?;
-        let count = value.and_then(|value| value.first_chunk().map(|octets| i64::from_le_bytes(*octets)));
-        Ok(count.unwrap_or(0).max(0).cast_unsigned())
+        let count = LINK_COUNTS.at(source, kind).get_snapshot(&mut self.shared.database.begin()).await?;
+        Ok(count.unwrap_or_default().0.cast_signed().max(0).cast_unsigned())
     }
 
     /// Deletes the link of an account or group, which itself stays as it is.
@@ -134,24 +108,21 @@ impl Directory {
     /// Deletes all links of a source.
     pub async fn release_source(&self, source: &str) -> Result<()> {
         for kind in [LinkKind::Account, LinkKind::Group] {
-            self.release_all(keys::links(source, kind, None), |key, _| key).await?;
+            self.release_all(LINKS.of(source).and(kind).range(), |key, _| key).await?;
         }
         Ok(())
     }
 
     /// Deletes the links of the groups of a deleted domain.
     pub(super) async fn release_groups_of(&self, domain: DomainId) -> Result<()> {
-        self.release_all(keys::links_of_groups(domain), |_, value| value).await?;
-        self.shared.database.clear_range_in_batches(keys::links_of_groups(domain)).await
+        self.release_all(LINKS_OF_GROUPS.of(domain).range(), |_, value| value).await?;
+        self.shared.database.clear_range_in_batches(LINKS_OF_GROUPS.of(domain).range()).await
     }
 
     /// Deletes the link that each pair of a range names. `link_key` selects the pair's key or its value.
-    async fn release_all(&self, mut rest: KeyRange, link_key: fn(Bytes, Bytes) -> Bytes) -> Result<()> {
-        loop {
-            let pairs = next_batch(&mut self.shared.database.begin(), &mut rest).await?;
-            if pairs.is_empty() {
-                return Ok(());
-            }
+    async fn release_all(&self, range: KeyRange, link_key: fn(Bytes, Bytes) -> Bytes) -> Result<()> {
+        let mut pager = Pager::new(range, DIRECTORY_PAGE);
+        while let Some(pairs) = pager.next(&self.shared.database).await? {
             let links: Vec<Bytes> = pairs.into_iter().map(|(key, value)| link_key(key, value)).collect();
             let release = self.shared.database.run_idempotent(async |tx| {
                 for value in tx.get_many(&links, false).await?.into_iter().flatten() {
@@ -161,6 +132,7 @@ impl Directory {
             });
             release.await?;
         }
+        Ok(())
     }
 }
 
@@ -169,7 +141,7 @@ async fn read(tx: &mut Transaction, key: &[u8]) -> Result<Option<Link>> {
 }
 
 async fn last_link(tx: &mut Transaction, object: Linked) -> Result<Option<Link>> {
-    match tx.get(&keys::link_of(object)).await? {
+    match tx.get(&link_of(object).key()).await? {
         Some(key) => read(tx, &key).await,
         None => Ok(None),
     }
@@ -189,7 +161,7 @@ pub(super) async fn replace(tx: &mut Transaction, before: Option<&Link>, link: &
     }
     link.count(tx, 1);
     tx.set(key.clone(), encode_bounded(link)?);
-    tx.set(keys::link_of(link.object), key);
+    tx.set(link_of(link.object).key(), key);
     Ok(())
 }
 
@@ -224,7 +196,7 @@ pub(super) async fn move_link(tx: &mut Transaction, from: AccountId, to: Account
 pub(super) async fn unlink(tx: &mut Transaction, object: Linked) -> Result<()> {
     match last_link(tx, object).await? {
         Some(link) if link.object == object => clear(tx, &link),
-        _ => tx.clear(keys::link_of(object)),
+        _ => link_of(object).clear(tx),
     }
     Ok(())
 }
@@ -232,5 +204,5 @@ pub(super) async fn unlink(tx: &mut Transaction, object: Linked) -> Result<()> {
 fn clear(tx: &mut Transaction, link: &Link) {
     link.count(tx, -1);
     tx.clear(link.key());
-    tx.clear(keys::link_of(link.object));
+    link_of(link.object).clear(tx);
 }

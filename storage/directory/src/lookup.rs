@@ -8,13 +8,13 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, boxed};
 
-use super::change_log::CacheKey;
-use super::keys;
 use super::model::{Account, Domain, MaybeStale, Settings};
 use super::records::{AccountRecord, AddressRecord, NameRecord, SettingsRecord};
 use super::store::Directory;
 use crate::caching::cache::CachedValue;
 use crate::caching::source::{ReadSource, RemoteSource};
+use crate::records::CacheKey;
+use crate::tables::{ACCOUNTS, ADDRESSES, DOMAIN_ACCOUNTS, DOMAIN_NAMES, DOMAINS, SETTINGS, folded};
 
 type AccountWithDomain = (Arc<Account>, Arc<Domain>);
 
@@ -99,7 +99,7 @@ impl Directory {
             Some(domain) => domain.name.clone(),
             None => address.domain().clone(),
         };
-        Ok(format!("{}@{domain}", keys::folded(address.local_part())))
+        Ok(format!("{}@{domain}", folded(address.local_part())))
     }
 
     /// Returns the settings of the whole system. They may be stale while the database is unavailable.
@@ -191,7 +191,7 @@ impl Lookup<'_> {
 
     pub(super) async fn domain_by_id(&self, id: DomainId) -> Result<Option<Arc<Domain>>> {
         let read = async |source: ReadSource| {
-            let Some(value) = source.value(&keys::domain(id)).await? else { return Ok(CachedValue::Nothing) };
+            let Some(value) = source.value(&DOMAINS.key(id)).await? else { return Ok(CachedValue::Nothing) };
             Ok(CachedValue::Domain(Arc::new(self.directory.shared.decode_domain(&value)?)))
         };
         match self.find(CacheKey::Domain(id), read).await? {
@@ -202,7 +202,7 @@ impl Lookup<'_> {
 
     pub(super) async fn account(&self, id: AccountId) -> Result<Option<Arc<Account>>> {
         let read = async |source: ReadSource| {
-            let Some(value) = source.value(&keys::account(id)).await? else {
+            let Some(value) = source.value(&ACCOUNTS.key(id)).await? else {
                 return Ok(CachedValue::Nothing);
             };
             Ok(CachedValue::Account(Arc::new(AccountRecord::decode(&value)?.into())))
@@ -215,7 +215,7 @@ impl Lookup<'_> {
 
     async fn account_by_address(&self, address: &Address) -> Result<Option<Arc<Account>>> {
         let Some(domain) = self.domain_id(address.domain()).await? else { return Ok(None) };
-        let record = self.address_record(domain, keys::folded(address.local_part())).await?;
+        let record = self.address_record(domain, folded(address.local_part())).await?;
         match record.as_deref() {
             Some(AddressRecord::Account(id)) => self.account(AccountId(*id)).await,
             _ => Ok(None),
@@ -248,7 +248,7 @@ impl Lookup<'_> {
 
     pub(super) async fn settings(&self) -> Result<Arc<Settings>> {
         let read = async |source: ReadSource| {
-            let settings = match source.value(&keys::settings()).await? {
+            let settings = match source.value(&SETTINGS.key()).await? {
                 Some(value) => SettingsRecord::decode(&value)?.into(),
                 None => Settings::default(),
             };
@@ -263,7 +263,9 @@ impl Lookup<'_> {
     /// Returns the id of the domain that has this name, either as its own name or as an alias domain.
     pub(super) async fn domain_id(&self, name: &DomainName) -> Result<Option<DomainId>> {
         let read = async |source: ReadSource| {
-            let Some(value) = source.value(&keys::name(name)).await? else { return Ok(CachedValue::Nothing) };
+            let Some(value) = source.value(&DOMAIN_NAMES.key(name)).await? else {
+                return Ok(CachedValue::Nothing);
+            };
             let (NameRecord::Domain(id) | NameRecord::AliasOf(id)) = NameRecord::decode(&value)?;
             Ok(CachedValue::Name(DomainId(id)))
         };
@@ -279,7 +281,7 @@ impl Lookup<'_> {
         domain: DomainId,
         local_part: String,
     ) -> Result<Option<Arc<AddressRecord>>> {
-        let at = keys::address(domain, &local_part);
+        let at = ADDRESSES.key(domain, &local_part);
         let read = async |source: ReadSource| {
             let Some(value) = source.value(&at).await? else { return Ok(CachedValue::Nothing) };
             Ok(CachedValue::Address(Arc::new(AddressRecord::decode(&value)?)))
@@ -292,10 +294,11 @@ impl Lookup<'_> {
 
     /// Returns the oldest account of the domain.
     pub(super) async fn oldest_account(&self, domain: DomainId) -> Result<Option<Arc<Account>>> {
-        let read = async |source: ReadSource| match source.first_key(keys::members(domain)).await? {
-            Some(member) => Ok(CachedValue::OldestAccount(keys::read_member(&member)?)),
-            None => Ok(CachedValue::Nothing),
-        };
+        let read =
+            async |source: ReadSource| match source.first_key(DOMAIN_ACCOUNTS.of(domain).range()).await? {
+                Some(member) => Ok(CachedValue::OldestAccount(DOMAIN_ACCOUNTS.parse(&member)?.1)),
+                None => Ok(CachedValue::Nothing),
+            };
         match self.find(CacheKey::Members(domain), read).await? {
             CachedValue::OldestAccount(id) => self.account(id).await,
             _ => Ok(None),

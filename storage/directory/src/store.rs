@@ -9,19 +9,20 @@ use bytes::Bytes;
 use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
 use sterna_storage_kv::database::TransactionFn;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{Database, KeyRange, PageOptions, Pager, Transaction};
 use sterna_storage_types::{AccountId, ClusterKey, Error, OperationId, Result, boxed};
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
-use super::change_log::{self, CacheKey};
-use super::keys;
+use super::change_log;
 use super::model::{Page, Settings};
 use super::records::SettingsRecord;
 use super::revision::Precondition;
 use crate::caching::account_notifier::AccountNotifier;
 use crate::caching::cache::Cache;
 use crate::caching::cache_invalidator::CacheInvalidator;
+use crate::records::CacheKey;
+use crate::tables::{LATEST_CHANGE, NEXT_ID, SETTINGS};
 
 /// Ids that a node reserves at once, so that concurrent account creations do not wait for each other.
 pub(super) const DIRECTORY_IDS_TAKEN: u64 = 64;
@@ -35,8 +36,8 @@ pub const DIRECTORY_PAGE_ITEMS: usize = 1000;
 /// Number of targets, forwarding addresses, owners and named senders at which a page of a list ends. This
 /// keeps a page below a few megabytes.
 pub const PAGE_ADDRESSES: usize = 10_000;
-/// Octets of records at which one read of a list ends.
-const BATCH_OCTETS: usize = 1 << 20;
+/// What one transaction reads of a list.
+pub(super) const DIRECTORY_PAGE: PageOptions = PageOptions::pairs(DIRECTORY_PAGE_ITEMS);
 
 /// A handle on the directory; cheap to clone. Lookups are cached. When any node makes a change, the affected
 /// cache entries are dropped within milliseconds. For a change made on this node, they are dropped before the
@@ -100,7 +101,7 @@ impl Directory {
         let replica =
             replica.ok_or_else(|| Error::Unavailable("no local replica of the directory".into()))?;
         let cache = Cache::new();
-        let seen = change_log::stamp(replica.get(&keys::latest()).await?);
+        let seen = change_log::stamp(replica.get(&LATEST_CHANGE.key()).await?);
         cache.mark_never_synced();
         Ok(Self::start(database, config, cache, seen))
     }
@@ -145,7 +146,7 @@ impl Directory {
     /// Returns the version of the latest change in the local replica, or `None` if there is no readable
     /// replica.
     pub async fn replica_version(&self) -> Option<u64> {
-        let stamp = self.shared.database.local_replica()?.get(&keys::latest()).await.ok()?;
+        let stamp = self.shared.database.local_replica()?.get(&LATEST_CHANGE.key()).await.ok()?;
         Some(change_log::version_of(change_log::stamp(stamp)))
     }
 
@@ -183,7 +184,7 @@ impl Directory {
             let mut settings = settings_in(tx).await?;
             self.precondition.check("the set of global settings", &settings)?;
             update(&mut settings);
-            tx.set(keys::settings(), SettingsRecord::from(&settings).encode());
+            SETTINGS.at().set(tx, &SettingsRecord::from(&settings));
             change_log::append(tx, vec![CacheKey::Settings]).await
         })
         .await?;
@@ -253,16 +254,13 @@ impl Directory {
         let mut addresses = 0;
         let limit = limit.clamp(1, DIRECTORY_PAGE_ITEMS);
         let mut page = Page { items: Vec::new(), next: None };
-        let mut rest = range;
+        let mut pager = Pager::new(range, DIRECTORY_PAGE);
         let mut last = None;
         loop {
             // `read` may skip most of the range, and transactions have a time limit, so each batch gets its
             // own transaction.
             let mut tx = self.shared.database.begin();
-            let pairs = next_batch(&mut tx, &mut rest).await?;
-            if pairs.is_empty() {
-                return Ok(page);
-            }
+            let Some(pairs) = pager.next_in(&mut tx).await? else { return Ok(page) };
             for (key, value) in &pairs {
                 let Some((cursor, item)) = read(&mut tx, key, value).await? else { continue };
                 if page.items.len() == limit || addresses >= PAGE_ADDRESSES {
@@ -277,41 +275,15 @@ impl Directory {
     }
 }
 
-/// Reads the first pairs of `rest`, and removes them from that range. The result is empty at its end.
-pub(super) async fn next_batch(tx: &mut Transaction, rest: &mut KeyRange) -> Result<Vec<(Bytes, Bytes)>> {
-    let options = RangeOptions { limit: Some(DIRECTORY_PAGE_ITEMS), ..RangeOptions::SNAPSHOT };
-    let mut reader = tx.range(rest.clone(), options);
-    let mut pairs = Vec::new();
-    let mut octets = 0;
-    while octets < BATCH_OCTETS
-        && let Some((key, value)) = reader.next().await?
-    {
-        octets += value.len();
-        pairs.push((key, value));
-    }
-    if let Some((last, _)) = pairs.last() {
-        rest.begin = KeyRange::key(last).end;
-    }
-    Ok(pairs)
-}
-
 pub(super) async fn settings_in(tx: &mut Transaction) -> Result<Settings> {
-    match tx.get(&keys::settings()).await? {
-        Some(value) => Ok(SettingsRecord::decode(&value)?.into()),
-        None => Ok(Settings::default()),
-    }
+    Ok(SETTINGS.at().get(tx).await?.map(Settings::from).unwrap_or_default())
 }
 
 /// Reserves `count` ids and returns the first one.
 async fn next_ids(tx: &mut Transaction, count: u64) -> Result<u64> {
-    let first = tx.get(&keys::next_id()).await?.map(|value| number(&value)).transpose()?.unwrap_or(1);
-    tx.set(keys::next_id(), (first + count).to_be_bytes().to_vec());
+    let first = NEXT_ID.at().get(tx).await?.unwrap_or(1);
+    NEXT_ID.at().set(tx, &(first + count));
     Ok(first)
-}
-
-fn number(value: &[u8]) -> Result<u64> {
-    let octets = value.try_into().map_err(|_| Error::Corrupt("malformed directory id counter".into()))?;
-    Ok(u64::from_be_bytes(octets))
 }
 
 /// Encodes a record. Fails with `TooLarge` if it exceeds the limit.

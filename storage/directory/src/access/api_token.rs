@@ -1,52 +1,18 @@
 //! Tokens with which programs use the admin API on behalf of an account.
 
-use std::collections::BTreeSet;
-
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::RangeOptions;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, DomainId, Error, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
-use super::admin_role::{AdminRole, StoredRole};
 use super::app_password::check_name;
 use crate::accounts::account::check_exists;
-use crate::keys;
+use crate::model::AdminRole;
+use crate::records::ApiToken;
 use crate::store::{Directory, encode_bounded};
+use crate::tables::API_TOKEN_HASHES;
 
 /// Maximum tokens that an account can have for the admin API.
 const API_TOKENS: usize = 50;
-
-/// A token, without its secret. This type is stored, so add new fields only at the end.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ApiToken {
-    /// Hash of the secret.
-    pub id: [u8; 16],
-    /// Name that the token's owner has chosen.
-    pub name: String,
-    /// When it was created, by the wall clock.
-    pub created: Timestamp,
-    /// When it expires, by the wall clock.
-    pub expires: Timestamp,
-    /// Whether the token is limited to requests that change nothing.
-    pub is_read_only: bool,
-    /// Restricts the token to these domains. With `None`, it covers all domains that the account administers.
-    pub domains: Option<BTreeSet<DomainId>>,
-    /// Whether the token lacks [`AdminRole::mail_access`], even if its account has that right. Tokens that
-    /// earlier releases created lack this field, and so keep the right.
-    #[serde(default)]
-    pub lacks_mail_access: bool,
-    /// Id of the identity provider whose session has created the token. It gets no role from other providers.
-    #[serde(default)]
-    pub provider: Option<String>,
-    /// The role that the token never exceeds: the one at its creation, less all that the account has lost since. A
-    /// token of an earlier release gets its limit with the first change of the role.
-    #[serde(default)]
-    pub limit: Option<StoredRole>,
-}
-
-impl Record for ApiToken {
-    const VERSION: u8 = 1;
-}
 
 impl ApiToken {
     /// Returns whether the token has neither expired at `now`, by the wall clock, nor lost all its rights.
@@ -77,7 +43,8 @@ impl Directory {
         let write = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, account).await?;
             let mut others = 0;
-            for (key, value) in tx.range(keys::api_tokens(account), RangeOptions::default()).collect().await?
+            for (key, value) in
+                tx.range(API_TOKEN_HASHES.of(account).range(), RangeOptions::default()).collect().await?
             {
                 match ApiToken::decode(&value)? {
                     other if other.expires <= token.created => tx.clear(key),
@@ -87,7 +54,7 @@ impl Directory {
             if others >= API_TOKENS {
                 return Err(Error::TooLarge(format!("more than {} tokens", API_TOKENS).into()));
             }
-            tx.set(keys::api_token(account, token.id), value.clone());
+            tx.set(API_TOKEN_HASHES.key(account, token.id), value.clone());
             Ok(())
         });
         write.await
@@ -95,7 +62,7 @@ impl Directory {
 
     /// Lists the tokens of an account, oldest first. Some may have expired.
     pub async fn api_tokens(&self, account: AccountId) -> Result<Vec<ApiToken>> {
-        let stored = self.uncached_source().values(keys::api_tokens(account), API_TOKENS).await?;
+        let stored = self.uncached_source().values(API_TOKEN_HASHES.of(account).range(), API_TOKENS).await?;
         let mut tokens: Vec<ApiToken> =
             stored.iter().map(|value| ApiToken::decode(value)).collect::<Result<_>>()?;
         tokens.sort_by_key(|token| token.created);
@@ -105,14 +72,14 @@ impl Directory {
     /// Returns a token, which may have expired. While the directory database is unavailable, the token is
     /// read from the local replica.
     pub async fn api_token(&self, account: AccountId, id: [u8; 16]) -> Result<Option<ApiToken>> {
-        let value = self.uncached_source().value(&keys::api_token(account, id)).await?;
+        let value = self.uncached_source().value(&API_TOKEN_HASHES.key(account, id)).await?;
         value.map(|value| ApiToken::decode(&value)).transpose()
     }
 
     /// Deletes a token, if it exists.
     pub async fn delete_api_token(&self, account: AccountId, id: [u8; 16]) -> Result<()> {
         let delete = self.shared.database.run_idempotent(async |tx| {
-            tx.clear(keys::api_token(account, id));
+            API_TOKEN_HASHES.at(account, id).clear(tx);
             Ok(())
         });
         delete.await

@@ -2,19 +2,17 @@
 //! fast hash is enough to protect them.
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_kv::{Pager, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
 use crate::accounts::account::check_exists;
 use crate::change_log;
-use crate::change_log::CacheKey;
-use crate::keys;
 use crate::model::ScramKeys;
 use crate::model::account::ACCOUNT_NAME_OCTETS;
-use crate::records::AccountRecord;
-use crate::store::{DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
+use crate::records::{AppPasswordRecord, CacheKey};
+use crate::store::{DIRECTORY_PAGE, Directory, encode_bounded};
+use crate::tables::{ACCOUNTS, APP_PASSWORD_HASHES};
 
 /// Maximum app passwords of an account: enough for one per device.
 const APP_PASSWORDS: usize = 50;
@@ -62,39 +60,6 @@ impl Restrictions {
     pub fn is_expired(&self, now: Timestamp) -> bool {
         self.expires.is_some_and(|expires| expires <= now)
     }
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct AppPasswordRecord {
-    id: [u8; 16],
-    name: String,
-    created: Timestamp,
-    last_used: Option<Timestamp>,
-    #[serde(default)]
-    scram: Option<ScramKeys>,
-    #[serde(default)]
-    protocols: Vec<String>,
-    #[serde(default)]
-    expires: Option<Timestamp>,
-    /// Used instead of `scram` if the password has restrictions. Older releases ignore restrictions: if the
-    /// keys were in `scram`, those releases would accept the password in every protocol.
-    #[serde(default)]
-    restricted_scram: Option<ScramKeys>,
-    /// Whether the account's sessions were ended after this password expired.
-    #[serde(default)]
-    sessions_ended: bool,
-}
-
-impl AppPasswordRecord {
-    /// Returns the field that holds this password's SCRAM keys.
-    pub(crate) fn scram_keys(&mut self) -> &mut Option<ScramKeys> {
-        let is_restricted = !self.protocols.is_empty() || self.expires.is_some();
-        if is_restricted { &mut self.restricted_scram } else { &mut self.scram }
-    }
-}
-
-impl Record for AppPasswordRecord {
-    const VERSION: u8 = 1;
 }
 
 impl From<&AppPassword> for AppPasswordRecord {
@@ -146,10 +111,11 @@ impl Directory {
     pub async fn put_app_password(&self, account: AccountId, password: &AppPassword) -> Result<()> {
         check_name(&password.name, "an app password")?;
         let value = encode_bounded(&AppPasswordRecord::from(password))?;
-        let key = keys::app_password(account, password.id);
+        let key = APP_PASSWORD_HASHES.key(account, password.id);
         let write = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, account).await?;
-            let stored = tx.range(keys::app_passwords(account), RangeOptions::default()).collect().await?;
+            let stored =
+                tx.range(APP_PASSWORD_HASHES.of(account).range(), RangeOptions::default()).collect().await?;
             if stored.len() >= APP_PASSWORDS && stored.iter().all(|(stored, _)| *stored != key) {
                 let text = format!("{} app passwords, at most {}", stored.len(), APP_PASSWORDS);
                 return Err(Error::TooLarge(text.into()));
@@ -163,7 +129,7 @@ impl Directory {
     /// Lists the account's app passwords, oldest first. While the directory database is unavailable, they are
     /// read from the local replica.
     pub async fn app_passwords(&self, account: AccountId) -> Result<Vec<AppPassword>> {
-        let range = keys::app_passwords(account);
+        let range = APP_PASSWORD_HASHES.of(account).range();
         let stored = self.uncached_source().values(range, APP_PASSWORDS).await?;
         let read = |value: &Bytes| AppPasswordRecord::decode(value).map(AppPassword::from);
         let mut passwords: Vec<AppPassword> = stored.iter().map(read).collect::<Result<_>>()?;
@@ -174,7 +140,7 @@ impl Directory {
     /// Returns the app password with the hash `id`. While the directory database is unavailable, it is read
     /// from the local replica.
     pub async fn app_password(&self, account: AccountId, id: [u8; 16]) -> Result<Option<AppPassword>> {
-        let value = self.uncached_source().value(&keys::app_password(account, id)).await?;
+        let value = self.uncached_source().value(&APP_PASSWORD_HASHES.key(account, id)).await?;
         value.map(|value| AppPasswordRecord::decode(&value).map(Into::into)).transpose()
     }
 
@@ -193,7 +159,7 @@ impl Directory {
         };
         let mut after = None;
         while let Some(key) = self.next_app_password(after, is_due).await? {
-            let account = keys::read_app_password_owner(&key)?;
+            let account = APP_PASSWORD_HASHES.parse(&key)?.0;
             self.change(async |tx| {
                 let Some(value) = tx.get(&key).await? else { return Ok(Vec::new()) };
                 let mut record = AppPasswordRecord::decode(&value)?;
@@ -213,23 +179,18 @@ impl Directory {
     /// record that satisfies `is_wanted`.
     async fn next_app_password(
         &self,
-        mut after: Option<Bytes>,
+        after: Option<Bytes>,
         is_wanted: impl Fn(&mut AppPasswordRecord) -> bool,
     ) -> Result<Option<Bytes>> {
-        loop {
-            let mut tx = self.shared.database.begin();
-            let options = RangeOptions { limit: Some(DIRECTORY_PAGE_ITEMS), ..RangeOptions::SNAPSHOT };
-            let page = tx.range(keys::all_app_passwords(after), options).collect().await?;
-            for (key, value) in &page {
-                if is_wanted(&mut AppPasswordRecord::decode(value)?) {
-                    return Ok(Some(key.clone()));
+        let mut pager = Pager::new(APP_PASSWORD_HASHES.all().after(after.as_deref()), DIRECTORY_PAGE);
+        while let Some(page) = pager.next(&self.shared.database).await? {
+            for (key, value) in page {
+                if is_wanted(&mut AppPasswordRecord::decode(&value)?) {
+                    return Ok(Some(key));
                 }
             }
-            match page.last() {
-                Some((key, _)) => after = Some(key.clone()),
-                None => return Ok(None),
-            }
         }
+        Ok(None)
     }
 
     /// Records that an app password was used, and stores its SCRAM keys if it has none yet. Does nothing if
@@ -241,7 +202,7 @@ impl Directory {
         at: Timestamp,
         scram: Option<ScramKeys>,
     ) -> Result<()> {
-        let key = keys::app_password(account, id);
+        let key = APP_PASSWORD_HASHES.key(account, id);
         let write = self.shared.database.run_idempotent(async |tx| {
             let Some(value) = tx.get(&key).await? else { return Ok(()) };
             let mut record = AppPasswordRecord { last_used: Some(at), ..AppPasswordRecord::decode(&value)? };
@@ -258,7 +219,7 @@ impl Directory {
     /// log in again. Fails with `NotFound` if there is no such password.
     pub async fn delete_app_password(&self, account: AccountId, id: [u8; 16]) -> Result<()> {
         self.change(async |tx| {
-            let key = keys::app_password(account, id);
+            let key = APP_PASSWORD_HASHES.key(account, id);
             if tx.get(&key).await?.is_none() {
                 return Err(Error::NotFound("this app password".into()));
             }
@@ -270,10 +231,9 @@ impl Directory {
 }
 
 async fn end_sessions(tx: &mut Transaction, account: AccountId) -> Result<Vec<CacheKey>> {
-    let Some(value) = tx.get(&keys::account(account)).await? else { return Ok(Vec::new()) };
-    let mut record = AccountRecord::decode(&value)?;
+    let Some(mut record) = ACCOUNTS.at(account).get(tx).await? else { return Ok(Vec::new()) };
     record.end_sessions();
-    tx.set(keys::account(account), record.encode());
+    ACCOUNTS.at(account).set(tx, &record);
     change_log::append(tx, vec![CacheKey::Account(account)]).await
 }
 
@@ -284,6 +244,7 @@ mod tests {
 
     use super::*;
     use crate::ScramVerifier;
+    use serde::{Deserialize, Serialize};
 
     /// The record layout of releases that predate restrictions.
     #[derive(Serialize, Deserialize)]

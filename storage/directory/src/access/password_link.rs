@@ -4,28 +4,15 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Error, Result, Secret, Timestamp, boxed};
+use sterna_storage_types::{AccountId, Error, Result, Secret, boxed};
 
 use crate::accounts::revocation::change_and_end_sessions;
-use crate::keys;
 use crate::model::{Account, ScramKeys};
-use crate::records::AccountRecord;
+use crate::records::PasswordLinkRecord;
 use crate::store::Directory;
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct PasswordLinkRecord {
-    /// See [`fingerprint`].
-    fingerprint: [u8; 32],
-    /// When the link expires, by the store clock.
-    due: Timestamp,
-}
-
-impl Record for PasswordLinkRecord {
-    const VERSION: u8 = 1;
-}
+use crate::tables::{ACCOUNTS, PASSWORD_LINKS};
 
 /// Hashes the secret of a link together with the state of the account on which the link depends.
 fn fingerprint(account: &Account, secret: &[u8; 32]) -> blake3::Hash {
@@ -43,7 +30,7 @@ impl Directory {
         account: &Account,
         lifetime: Duration,
     ) -> Result<Secret<[u8; 32]>> {
-        self.create_link(keys::password_link(account.id), account, lifetime).await
+        self.create_link(PASSWORD_LINKS.key(account.id), account, lifetime).await
     }
 
     /// Stores a link of the account under `key`, and returns its secret.
@@ -92,7 +79,7 @@ impl Directory {
         };
         self.change(async |tx| {
             check_link(tx, id, secret).await?;
-            tx.clear(keys::password_link(id));
+            PASSWORD_LINKS.at(id).clear(tx);
             change_and_end_sessions(tx, id, None, set).await
         })
         .await
@@ -100,11 +87,11 @@ impl Directory {
 }
 
 async fn account_in(tx: &mut Transaction, id: AccountId) -> Result<Option<Account>> {
-    tx.get(&keys::account(id)).await?.map(|value| Ok(AccountRecord::decode(&value)?.into())).transpose()
+    Ok(ACCOUNTS.at(id).get(tx).await?.map(Account::from))
 }
 
 async fn check_link(tx: &mut Transaction, id: AccountId, secret: &[u8; 32]) -> Result<Account> {
-    check_link_at(tx, &keys::password_link(id), "password link", id, secret).await
+    check_link_at(tx, &PASSWORD_LINKS.key(id), "password link", id, secret).await
 }
 
 /// Returns the account of the link under `key`. Fails with `NotFound`, which names `what`, unless it is valid.

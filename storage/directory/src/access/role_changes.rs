@@ -4,13 +4,12 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, Result, boxed};
 
-use super::admin_role::{AdminRole, AdminRoleRecord, RoleParts, StoredRole, decode_parts};
-use super::api_token::ApiToken;
 use crate::accounts::account::check_exists;
-use crate::change_log::mark_changed;
-use crate::keys;
+use crate::model::{AdminRole, RoleParts};
+use crate::records::{AdminRoleRecord, ApiToken, StoredRole, decode_parts};
 use crate::revision::Revised as _;
 use crate::store::{Directory, encode_bounded};
+use crate::tables::{ADMIN_ROLES, API_TOKEN_HASHES, CHANGED_ACCOUNTS, PASSWORD_LINKS};
 
 /// Maximum domains that one account administers. An account that must administer more can be made an
 /// administrator of the whole server.
@@ -48,7 +47,7 @@ impl Directory {
         }
         let write = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, account).await?;
-            let mut parts = decode_parts(tx.get(&keys::admin_role(account)).await?.as_deref())?;
+            let mut parts = decode_parts(tx.get(&ADMIN_ROLES.key(account)).await?.as_deref())?;
             // Nodes of earlier releases would take the union for a manual role.
             let is_first = provider.is_some() && role.is_any() && parts.providers.is_empty();
             if is_first && !tx.may_write(DataFormat::PROVIDER_ROLES) {
@@ -63,15 +62,15 @@ impl Directory {
             }
             // Whoever has created the link may lack the new rights.
             if !before.covers(role) {
-                tx.clear(keys::password_link(account));
+                PASSWORD_LINKS.at(account).clear(tx);
             }
             match parts.combined().is_any() {
                 true => {
-                    tx.set(keys::admin_role(account), encode_bounded(&AdminRoleRecord::new(account, &parts))?)
+                    tx.set(ADMIN_ROLES.key(account), encode_bounded(&AdminRoleRecord::new(account, &parts))?)
                 }
-                false => tx.clear(keys::admin_role(account)),
+                false => ADMIN_ROLES.at(account).clear(tx),
             }
-            mark_changed(tx, account);
+            CHANGED_ACCOUNTS.at(account).mark(tx);
             Ok(true)
         });
         write.await
@@ -86,7 +85,9 @@ async fn lower_limits(
     before: &RoleParts,
     after: &RoleParts,
 ) -> Result<()> {
-    for (key, value) in tx.range(keys::api_tokens(account), RangeOptions::default()).collect().await? {
+    for (key, value) in
+        tx.range(API_TOKEN_HASHES.of(account).range(), RangeOptions::default()).collect().await?
+    {
         let token = ApiToken::decode(&value)?;
         let provider = token.provider.as_deref();
         let kept = token.restrict(before.through(provider).intersection(&after.through(provider)));

@@ -5,9 +5,9 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, ClusterKey, Result, Secret, boxed};
 
-use crate::keys;
 use crate::model::{Account, ScramKeys, ScramVerifier};
 use crate::store::{DIRECTORY_PAGE_ITEMS, Directory};
+use crate::tables::canonical_address;
 
 /// Prefix of the associated data with which the keys are encrypted.
 const MARK: &[u8; 8] = b"sternaC1";
@@ -66,7 +66,7 @@ impl Directory {
 
     /// Returns the salt of an account with this address.
     pub fn scram_salt_of(&self, address: &Address) -> Option<[u8; 16]> {
-        self.salt(&keys::canonical_address(address))
+        self.salt(&canonical_address(address))
     }
 
     fn salt(&self, canonical: &str) -> Option<[u8; 16]> {
@@ -136,7 +136,7 @@ impl Directory {
 }
 
 fn context(address: &Address) -> Vec<u8> {
-    [MARK, keys::canonical_address(address).as_bytes()].concat()
+    [MARK, canonical_address(address).as_bytes()].concat()
 }
 
 fn short_hash(stored_hash: &[u8]) -> [u8; 16] {

@@ -6,11 +6,12 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Transaction};
-use sterna_storage_types::{AccountId, ClusterKey, Error, OperationId, Result, Secret, Timestamp, boxed};
+use sterna_storage_types::{AccountId, Error, OperationId, Result, Secret, Timestamp, boxed};
 
 use crate::accounts::revocation::change_and_end_sessions;
-use crate::keys;
+use crate::records::{FACTOR_MARK, SecondFactorRecord, factor_context};
 use crate::store::{Directory, Shared, encode_bounded};
+use crate::tables::{ACCOUNTS, SECOND_FACTORS};
 
 /// After this many consecutive wrong codes of a second factor, no code is accepted for
 /// [`SECOND_FACTOR_LOCK`].
@@ -18,9 +19,6 @@ const SECOND_FACTOR_FAILURES: u32 = 5;
 /// Duration of the lockout after [`SECOND_FACTOR_FAILURES`] wrong codes. At this rate, guessing a code takes
 /// years.
 const SECOND_FACTOR_LOCK: Duration = Duration::from_secs(15 * 60);
-
-/// Prefix of an encrypted secret.
-const MARK: &[u8; 8] = b"sternaT1";
 
 /// The second factor of an account.
 #[derive(Debug, Clone)]
@@ -58,43 +56,10 @@ pub enum CodeResult {
     Locked,
 }
 
-#[derive(Serialize, Deserialize)]
-pub(crate) struct SecondFactorRecord {
-    secret: Vec<u8>,
-    pub(crate) is_confirmed: bool,
-    pub(crate) last_step: u64,
-    pub(crate) recovery_codes: Vec<[u8; 16]>,
-    pub(crate) created: Timestamp,
-    /// Number of consecutive wrong codes. `last_failure` is when the last of them was entered, by the store
-    /// clock.
-    failures: u32,
-    last_failure: Timestamp,
-}
-
-impl Record for SecondFactorRecord {
-    const VERSION: u8 = 1;
-}
-
-impl SecondFactorRecord {
-    /// Encrypts the secret with the newest cluster key. Returns whether it changed.
-    pub(crate) fn reseal(&mut self, cluster_key: &ClusterKey, account: AccountId) -> bool {
-        let Some(mut sealed) = self.secret.strip_prefix(MARK).map(<[u8]>::to_vec) else { return false };
-        let is_changed = cluster_key.reseal(&context(account), &mut sealed);
-        self.secret = [&MARK[..], &sealed].concat();
-        is_changed
-    }
-}
-
-/// Returns the associated data for the encryption. It binds a secret to its account, so that the secret
-/// cannot be moved to another account.
-fn context(account: AccountId) -> Vec<u8> {
-    [&MARK[..], &account.0.to_be_bytes()].concat()
-}
-
 impl Shared {
     fn seal_secret(&self, account: AccountId, secret: &Secret<Vec<u8>>) -> Vec<u8> {
         match self.cluster_key.get() {
-            Some(key) => [&MARK[..], &key.seal(&context(account), secret.expose())].concat(),
+            Some(key) => [&FACTOR_MARK[..], &key.seal(&factor_context(account), secret.expose())].concat(),
             None => secret.expose().clone(),
         }
     }
@@ -117,16 +82,16 @@ impl Shared {
             failures: 0,
             last_failure: Timestamp::from_secs(0),
         };
-        tx.set(keys::second_factor(account), encode_bounded(&record)?);
+        tx.set(SECOND_FACTORS.key(account), encode_bounded(&record)?);
         Ok(())
     }
 
     fn open_factor(&self, account: AccountId, record: &SecondFactorRecord) -> Result<SecondFactor> {
-        let secret = match record.secret.strip_prefix(MARK) {
+        let secret = match record.secret.strip_prefix(FACTOR_MARK) {
             None => Secret::new(record.secret.clone()),
             Some(encrypted) => {
                 let key = self.cluster_key.get();
-                let opened = key.and_then(|key| key.open(&context(account), encrypted));
+                let opened = key.and_then(|key| key.open(&factor_context(account), encrypted));
                 opened.ok_or_else(|| Error::Corrupt("secret of a second factor".into()))?
             }
         };
@@ -144,7 +109,7 @@ impl Shared {
 impl Directory {
     /// Returns the second factor of an account, which may not be confirmed yet.
     pub async fn second_factor(&self, account: AccountId) -> Result<Option<SecondFactor>> {
-        let value = self.uncached_source().value(&keys::second_factor(account)).await?;
+        let value = self.uncached_source().value(&SECOND_FACTORS.key(account)).await?;
         let record = value.map(|value| SecondFactorRecord::decode(&value)).transpose()?;
         record.map(|record| self.shared.open_factor(account, &record)).transpose()
     }
@@ -166,13 +131,13 @@ impl Directory {
         let write = self.shared.database.run_idempotent(async |tx| {
             check_format(tx)?;
             let missing = || Error::NotFound(format!("account {account}").into());
-            tx.get(&keys::account(account)).await?.ok_or_else(missing)?;
+            tx.get(&ACCOUNTS.key(account)).await?.ok_or_else(missing)?;
             if let Some(stored) = stored(tx, account).await?
                 && stored.is_confirmed
             {
                 return Err(Error::Exists("a second factor of this account".into()));
             }
-            tx.set(keys::second_factor(account), value.clone());
+            tx.set(SECOND_FACTORS.key(account), value.clone());
             Ok(())
         });
         write.await
@@ -193,7 +158,7 @@ impl Directory {
                 stored(tx, account).await?.filter(|factor| !factor.is_confirmed).ok_or_else(missing)?;
             let recovery_codes = recovery_codes.to_vec();
             let factor = SecondFactorRecord { is_confirmed: true, last_step: step, recovery_codes, ..factor };
-            tx.set(keys::second_factor(account), encode_bounded(&factor)?);
+            tx.set(SECOND_FACTORS.key(account), encode_bounded(&factor)?);
             change_and_end_sessions(tx, account, kept, |account| account.second_factor = true).await
         })
         .await
@@ -206,7 +171,7 @@ impl Directory {
             if stored(tx, account).await?.is_none() {
                 return Err(Error::NotFound("a second factor of this account".into()));
             }
-            tx.clear(keys::second_factor(account));
+            SECOND_FACTORS.at(account).clear(tx);
             change_and_end_sessions(tx, account, kept, |account| account.second_factor = false).await
         })
         .await
@@ -240,7 +205,7 @@ impl Directory {
             }
             record.failures = if is_new { 0 } else { record.failures.saturating_add(1) };
             record.last_failure = if is_new { record.last_failure } else { now };
-            tx.set(keys::second_factor(account), encode_bounded(&record)?);
+            tx.set(SECOND_FACTORS.key(account), encode_bounded(&record)?);
             Ok(if is_new { CodeResult::Accepted } else { CodeResult::Wrong })
         });
         write.await
@@ -255,6 +220,5 @@ fn check_format(tx: &Transaction) -> Result<()> {
 }
 
 async fn stored(tx: &mut Transaction, account: AccountId) -> Result<Option<SecondFactorRecord>> {
-    let value = tx.get(&keys::second_factor(account)).await?;
-    value.map(|value| SecondFactorRecord::decode(&value)).transpose()
+    SECOND_FACTORS.at(account).get(tx).await
 }

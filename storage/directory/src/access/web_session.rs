@@ -4,14 +4,14 @@
 use std::cmp::Reverse;
 use std::net::IpAddr;
 
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::RangeOptions;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Login, Result, Timestamp, boxed};
 
 use crate::accounts::account::check_exists;
-use crate::keys;
+use crate::records::{SingleSignOn, WebSessionRecord};
 use crate::store::{Directory, encode_bounded};
+use crate::tables::BROWSER_SESSIONS;
 
 /// Maximum concurrent browser sessions of an account. A further login ends the oldest session.
 pub(crate) const WEB_SESSIONS: usize = 32;
@@ -39,40 +39,6 @@ pub struct WebSession {
     pub single_sign_on: Option<SingleSignOn>,
     /// When the user last entered the password again in this session, by the wall clock.
     pub confirmed: Option<Timestamp>,
-}
-
-/// A login at an identity provider, or by a login link. This struct is stored inside a record, so fields must
-/// not be added, removed or reordered.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct SingleSignOn {
-    /// Id of the provider; `None` for a login link.
-    pub provider: Option<String>,
-    /// When the user last proved their identity, by the wall clock, if that is known.
-    pub authenticated: Option<Timestamp>,
-    /// Whether the provider has not named the user's groups, so that the session lacks their role.
-    pub lacks_groups: bool,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct WebSessionRecord {
-    id: [u8; 16],
-    created: Timestamp,
-    expires: Timestamp,
-    password_mark: [u8; 16],
-    #[serde(default)]
-    source: Option<IpAddr>,
-    #[serde(default)]
-    client: String,
-    #[serde(default)]
-    login: Option<Login>,
-    #[serde(default)]
-    single_sign_on: Option<SingleSignOn>,
-    #[serde(default)]
-    confirmed: Option<Timestamp>,
-}
-
-impl Record for WebSessionRecord {
-    const VERSION: u8 = 1;
 }
 
 impl From<WebSessionRecord> for WebSession {
@@ -121,7 +87,8 @@ impl Directory {
         })?;
         let write = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, account).await?;
-            let stored = tx.range(keys::web_sessions(account), RangeOptions::default()).collect().await?;
+            let stored =
+                tx.range(BROWSER_SESSIONS.of(account).range(), RangeOptions::default()).collect().await?;
             let read = |(_, value): &(_, bytes::Bytes)| WebSessionRecord::decode(value);
             let stored: Vec<WebSessionRecord> = stored.iter().map(read).collect::<Result<_>>()?;
             let (mut live, expired): (Vec<_>, Vec<_>) =
@@ -129,9 +96,9 @@ impl Directory {
             live.sort_by_key(|one| one.created);
             let surplus = (live.len() + 1).saturating_sub(WEB_SESSIONS);
             for old in expired.iter().chain(&live[..surplus]) {
-                tx.clear(keys::web_session(account, old.id));
+                BROWSER_SESSIONS.at(account, old.id).clear(tx);
             }
-            tx.set(keys::web_session(account, id), value.clone());
+            tx.set(BROWSER_SESSIONS.key(account, id), value.clone());
             Ok(())
         });
         write.await
@@ -140,13 +107,14 @@ impl Directory {
     /// Returns a browser session, which may have expired. While the directory database is unavailable, the
     /// session is read from the local replica.
     pub async fn web_session(&self, account: AccountId, id: [u8; 16]) -> Result<Option<WebSession>> {
-        let value = self.uncached_source().value(&keys::web_session(account, id)).await?;
+        let value = self.uncached_source().value(&BROWSER_SESSIONS.key(account, id)).await?;
         value.map(|value| WebSessionRecord::decode(&value).map(Into::into)).transpose()
     }
 
     /// Lists the browser sessions of an account, newest first. Some may have expired.
     pub async fn web_sessions(&self, account: AccountId) -> Result<Vec<WebSession>> {
-        let stored = self.uncached_source().values(keys::web_sessions(account), WEB_SESSIONS).await?;
+        let stored =
+            self.uncached_source().values(BROWSER_SESSIONS.of(account).range(), WEB_SESSIONS).await?;
         let mut sessions = Vec::with_capacity(stored.len());
         for value in &stored {
             sessions.push(WebSession::from(WebSessionRecord::decode(value)?));
@@ -163,9 +131,9 @@ impl Directory {
         now: Timestamp,
     ) -> Result<bool> {
         let confirm = self.shared.database.run_idempotent(async |tx| {
-            let Some(value) = tx.get(&keys::web_session(account, id)).await? else { return Ok(false) };
-            let record = WebSessionRecord { confirmed: Some(now), ..WebSessionRecord::decode(&value)? };
-            tx.set(keys::web_session(account, id), encode_bounded(&record)?);
+            let Some(record) = BROWSER_SESSIONS.at(account, id).get(tx).await? else { return Ok(false) };
+            let record = WebSessionRecord { confirmed: Some(now), ..record };
+            tx.set(BROWSER_SESSIONS.key(account, id), encode_bounded(&record)?);
             Ok(true)
         });
         confirm.await
@@ -174,7 +142,7 @@ impl Directory {
     /// Ends a browser session.
     pub async fn delete_web_session(&self, account: AccountId, id: [u8; 16]) -> Result<()> {
         let delete = self.shared.database.run_idempotent(async |tx| {
-            tx.clear(keys::web_session(account, id));
+            BROWSER_SESSIONS.at(account, id).clear(tx);
             Ok(())
         });
         delete.await

@@ -10,12 +10,14 @@ use sterna_storage_types::{
 
 use super::revocation;
 use crate::change_log;
-use crate::change_log::CacheKey;
 use crate::domains::domain::domain_in;
-use crate::keys;
 use crate::model::{Account, Page, ScramKeys};
-use crate::records::{AccountRecord, AddressRecord};
+use crate::records::{AccountRecord, AddressRecord, CacheKey};
 use crate::store::{DIRECTORY_IDS_TAKEN, DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
+use crate::tables::{
+    ACCOUNTS, ADDRESSES, BROWSER_SESSIONS, DOMAIN_ACCOUNTS, HELD_ACCOUNTS, UNFINISHED_RESTORES, address_of,
+    folded,
+};
 
 /// Maximum targets of one alias, and maximum forward addresses of one account. Longer lists need mailing list
 /// software.
@@ -96,13 +98,13 @@ impl Directory {
 
     /// Returns whether a restore has created the account, but has yet to add its scripts and aliases.
     pub async fn is_restore_unfinished(&self, id: AccountId) -> Result<bool> {
-        Ok(self.shared.database.begin().get_snapshot(&keys::unfinished_restore(id)).await?.is_some())
+        Ok(self.shared.database.begin().get_snapshot(&UNFINISHED_RESTORES.key(id)).await?.is_some())
     }
 
     /// Records that the account's scripts and aliases are restored.
     pub async fn finish_restore(&self, id: AccountId) -> Result<()> {
         let finish = self.shared.database.run_idempotent(async |tx| {
-            tx.clear(keys::unfinished_restore(id));
+            UNFINISHED_RESTORES.at(id).clear(tx);
             Ok(())
         });
         finish.await
@@ -151,8 +153,7 @@ impl Directory {
     ) -> Result<Arc<Account>> {
         let missing = || Error::NotFound(format!("account {id}").into());
         self.change(async |tx| {
-            let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
-            let before: Account = AccountRecord::decode(&value)?.into();
+            let before: Account = ACCOUNTS.at(id).get(tx).await?.ok_or_else(missing)?.into();
             self.precondition.check("the account", &before)?;
             let mut account = before.clone();
             update(&mut account)?;
@@ -173,12 +174,12 @@ impl Directory {
             account.revocations = before.revocations + u32::from(ends_sessions || old != new);
             if ends_sessions {
                 account.session_epoch += 1;
-                tx.clear_range(keys::web_sessions(id));
+                tx.clear_range(BROWSER_SESSIONS.of(id).range());
             }
             account.drop_old_scram_keys();
             check(&account)?;
             account.check_formats(tx)?;
-            tx.set(keys::account(id), encode_bounded(&AccountRecord::from(&account))?);
+            tx.set(ACCOUNTS.key(id), encode_bounded(&AccountRecord::from(&account))?);
             change_log::append(tx, vec![CacheKey::Account(id)]).await
         })
         .await?;
@@ -192,8 +193,8 @@ impl Directory {
         let mark = self.shared.database.run_idempotent(async |tx| {
             check_exists(tx, id).await?;
             match is_held {
-                true => tx.set(keys::held(id), bytes::Bytes::new()),
-                false => tx.clear(keys::held(id)),
+                true => HELD_ACCOUNTS.at(id).set(tx, &()),
+                false => HELD_ACCOUNTS.at(id).clear(tx),
             }
             Ok(())
         });
@@ -210,19 +211,19 @@ impl Directory {
     ) -> Result<Page<Arc<Account>>> {
         let id = domain_in(&mut self.shared.database.begin(), domain).await?;
         let forward = |account: &Arc<Account>| account.forward.len();
-        self.page_with_addresses(keys::addresses(id, after), limit, forward, async |tx, entry, value| {
+        self.page_with_addresses(ADDRESSES.of(id).after(after), limit, forward, async |tx, entry, value| {
             let AddressRecord::Account(id) = AddressRecord::decode(value)? else { return Ok(None) };
-            let value = tx.get_snapshot(&keys::account(AccountId(id))).await?;
+            let value = tx.get_snapshot(&ACCOUNTS.key(AccountId(id))).await?;
             let Some(value) = value else { return Ok(None) };
             let account = Arc::new(AccountRecord::decode(&value)?.into());
-            Ok(Some((keys::read_local_part(entry)?, account)))
+            Ok(Some((ADDRESSES.parse(entry)?.1, account)))
         })
         .await
     }
 
     /// Lists the accounts of all domains, lowest id first, starting after `after`.
     pub async fn accounts_by_id(&self, after: Option<AccountId>, limit: usize) -> Result<Vec<Account>> {
-        self.records::<AccountRecord, _>(keys::accounts(after), limit).await
+        self.records::<AccountRecord, _>(ACCOUNTS.after(after), limit).await
     }
 
     /// Lists the ids of the accounts of some domains, lowest first, starting after `after`.
@@ -236,8 +237,8 @@ impl Directory {
         for domain in domains {
             let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };
             let mut tx = self.shared.database.begin();
-            for (key, _) in tx.range(keys::members_after(*domain, after), options).collect().await? {
-                ids.push(keys::read_member(&key)?);
+            for (key, _) in tx.range(DOMAIN_ACCOUNTS.of(*domain).after(after), options).collect().await? {
+                ids.push(DOMAIN_ACCOUNTS.parse(&key)?.1);
             }
             ids.sort_unstable_by_key(|id| id.0);
             ids.truncate(limit);
@@ -271,8 +272,8 @@ pub(crate) async fn insert_account(tx: &mut Transaction, account: &Account) -> R
     }
     let value = encode_bounded(&AccountRecord::from(account))?;
     let touched = claim_address(tx, domain, &account.address, &AddressRecord::Account(id.0)).await?;
-    tx.set(keys::account(id), value);
-    tx.set(keys::member(domain, id), bytes::Bytes::new());
+    tx.set(ACCOUNTS.key(id), value);
+    DOMAIN_ACCOUNTS.at(domain, id).set(tx, &());
     Ok([touched, CacheKey::Account(id)])
 }
 
@@ -285,18 +286,18 @@ pub(crate) async fn claim_address(
     address: &Address,
     record: &AddressRecord,
 ) -> Result<CacheKey> {
-    let at = keys::address_of(domain, address);
+    let at = address_of(domain, address).key();
     if is_taken(tx.get(&at).await?)? {
         return Err(taken(address));
     }
     tx.set(at, encode_bounded(record)?);
-    Ok(CacheKey::Address(domain, keys::folded(address.local_part())))
+    Ok(CacheKey::Address(domain, folded(address.local_part())))
 }
 
 /// Returns the domain of an unused address. Fails with `Exists` if the address is an account, alias or group.
 async fn domain_of_free_address(tx: &mut Transaction, address: &Address) -> Result<DomainId> {
     let domain = domain_in(tx, address.domain()).await?;
-    match is_taken(tx.get(&keys::address_of(domain, address)).await?)? {
+    match is_taken(tx.get(&address_of(domain, address).key()).await?)? {
         true => Err(taken(address)),
         false => Ok(domain),
     }
@@ -310,7 +311,7 @@ fn is_taken(record: Option<bytes::Bytes>) -> Result<bool> {
 
 /// Checks that the account still exists, before something is stored for it.
 pub(crate) async fn check_exists(tx: &mut Transaction, account: AccountId) -> Result<()> {
-    match tx.get(&keys::account(account)).await? {
+    match tx.get(&ACCOUNTS.key(account)).await? {
         Some(_) => Ok(()),
         None => Err(Error::NotFound(format!("account {account}").into())),
     }

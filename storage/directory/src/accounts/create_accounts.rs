@@ -4,17 +4,15 @@ use std::collections::HashSet;
 
 use parking_lot::Mutex;
 use sterna_storage_kv::Transaction;
-use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result};
 
 use super::account::{NewAccount, check, insert_account};
 use crate::change_log;
-use crate::change_log::CacheKey;
 use crate::domains::domain::domain_in;
-use crate::keys;
 use crate::model::Account;
-use crate::records::AddressRecord;
+use crate::records::{AddressRecord, CacheKey};
 use crate::store::{DIRECTORY_IDS_TAKEN, Directory};
+use crate::tables::address_of;
 
 /// Maximum accounts created in one transaction. With their mailboxes, that is about 6,000 keys, or 0.5 MB.
 pub const ACCOUNTS_BATCH: usize = 256;
@@ -143,7 +141,7 @@ async fn find_free_addresses(
         let place = match domain_in(tx, address.domain()).await {
             Err(error) => Err(account_error(error)?),
             Ok(domain) => match find_address(tx, domain, address).await? {
-                None | Some(AddressRecord::Relayed) if seen.insert(keys::address_of(domain, address)) => {
+                None | Some(AddressRecord::Relayed) if seen.insert(address_of(domain, address).key()) => {
                     Ok(Some(domain))
                 }
                 None | Some(AddressRecord::Account(_) | AddressRecord::Relayed) => Ok(None),
@@ -173,7 +171,7 @@ async fn find_address(
     domain: DomainId,
     address: &Address,
 ) -> Result<Option<AddressRecord>> {
-    tx.get(&keys::address_of(domain, address)).await?.map(|value| AddressRecord::decode(&value)).transpose()
+    address_of(domain, address).get(tx).await
 }
 
 /// Returns `Ok(error)` if the error concerns only one account, and `Err(error)` otherwise.

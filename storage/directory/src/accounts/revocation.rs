@@ -1,17 +1,15 @@
 //! Ends the sessions of an account, and revokes its credentials. Sessions of mail programs end when the
 //! account's session epoch changes. Browser sessions are records, and end when they are deleted.
 
-use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use super::tenure;
 use crate::change_log;
-use crate::change_log::CacheKey;
-use crate::keys;
 use crate::model::Account;
-use crate::records::AccountRecord;
+use crate::records::{AccountRecord, CacheKey};
 use crate::store::Directory;
+use crate::tables::{ACCOUNTS, API_TOKEN_HASHES, APP_PASSWORD_HASHES, BROWSER_SESSIONS, PASSWORD_LINKS};
 
 /// Returns whether a change ends all sessions of the account. These changes can be undone, so a session that
 /// only compared the account's state with that at its login would become valid again.
@@ -30,14 +28,13 @@ pub(crate) async fn change_and_end_sessions(
     change: impl FnOnce(&mut Account),
 ) -> Result<Vec<CacheKey>> {
     let missing = || Error::NotFound(format!("account {id}").into());
-    let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
-    let mut account = Account::from(AccountRecord::decode(&value)?);
+    let mut account = Account::from(ACCOUNTS.at(id).get(tx).await?.ok_or_else(missing)?);
     change(&mut account);
     account.session_epoch += 1;
     account.revocations += 1;
-    tx.set(keys::account(id), AccountRecord::from(&account).encode());
-    let kept = kept.map(|session| keys::web_session(id, session));
-    for (key, _) in tx.range(keys::web_sessions(id), RangeOptions::default()).collect().await? {
+    ACCOUNTS.at(id).set(tx, &AccountRecord::from(&account));
+    let kept = kept.map(|session| BROWSER_SESSIONS.key(id, session));
+    for (key, _) in tx.range(BROWSER_SESSIONS.of(id).range(), RangeOptions::default()).collect().await? {
         if Some(&key) != kept.as_ref() {
             tx.clear(key);
         }
@@ -47,9 +44,9 @@ pub(crate) async fn change_and_end_sessions(
 
 /// Deletes the app passwords, API tokens and password link of an account.
 pub(crate) fn clear_credentials(tx: &mut Transaction, account: AccountId) {
-    tx.clear_range(keys::app_passwords(account));
-    tx.clear_range(keys::api_tokens(account));
-    tx.clear(keys::password_link(account));
+    tx.clear_range(APP_PASSWORD_HASHES.of(account).range());
+    tx.clear_range(API_TOKEN_HASHES.of(account).range());
+    PASSWORD_LINKS.at(account).clear(tx);
 }
 
 /// Deletes the temporary password of an account, and ends its webhooks and scheduled messages. The caller writes

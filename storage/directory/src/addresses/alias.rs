@@ -8,13 +8,12 @@ use super::alias_index::retarget;
 use super::personal_alias::disown;
 use crate::accounts::account::{check_targets, claim_address};
 use crate::change_log;
-use crate::change_log::CacheKey;
 use crate::domains::domain::domain_in;
-use crate::keys;
 use crate::model::{Alias, Page};
-use crate::records::AddressRecord;
+use crate::records::{AddressRecord, CacheKey};
 use crate::revision::Precondition;
 use crate::store::{Directory, encode_bounded};
+use crate::tables::{ADDRESSES, address_of, folded};
 
 #[boxed]
 impl Directory {
@@ -39,8 +38,8 @@ impl Directory {
             let (domain, targets) = existing(tx, &alias.address, &self.precondition).await?;
             disown(tx, domain, &alias.address).await?;
             let value = encode_bounded(&AddressRecord::from(alias))?;
-            tx.set(keys::address_of(domain, &alias.address), value);
-            let mut touched = vec![CacheKey::Address(domain, keys::folded(alias.address.local_part()))];
+            tx.set(address_of(domain, &alias.address).key(), value);
+            let mut touched = vec![CacheKey::Address(domain, folded(alias.address.local_part()))];
             touched.extend(retarget(tx, domain, &alias.address, &targets, &alias.targets).await?);
             change_log::append(tx, touched).await
         })
@@ -52,8 +51,8 @@ impl Directory {
         self.change(async |tx| {
             let (domain, targets) = existing(tx, address, &self.precondition).await?;
             disown(tx, domain, address).await?;
-            tx.clear(keys::address_of(domain, address));
-            let mut touched = vec![CacheKey::Address(domain, keys::folded(address.local_part()))];
+            address_of(domain, address).clear(tx);
+            let mut touched = vec![CacheKey::Address(domain, folded(address.local_part()))];
             touched.extend(retarget(tx, domain, address, &targets, &[]).await?);
             change_log::append(tx, touched).await
         })
@@ -65,7 +64,7 @@ impl Directory {
     pub async fn alias(&self, address: &Address) -> Result<Option<Alias>> {
         let lookup = self.lookup();
         let record = match lookup.domain_id(address.domain()).await? {
-            Some(domain) => lookup.address_record(domain, keys::folded(address.local_part())).await?,
+            Some(domain) => lookup.address_record(domain, folded(address.local_part())).await?,
             None => None,
         };
         lookup.reject_stale_absence(match record.as_deref() {
@@ -86,11 +85,11 @@ impl Directory {
     ) -> Result<Page<Alias>> {
         let id = domain_in(&mut self.shared.database.begin(), domain).await?;
         let targets = |alias: &Alias| alias.targets.len();
-        self.page_with_addresses(keys::addresses(id, after), limit, targets, async |_, entry, value| {
+        self.page_with_addresses(ADDRESSES.of(id).after(after), limit, targets, async |_, entry, value| {
             let AddressRecord::Alias(address, targets) = AddressRecord::decode(value)? else {
                 return Ok(None);
             };
-            Ok(Some((keys::read_local_part(entry)?, Alias { address, targets })))
+            Ok(Some((ADDRESSES.parse(entry)?.1, Alias { address, targets })))
         })
         .await
     }
@@ -103,7 +102,7 @@ async fn existing(
     precondition: &Precondition,
 ) -> Result<(DomainId, Vec<Address>)> {
     let domain = domain_in(tx, address.domain()).await?;
-    match tx.get(&keys::address_of(domain, address)).await? {
+    match tx.get(&address_of(domain, address).key()).await? {
         None => Err(Error::NotFound(format!("alias {address}").into())),
         Some(value) => match AddressRecord::decode(&value)? {
             AddressRecord::Alias(address, targets) => {

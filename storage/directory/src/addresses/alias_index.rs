@@ -6,13 +6,14 @@ use std::collections::HashSet;
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::Conversion;
-use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Read, Transaction};
+use sterna_storage_kv::{DataFormat, KeyRange, Pager, RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, Result};
 
-use crate::change_log::CacheKey;
-use crate::keys;
-use crate::records::{AddressRecord, NameRecord};
-use crate::store::{Directory, next_batch};
+use crate::records::{AddressRecord, CacheKey, NameRecord};
+use crate::store::{DIRECTORY_PAGE, Directory};
+use crate::tables::{
+    ADDRESSES, ALIASES_INDEXED, DOMAIN_NAMES, address_of, alias_by_target, aliases_of_target,
+};
 
 /// Number of targets that are notified of a changed alias in one step.
 const NOTIFIED_TARGETS: usize = 32;
@@ -28,7 +29,7 @@ pub(crate) async fn retarget(
     old: &[Address],
     new: &[Address],
 ) -> Result<Vec<CacheKey>> {
-    old.iter().for_each(|target| tx.clear(keys::alias_by_target(target, domain, alias)));
+    old.iter().for_each(|target| alias_by_target(target, domain, alias).clear(tx));
     index(tx, domain, alias, new);
     let old: HashSet<&Address> = old.iter().collect();
     let new: HashSet<&Address> = new.iter().collect();
@@ -42,15 +43,14 @@ pub(crate) async fn retarget(
 
 fn index(tx: &mut Transaction, domain: DomainId, alias: &Address, targets: &[Address]) {
     for target in targets {
-        tx.set(keys::alias_by_target(target, domain, alias), keys::address_of(domain, alias));
+        tx.set(alias_by_target(target, domain, alias).key(), address_of(domain, alias).key());
     }
 }
 
 async fn account_at(tx: &mut Transaction, address: &Address) -> Result<Option<AccountId>> {
-    let Some(name) = tx.get_snapshot(&keys::name(address.domain())).await? else { return Ok(None) };
-    let (NameRecord::Domain(domain) | NameRecord::AliasOf(domain)) = NameRecord::decode(&name)?;
-    let value = tx.get_snapshot(&keys::address_of(DomainId(domain), address)).await?;
-    Ok(match value.map(|value| AddressRecord::decode(&value)).transpose()? {
+    let Some(name) = DOMAIN_NAMES.at(address.domain()).get_snapshot(tx).await? else { return Ok(None) };
+    let (NameRecord::Domain(domain) | NameRecord::AliasOf(domain)) = name;
+    Ok(match address_of(DomainId(domain), address).get_snapshot(tx).await? {
         Some(AddressRecord::Account(account)) => Some(AccountId(account)),
         _ => None,
     })
@@ -72,14 +72,14 @@ impl Directory {
     /// Indexes a batch of aliases. Readers, also those of earlier releases, learn of the end from a key of its own.
     async fn index_aliases(&self, cursor: Bytes) -> Result<Option<Bytes>> {
         let database = &self.shared.database;
-        if database.begin().get_snapshot(&keys::aliases_indexed()).await?.is_some() {
+        if database.begin().get_snapshot(&ALIASES_INDEXED.key()).await?.is_some() {
             return Ok(None);
         }
-        let all = keys::all_addresses();
+        let all = ADDRESSES.all();
         let next = self.for_some_aliases(KeyRange::new(all.begin.max(cursor), all.end), index).await?;
         if next.is_none() {
             let finish = async |tx: &mut Transaction| {
-                tx.set(keys::aliases_indexed(), Bytes::new());
+                ALIASES_INDEXED.at().set(tx, &());
                 Ok(())
             };
             database.run_idempotent(finish).await?;
@@ -90,9 +90,9 @@ impl Directory {
     /// Removes the aliases of a deleted domain from the index.
     pub(crate) async fn unindex_aliases_of(&self, domain: DomainId) -> Result<()> {
         let unindex = |tx: &mut Transaction, domain: DomainId, alias: &Address, targets: &[Address]| {
-            targets.iter().for_each(|target| tx.clear(keys::alias_by_target(target, domain, alias)));
+            targets.iter().for_each(|target| alias_by_target(target, domain, alias).clear(tx));
         };
-        let mut rest = keys::addresses(domain, None);
+        let mut rest = ADDRESSES.of(domain).range();
         while let Some(next) = self.for_some_aliases(rest.clone(), unindex).await? {
             rest.begin = next;
         }
@@ -108,13 +108,13 @@ impl Directory {
     ) -> Result<Option<Bytes>> {
         const BATCH_KEYS: usize = 2_000;
         let step = self.shared.database.run_idempotent(async |tx| {
-            let pairs = next_batch(tx, &mut range.clone()).await?;
+            let pairs = tx.page(&range, DIRECTORY_PAGE).await?.pairs;
             let mut written = 0;
             let mut next = None;
             for (key, value) in pairs {
                 if let AddressRecord::Alias(alias, targets) = AddressRecord::decode(&value)? {
                     tx.add_read_conflict(KeyRange::key(&key));
-                    write(tx, keys::read_address_domain(&key)?, &alias, &targets);
+                    write(tx, ADDRESSES.parse(&key)?.0, &alias, &targets);
                     written += targets.len();
                 }
                 next = Some(KeyRange::key(&key).end);
@@ -135,10 +135,14 @@ impl Directory {
         home: DomainId,
         limit: usize,
     ) -> Result<Vec<Bytes>> {
-        let of = |domain| {
-            targets
-                .iter()
-                .map(move |target| keys::aliases_by_target(target.local_part(), target.domain(), domain))
+        let of = |domain: Option<DomainId>| {
+            targets.iter().map(move |target| {
+                let aliases = aliases_of_target(target.local_part(), target.domain());
+                match domain {
+                    Some(domain) => aliases.and(domain).range(),
+                    None => aliases.range(),
+                }
+            })
         };
         let ranges: Vec<KeyRange> = of(Some(home)).chain(of(None)).collect();
         let mut tx = self.shared.database.begin();
@@ -162,16 +166,14 @@ impl Directory {
     pub(crate) async fn unindexed_aliases(&self, target: &Address, domain: DomainId) -> Result<Vec<Bytes>> {
         let database = &self.shared.database;
         let mut found = Vec::new();
-        if database.begin().get_snapshot(&keys::aliases_indexed()).await?.is_some() {
+        if database.begin().get_snapshot(&ALIASES_INDEXED.key()).await?.is_some() {
             return Ok(found);
         }
-        let mut rest = keys::addresses(domain, None);
+        let mut pager = Pager::new(ADDRESSES.of(domain).range(), DIRECTORY_PAGE);
         let mut read = 0;
-        while read < UNINDEXED_ADDRESSES {
-            let pairs = next_batch(&mut database.begin(), &mut rest).await?;
-            if pairs.is_empty() {
-                break;
-            }
+        while read < UNINDEXED_ADDRESSES
+            && let Some(pairs) = pager.next(database).await?
+        {
             read += pairs.len();
             for (key, value) in pairs {
                 if matches!(AddressRecord::decode(&value)?, AddressRecord::Alias(_, targets) if targets.contains(target))
@@ -205,7 +207,7 @@ mod tests {
                 .create_alias(&Alias { address: alias.clone(), targets: vec![ann.clone()] })
                 .await
                 .expect("created");
-            aliases.push((keys::alias_by_target(&ann, domain.id, &alias), alias));
+            aliases.push((alias_by_target(&ann, domain.id, &alias).key(), alias));
         }
         let account = directory
             .create_account(NewAccount::at(ann.clone()), |_, _| async { Ok(()) })

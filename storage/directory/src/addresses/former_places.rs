@@ -3,53 +3,18 @@
 
 use std::collections::BTreeSet;
 
-use serde::{Deserialize, Serialize};
+use sterna_storage_kv::Pager;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp, boxed};
 
 use super::personal_alias::PersonalAlias;
 use super::resolve::is_role;
-use crate::groups::group::{AddressGroup, contains};
+use crate::groups::group::contains;
 use crate::groups::group_references::GroupPlaces;
-use crate::keys;
-use crate::model::Account;
-use crate::store::{DIRECTORY_PAGE_ITEMS, Directory, next_batch};
-
-#[derive(Serialize, Deserialize)]
-pub(crate) enum FormerPlace {
-    Group(FormerGroup),
-    /// A personal alias, and its expiry by the wall clock.
-    Alias(Address, Option<Timestamp>),
-}
-
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct FormerGroup {
-    pub(crate) address: Address,
-    pub(crate) id: u64,
-    pub(crate) is_owner: bool,
-    /// If so, the postmaster has taken the account's place.
-    is_only_owner: bool,
-    pub(crate) is_sender: bool,
-    /// The address under which the account was a member, which may have a detail.
-    pub(crate) member: Option<Address>,
-}
-
-impl Record for FormerPlace {
-    const VERSION: u8 = 1;
-}
-
-impl FormerPlace {
-    /// Returns this place without the rights that `other`, a place at the same address, lacks.
-    pub(crate) fn shared_with(mut self, other: &Self) -> Self {
-        if let (Self::Group(own), Self::Group(other)) = (&mut self, other) {
-            own.is_owner &= other.is_owner;
-            own.is_only_owner &= other.is_owner;
-            own.is_sender &= other.is_sender;
-            own.member.take_if(|_| other.member.is_none());
-        }
-        self
-    }
-}
+use crate::model::{Account, AddressGroup};
+use crate::records::{FormerGroup, FormerPlace};
+use crate::store::{DIRECTORY_PAGE, DIRECTORY_PAGE_ITEMS, Directory};
+use crate::tables::{FORMER_PLACES, canonical_address};
 
 impl FormerGroup {
     fn new(places: &GroupPlaces) -> Self {
@@ -83,15 +48,17 @@ impl Directory {
     /// Stores these places and the account's personal aliases.
     pub(crate) async fn remember_places(&self, account: AccountId, groups: &[GroupPlaces]) -> Result<()> {
         let database = &self.shared.database;
-        database.clear_range_in_batches(keys::former_places(account)).await?;
+        database.clear_range_in_batches(FORMER_PLACES.of(account).range()).await?;
         let mut records = Vec::new();
         for places in groups {
             let place = FormerPlace::Group(FormerGroup::new(places));
-            records.push((keys::former_place(account, &places.group), place.encode()));
+            records.push((FORMER_PLACES.key(account, &canonical_address(&places.group)), place.encode()));
         }
         for PersonalAlias { address, expires } in self.personal_aliases(account).await? {
-            records
-                .push((keys::former_place(account, &address), FormerPlace::Alias(address, expires).encode()));
+            records.push((
+                FORMER_PLACES.key(account, &canonical_address(&address)),
+                FormerPlace::Alias(address, expires).encode(),
+            ));
         }
         for batch in records.chunks(DIRECTORY_PAGE_ITEMS) {
             let write = database.run_idempotent(async |tx| {
@@ -111,12 +78,8 @@ impl Directory {
         domains: Option<&BTreeSet<DomainId>>,
     ) -> Result<()> {
         let database = &self.shared.database;
-        let mut rest = keys::former_places(account.id);
-        loop {
-            let records = next_batch(&mut database.begin(), &mut rest).await?;
-            if records.is_empty() {
-                return database.clear_range_in_batches(keys::former_places(account.id)).await;
-            }
+        let mut pager = Pager::new(FORMER_PLACES.of(account.id).range(), DIRECTORY_PAGE);
+        while let Some(records) = pager.next(database).await? {
             for (_, value) in records {
                 let restored = match FormerPlace::decode(&value)? {
                     FormerPlace::Group(former) => self.rejoin(&account.address, &former, domains).await,
@@ -134,6 +97,7 @@ impl Directory {
                 }
             }
         }
+        database.clear_range_in_batches(FORMER_PLACES.of(account.id).range()).await
     }
 
     async fn rejoin(

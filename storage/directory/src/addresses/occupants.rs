@@ -6,12 +6,11 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, DomainId, Result, boxed};
 
-use crate::groups::group::{AddressGroup, GroupRecord};
-use crate::keys;
 use crate::linked::Linked;
-use crate::model::Account;
-use crate::records::{AccountRecord, AddressRecord, NameRecord};
+use crate::model::{Account, AddressGroup};
+use crate::records::{AccountRecord, AddressRecord, GroupRecord, NameRecord};
 use crate::store::Directory;
+use crate::tables::{ACCOUNTS, DOMAIN_NAMES, GROUPS, address_of, former_address};
 
 /// Objects or addresses that one transaction reads.
 const READ_BATCH: usize = 200;
@@ -83,8 +82,8 @@ impl Directory {
 
 fn record_key(object: Linked) -> Bytes {
     match object {
-        Linked::Account(id) => keys::account(id),
-        Linked::Group(domain, id) => keys::group(domain, id),
+        Linked::Account(id) => ACCOUNTS.key(id),
+        Linked::Group(domain, id) => GROUPS.key(domain, id),
     }
 }
 
@@ -103,7 +102,7 @@ fn decode_holder(object: Linked, value: &[u8]) -> Result<Holder> {
 }
 
 async fn occupant(tx: &mut Transaction, address: &Address) -> Result<Occupant> {
-    let name = tx.get(&keys::name(address.domain())).await?;
+    let name = tx.get(&DOMAIN_NAMES.key(address.domain())).await?;
     let Some(NameRecord::Domain(domain)) = name.map(|value| NameRecord::decode(&value)).transpose()? else {
         return Ok(Occupant::NoDomain);
     };
@@ -116,7 +115,7 @@ async fn occupant(tx: &mut Transaction, address: &Address) -> Result<Occupant> {
             let owner = only_recipient(tx, targets.clone()).await?;
             let is_former = match (owner, targets.first()) {
                 (Some(Linked::Account(id)), Some(target)) => {
-                    tx.get(&keys::former_address(id, address, target)).await?.is_some()
+                    former_address(id, address, target).exists(tx).await?
                 }
                 _ => false,
             };
@@ -131,7 +130,7 @@ pub(crate) async fn address_record(
     domain: DomainId,
     address: &Address,
 ) -> Result<Option<AddressRecord>> {
-    tx.get(&keys::address_of(domain, address)).await?.map(|value| AddressRecord::decode(&value)).transpose()
+    address_of(domain, address).get(tx).await
 }
 
 /// Returns the account or group at the end of a chain of aliases that have one target each.
@@ -141,7 +140,7 @@ pub(crate) async fn only_recipient(
 ) -> Result<Option<Linked>> {
     for _ in 0..CHAIN_ALIASES {
         let [target] = &targets[..] else { break };
-        let Some(name) = tx.get(&keys::name(target.domain())).await? else { break };
+        let Some(name) = tx.get(&DOMAIN_NAMES.key(target.domain())).await? else { break };
         let (NameRecord::Domain(domain) | NameRecord::AliasOf(domain)) = NameRecord::decode(&name)?;
         let domain = DomainId(domain);
         match address_record(tx, domain, target).await? {

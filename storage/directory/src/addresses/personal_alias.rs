@@ -3,7 +3,6 @@
 //! read, and earlier releases, which do not know personal aliases, can still deliver mail to the alias.
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp, boxed};
@@ -11,12 +10,14 @@ use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestam
 use super::alias_index::retarget;
 use crate::accounts::account::claim_address;
 use crate::change_log;
-use crate::change_log::CacheKey;
-use crate::keys;
 use crate::model::domain::PERSONAL_ALIASES;
 use crate::model::{Account, Alias};
-use crate::records::{AccountRecord, AddressRecord};
+use crate::records::{AddressRecord, CacheKey, PersonalAliasRecord};
 use crate::store::Directory;
+use crate::tables::{
+    ACCOUNTS, DOMAINS, PERSONAL_ALIAS_OWNERS, PERSONAL_ALIASES_BY_OWNER, PERSONAL_ALIASES_BY_TIME,
+    address_of, alias_by_target, folded,
+};
 
 /// An alias that belongs to an account and delivers to that account.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -25,23 +26,6 @@ pub struct PersonalAlias {
     pub address: Address,
     /// When it expires and is deleted, by the wall clock. With `None`, it never expires.
     pub expires: Option<Timestamp>,
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct PersonalAliasRecord {
-    domain: DomainId,
-    owner: AccountId,
-    address: Address,
-    /// Address of the owner when the alias was created.
-    target: Address,
-    /// When the alias expires, by the wall clock; for display.
-    expires: Option<Timestamp>,
-    /// When the alias expires, by the store clock.
-    due: Option<Timestamp>,
-}
-
-impl Record for PersonalAliasRecord {
-    const VERSION: u8 = 1;
 }
 
 impl From<PersonalAliasRecord> for PersonalAlias {
@@ -56,14 +40,14 @@ impl PersonalAliasRecord {
     }
 
     fn key(&self) -> Bytes {
-        keys::personal_alias(self.domain, &self.address)
+        PERSONAL_ALIAS_OWNERS.key(self.domain, &self.address)
     }
 
     /// Returns the alias's keys in the owner index and the expiry index. The value stored under each key is
     /// [`Self::key`].
     fn index_keys(&self) -> impl Iterator<Item = Bytes> {
-        let by_expiry = self.due.map(|due| keys::alias_expiry(due, self.domain, &self.address));
-        by_expiry.into_iter().chain([keys::owned_alias(self.owner, &self.address)])
+        let by_expiry = self.due.map(|due| PERSONAL_ALIASES_BY_TIME.key(due, self.domain, &self.address));
+        by_expiry.into_iter().chain([PERSONAL_ALIASES_BY_OWNER.key(self.owner, &self.address)])
     }
 
     fn clear(&self, tx: &mut Transaction) {
@@ -73,8 +57,7 @@ impl PersonalAliasRecord {
     /// Returns whether the alias is still as it was created. A node that runs an earlier release may have
     /// changed or deleted the alias without updating this record.
     async fn is_current(&self, tx: &mut Transaction) -> Result<bool> {
-        let stored = tx.get(&keys::address_of(self.domain, &self.address)).await?;
-        let stored = stored.map(|value| AddressRecord::decode(&value)).transpose()?;
+        let stored = address_of(self.domain, &self.address).get(tx).await?;
         Ok(matches!(stored, Some(AddressRecord::Alias(_, targets)) if targets == [self.target.clone()]))
     }
 }
@@ -87,12 +70,12 @@ impl Directory {
     pub async fn create_personal_alias(&self, owner: AccountId, alias: &PersonalAlias) -> Result<()> {
         let missing = || Error::NotFound(format!("account {owner}").into());
         self.change(async |tx| {
-            let value = tx.get(&keys::account(owner)).await?.ok_or_else(missing)?;
-            let Account { domain, address: target, .. } = AccountRecord::decode(&value)?.into();
+            let Account { domain, address: target, .. } =
+                ACCOUNTS.at(owner).get(tx).await?.ok_or_else(missing)?.into();
             if alias.address.domain() != target.domain() {
                 return Err(Error::Invalid("a personal alias must be in the domain of its account".into()));
             }
-            let value = tx.get(&keys::domain(domain)).await?.ok_or_else(missing)?;
+            let value = tx.get(&DOMAINS.key(domain)).await?.ok_or_else(missing)?;
             let most = self.shared.decode_domain(&value)?.personal_aliases as usize;
             if most == 0 {
                 return Err(Error::Denied(format!("{} allows no personal aliases", target.domain()).into()));
@@ -128,10 +111,9 @@ impl Directory {
     ) -> Result<Vec<Option<PersonalAlias>>> {
         let mut found = Vec::with_capacity(aliases.len());
         let mut tx = self.shared.database.begin();
-        tx.read_ahead(|| aliases.iter().map(|alias| keys::personal_alias(domain, &alias.address)));
+        tx.read_ahead(|| aliases.iter().map(|alias| PERSONAL_ALIAS_OWNERS.key(domain, &alias.address)));
         for alias in aliases {
-            let record =
-                PersonalAliasRecord::read(&mut tx, &keys::personal_alias(domain, &alias.address)).await?;
+            let record = PERSONAL_ALIAS_OWNERS.at(domain, &alias.address).get(&mut tx).await?;
             found.push(record.filter(|record| alias.targets == [record.target.clone()]).map(Into::into));
         }
         Ok(found)
@@ -141,9 +123,9 @@ impl Directory {
     pub async fn delete_personal_alias(&self, owner: &Account, address: &Address) -> Result<()> {
         // The alias stays in its domain when its owner moves to another one.
         let domain = self.domain(address.domain()).await?.filter(|domain| domain.name == *address.domain());
-        let key = domain.map(|domain| keys::personal_alias(domain.id, address));
+        let key = domain.map(|domain| PERSONAL_ALIAS_OWNERS.key(domain.id, address));
         self.change(async |tx| {
-            let index = keys::owned_alias(owner.id, address);
+            let index = PERSONAL_ALIASES_BY_OWNER.key(owner.id, address);
             let touched = match tx.get(&index).await? == key {
                 true => delete_indexed(tx, index).await?,
                 false => None,
@@ -158,18 +140,17 @@ impl Directory {
     /// Frees an address that is a personal alias of a deleted account, without waiting for the cleanup.
     pub async fn release_alias_of_deleted(&self, domain: DomainId, address: &Address) -> Result<()> {
         let mut tx = self.shared.database.begin();
-        if let Some(alias) =
-            PersonalAliasRecord::read(&mut tx, &keys::personal_alias(domain, address)).await?
-            && tx.get(&keys::account(alias.owner)).await?.is_none()
+        if let Some(alias) = PERSONAL_ALIAS_OWNERS.at(domain, address).get(&mut tx).await?
+            && !ACCOUNTS.at(alias.owner).exists(&mut tx).await?
         {
-            self.delete_all_indexed(keys::owned_aliases(alias.owner)).await?;
+            self.delete_all_indexed(PERSONAL_ALIASES_BY_OWNER.of(alias.owner).range()).await?;
         }
         Ok(())
     }
 
     /// Deletes the personal aliases that have expired at `now`, by the store clock. Returns the count.
     pub async fn delete_expired_aliases(&self, now: Timestamp) -> Result<usize> {
-        self.delete_all_indexed(keys::aliases_expired_at(now)).await
+        self.delete_all_indexed(PERSONAL_ALIASES_BY_TIME.prefix().through(now)).await
     }
 
     /// Deletes the aliases that are listed in a range of index keys, and returns the count.
@@ -197,7 +178,9 @@ impl Directory {
 
 async fn owned(tx: &mut Transaction, owner: AccountId) -> Result<Vec<PersonalAlias>> {
     let mut found = Vec::new();
-    for (_, key) in tx.range(keys::owned_aliases(owner), RangeOptions::default()).collect().await? {
+    for (_, key) in
+        tx.range(PERSONAL_ALIASES_BY_OWNER.of(owner).range(), RangeOptions::default()).collect().await?
+    {
         if let Some(record) = PersonalAliasRecord::read(tx, &key).await?
             && record.is_current(tx).await?
         {
@@ -216,15 +199,15 @@ async fn delete_indexed(tx: &mut Transaction, index: Bytes) -> Result<Option<Cac
     if !record.is_current(tx).await? {
         return Ok(None);
     }
-    tx.clear(keys::address_of(record.domain, &record.address));
-    tx.clear(keys::alias_by_target(&record.target, record.domain, &record.address));
-    Ok(Some(CacheKey::Address(record.domain, keys::folded(record.address.local_part()))))
+    address_of(record.domain, &record.address).clear(tx);
+    alias_by_target(&record.target, record.domain, &record.address).clear(tx);
+    Ok(Some(CacheKey::Address(record.domain, folded(record.address.local_part()))))
 }
 
 /// Removes the [`PersonalAliasRecord`] of an address, if there is one, with its index entries. Call this when
 /// the alias is changed or deleted, or when its address is reassigned.
 pub(crate) async fn disown(tx: &mut Transaction, domain: DomainId, address: &Address) -> Result<()> {
-    if let Some(record) = PersonalAliasRecord::read(tx, &keys::personal_alias(domain, address)).await? {
+    if let Some(record) = PERSONAL_ALIAS_OWNERS.at(domain, address).get(tx).await? {
         record.clear(tx);
     }
     Ok(())
@@ -238,7 +221,7 @@ pub(crate) async fn follow_target(
     old: &[Address],
     new: &[Address],
 ) -> Result<()> {
-    if let Some(mut record) = PersonalAliasRecord::read(tx, &keys::personal_alias(domain, address)).await?
+    if let Some(mut record) = PERSONAL_ALIAS_OWNERS.at(domain, address).get(tx).await?
         && let ([old], [new]) = (old, new)
         && record.target == *old
     {

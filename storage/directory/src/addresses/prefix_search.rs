@@ -4,10 +4,10 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Read};
 use sterna_storage_types::{Address, DomainId, DomainName, Result, boxed};
 
-use crate::keys;
 use crate::model::Account;
 use crate::records::{AccountRecord, AddressRecord, NameRecord};
 use crate::store::Directory;
+use crate::tables::{ADDRESSES, DOMAIN_NAMES, RESTORABLE_ACCOUNTS, folded};
 
 /// Number of a domain's addresses with the searched beginning that are read. Accounts are among them.
 const SEARCHED_ADDRESSES: usize = 100;
@@ -39,12 +39,17 @@ impl Directory {
     /// Returns the first names of domains and domain aliases that begin with `start`, each with its domain.
     pub async fn names_starting(&self, start: &str, limit: usize) -> Result<Vec<(DomainName, DomainId)>> {
         let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };
-        let names =
-            self.shared.database.begin().range(keys::names_starting(start), options).collect().await?;
+        let names = self
+            .shared
+            .database
+            .begin()
+            .range(DOMAIN_NAMES.prefix().starting(start), options)
+            .collect()
+            .await?;
         let mut found = Vec::new();
         for (key, value) in names {
             let (NameRecord::Domain(domain) | NameRecord::AliasOf(domain)) = NameRecord::decode(&value)?;
-            found.push((keys::read_name(&key)?, DomainId(domain)));
+            found.push((DOMAIN_NAMES.parse(&key)?, DomainId(domain)));
         }
         Ok(found)
     }
@@ -58,10 +63,13 @@ impl Directory {
         is_whole: bool,
         limit: usize,
     ) -> Result<FoundAddresses> {
-        let start = keys::folded(start);
+        let start = folded(start);
         let mut tx = self.shared.database.begin();
-        let ranges: Vec<_> =
-            domains.iter().map(|(_, id)| keys::addresses_starting(*id, &start, is_whole)).collect();
+        let ranges_in = |id: DomainId| match is_whole {
+            true => [ADDRESSES.of(id).and(&start).range(), RESTORABLE_ACCOUNTS.of(id).and(&start).range()],
+            false => [ADDRESSES.of(id).starting(&start), RESTORABLE_ACCOUNTS.of(id).starting(&start)],
+        };
+        let ranges: Vec<_> = domains.iter().map(|(_, id)| ranges_in(*id)).collect();
         tx.read_ahead(|| ranges.iter().flatten().map(|range| Read::first(range.clone(), SEARCHED_ADDRESSES)));
         let options = RangeOptions { limit: Some(SEARCHED_ADDRESSES), ..RangeOptions::SNAPSHOT };
         let mut found = FoundAddresses::default();
@@ -75,7 +83,7 @@ impl Directory {
                     AddressRecord::Group(_) => AddressKind::Group,
                     AddressRecord::Relayed => continue,
                 };
-                if let Ok(address) = Address::new(&keys::read_local_part(&key)?, name.clone()) {
+                if let Ok(address) = Address::new(&ADDRESSES.parse(&key)?.1, name.clone()) {
                     found.add(kind, address, limit);
                 }
             }

@@ -1,15 +1,15 @@
 //! Finds what refers to an address: groups, aliases, forwards and settings. Deleting an account ends its
 //! places in groups. Whatever only sends mail to its address stays, and is reported.
 
-use sterna_storage_kv::KeyRange;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::{KeyRange, Pager};
 use sterna_storage_types::{Address, DomainId, Result, boxed};
 
 use crate::groups::group_references::{GroupPlaces, Spellings};
-use crate::keys;
 use crate::model::{Account, Domain};
 use crate::records::{AccountRecord, AddressRecord, DomainRecord};
-use crate::store::{Directory, next_batch};
+use crate::store::{DIRECTORY_PAGE, Directory};
+use crate::tables::{ACCOUNTS, ADDRESSES, DOMAINS, PERSONAL_ALIASES_BY_OWNER};
 
 /// Records of each kind that are read in a search for references, which takes a few milliseconds. The
 /// addresses of the account's own domain count as a kind of their own. Groups are always read completely.
@@ -72,7 +72,7 @@ impl Directory {
             self.places_in_groups(&Spellings::new(self, deleted.domain, &deleted.address)).await?;
         self.remember_places(deleted.id, &in_groups).await?;
         self.replace_places(&in_groups, None).await?;
-        self.delete_all_indexed(keys::owned_aliases(deleted.id)).await?;
+        self.delete_all_indexed(PERSONAL_ALIASES_BY_OWNER.of(deleted.id).range()).await?;
         self.with_other_references(in_groups, deleted.domain, &deleted.address).await
     }
 
@@ -94,15 +94,15 @@ impl Directory {
                 search.found.push(Reference { kind, object: group.to_string(), domain: Some(domain) });
             }
         }
-        let all = keys::all_addresses();
-        let own = keys::addresses(domain, None);
+        let all = ADDRESSES.all();
+        let own = ADDRESSES.of(domain).range();
         let before = KeyRange::new(all.begin, own.begin.clone());
         let after = KeyRange::new(own.end.clone(), all.end);
         for range in [own, before, after] {
             search.read(range, Stored::Address).await?;
         }
-        search.read(keys::accounts(None), Stored::Account).await?;
-        search.read(keys::all_domains(), Stored::Domain).await?;
+        search.read(ACCOUNTS.all(), Stored::Account).await?;
+        search.read(DOMAINS.all(), Stored::Domain).await?;
         if !search.spellings.among(self.settings().await?.postmaster.as_slice()).await?.is_empty() {
             search.found.push(Reference {
                 kind: ReferenceKind::Postmaster,
@@ -123,13 +123,12 @@ enum Stored {
 }
 
 impl Search<'_> {
-    async fn read(&mut self, mut rest: KeyRange, stored: Stored) -> Result<()> {
+    async fn read(&mut self, range: KeyRange, stored: Stored) -> Result<()> {
+        let mut pager = Pager::new(range, DIRECTORY_PAGE);
         let mut read = 0;
-        while read < SEARCHED_RECORDS {
-            let pairs = next_batch(&mut self.directory.shared.database.begin(), &mut rest).await?;
-            if pairs.is_empty() {
-                break;
-            }
+        while read < SEARCHED_RECORDS
+            && let Some(pairs) = pager.next(&self.directory.shared.database).await?
+        {
             read += pairs.len();
             for (_, value) in pairs {
                 self.examine(&value, stored).await?;

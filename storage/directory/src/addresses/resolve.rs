@@ -6,12 +6,11 @@ use std::sync::Arc;
 
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
 
-use crate::groups::group::AddressGroup;
-use crate::keys;
 use crate::lookup::{Lookup, cut_off};
-use crate::model::{Account, Domain};
+use crate::model::{Account, AddressGroup, Domain};
 use crate::records::AddressRecord;
 use crate::store::Directory;
+use crate::tables::folded;
 
 /// Maximum addresses in the expansion of one address, including nested aliases and their targets.
 pub(crate) const EXPANSION_RECIPIENTS: usize = 2000;
@@ -259,7 +258,7 @@ impl Lookup<'_> {
 
     async fn place(&self, address: &Address) -> Result<ExpansionNode> {
         Ok(match self.receiving_domain_id(address.domain()).await? {
-            Some(domain) => ExpansionNode::Here(domain, keys::folded(address.local_part())),
+            Some(domain) => ExpansionNode::Here(domain, folded(address.local_part())),
             None => ExpansionNode::Elsewhere(address.clone()),
         })
     }

@@ -6,12 +6,11 @@ use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{Address, DomainId, Result, boxed};
 
-use crate::groups::group::{AddressGroup, GroupRecord, SendAs};
 use crate::groups::group_references::Spellings;
-use crate::keys;
-use crate::model::Account;
-use crate::records::AddressRecord;
-use crate::store::{Directory, next_batch};
+use crate::model::{Account, AddressGroup, SendAs};
+use crate::records::{AddressRecord, GroupRecord};
+use crate::store::{DIRECTORY_PAGE, Directory};
+use crate::tables::{ADDRESSES, GROUPS, address_of, folded};
 
 /// Levels of aliases that are followed: an alias of the account, an alias of that alias, and so on.
 const ALIAS_LEVELS: usize = 4;
@@ -27,7 +26,7 @@ impl Directory {
         let mut spellings = found.clone();
         let mut level = vec![(account.domain, account.address.clone())];
         let mut candidates = self.unindexed_aliases(&account.address, account.domain).await?;
-        let mut seen = HashSet::from([keys::address_of(account.domain, &account.address)]);
+        let mut seen = HashSet::from([address_of(account.domain, &account.address).key()]);
         for _ in 0..ALIAS_LEVELS {
             let left = limit.saturating_sub(found.len());
             candidates.extend(self.alias_candidates(&spellings, account.domain, left).await?);
@@ -47,7 +46,8 @@ impl Directory {
     /// Returns the groups of a domain that allow sending from their address. Reads only the first
     /// thousand groups.
     pub async fn groups_with_senders(&self, domain: DomainId) -> Result<Vec<AddressGroup>> {
-        let pairs = next_batch(&mut self.shared.database.begin(), &mut keys::groups(domain)).await?;
+        let pairs =
+            self.shared.database.begin().page(&GROUPS.of(domain).range(), DIRECTORY_PAGE).await?.pairs;
         let groups = pairs.iter().map(|(_, value)| GroupRecord::decode(value).map(AddressGroup::from));
         let mut groups = groups.collect::<Result<Vec<_>>>()?;
         groups.retain(|group| group.send_as != SendAs::None);
@@ -67,8 +67,7 @@ impl Directory {
         candidates: &[Bytes],
         wanted: &[(DomainId, Address)],
     ) -> Result<Vec<(DomainId, Address)>> {
-        let base =
-            |address: &Address| keys::folded(address.local_part().split('+').next().unwrap_or_default());
+        let base = |address: &Address| folded(address.local_part().split('+').next().unwrap_or_default());
         let wanted: Vec<(String, Spellings<'_>)> = wanted
             .iter()
             .map(|(domain, address)| (base(address), Spellings::new(self, *domain, address)))
@@ -85,7 +84,7 @@ impl Directory {
                 let bases: HashSet<String> = targets.iter().map(base).collect();
                 for (base, spellings) in &wanted {
                     if bases.contains(base) && !spellings.among(&targets).await?.is_empty() {
-                        found.push((keys::read_address_domain(key)?, alias));
+                        found.push((ADDRESSES.parse(key)?.0, alias));
                         break;
                     }
                 }

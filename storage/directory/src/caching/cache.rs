@@ -11,9 +11,8 @@ use sterna_storage_kv::cache_requests::CacheRequests;
 use sterna_storage_types::{AccountId, Cache as Table, DomainId, Result};
 use tokio::time::Instant;
 
-use crate::change_log::CacheKey;
 use crate::model::{Account, Domain, DomainScripts, FilterScript, Settings};
-use crate::records::AddressRecord;
+use crate::records::{AddressRecord, CacheKey};
 
 /// Memory of a node's directory cache, in octets: about 100,000 accounts with their addresses.
 const DIRECTORY_CACHE_OCTETS: u64 = 64 << 20;

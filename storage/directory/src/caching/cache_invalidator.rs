@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, RangeOptions, Transaction, Watch};
+use sterna_storage_kv::{Database, RangeOptions, Transaction, Versionstamp, Watch};
 use sterna_storage_types::{Error, Result};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
@@ -12,9 +12,9 @@ use tracing::warn;
 
 use super::account_notifier::{AccountNotifier, ChannelSet};
 use super::cache::Cache;
-use crate::change_log::{CacheKey, Change, announce, latest, stamp, trim, version_of};
-use crate::keys;
-use crate::records::DomainRecord;
+use crate::change_log::{announce, latest, stamp, trim, version_of};
+use crate::records::{CacheKey, Change, DomainRecord};
+use crate::tables::{DIRECTORY_LOG, DIRECTORY_LOG_START, DOMAINS, LATEST_CHANGE};
 
 /// Interval at which a node polls for directory changes. Polling is needed because a watch is only a hint.
 const DIRECTORY_FOLLOW_INTERVAL: Duration = Duration::from_secs(1);
@@ -90,7 +90,7 @@ impl CacheInvalidator {
     async fn poll(&mut self) -> Result<Watch> {
         let begun = tokio::time::Instant::now();
         let mut tx = self.database.begin();
-        let watch = tx.watch(&keys::latest()).await?;
+        let watch = tx.watch(&LATEST_CHANGE.key()).await?;
         let latest = latest(&mut tx).await?;
         if tx.read_version().await?.is_after_move() && !self.is_after_move {
             self.is_after_move = true;
@@ -103,7 +103,7 @@ impl CacheInvalidator {
             self.cache.mark_synced(begun);
             return Ok(watch);
         }
-        let start = stamp(tx.get_snapshot(&keys::trimmed_through()).await?);
+        let start = stamp(tx.get_snapshot(&DIRECTORY_LOG_START.key()).await?);
         let touched = if start > self.seen {
             self.cache.forget_all();
             ChannelSet::full()
@@ -122,7 +122,7 @@ impl CacheInvalidator {
         let mut channels = ChannelSet::default();
         let mut domains = Vec::new();
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-        let mut entries = tx.range(keys::log(self.seen), options);
+        let mut entries = tx.range(DIRECTORY_LOG.after(Some(Versionstamp(self.seen))), options);
         while let Some((_, value)) = entries.next().await? {
             let touched = Change::decode(&value)?.touched;
             self.cache.forget(&touched);
@@ -137,7 +137,7 @@ impl CacheInvalidator {
         drop(entries);
         for domain in domains {
             // The log entry does not list the domain's accounts, so notify all accounts.
-            if let Some(value) = tx.get_snapshot(&keys::domain(domain)).await?
+            if let Some(value) = tx.get_snapshot(&DOMAINS.key(domain)).await?
                 && DomainRecord::decode(&value)?.may_end_sessions()
             {
                 channels = ChannelSet::full();

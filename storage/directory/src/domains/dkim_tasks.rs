@@ -3,43 +3,17 @@
 
 use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
-use sterna_storage_kv::range::key_after;
-use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::{Shard, ShardSet};
-use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
+use sterna_storage_kv::{DataFormat, PageOptions, Pager, Transaction};
 use sterna_storage_types::{DomainId, Result, Timestamp, boxed};
 
-use crate::keys;
 use crate::model::Domain;
-use crate::store::{Directory, next_batch};
+use crate::records::DkimTask;
+use crate::store::{DIRECTORY_PAGE, Directory};
+use crate::tables::{DKIM_SETTINGS, DKIM_TASKS, DKIM_TASKS_BY_TIME, DOMAINS};
 
 /// Tasks that are read or written in one transaction.
 const DKIM_TASK_BATCH: usize = 100;
-
-/// The task of a domain.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DkimTask {
-    /// When it is due, by the store clock.
-    pub due: Timestamp,
-    /// Names of records of pending keys that DNS did not show at the last look.
-    pub missing: Vec<String>,
-    /// Why the last look at DNS had no result.
-    pub lookup_error: Option<String>,
-    /// Why the last update of a zone failed.
-    pub update_error: Option<String>,
-}
-
-impl Record for DkimTask {
-    const VERSION: u8 = 1;
-}
-
-impl DkimTask {
-    /// Returns a task without results.
-    pub fn due_at(due: Timestamp) -> Self {
-        Self { due, missing: Vec::new(), lookup_error: None, update_error: None }
-    }
-}
 
 /// A domain and its task at one moment.
 pub struct DkimWork {
@@ -51,20 +25,16 @@ pub struct DkimWork {
     pub now: Timestamp,
 }
 
-async fn task_in(tx: &mut Transaction, id: DomainId) -> Result<Option<DkimTask>> {
-    tx.get(&keys::dkim_task(id)).await?.map(|value| DkimTask::decode(&value)).transpose()
-}
-
 fn replace(tx: &mut Transaction, id: DomainId, old: Option<&DkimTask>, new: Option<&DkimTask>) {
     if let Some(old) = old {
-        tx.clear(keys::dkim_due(old.due, id));
+        DKIM_TASKS_BY_TIME.at(old.due, id).clear(tx);
     }
     match new {
         Some(new) => {
-            tx.set(keys::dkim_due(new.due, id), bytes::Bytes::new());
-            tx.set(keys::dkim_task(id), new.encode());
+            DKIM_TASKS_BY_TIME.at(new.due, id).set(tx, &());
+            DKIM_TASKS.at(id).set(tx, new);
         }
-        None => tx.clear(keys::dkim_task(id)),
+        None => DKIM_TASKS.at(id).clear(tx),
     }
 }
 
@@ -73,7 +43,7 @@ pub(crate) async fn schedule(tx: &mut Transaction, id: DomainId, delay: Duration
     if !tx.may_write(DataFormat::DKIM_STATES) {
         return Ok(());
     }
-    let old = task_in(tx, id).await?;
+    let old = DKIM_TASKS.at(id).get(tx).await?;
     let mut due = tx.now().await?.plus(delay);
     // A running worker notices the change by the different time.
     if old.as_ref().is_some_and(|old| old.due == due) {
@@ -86,7 +56,7 @@ pub(crate) async fn schedule(tx: &mut Transaction, id: DomainId, delay: Duration
 
 /// Deletes the task of a domain.
 pub(crate) async fn cancel(tx: &mut Transaction, id: DomainId) -> Result<()> {
-    let old = task_in(tx, id).await?;
+    let old = DKIM_TASKS.at(id).get(tx).await?;
     replace(tx, id, old.as_ref(), None);
     Ok(())
 }
@@ -109,9 +79,9 @@ impl Directory {
     /// Reads a domain and its task from the database, not from the cache. Returns `None` if the domain is deleted.
     pub async fn dkim_work(&self, id: DomainId) -> Result<Option<DkimWork>> {
         let mut tx = self.shared.database.begin();
-        let Some(value) = tx.get_snapshot(&keys::domain(id)).await? else { return Ok(None) };
+        let Some(value) = tx.get_snapshot(&DOMAINS.key(id)).await? else { return Ok(None) };
         let domain = self.shared.decode_domain(&value)?;
-        Ok(Some(DkimWork { domain, task: task_in(&mut tx, id).await?, now: tx.now().await? }))
+        Ok(Some(DkimWork { domain, task: DKIM_TASKS.at(id).get(&mut tx).await?, now: tx.now().await? }))
     }
 
     /// Makes the tasks of these domains due now.
@@ -137,8 +107,8 @@ impl Directory {
         next: Option<DkimTask>,
     ) -> Result<()> {
         let finish = async |tx: &mut Transaction| {
-            let old = task_in(tx, id).await?;
-            let exists = tx.get(&keys::domain(id)).await?.is_some();
+            let old = DKIM_TASKS.at(id).get(tx).await?;
+            let exists = DOMAINS.at(id).exists(tx).await?;
             let new = match &old {
                 _ if !exists => None,
                 Some(old) if Some(old.due) != seen => Some(DkimTask {
@@ -156,17 +126,14 @@ impl Directory {
     /// Returns the first domains in these shards whose tasks are due. If there are none, also returns the time
     /// until the next task of any shard.
     pub async fn due_dkim_tasks(&self, shards: ShardSet) -> Result<(Vec<DomainId>, Option<Duration>)> {
-        let mut rest = keys::all_dkim_due();
+        let mut pager = Pager::new(DKIM_TASKS_BY_TIME.all(), PageOptions::pairs(DKIM_TASK_BATCH));
         loop {
             let mut tx = self.shared.database.begin();
-            let options = RangeOptions { limit: Some(DKIM_TASK_BATCH), ..RangeOptions::SNAPSHOT };
-            let pairs = tx.range(rest.clone(), options).collect().await?;
-            let Some((last, _)) = pairs.last() else { return Ok((Vec::new(), None)) };
-            rest.begin = key_after(last);
+            let Some(pairs) = pager.next_in(&mut tx).await? else { return Ok((Vec::new(), None)) };
             let now = tx.now().await?;
             let mut found = Vec::new();
             for (key, _) in &pairs {
-                let (due, id) = keys::read_dkim_due(key)?;
+                let (due, id) = DKIM_TASKS_BY_TIME.parse(key)?;
                 if due > now {
                     let wait = found.is_empty().then(|| due.since(now));
                     return Ok((found, wait));
@@ -189,19 +156,16 @@ impl Directory {
         if losses > 0 {
             settings.extend(losses.to_be_bytes());
         }
-        let applied = database.begin().get_snapshot(&keys::dkim_settings()).await?;
+        let applied = database.begin().get_snapshot(&DKIM_SETTINGS.key()).await?;
         if applied.unwrap_or_default() == settings {
             return Ok(());
         }
-        let mut rest = keys::all_domains();
-        while let page = next_batch(&mut database.begin(), &mut rest).await?
-            && !page.is_empty()
-        {
-            let domains = page.iter().map(|(key, _)| keys::read_domain(key)).collect::<Result<Vec<_>>>()?;
-            self.wake_dkim_tasks(&domains).await?;
+        let mut pager = Pager::new(DOMAINS.all(), DIRECTORY_PAGE);
+        while let Some(page) = pager.next(database).await? {
+            self.wake_dkim_tasks(&DOMAINS.keys(&page)?).await?;
         }
         let record = async |tx: &mut Transaction| {
-            tx.set(keys::dkim_settings(), settings.clone());
+            tx.set(DKIM_SETTINGS.key(), settings.clone());
             Ok(())
         };
         database.run_idempotent(record).await

@@ -12,11 +12,14 @@ use sterna_storage_types::{Address, DomainId, DomainName, Error, Result, Timesta
 use super::dkim_tasks;
 use crate::age_limit::AGE_LIMITS;
 use crate::change_log;
-use crate::change_log::CacheKey;
-use crate::keys;
 use crate::model::{AliasDomain, DkimKey, Domain, DomainRelay, Page, ScriptStage};
-use crate::records::{DomainRecord, NameRecord, SettingsRecord};
+use crate::records::{CacheKey, NameRecord, SettingsRecord};
 use crate::store::{Directory, settings_in};
+use crate::tables::{
+    ACTIVE_DOMAIN_SCRIPTS, ADDRESSES, ALIAS_DOMAIN_NAMES, DELETED_DOMAINS, DOMAIN_ACCOUNTS, DOMAIN_NAMES,
+    DOMAINS, GROUP_MEMBERSHIPS, GROUPS, KEY_USERS, MEMBER_TOKENS, PERSONAL_ALIAS_OWNERS, SCIM_ENDPOINTS,
+    SETTINGS, domain_in_shard, scripts_of,
+};
 
 /// Maximum DKIM keys of a domain: current and previous ones for two algorithms, and spare ones for a
 /// rotation.
@@ -82,7 +85,7 @@ impl Directory {
         let has_keys = domain.dkim_keys().count() > 0;
         self.change(async |tx| {
             claim_name(tx, &domain.name, &NameRecord::Domain(id.0)).await?;
-            tx.set(keys::domain(id), self.shared.encode_domain(tx, &domain, None)?);
+            tx.set(DOMAINS.key(id), self.shared.encode_domain(tx, &domain, None)?);
             self.note_plaintext_keys(tx, &domain);
             super::domain_shards::add(tx, id).await?;
             if has_keys {
@@ -92,7 +95,7 @@ impl Directory {
             let mut settings = settings_in(tx).await?;
             if settings.default_domain.is_none() {
                 settings.default_domain = Some(id);
-                tx.set(keys::settings(), SettingsRecord::from(&settings).encode());
+                SETTINGS.at().set(tx, &SettingsRecord::from(&settings));
                 touched.push(CacheKey::Settings);
             }
             change_log::append(tx, touched).await
@@ -118,7 +121,7 @@ impl Directory {
     ) -> Result<Arc<Domain>> {
         self.change(async |tx| {
             let id = domain_in(tx, name).await?;
-            let value = tx.get(&keys::domain(id)).await?.ok_or_else(|| missing(name))?;
+            let value = tx.get(&DOMAINS.key(id)).await?.ok_or_else(|| missing(name))?;
             let before = self.shared.decode_domain(&value)?;
             self.precondition.check("the domain", &before)?;
             let mut domain = before.clone();
@@ -130,7 +133,7 @@ impl Directory {
                 before.session_epoch.wrapping_add((domain.enabled != before.enabled).into());
             (domain.id, domain.name, domain.created) = (before.id, before.name, before.created);
             check(&domain)?;
-            tx.set(keys::domain(id), self.shared.encode_domain(tx, &domain, Some(&value[..]))?);
+            tx.set(DOMAINS.key(id), self.shared.encode_domain(tx, &domain, Some(&value[..]))?);
             self.note_plaintext_keys(tx, &domain);
             change_log::append(tx, vec![CacheKey::Domain(id)]).await
         })
@@ -147,7 +150,7 @@ impl Directory {
             let id = domain_in(tx, name).await?;
             self.check_precondition_in(tx, name).await?;
             let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
-            if tx.range(keys::members(id), one).next().await?.is_some() {
+            if tx.range(DOMAIN_ACCOUNTS.of(id).range(), one).next().await?.is_some() {
                 return Err(Error::Invalid(
                     format!(
                         "domain {name} still has accounts: delete them first, or together with the domain"
@@ -156,25 +159,28 @@ impl Directory {
                 ));
             }
             let mut touched = vec![CacheKey::Name(name.clone()), CacheKey::Domain(id)];
-            for (entry, _) in tx.range(keys::alias_domains(id), RangeOptions::default()).collect().await? {
-                let further = keys::read_alias_domain(&entry)?;
-                tx.clear(keys::name(&further));
+            for (entry, _) in
+                tx.range(ALIAS_DOMAIN_NAMES.of(id).range(), RangeOptions::default()).collect().await?
+            {
+                let further = ALIAS_DOMAIN_NAMES.parse(&entry)?.1;
+                DOMAIN_NAMES.at(&further).clear(tx);
                 touched.push(CacheKey::Name(further));
             }
-            tx.clear_range(keys::alias_domains(id));
-            tx.clear_range(keys::scripts(id.into()));
+            tx.clear_range(ALIAS_DOMAIN_NAMES.of(id).range());
+            tx.clear_range(scripts_of(id.into()).range());
             for stage in [ScriptStage::Before, ScriptStage::After] {
-                tx.clear(keys::active_domain_script(id, stage));
+                ACTIVE_DOMAIN_SCRIPTS.at(id, stage).clear(tx);
             }
-            tx.clear(keys::name(name));
-            tx.clear(keys::domain(id));
-            tx.clear(keys::domain_in_shard(id));
+            DOMAIN_NAMES.at(name).clear(tx);
+            DOMAINS.at(id).clear(tx);
+            domain_in_shard(id).clear(tx);
             dkim_tasks::cancel(tx, id).await?;
-            tx.set(keys::deleted_domain(id), tx.now().await?.as_millis().to_be_bytes().to_vec());
+            let now = tx.now().await?;
+            DELETED_DOMAINS.at(id).set(tx, &now.as_millis().cast_unsigned());
             let mut settings = settings_in(tx).await?;
             if settings.default_domain == Some(id) {
                 settings.default_domain = None;
-                tx.set(keys::settings(), SettingsRecord::from(&settings).encode());
+                SETTINGS.at().set(tx, &SettingsRecord::from(&settings));
                 touched.push(CacheKey::Settings);
             }
             *deleted.lock() = Some(id);
@@ -201,26 +207,28 @@ impl Directory {
             return Ok(());
         }
         let id = domain_in(tx, name).await?;
-        let value = tx.get(&keys::domain(id)).await?.ok_or_else(|| missing(name))?;
+        let value = tx.get(&DOMAINS.key(id)).await?.ok_or_else(|| missing(name))?;
         self.precondition.check("the domain", &self.shared.decode_domain(&value)?)
     }
 
     async fn clear_addresses(&self, id: DomainId) -> Result<()> {
-        for range in keys::groups_of(id).chain([keys::personal_aliases(id)]) {
+        let of_groups =
+            [GROUPS.of(id).range(), GROUP_MEMBERSHIPS.of(id).range(), MEMBER_TOKENS.of(id).range()];
+        for range in of_groups.into_iter().chain([PERSONAL_ALIAS_OWNERS.of(id).range()]) {
             self.shared.database.clear_range_in_batches(range).await?;
         }
         self.release_groups_of(id).await?;
         self.unindex_aliases_of(id).await?;
-        self.shared.database.clear_range_in_batches(keys::all_scim(id)).await?;
-        self.shared.database.clear_range_in_batches(keys::addresses(id, None)).await
+        self.shared.database.clear_range_in_batches(SCIM_ENDPOINTS.prefix().sharing(id)).await?;
+        self.shared.database.clear_range_in_batches(ADDRESSES.of(id).range()).await
     }
 
     /// Lists domains, sorted by name, starting after `after`.
     pub async fn domains(&self, after: Option<&DomainName>, limit: usize) -> Result<Page<Arc<Domain>>> {
-        let records = self.page(keys::names(after), limit, async |tx, entry, value| {
+        let records = self.page(DOMAIN_NAMES.after(after), limit, async |tx, entry, value| {
             let NameRecord::Domain(id) = NameRecord::decode(value)? else { return Ok(None) };
-            let Some(value) = tx.get_snapshot(&keys::domain(DomainId(id))).await? else { return Ok(None) };
-            Ok(Some((keys::read_name(entry)?.to_string(), DomainRecord::decode(&value)?)))
+            let Some(record) = DOMAINS.at(DomainId(id)).get_snapshot(tx).await? else { return Ok(None) };
+            Ok(Some((DOMAIN_NAMES.parse(entry)?.to_string(), record)))
         });
         let Page { items, next } = records.await?;
         let domains = items.into_iter().map(|record| self.shared.open_domain(record).map(Arc::new));
@@ -232,12 +240,12 @@ impl Directory {
         self.change(async |tx| {
             let id = domain_in(tx, target).await?;
             let options = RangeOptions { limit: Some(ALIAS_DOMAINS), ..RangeOptions::default() };
-            if tx.range(keys::alias_domains(id), options).collect().await?.len() >= ALIAS_DOMAINS {
+            if tx.range(ALIAS_DOMAIN_NAMES.of(id).range(), options).collect().await?.len() >= ALIAS_DOMAINS {
                 let most = ALIAS_DOMAINS;
                 return Err(Error::TooLarge(format!("{target} already has {most} alias domains").into()));
             }
             claim_name(tx, name, &NameRecord::AliasOf(id.0)).await?;
-            tx.set(keys::alias_domain(id, name), bytes::Bytes::new());
+            ALIAS_DOMAIN_NAMES.at(id, name).set(tx, &());
             change_log::append(tx, vec![CacheKey::Name(name.clone())]).await
         })
         .await?;
@@ -248,12 +256,12 @@ impl Directory {
     /// Deletes an alias domain.
     pub async fn delete_alias_domain(&self, name: &DomainName) -> Result<()> {
         self.change(async |tx| {
-            let value = tx.get(&keys::name(name)).await?.ok_or_else(|| missing(name))?;
-            let NameRecord::AliasOf(id) = NameRecord::decode(&value)? else {
+            let record = DOMAIN_NAMES.at(name).get(tx).await?.ok_or_else(|| missing(name))?;
+            let NameRecord::AliasOf(id) = record else {
                 return Err(Error::Invalid(format!("{name} is a domain, not an alias domain").into()));
             };
-            tx.clear(keys::name(name));
-            tx.clear(keys::alias_domain(DomainId(id), name));
+            DOMAIN_NAMES.at(name).clear(tx);
+            ALIAS_DOMAIN_NAMES.at(DomainId(id), name).clear(tx);
             change_log::append(tx, vec![CacheKey::Name(name.clone())]).await
         })
         .await
@@ -261,9 +269,9 @@ impl Directory {
 
     /// Lists the alias domains of all domains, sorted by name, starting after `after`.
     pub async fn alias_domains(&self, after: Option<&DomainName>, limit: usize) -> Result<Page<AliasDomain>> {
-        self.page(keys::names(after), limit, async |_, entry, value| {
+        self.page(DOMAIN_NAMES.after(after), limit, async |_, entry, value| {
             let NameRecord::AliasOf(id) = NameRecord::decode(value)? else { return Ok(None) };
-            let name = keys::read_name(entry)?;
+            let name = DOMAIN_NAMES.parse(entry)?;
             Ok(Some((name.to_string(), AliasDomain { name, target: DomainId(id) })))
         })
         .await
@@ -272,20 +280,17 @@ impl Directory {
     /// Returns the names of a domain's alias domains.
     pub async fn alias_domains_of(&self, domain: DomainId) -> Result<Vec<DomainName>> {
         let mut tx = self.shared.database.begin();
-        let entries = tx.range(keys::alias_domains(domain), RangeOptions::SNAPSHOT).collect().await?;
-        entries.iter().map(|(key, _)| keys::read_alias_domain(key)).collect()
+        let entries =
+            tx.range(ALIAS_DOMAIN_NAMES.of(domain).range(), RangeOptions::SNAPSHOT).collect().await?;
+        Ok(ALIAS_DOMAIN_NAMES.keys(&entries)?.into_iter().map(|(_, name)| name).collect())
     }
 
     /// Lists deleted domains with the time of their deletion. Their encryption keys may still be needed.
     pub async fn deleted_domains(&self) -> Result<Vec<(DomainId, Timestamp)>> {
         let mut tx = self.shared.database.begin();
-        let entries = tx.range(keys::deleted_domains(), RangeOptions::SNAPSHOT).collect().await?;
-        let read = |(entry, value): &(bytes::Bytes, bytes::Bytes)| {
-            let since = value.as_ref().try_into().map(i64::from_be_bytes);
-            let since = since.map_err(|_| Error::Corrupt("time of a deleted domain".into()))?;
-            Ok((keys::read_deleted_domain(entry)?, Timestamp::from_millis(since)))
-        };
-        entries.iter().map(read).collect()
+        let entries = tx.range(DELETED_DOMAINS.all(), RangeOptions::SNAPSHOT).collect().await?;
+        let deleted = DELETED_DOMAINS.entries(&entries)?.into_iter();
+        Ok(deleted.map(|(domain, since)| (domain, Timestamp::from_millis(since.cast_signed()))).collect())
     }
 
     /// Removes the record of a deleted domain. Call this once all of the domain's data has been removed.
@@ -294,8 +299,8 @@ impl Directory {
         self.shared
             .database
             .run(async |tx| {
-                tx.clear(keys::deleted_domain(id));
-                tx.clear_range(keys::key_users(id));
+                DELETED_DOMAINS.at(id).clear(tx);
+                tx.clear_range(KEY_USERS.of(id).range());
                 Ok(())
             })
             .await
@@ -305,8 +310,8 @@ impl Directory {
 /// Returns the id of the domain with this name. Fails with `Invalid` if the name is an alias domain. The
 /// commit of `tx` fails if the domain is deleted meanwhile.
 pub(crate) async fn domain_in(tx: &mut Transaction, name: &DomainName) -> Result<DomainId> {
-    let value = tx.get(&keys::name(name)).await?.ok_or_else(|| missing(name))?;
-    match NameRecord::decode(&value)? {
+    let record = DOMAIN_NAMES.at(name).get(tx).await?.ok_or_else(|| missing(name))?;
+    match record {
         NameRecord::Domain(id) => Ok(DomainId(id)),
         NameRecord::AliasOf(_) => {
             Err(Error::Invalid(format!("{name} is an alias domain: use the name of its domain").into()))
@@ -315,7 +320,7 @@ pub(crate) async fn domain_in(tx: &mut Transaction, name: &DomainName) -> Result
 }
 
 async fn claim_name(tx: &mut Transaction, name: &DomainName, record: &NameRecord) -> Result<()> {
-    let at = keys::name(name);
+    let at = DOMAIN_NAMES.key(name);
     if tx.get(&at).await?.is_some() {
         return Err(Error::Exists(format!("domain {name}").into()));
     }

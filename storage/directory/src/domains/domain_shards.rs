@@ -2,11 +2,11 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::shards::{Conversion, Shard, ShardSet};
-use sterna_storage_kv::{DataFormat, KeyRange, Transaction};
+use sterna_storage_kv::{DataFormat, KeyRange, Pager, Transaction};
 use sterna_storage_types::{DomainId, Result, boxed};
 
-use crate::keys;
-use crate::store::{Directory, next_batch};
+use crate::store::{DIRECTORY_PAGE, Directory};
+use crate::tables::{DOMAIN_SHARDS_STATE, DOMAINS, DOMAINS_BY_SHARD, domain_in_shard};
 
 /// State of the index while it gets the new domains, but lacks older ones.
 const BUILDING: &[u8] = b"b";
@@ -15,8 +15,8 @@ const COMPLETE: &[u8] = b"c";
 
 /// Adds a new domain to the index, if its build has begun.
 pub(crate) async fn add(tx: &mut Transaction, id: DomainId) -> Result<()> {
-    if tx.get(&keys::domain_shards_state()).await?.is_some() {
-        tx.set(keys::domain_in_shard(id), Bytes::new());
+    if DOMAIN_SHARDS_STATE.at().exists(tx).await? {
+        domain_in_shard(id).set(tx, &());
     }
     Ok(())
 }
@@ -25,7 +25,7 @@ pub(crate) async fn add(tx: &mut Transaction, id: DomainId) -> Result<()> {
 fn ranges(shards: ShardSet) -> Vec<KeyRange> {
     let shards: Vec<Shard> = shards.iter().collect();
     let series = shards.chunk_by(|one, next| next.0 - one.0 == 1);
-    series.map(|series| keys::domains_in_shards(series[0], series[series.len() - 1])).collect()
+    series.map(|series| DOMAINS_BY_SHARD.prefix().between(series[0].0, series[series.len() - 1].0)).collect()
 }
 
 #[boxed]
@@ -34,18 +34,15 @@ impl Directory {
     pub async fn domains_of_shards(&self, shards: ShardSet) -> Result<Option<Vec<DomainId>>> {
         let database = &self.shared.database;
         if !database.formats().includes(DataFormat::DOMAIN_SHARDS)
-            || database.begin().get_snapshot(&keys::domain_shards_state()).await?.as_deref() != Some(COMPLETE)
+            || database.begin().get_snapshot(&DOMAIN_SHARDS_STATE.key()).await?.as_deref() != Some(COMPLETE)
         {
             return Ok(None);
         }
         let mut domains = Vec::new();
-        for mut rest in ranges(shards) {
-            while let page = next_batch(&mut database.begin(), &mut rest).await?
-                && !page.is_empty()
-            {
-                for (key, _) in &page {
-                    domains.push(keys::read_domain_in_shard(key)?);
-                }
+        for range in ranges(shards) {
+            let mut pager = Pager::new(range, DIRECTORY_PAGE);
+            while let Some(page) = pager.next(database).await? {
+                domains.extend(DOMAINS_BY_SHARD.keys(&page)?.into_iter().map(|(_, domain)| domain));
             }
         }
         Ok(Some(domains))
@@ -67,34 +64,34 @@ impl Directory {
     async fn index_domains(&self, cursor: Bytes) -> Result<Option<Bytes>> {
         let database = &self.shared.database;
         let begin = async |tx: &mut Transaction| {
-            let state = tx.get(&keys::domain_shards_state()).await?;
+            let state = tx.get(&DOMAIN_SHARDS_STATE.key()).await?;
             if state.is_none() {
-                tx.set(keys::domain_shards_state(), BUILDING.to_vec());
+                tx.set(DOMAIN_SHARDS_STATE.key(), BUILDING.to_vec());
             }
             Ok(state.as_deref() == Some(COMPLETE))
         };
         if database.run_idempotent(begin).await? {
             return Ok(None);
         }
-        let all = keys::all_domains();
-        let mut rest = KeyRange::new(all.begin.max(cursor), all.end);
-        let page = next_batch(&mut database.begin(), &mut rest).await?;
-        let records: Vec<Bytes> = page.into_iter().map(|(key, _)| key).collect();
+        let all = DOMAINS.all();
+        let page =
+            database.begin().page(&KeyRange::new(all.begin.max(cursor), all.end), DIRECTORY_PAGE).await?;
+        let records: Vec<Bytes> = page.pairs.into_iter().map(|(key, _)| key).collect();
         let index = async |tx: &mut Transaction| {
             if records.is_empty() {
-                tx.set(keys::domain_shards_state(), COMPLETE.to_vec());
+                tx.set(DOMAIN_SHARDS_STATE.key(), COMPLETE.to_vec());
                 return Ok(());
             }
             // This read conflicts with the deletion of a domain.
             for (key, record) in records.iter().zip(tx.get_many(&records, false).await?) {
                 if record.is_some() {
-                    tx.set(keys::domain_in_shard(keys::read_domain(key)?), Bytes::new());
+                    domain_in_shard(DOMAINS.parse(key)?).set(tx, &());
                 }
             }
             Ok(())
         };
         database.run_idempotent(index).await?;
-        Ok((!records.is_empty()).then_some(rest.begin))
+        Ok((!records.is_empty()).then_some(page.rest.begin))
     }
 }
 

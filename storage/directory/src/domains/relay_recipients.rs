@@ -8,12 +8,11 @@ use sterna_storage_types::{Address, DomainName, Error, Result, boxed};
 
 use super::domain::domain_in;
 use crate::change_log;
-use crate::change_log::CacheKey;
-use crate::keys;
 use crate::model::Page;
 use crate::model::domain::NO_RELAY_YET;
-use crate::records::AddressRecord;
+use crate::records::{AddressRecord, CacheKey};
 use crate::store::{Directory, encode_bounded};
+use crate::tables::{ADDRESSES, address_of, folded};
 
 /// Maximum recipients of a relay domain that one transaction adds or removes. They all go into one entry of
 /// the change log.
@@ -60,14 +59,14 @@ impl Directory {
             let id = domain_in(tx, domain).await?;
             let mut touched = Vec::new();
             for address in addresses {
-                let at = keys::address_of(id, address);
+                let at = address_of(id, address).key();
                 let record = tx.get(&at).await?.map(|value| AddressRecord::decode(&value)).transpose()?;
                 match (change, record) {
                     (Change::Add, None) => tx.set(at, encode_bounded(&AddressRecord::Relayed)?),
                     (Change::Remove, Some(AddressRecord::Relayed)) => tx.clear(at),
                     _ => continue,
                 }
-                touched.push(CacheKey::Address(id, keys::folded(address.local_part())));
+                touched.push(CacheKey::Address(id, folded(address.local_part())));
             }
             *changed.lock() = touched.len();
             change_log::append(tx, touched).await
@@ -84,9 +83,9 @@ impl Directory {
         limit: usize,
     ) -> Result<Page<Address>> {
         let id = domain_in(&mut self.shared.database.begin(), domain).await?;
-        let page = self.page(keys::addresses(id, after), limit, async |_, entry, value| {
+        let page = self.page(ADDRESSES.of(id).after(after), limit, async |_, entry, value| {
             let AddressRecord::Relayed = AddressRecord::decode(value)? else { return Ok(None) };
-            let local_part = keys::read_local_part(entry)?;
+            let local_part = ADDRESSES.parse(entry)?.1;
             Ok(Some((local_part.clone(), local_part)))
         });
         let Page { items, next } = page.await?;

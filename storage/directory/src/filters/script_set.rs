@@ -6,14 +6,13 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, Error, Result, boxed};
 
-use super::scripts::{ACCOUNT_SCRIPTS, ActiveScriptRecord, ScriptRecord, check_script_name};
+use super::scripts::{ACCOUNT_SCRIPTS, check_script_name};
 use crate::accounts::account::check_exists;
-use crate::change_log;
-use crate::change_log::CacheKey;
-use crate::keys;
-use crate::revision;
+use crate::records::{ActiveScriptRecord, CacheKey, ScriptRecord};
 use crate::revision::Revised;
 use crate::store::{Directory, encode_bounded};
+use crate::tables::{ACTIVE_ACCOUNT_SCRIPTS, script_name, scripts_of};
+use crate::{change_log, revision};
 
 /// Identifies a script within its account, also after a rename.
 pub type ScriptId = [u8; 8];
@@ -79,18 +78,18 @@ impl Directory {
                 return Err(Error::Changed("the set of scripts".into()));
             }
             for name in before.scripts.keys().filter(|name| !after.scripts.contains_key(*name)) {
-                tx.clear(keys::script(account.into(), name));
+                scripts_of(account.into()).and(name).row().clear(tx);
             }
             for (name, script) in &after.scripts {
                 if before.scripts.get(name) != Some(script) {
                     check_script_name(name)?;
                     let record = ScriptRecord { text: script.text.clone(), id: Some(script.id) };
-                    tx.set(keys::script(account.into(), name), encode_bounded(&record)?);
+                    tx.set(scripts_of(account.into()).and(name).key(), encode_bounded(&record)?);
                 }
             }
             match after.active.clone() {
-                Some(name) => tx.set(keys::active_script(account), ActiveScriptRecord { name }.encode()),
-                None => tx.clear(keys::active_script(account)),
+                Some(name) => ACTIVE_ACCOUNT_SCRIPTS.at(account).set(tx, &ActiveScriptRecord { name }),
+                None => ACTIVE_ACCOUNT_SCRIPTS.at(account).clear(tx),
             }
             change_log::append(tx, vec![CacheKey::Account(account)]).await
         })
@@ -99,13 +98,15 @@ impl Directory {
 }
 
 async fn read(tx: &mut Transaction, account: AccountId) -> Result<ScriptSet> {
-    tx.read_ahead(|| [Read::range(keys::scripts(account.into()))]);
-    let active = tx.get(&keys::active_script(account)).await?;
+    tx.read_ahead(|| [Read::range(scripts_of(account.into()).range())]);
+    let active = tx.get(&ACTIVE_ACCOUNT_SCRIPTS.key(account)).await?;
     let active =
         active.map(|value| ActiveScriptRecord::decode(&value)).transpose()?.map(|record| record.name);
     let mut scripts = BTreeMap::new();
-    for (key, value) in tx.range(keys::scripts(account.into()), RangeOptions::default()).collect().await? {
-        let name = keys::read_script_name(account.into(), &key)?;
+    for (key, value) in
+        tx.range(scripts_of(account.into()).range(), RangeOptions::default()).collect().await?
+    {
+        let name = script_name(account.into(), &key)?;
         let record = ScriptRecord::decode(&value)?;
         let id = record.id(&name);
         scripts.insert(name, StoredScript { id, text: record.text });

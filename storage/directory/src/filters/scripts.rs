@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, boxed};
@@ -12,44 +11,15 @@ use crate::accounts::account::check_exists;
 use crate::caching::cache::CachedValue;
 use crate::caching::source::ReadSource;
 use crate::change_log;
-use crate::change_log::CacheKey;
-use crate::keys;
 use crate::model::{Account, DomainScripts, FilterScript, FilterScriptEntry, ScriptOwner, ScriptStage};
+use crate::records::{ActiveScriptRecord, CacheKey, ScriptRecord};
 use crate::store::{Directory, encode_bounded};
+use crate::tables::{ACTIVE_ACCOUNT_SCRIPTS, ACTIVE_DOMAIN_SCRIPTS, DOMAINS, script_name, scripts_of};
 
 /// Maximum mail filter scripts of one account or domain.
 pub const ACCOUNT_SCRIPTS: usize = 32;
 /// Maximum length of a mail filter script's name, in characters (RFC 5804 §1.6).
 pub const SCRIPT_NAME_CHARACTERS: usize = 128;
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct ScriptRecord {
-    pub(crate) text: String,
-    /// Identifies the script across renames; `None` if an earlier release has stored it.
-    #[serde(default)]
-    pub(crate) id: Option<[u8; 8]>,
-}
-
-impl ScriptRecord {
-    /// Returns the id of the script, which is stored under this name.
-    pub(crate) fn id(&self, name: &str) -> [u8; 8] {
-        let of_name = || *blake3::hash(name.as_bytes()).as_bytes().first_chunk().expect("32 octets");
-        self.id.unwrap_or_else(of_name)
-    }
-}
-
-#[derive(Serialize, Deserialize)]
-pub(crate) struct ActiveScriptRecord {
-    pub(crate) name: String,
-}
-
-impl Record for ScriptRecord {
-    const VERSION: u8 = 1;
-}
-
-impl Record for ActiveScriptRecord {
-    const VERSION: u8 = 1;
-}
 
 #[boxed]
 impl Directory {
@@ -57,7 +27,7 @@ impl Directory {
     /// script is read from the local replica, which may be out of date.
     pub async fn active_script(&self, account: AccountId) -> Result<Option<Arc<FilterScript>>> {
         let read = async |source: ReadSource| {
-            let active = read_active(&source, keys::active_script(account), account.into()).await?;
+            let active = read_active(&source, ACTIVE_ACCOUNT_SCRIPTS.key(account), account.into()).await?;
             Ok(active.map_or(CachedValue::Nothing, |script| CachedValue::Script(Arc::new(script))))
         };
         match self.lookup().find(CacheKey::Script(account), read).await? {
@@ -71,7 +41,7 @@ impl Directory {
     pub async fn domain_scripts(&self, domain: DomainId) -> Result<Arc<DomainScripts>> {
         let read = async |source: ReadSource| {
             let active =
-                |stage| read_active(&source, keys::active_domain_script(domain, stage), domain.into());
+                |stage| read_active(&source, ACTIVE_DOMAIN_SCRIPTS.key(domain, stage), domain.into());
             let before = active(ScriptStage::Before).await?;
             let after = active(ScriptStage::After).await?;
             match (&before, &after) {
@@ -98,7 +68,8 @@ impl Directory {
 
     /// Returns the text of a script, or `None` if its owner has none with that name.
     pub async fn script(&self, owner: impl Into<ScriptOwner>, name: &str) -> Result<Option<String>> {
-        let value = self.shared.database.begin().get_snapshot(&keys::script(owner.into(), name)).await?;
+        let value =
+            self.shared.database.begin().get_snapshot(&scripts_of(owner.into()).and(name).key()).await?;
         value.map(|value| ScriptRecord::decode(&value).map(|record| record.text)).transpose()
     }
 
@@ -107,9 +78,9 @@ impl Directory {
         let owner = owner.into();
         let mut tx = self.shared.database.begin();
         let active = active_in(&mut tx, owner).await?;
-        let scripts = tx.range(keys::scripts(owner), RangeOptions::SNAPSHOT).collect().await?;
+        let scripts = tx.range(scripts_of(owner).range(), RangeOptions::SNAPSHOT).collect().await?;
         let entry = |(key, value): &(bytes::Bytes, bytes::Bytes)| {
-            let name = keys::read_script_name(owner, key)?;
+            let name = script_name(owner, key)?;
             let octets = ScriptRecord::decode(value)?.text.len();
             let [is_active, is_active_after] = active.clone().map(|active| active.as_ref() == Some(&name));
             Ok(FilterScriptEntry { name, octets, is_active, is_active_after })
@@ -127,7 +98,7 @@ impl Directory {
                 ScriptOwner::Account(account) => check_exists(tx, account).await?,
                 ScriptOwner::Domain(domain) => check_domain(tx, domain).await?,
             }
-            let key = keys::script(owner, &script.name);
+            let key = scripts_of(owner).and(&script.name).key();
             let id = match tx.get(&key).await? {
                 Some(value) => self.checked_script(&script.name, &value)?,
                 None if self.precondition.is_set() => return Err(Error::Changed("the script".into())),
@@ -149,7 +120,7 @@ impl Directory {
     /// Makes a script the active one; with `None`, no script is active. Fails with `NotFound` if there is no
     /// such script.
     pub async fn activate_script(&self, account: AccountId, name: Option<&str>) -> Result<()> {
-        self.activate(account.into(), keys::active_script(account), name).await
+        self.activate(account.into(), ACTIVE_ACCOUNT_SCRIPTS.key(account), name).await
     }
 
     /// Chooses a domain's active script for one stage: before or after the scripts of the domain's accounts.
@@ -160,7 +131,7 @@ impl Directory {
         stage: ScriptStage,
         name: Option<&str>,
     ) -> Result<()> {
-        self.activate(domain.into(), keys::active_domain_script(domain, stage), name).await
+        self.activate(domain.into(), ACTIVE_DOMAIN_SCRIPTS.key(domain, stage), name).await
     }
 
     async fn activate(&self, owner: ScriptOwner, active: bytes::Bytes, name: Option<&str>) -> Result<()> {
@@ -168,7 +139,7 @@ impl Directory {
             match name {
                 None => tx.clear(active.clone()),
                 Some(name) => {
-                    if tx.get(&keys::script(owner, name)).await?.is_none() {
+                    if !scripts_of(owner).and(name).row().exists(tx).await? {
                         return Err(missing(name));
                     }
                     tx.set(active.clone(), ActiveScriptRecord { name: name.to_owned() }.encode());
@@ -184,7 +155,7 @@ impl Directory {
     pub async fn delete_script(&self, owner: impl Into<ScriptOwner>, name: &str) -> Result<()> {
         let owner = owner.into();
         self.change(async |tx| {
-            let key = keys::script(owner, name);
+            let key = scripts_of(owner).and(name).key();
             let value = tx.get(&key).await?.ok_or_else(|| missing(name))?;
             self.checked_script(name, &value)?;
             if active_in(tx, owner).await?.iter().flatten().any(|active| active == name) {
@@ -203,15 +174,14 @@ impl Directory {
         check_script_name(to)?;
         let owner = ScriptOwner::Account(account);
         self.change(async |tx| {
-            let value = tx.get(&keys::script(owner, from)).await?.ok_or_else(|| missing(from))?;
-            let record = ScriptRecord::decode(&value)?;
-            if tx.get(&keys::script(owner, to)).await?.is_some() {
+            let record = scripts_of(owner).and(from).row().get(tx).await?.ok_or_else(|| missing(from))?;
+            if scripts_of(owner).and(to).row().exists(tx).await? {
                 return Err(Error::Exists(format!("script {to:?}").into()));
             }
-            tx.clear(keys::script(owner, from));
-            tx.set(keys::script(owner, to), ScriptRecord { id: Some(record.id(from)), ..record }.encode());
+            scripts_of(owner).and(from).row().clear(tx);
+            scripts_of(owner).and(to).row().set(tx, &ScriptRecord { id: Some(record.id(from)), ..record });
             if active_in(tx, owner).await?[0].as_deref() == Some(from) {
-                tx.set(keys::active_script(account), ActiveScriptRecord { name: to.to_owned() }.encode());
+                ACTIVE_ACCOUNT_SCRIPTS.at(account).set(tx, &ActiveScriptRecord { name: to.to_owned() });
             }
             change_log::append(tx, vec![touched(owner)]).await
         })
@@ -239,7 +209,7 @@ async fn read_active(
 ) -> Result<Option<FilterScript>> {
     let Some(active) = source.value(&active).await? else { return Ok(None) };
     let ActiveScriptRecord { name } = ActiveScriptRecord::decode(&active)?;
-    let Some(value) = source.value(&keys::script(owner, &name)).await? else { return Ok(None) };
+    let Some(value) = source.value(&scripts_of(owner).and(&name).key()).await? else { return Ok(None) };
     Ok(Some(FilterScript { name, text: ScriptRecord::decode(&value)?.text }))
 }
 
@@ -247,9 +217,9 @@ async fn read_active(
 /// domain.
 async fn active_in(tx: &mut Transaction, owner: ScriptOwner) -> Result<[Option<String>; 2]> {
     let keys = match owner {
-        ScriptOwner::Account(account) => [Some(keys::active_script(account)), None],
+        ScriptOwner::Account(account) => [Some(ACTIVE_ACCOUNT_SCRIPTS.key(account)), None],
         ScriptOwner::Domain(domain) => [ScriptStage::Before, ScriptStage::After]
-            .map(|stage| Some(keys::active_domain_script(domain, stage))),
+            .map(|stage| Some(ACTIVE_DOMAIN_SCRIPTS.key(domain, stage))),
     };
     let mut names = [None, None];
     for (key, name) in keys.iter().zip(&mut names) {
@@ -266,14 +236,14 @@ async fn check_domain(tx: &mut Transaction, domain: DomainId) -> Result<()> {
     if !tx.may_write(DataFormat::DOMAIN_SCRIPTS) {
         return Err(Error::Invalid("scripts for domains need all nodes to run this release".into()));
     }
-    match tx.get(&keys::domain(domain)).await? {
+    match tx.get(&DOMAINS.key(domain)).await? {
         Some(_) => Ok(()),
         None => Err(Error::NotFound("domain".into())),
     }
 }
 
 async fn check_count(tx: &mut Transaction, owner: ScriptOwner) -> Result<()> {
-    let stored = tx.range(keys::scripts(owner), RangeOptions::default()).collect().await?.len();
+    let stored = tx.range(scripts_of(owner).range(), RangeOptions::default()).collect().await?.len();
     match stored < ACCOUNT_SCRIPTS {
         true => Ok(()),
         false => Err(Error::TooLarge(format!("{stored} scripts, at most {}", ACCOUNT_SCRIPTS).into())),

@@ -1,96 +1,28 @@
 //! A group is an address with members. Its rules define which senders may send mail to the group, and which
 //! accounts may send from the group's address. A mailing list is a group with its own envelope sender.
 
-use std::collections::HashMap;
-
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Timestamp, boxed};
 
 use crate::accounts::account::claim_address;
-use crate::change_log;
-use crate::change_log::CacheKey;
 use crate::domains::domain::domain_in;
-use crate::keys;
 use crate::linked::Linked;
 use crate::links::unlink;
 use crate::lookup::Lookup;
 use crate::model::account::check_display_name;
-use crate::model::{Account, Page};
-use crate::records::{AccountRecord, AddressRecord, NameRecord};
-use crate::revision;
+use crate::model::{Account, AddressGroup, GroupSenders, Page, SendAs};
+use crate::records::{AddressRecord, CacheKey, GroupRecord, NameRecord};
 use crate::revision::Revised;
 use crate::store::{Directory, PAGE_ADDRESSES, encode_bounded};
+use crate::tables::{
+    ACCOUNTS, ADDRESSES, DOMAIN_NAMES, GROUP_MEMBERSHIPS, GROUPS, MEMBER_TOKENS, address_of, folded,
+};
+use crate::{change_log, revision};
 
 /// Longest local part of a mailing list's address, in octets. The limit leaves room for the token that is
 /// added to the local part in the list's return paths.
 pub(crate) const LIST_NAME_OCTETS: usize = 40;
-
-/// An address with members.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct AddressGroup {
-    /// Id of the group. Ids are never reused.
-    pub id: u64,
-    /// The domain of its address.
-    pub domain: DomainId,
-    /// Its address.
-    pub address: Address,
-    /// Its name; may be empty.
-    pub name: String,
-    /// Whether it is a mailing list.
-    pub is_list: bool,
-    /// Its owners; at least one. They may change the group, and they receive the delivery reports for mail
-    /// that did not reach a member.
-    pub owners: Vec<Address>,
-    /// Which senders may write to the group. Its owners always may.
-    pub senders: GroupSenders,
-    /// Individual addresses that may write to the group in addition to `senders`.
-    pub named_senders: Vec<Address>,
-    /// Accounts that may use the group's address as their sender address.
-    pub send_as: SendAs,
-    /// When it was created.
-    pub created: Timestamp,
-    /// Number of members, including suspended ones.
-    pub members: u32,
-    /// The accounts among the owners and named senders. Their rights follow the id, so they move with a
-    /// rename and end with a deletion. `None` if an earlier release has stored the group.
-    pub(crate) accounts: Option<HashMap<Address, AccountId>>,
-}
-
-/// Which senders may write to a group. This enum is stored, so only append variants, and introduce a new data
-/// format for each addition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum GroupSenders {
-    /// Every address.
-    #[default]
-    Anyone,
-    /// Addresses in the group's domain.
-    Domain,
-    /// The group's members.
-    Members,
-    /// Only the group's owners and its `named_senders`.
-    Named,
-}
-
-sterna_storage_types::string_schema!(GroupSenders { "enum": ["anyone", "domain", "members", "named"] });
-
-/// Accounts that may use a group's address as sender. This enum is stored, so only append variants, and
-/// introduce a new data format for each addition.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
-#[serde(rename_all = "lowercase")]
-pub enum SendAs {
-    /// No account.
-    #[default]
-    None,
-    /// The group's owners.
-    Owners,
-    /// The group's owners and members.
-    Members,
-}
-
-sterna_storage_types::string_schema!(SendAs { "enum": ["none", "owners", "members"] });
 
 /// A group to create.
 #[derive(Debug, Clone)]
@@ -103,73 +35,9 @@ pub struct NewGroup {
     pub owners: Vec<Address>,
 }
 
-#[derive(Clone, Serialize, Deserialize)]
-pub(crate) struct GroupRecord {
-    id: u64,
-    domain: u64,
-    address: Address,
-    name: String,
-    is_list: bool,
-    owners: Vec<Address>,
-    senders: GroupSenders,
-    named_senders: Vec<Address>,
-    send_as: SendAs,
-    created: Timestamp,
-    members: u32,
-    /// For each owner and then each named sender: the id of its account, if it is one.
-    #[serde(default)]
-    accounts: Vec<Option<u64>>,
-}
-
-impl Record for GroupRecord {
-    const VERSION: u8 = 1;
-}
-
-impl From<&AddressGroup> for GroupRecord {
-    fn from(group: &AddressGroup) -> Self {
-        Self {
-            id: group.id,
-            domain: group.domain.0,
-            address: group.address.clone(),
-            name: group.name.clone(),
-            is_list: group.is_list,
-            owners: group.owners.clone(),
-            senders: group.senders,
-            named_senders: group.named_senders.clone(),
-            send_as: group.send_as,
-            created: group.created,
-            members: group.members,
-            accounts: group.accounts.as_ref().map_or_else(Vec::new, |accounts| {
-                group.named().map(|address| accounts.get(address).map(|id| id.0)).collect()
-            }),
-        }
-    }
-}
-
 impl Revised for AddressGroup {
     fn revision(&self) -> String {
         revision::of_record(&GroupRecord { accounts: Vec::new(), ..GroupRecord::from(self) })
-    }
-}
-
-impl From<GroupRecord> for AddressGroup {
-    fn from(record: GroupRecord) -> Self {
-        let named = record.owners.iter().chain(&record.named_senders).zip(&record.accounts);
-        let accounts = named.filter_map(|(address, id)| Some((address.clone(), AccountId((*id)?))));
-        Self {
-            accounts: (!record.accounts.is_empty()).then(|| accounts.collect()),
-            id: record.id,
-            domain: DomainId(record.domain),
-            address: record.address,
-            name: record.name,
-            is_list: record.is_list,
-            owners: record.owners,
-            senders: record.senders,
-            named_senders: record.named_senders,
-            send_as: record.send_as,
-            created: record.created,
-            members: record.members,
-        }
     }
 }
 
@@ -234,7 +102,7 @@ impl AddressGroup {
 
     /// Follows the account that was `named` to its `present` address, which is `None` after its deletion.
     fn follow(&mut self, named: &Address, present: Option<&Address>) {
-        let local_part = |address: &Address| keys::folded(address.local_part());
+        let local_part = |address: &Address| folded(address.local_part());
         if present.map(local_part) != Some(local_part(named)) {
             self.replace_named(named, present);
         }
@@ -331,18 +199,19 @@ impl Directory {
         let id = group.id;
         // Delete the members first. If that fails halfway, the group still exists and the deletion can be
         // repeated.
-        for range in [keys::group_members(domain, id, None), keys::group_tokens(domain, id)] {
+        for range in [GROUP_MEMBERSHIPS.of(domain).and(id).range(), MEMBER_TOKENS.of(domain).and(id).range()]
+        {
             self.shared.database.clear_range_in_batches(range).await?;
         }
         self.change(async |tx| {
             group_in(tx, &group).await?;
-            tx.clear(keys::group(domain, id));
+            GROUPS.at(domain, id).clear(tx);
             unlink(tx, Linked::Group(domain, id)).await?;
             // Clear the members that were added meanwhile.
-            tx.clear_range(keys::group_members(domain, id, None));
-            tx.clear_range(keys::group_tokens(domain, id));
-            tx.clear(keys::address_of(domain, &group.address));
-            let local_part = keys::folded(group.address.local_part());
+            tx.clear_range(GROUP_MEMBERSHIPS.of(domain).and(id).range());
+            tx.clear_range(MEMBER_TOKENS.of(domain).and(id).range());
+            address_of(domain, &group.address).clear(tx);
+            let local_part = folded(group.address.local_part());
             change_log::append(tx, vec![CacheKey::Address(domain, local_part)]).await
         })
         .await
@@ -359,7 +228,7 @@ impl Directory {
         let Some(domain) = lookup.domain_id(address.domain()).await? else {
             return lookup.reject_stale_absence(None);
         };
-        let record = lookup.address_record(domain, keys::folded(address.local_part())).await?;
+        let record = lookup.address_record(domain, folded(address.local_part())).await?;
         match record.as_deref() {
             Some(AddressRecord::Group(id)) => lookup.group(domain, *id).await,
             _ => lookup.reject_stale_absence(None),
@@ -374,21 +243,21 @@ impl Directory {
         limit: usize,
     ) -> Result<Page<AddressGroup>> {
         let id = domain_in(&mut self.shared.database.begin(), domain).await?;
-        let page = self.page(keys::addresses(id, after), limit, async |_, entry, value| {
+        let page = self.page(ADDRESSES.of(id).after(after), limit, async |_, entry, value| {
             let AddressRecord::Group(group) = AddressRecord::decode(value)? else { return Ok(None) };
-            Ok(Some((keys::read_local_part(entry)?, group)))
+            Ok(Some((ADDRESSES.parse(entry)?.1, group)))
         });
         let Page { items, mut next } = page.await?;
         let mut groups = Vec::<AddressGroup>::new();
         let mut addresses = 0;
         let mut tx = self.shared.database.begin();
-        tx.read_ahead(|| items.iter().map(|group| keys::group(id, *group)));
+        tx.read_ahead(|| items.iter().map(|group| GROUPS.key(id, *group)));
         for group in items {
             if addresses >= PAGE_ADDRESSES {
-                next = groups.last().map(|last| keys::folded(last.address.local_part()));
+                next = groups.last().map(|last| folded(last.address.local_part()));
                 break;
             }
-            let Some(value) = tx.get_snapshot(&keys::group(id, group)).await? else { continue };
+            let Some(value) = tx.get_snapshot(&GROUPS.key(id, group)).await? else { continue };
             let group = decode_group(&mut tx, &value).await?;
             addresses += group.named().count();
             groups.push(group);
@@ -406,7 +275,7 @@ impl Lookup<'_> {
     /// Returns a group. Groups are not cached: one read costs little compared with delivering a message to
     /// many members.
     pub(crate) async fn group(&self, domain: DomainId, id: u64) -> Result<Option<AddressGroup>> {
-        let value = self.directory.uncached_source().value(&keys::group(domain, id)).await?;
+        let value = self.directory.uncached_source().value(&GROUPS.key(domain, id)).await?;
         let Some(value) = value else { return Ok(None) };
         let mut group = AddressGroup::from(GroupRecord::decode(&value)?);
         for (named, id) in group.named_accounts() {
@@ -418,7 +287,7 @@ impl Lookup<'_> {
 
 /// Returns the current state of a group. Fails with `NotFound` if it was deleted meanwhile.
 pub(crate) async fn group_in(tx: &mut Transaction, group: &AddressGroup) -> Result<AddressGroup> {
-    match tx.get(&keys::group(group.domain, group.id)).await? {
+    match tx.get(&GROUPS.key(group.domain, group.id)).await? {
         Some(value) => decode_group(tx, &value).await,
         None => Err(missing(&group.address)),
     }
@@ -428,8 +297,7 @@ pub(crate) async fn group_in(tx: &mut Transaction, group: &AddressGroup) -> Resu
 async fn decode_group(tx: &mut Transaction, value: &[u8]) -> Result<AddressGroup> {
     let mut group = AddressGroup::from(GroupRecord::decode(value)?);
     for (named, id) in group.named_accounts() {
-        let record = tx.get_snapshot(&keys::account(id)).await?;
-        let record = record.map(|value| AccountRecord::decode(&value)).transpose()?;
+        let record = ACCOUNTS.at(id).get_snapshot(tx).await?;
         group.follow(&named, record.map(|record| Account::from(record).address).as_ref());
     }
     Ok(group)
@@ -444,15 +312,15 @@ async fn put_group(tx: &mut Transaction, group: &AddressGroup) -> Result<()> {
         accounts.push(account_at(tx, address).await?);
     }
     let record = GroupRecord { accounts, ..GroupRecord::from(group) };
-    tx.set(keys::group(group.domain, group.id), encode_bounded(&record)?);
+    tx.set(GROUPS.key(group.domain, group.id), encode_bounded(&record)?);
     Ok(())
 }
 
 /// Returns the id of the account that has this address, in its domain or in an alias domain.
 pub(crate) async fn account_at(tx: &mut Transaction, address: &Address) -> Result<Option<u64>> {
-    let Some(name) = tx.get_snapshot(&keys::name(address.domain())).await? else { return Ok(None) };
+    let Some(name) = tx.get_snapshot(&DOMAIN_NAMES.key(address.domain())).await? else { return Ok(None) };
     let (NameRecord::Domain(domain) | NameRecord::AliasOf(domain)) = NameRecord::decode(&name)?;
-    let record = tx.get(&keys::address_of(DomainId(domain), address)).await?;
+    let record = tx.get(&address_of(DomainId(domain), address).key()).await?;
     match record.map(|value| AddressRecord::decode(&value)).transpose()? {
         Some(AddressRecord::Account(id)) => Ok(Some(id)),
         _ => Ok(None),
@@ -462,7 +330,7 @@ pub(crate) async fn account_at(tx: &mut Transaction, address: &Address) -> Resul
 /// Writes the number of members.
 pub(crate) fn set_members(tx: &mut Transaction, group: &AddressGroup, members: u32) {
     let record = GroupRecord { members, ..GroupRecord::from(group) };
-    tx.set(keys::group(group.domain, group.id), record.encode());
+    GROUPS.at(group.domain, group.id).set(tx, &record);
 }
 
 pub(crate) fn check(group: &AddressGroup) -> Result<()> {

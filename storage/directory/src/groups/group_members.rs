@@ -3,17 +3,16 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, Error, Result, Secret, Timestamp, boxed};
 
-use super::group::{AddressGroup, account_at, contains, group_in, set_members};
+use super::group::{account_at, contains, group_in, set_members};
 use crate::change_log;
-use crate::change_log::CacheKey;
-use crate::keys;
-use crate::model::{Account, Page};
+use crate::model::{Account, AddressGroup, Page};
+use crate::records::{CacheKey, GroupMemberRecord};
 use crate::store::{Directory, encode_bounded};
+use crate::tables::{ACCOUNTS, GROUP_MEMBERSHIPS, MEMBER_TOKENS};
 
 /// Maximum members of a group. A message to the group is sent to a few dozen members at a time.
 pub(crate) const GROUP_MEMBERS: usize = 50_000;
@@ -40,27 +39,11 @@ pub struct GroupMember {
     pub is_suspended: bool,
 }
 
-#[derive(Serialize, Deserialize)]
-pub(crate) struct GroupMemberRecord {
-    address: Address,
-    added: Timestamp,
-    bounces: u32,
-    last_bounce: Option<Timestamp>,
-    is_suspended: bool,
-    /// The id of the member's account, if it is one. The membership ends with that account.
-    #[serde(default)]
-    pub(crate) account: Option<u64>,
-}
-
-impl Record for GroupMemberRecord {
-    const VERSION: u8 = 1;
-}
-
 impl GroupMemberRecord {
     /// Returns whether the member was an account that has been deleted.
     async fn has_ended(&self, tx: &mut Transaction) -> Result<bool> {
         let Some(id) = self.account else { return Ok(false) };
-        Ok(tx.get_snapshot(&keys::account(AccountId(id))).await?.is_none())
+        Ok(tx.get_snapshot(&ACCOUNTS.key(AccountId(id))).await?.is_none())
     }
 }
 
@@ -156,7 +139,7 @@ impl Directory {
             let added_at = Timestamp::now();
             for address in members {
                 let member = address.lookup_key();
-                let key = keys::group_member(group.domain, group.id, &member);
+                let key = GROUP_MEMBERSHIPS.key(group.domain, group.id, &member);
                 let known = tx.get(&key).await?.map(|value| GroupMemberRecord::decode(&value)).transpose()?;
                 let known = match known {
                     Some(known) if known.has_ended(tx).await? => {
@@ -175,7 +158,7 @@ impl Directory {
                         new += 1;
                         let token = MemberToken::new(&secret, &group, address);
                         tx.set(
-                            keys::group_token(group.domain, group.id, token.as_str()),
+                            MEMBER_TOKENS.key(group.domain, group.id, token.as_str()),
                             member.into_bytes(),
                         );
                         let bounces = 0;
@@ -214,12 +197,12 @@ impl Directory {
             let mut count = 0;
             let mut accounts = Vec::new();
             for address in members {
-                let key = keys::group_member(group.domain, group.id, &address.lookup_key());
+                let key = GROUP_MEMBERSHIPS.key(group.domain, group.id, &address.lookup_key());
                 let Some(value) = tx.get(&key).await? else { continue };
                 accounts.extend(GroupMemberRecord::decode(&value)?.account);
                 let token = MemberToken::new(&secret, &group, address);
                 tx.clear(key);
-                tx.clear(keys::group_token(group.domain, group.id, token.as_str()));
+                MEMBER_TOKENS.at(group.domain, group.id, token.as_str()).clear(tx);
                 count += 1;
             }
             *removed.lock() = count as usize;
@@ -242,9 +225,9 @@ impl Directory {
         new: &Address,
     ) -> Result<()> {
         let secret = self.mail_secret().await?;
-        let member = |address: &Address| keys::group_member(group.domain, group.id, &address.lookup_key());
+        let member = |address: &Address| GROUP_MEMBERSHIPS.key(group.domain, group.id, &address.lookup_key());
         let token = |address: &Address| {
-            keys::group_token(group.domain, group.id, MemberToken::new(&secret, group, address).as_str())
+            MEMBER_TOKENS.key(group.domain, group.id, MemberToken::new(&secret, group, address).as_str())
         };
         let write = self.shared.database.run_idempotent(async |tx| {
             let group = group_in(tx, group).await?;
@@ -270,7 +253,7 @@ impl Directory {
         after: Option<&str>,
         limit: usize,
     ) -> Result<Page<GroupMember>> {
-        let range = keys::group_members(group.domain, group.id, after);
+        let range = GROUP_MEMBERSHIPS.of(group.domain).and(group.id).after(after);
         self.page(range, limit, async |tx, _, value| {
             let record = GroupMemberRecord::decode(value)?;
             if record.has_ended(tx).await? {
@@ -284,7 +267,7 @@ impl Directory {
 
     /// Returns whether the account is a member, by its own address, of the group with this id in its domain.
     pub async fn is_in_group(&self, account: &Account, group: u64) -> Result<bool> {
-        let key = keys::group_member(account.domain, group, &account.address.lookup_key());
+        let key = GROUP_MEMBERSHIPS.key(account.domain, group, &account.address.lookup_key());
         let Some(value) = self.uncached_source().value(&key).await? else { return Ok(false) };
         Ok(GroupMemberRecord::decode(&value)?.account.is_none_or(|id| id == account.id.0))
     }
@@ -292,7 +275,7 @@ impl Directory {
     /// Returns whether the address is a member. While the directory database is unavailable, the answer comes
     /// from the local replica.
     pub async fn is_group_member(&self, group: &AddressGroup, address: &Address) -> Result<bool> {
-        let key = keys::group_member(group.domain, group.id, &address.lookup_key());
+        let key = GROUP_MEMBERSHIPS.key(group.domain, group.id, &address.lookup_key());
         let Some(value) = self.uncached_source().value(&key).await? else { return Ok(false) };
         match GroupMemberRecord::decode(&value)?.account {
             Some(id) => Ok(self.lookup().account(AccountId(id)).await?.is_some()),
@@ -307,7 +290,7 @@ impl Directory {
         token: &MemberToken,
     ) -> Result<Option<Address>> {
         let source = self.uncached_source();
-        let Some(member) = source.value(&keys::group_token(group.domain, group.id, token.as_str())).await?
+        let Some(member) = source.value(&MEMBER_TOKENS.key(group.domain, group.id, token.as_str())).await?
         else {
             return Ok(None);
         };
@@ -321,7 +304,7 @@ impl Directory {
     /// this call suspended the member.
     pub async fn record_member_bounce(&self, group: &AddressGroup, member: &Address) -> Result<bool> {
         const DAY: std::time::Duration = std::time::Duration::from_secs(24 * 60 * 60);
-        let key = keys::group_member(group.domain, group.id, &member.lookup_key());
+        let key = GROUP_MEMBERSHIPS.key(group.domain, group.id, &member.lookup_key());
         let write = self.shared.database.run_idempotent(async |tx| {
             let Some(value) = tx.get(&key).await? else { return Ok(false) };
             let mut record = GroupMemberRecord::decode(&value)?;

@@ -5,14 +5,15 @@
 use std::collections::{BTreeSet, HashSet};
 
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_kv::{Pager, RangeOptions, Transaction};
 use sterna_storage_types::{Address, DomainId, Error, Result};
 
-use super::group::{AddressGroup, GroupRecord};
-use super::group_members::{GroupMember, GroupMemberRecord};
-use crate::keys;
+use super::group_members::GroupMember;
+use crate::model::AddressGroup;
+use crate::records::{GroupMemberRecord, GroupRecord};
 use crate::revision::Precondition;
-use crate::store::{Directory, next_batch};
+use crate::store::{DIRECTORY_PAGE, Directory};
+use crate::tables::{GROUP_MEMBERSHIPS, GROUPS, folded};
 
 /// Members of a group that cost as much to read as the search for one address among them.
 const MEMBERS_PER_SEARCH: usize = 20;
@@ -26,7 +27,7 @@ pub(crate) struct Spellings<'d> {
 
 impl<'d> Spellings<'d> {
     pub(crate) fn new(directory: &'d Directory, domain: DomainId, address: &Address) -> Self {
-        Self { directory, domain, local_part: keys::folded(address.local_part()) }
+        Self { directory, domain, local_part: folded(address.local_part()) }
     }
 
     /// Returns the spellings among `addresses`.
@@ -34,7 +35,7 @@ impl<'d> Spellings<'d> {
         let lookup = self.directory.lookup();
         let mut found = Vec::new();
         for address in addresses {
-            let local_part = keys::folded(address.local_part());
+            let local_part = folded(address.local_part());
             let is_exact = local_part == self.local_part;
             let has_detail = local_part.split_once('+').is_some_and(|(base, _)| base == self.local_part);
             if (is_exact || has_detail)
@@ -58,21 +59,19 @@ async fn similar_members(
     if group.members as usize > MEMBERS_PER_SEARCH * local_parts.len() {
         for local_part in local_parts {
             for next in ['@', '+'] {
-                ranges.push(keys::group_members_starting(
-                    group.domain,
-                    group.id,
-                    &format!("{local_part}{next}"),
-                ));
+                ranges.push(
+                    GROUP_MEMBERSHIPS.of(group.domain).and(group.id).starting(&format!("{local_part}{next}")),
+                );
             }
         }
     } else if group.members > 0 {
-        ranges.push(keys::group_members(group.domain, group.id, None));
+        ranges.push(GROUP_MEMBERSHIPS.of(group.domain).and(group.id).range());
     }
     let mut similar = BTreeSet::new();
     for range in ranges {
         for (_, value) in tx.range(range, RangeOptions::SNAPSHOT).collect().await? {
             let address = GroupMember::from(GroupMemberRecord::decode(&value)?).address;
-            let whole = keys::folded(address.local_part());
+            let whole = folded(address.local_part());
             let base = whole.split_once('+').map_or(whole.as_str(), |(base, _)| base);
             if local_parts.contains(whole.as_str()) || local_parts.contains(base) {
                 similar.insert(address);
@@ -108,12 +107,8 @@ impl Directory {
             local_parts.insert(spellings.local_part.as_str());
             found.push(Vec::new());
         }
-        let mut rest = keys::all_groups();
-        loop {
-            let pairs = next_batch(&mut self.shared.database.begin(), &mut rest).await?;
-            if pairs.is_empty() {
-                return Ok(found);
-            }
+        let mut pager = Pager::new(GROUPS.all(), DIRECTORY_PAGE);
+        while let Some(pairs) = pager.next(&self.shared.database).await? {
             for (_, value) in pairs {
                 let group = AddressGroup::from(GroupRecord::decode(&value)?);
                 let similar =
@@ -136,6 +131,7 @@ impl Directory {
                 }
             }
         }
+        Ok(found)
     }
 
     /// Replaces an address of `domain` in the groups of all domains, or removes it if `new` is `None`.
@@ -173,20 +169,16 @@ impl Directory {
     /// knows its accounts by id, since such a group has named the address ahead of the account.
     pub(crate) async fn withdraw_leftover_rights(&self, addresses: &[(DomainId, &Address)]) -> Result<()> {
         let new: HashSet<_> =
-            addresses.iter().map(|(domain, address)| (*domain, keys::folded(address.local_part()))).collect();
+            addresses.iter().map(|(domain, address)| (*domain, folded(address.local_part()))).collect();
         let local_parts: HashSet<&String> = new.iter().map(|(_, local_part)| local_part).collect();
         let lookup = self.lookup();
-        let mut rest = keys::all_groups();
-        loop {
-            let pairs = next_batch(&mut self.shared.database.begin(), &mut rest).await?;
-            if pairs.is_empty() {
-                return Ok(());
-            }
+        let mut pager = Pager::new(GROUPS.all(), DIRECTORY_PAGE);
+        while let Some(pairs) = pager.next(&self.shared.database).await? {
             for (_, value) in pairs {
                 let group = AddressGroup::from(GroupRecord::decode(&value)?);
                 let mut left = Vec::new();
                 for address in group.owners.iter().chain(&group.named_senders) {
-                    let local_part = keys::folded(address.local_part());
+                    let local_part = folded(address.local_part());
                     if local_parts.contains(&local_part)
                         && let Some(domain) = lookup.domain_id(address.domain()).await?
                         && new.contains(&(domain, local_part))
@@ -198,6 +190,7 @@ impl Directory {
                 self.replace_named(&group.address, &left, None).await?;
             }
         }
+        Ok(())
     }
 
     /// Replaces owners and named senders of a group, or removes them if `new` is `None`.

@@ -9,12 +9,11 @@ use super::rename::UNFINISHED;
 use crate::addresses::alias_index::retarget;
 use crate::addresses::occupants::{address_record, only_recipient};
 use crate::addresses::personal_alias::{disown, follow_target};
-use crate::change_log::CacheKey;
 use crate::domains::domain::domain_in;
-use crate::keys;
 use crate::linked::Linked;
-use crate::records::AddressRecord;
+use crate::records::{AddressRecord, CacheKey};
 use crate::store::encode_bounded;
+use crate::tables::{ADDRESSES, ALIAS_DOMAIN_NAMES, address_of, aliases_of_target, folded, former_address};
 
 /// Deletes an alias if `owner` is its only recipient, and returns the affected cache keys. Fails with `Changed`
 /// while groups may still name the owner by this address.
@@ -32,7 +31,7 @@ pub(crate) async fn remove_alias(
     }
     let target = &targets[0];
     if let Linked::Account(id) = owner {
-        let former = keys::former_address(id, alias, target);
+        let former = former_address(id, alias, target).key();
         if tx.get(&former).await? == Some(UNFINISHED) {
             return Err(Error::Changed(format!("{alias}, whose rename is unfinished,").into()));
         }
@@ -40,8 +39,8 @@ pub(crate) async fn remove_alias(
     }
     let mut touched = redirect(tx, &Redirection { domain, from: alias, to: target, owner }).await?;
     disown(tx, domain, alias).await?;
-    tx.clear(keys::address_of(domain, alias));
-    touched.push(CacheKey::Address(domain, keys::folded(alias.local_part())));
+    address_of(domain, alias).clear(tx);
+    touched.push(CacheKey::Address(domain, folded(alias.local_part())));
     touched.extend(retarget(tx, domain, alias, &targets, &[]).await?);
     Ok(touched)
 }
@@ -58,12 +57,13 @@ struct Redirection<'a> {
 async fn redirect(tx: &mut Transaction, redirection: &Redirection<'_>) -> Result<Vec<CacheKey>> {
     let Redirection { domain, from, .. } = *redirection;
     let mut names = vec![from.domain().clone()];
-    for (key, _) in tx.range(keys::alias_domains(domain), RangeOptions::default()).collect().await? {
-        names.push(keys::read_alias_domain(&key)?);
+    for (key, _) in tx.range(ALIAS_DOMAIN_NAMES.of(domain).range(), RangeOptions::default()).collect().await?
+    {
+        names.push(ALIAS_DOMAIN_NAMES.parse(&key)?.1);
     }
     let mut touched = Vec::new();
     for name in &names {
-        let index = keys::aliases_by_target(from.local_part(), name, None);
+        let index = aliases_of_target(from.local_part(), name).range();
         for (_, key) in tx.range(index, RangeOptions::default()).collect().await? {
             touched.extend(redirect_alias(tx, key, name, redirection).await?);
         }
@@ -94,15 +94,15 @@ async fn redirect_alias(
     }
     // The key that marks a former address depends on the domain of the alias's target.
     if let (Linked::Account(id), [old], [new]) = (redirection.owner, &old[..], &new[..])
-        && let Some(mark) = tx.get(&keys::former_address(id, &alias, old)).await?
+        && let Some(mark) = tx.get(&former_address(id, &alias, old).key()).await?
     {
-        tx.clear(keys::former_address(id, &alias, old));
-        tx.set(keys::former_address(id, &alias, new), mark);
+        former_address(id, &alias, old).clear(tx);
+        tx.set(former_address(id, &alias, new).key(), mark);
     }
-    let domain = keys::read_address_domain(&key)?;
+    let domain = ADDRESSES.parse(&key)?.0;
     follow_target(tx, domain, &alias, &old, &new).await?;
     let mut touched = retarget(tx, domain, &alias, &old, &new).await?;
-    touched.push(CacheKey::Address(domain, keys::folded(alias.local_part())));
+    touched.push(CacheKey::Address(domain, folded(alias.local_part())));
     tx.set(key, encode_bounded(&AddressRecord::Alias(alias, new))?);
     Ok(touched)
 }
@@ -115,12 +115,12 @@ async fn redirected(
     redirection: &Redirection<'_>,
 ) -> Result<Option<Address>> {
     let Redirection { domain, from, to, .. } = *redirection;
-    let old = keys::folded(from.local_part());
-    if keys::folded(target.local_part()) == old {
+    let old = folded(from.local_part());
+    if folded(target.local_part()) == old {
         return Ok(Some(to.clone()));
     }
     let Some((base, detail)) = target.local_part().split_once('+') else { return Ok(None) };
-    if keys::folded(base) != old || address_record(tx, domain, target).await?.is_some() {
+    if folded(base) != old || address_record(tx, domain, target).await?.is_some() {
         return Ok(None);
     }
     let detailed = Address::new(&format!("{}+{detail}", to.local_part()), to.domain().clone());

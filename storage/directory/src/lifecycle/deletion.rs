@@ -6,20 +6,25 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_kv::{Pager, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Timestamp, boxed};
 
-use super::last_access::{self, Fate};
+use super::last_access;
 use crate::accounts::account::{held_error, insert_account};
-use crate::accounts::{revocation, unsettled};
-use crate::change_log;
-use crate::change_log::CacheKey;
+use crate::accounts::revocation;
 use crate::domains::domain::domain_in;
 use crate::linked::Linked;
 use crate::model::{Account, DeletedAccount, Page};
-use crate::records::{AccountRecord, DeletedAccountRecord};
-use crate::store::{Directory, next_batch};
-use crate::{keys, links};
+use crate::records::{AccountRecord, CacheKey, DeletedAccountRecord, Fate};
+use crate::store::{DIRECTORY_PAGE, Directory};
+use crate::tables::{
+    ACCOUNTS, ACTIVE_ACCOUNT_SCRIPTS, ADMIN_ROLES, API_TOKEN_HASHES, APP_PASSWORD_HASHES, BROWSER_SESSIONS,
+    DELETED_ACCOUNTS, DOMAIN_ACCOUNTS, FORMER_ADDRESSES, FORMER_PLACES, HELD_ACCOUNTS, LOGIN_LINKS,
+    PASSWORD_LINKS, PERSONAL_ALIASES_BY_OWNER, RESTORABLE_ACCOUNTS, RESTORABLE_ACCOUNTS_BY_TIME,
+    SECOND_FACTORS, UNFINISHED_RESTORES, UNSETTLED_ACCOUNTS, address_of, folded, restorable_account,
+    restorable_at, scripts_of,
+};
+use crate::{change_log, links};
 
 /// How long a deleted account can be restored: as long as a deleted message.
 pub const ACCOUNT_RETENTION: Duration = Duration::from_secs(14 * 24 * 60 * 60);
@@ -44,12 +49,12 @@ impl RestorableAccount {
     /// Decodes a stored account. `now` is the time of the store clock.
     fn decode(key: &[u8], value: &[u8], now: Timestamp) -> Result<Self> {
         let Account { id, address, name, domain, .. } = AccountRecord::decode(value)?.into();
-        let due = keys::read_restorable_due(key)?;
+        let due = RESTORABLE_ACCOUNTS.parse(key)?.2;
         Ok(Self { id, address, name, expires: Timestamp::now().plus(due.since(now)), domain, due })
     }
 
     fn key(&self) -> Bytes {
-        keys::restorable_account(self.domain, &self.address, self.due, self.id)
+        restorable_account(self.domain, &self.address, self.due, self.id).key()
     }
 
     fn cursor(&self) -> String {
@@ -62,7 +67,7 @@ fn key_of_cursor(domain: DomainId, cursor: &str) -> Option<Bytes> {
     let mut parts = cursor.splitn(3, '.');
     let due = Timestamp::from_millis(parts.next()?.parse().ok()?);
     let id = AccountId(parts.next()?.parse().ok()?);
-    Some(keys::restorable_account(domain, &parts.next()?.parse().ok()?, due, id))
+    Some(restorable_account(domain, &parts.next()?.parse().ok()?, due, id).key())
 }
 
 #[boxed]
@@ -91,10 +96,10 @@ impl Directory {
             revocation::withdraw(&mut account);
             let due = tx.now().await?.plus(ACCOUNT_RETENTION);
             last_access::record_deletion(tx, &account, Fate::Closed(due)).await?;
-            let key = keys::restorable_account(account.domain, &account.address, due, id);
+            let key = restorable_account(account.domain, &account.address, due, id).key();
             tx.set(key.clone(), AccountRecord::from(&account).encode());
-            tx.set(keys::account_expiry(due, id), key);
-            unsettled::mark(tx, id);
+            tx.set(RESTORABLE_ACCOUNTS_BY_TIME.key(due, id), key);
+            UNSETTLED_ACCOUNTS.at(id).mark(tx);
             change_log::append(tx, touched).await
         })
         .await
@@ -104,24 +109,23 @@ impl Directory {
     /// affected cache keys.
     async fn remove_account(&self, tx: &mut Transaction, id: AccountId) -> Result<(Account, Vec<CacheKey>)> {
         let missing = || Error::NotFound(format!("account {id}").into());
-        let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
-        let account: Account = AccountRecord::decode(&value)?.into();
+        let account: Account = ACCOUNTS.at(id).get(tx).await?.ok_or_else(missing)?.into();
         self.precondition.check("the account", &account)?;
-        if tx.get(&keys::held(id)).await?.is_some() {
+        if HELD_ACCOUNTS.at(id).exists(tx).await? {
             return Err(held_error(&account.address));
         }
         let domain = account.domain;
-        tx.clear(keys::account(id));
-        tx.clear(keys::address_of(domain, &account.address));
-        tx.clear(keys::member(domain, id));
-        tx.clear(keys::admin_role(id));
-        tx.clear(keys::password_link(id));
-        tx.clear(keys::login_link(id));
-        tx.clear_range(keys::web_sessions(id));
-        tx.clear_range(keys::app_passwords(id));
-        tx.clear_range(keys::api_tokens(id));
-        tx.clear_range(keys::former_addresses(id));
-        let address = CacheKey::Address(domain, keys::folded(account.address.local_part()));
+        ACCOUNTS.at(id).clear(tx);
+        address_of(domain, &account.address).clear(tx);
+        DOMAIN_ACCOUNTS.at(domain, id).clear(tx);
+        ADMIN_ROLES.at(id).clear(tx);
+        PASSWORD_LINKS.at(id).clear(tx);
+        LOGIN_LINKS.at(id).clear(tx);
+        tx.clear_range(BROWSER_SESSIONS.of(id).range());
+        tx.clear_range(APP_PASSWORD_HASHES.of(id).range());
+        tx.clear_range(API_TOKEN_HASHES.of(id).range());
+        tx.clear_range(FORMER_ADDRESSES.of(id).range());
+        let address = CacheKey::Address(domain, folded(account.address.local_part()));
         Ok((account, vec![address, CacheKey::Account(id), CacheKey::Members(domain)]))
     }
 
@@ -136,10 +140,14 @@ impl Directory {
         let invalid = || Error::Invalid("after: not a cursor of this list".into());
         let after = after.map(|cursor| key_of_cursor(domain, cursor).ok_or_else(invalid)).transpose()?;
         let now = self.shared.database.now().await?;
-        self.page(keys::restorable_accounts(domain, after), limit, async move |_, key, value| {
-            let account = RestorableAccount::decode(key, value, now)?;
-            Ok(Some((account.cursor(), account)))
-        })
+        self.page(
+            RESTORABLE_ACCOUNTS.of(domain).range().after(after.as_deref()),
+            limit,
+            async move |_, key, value| {
+                let account = RestorableAccount::decode(key, value, now)?;
+                Ok(Some((account.cursor(), account)))
+            },
+        )
         .await
     }
 
@@ -155,7 +163,7 @@ impl Directory {
         let mut tx = self.shared.database.begin();
         let now = tx.now().await?;
         let options = RangeOptions { reverse: true, ..RangeOptions::SNAPSHOT };
-        let mut records = tx.range(keys::restorable_at(domain, address), options);
+        let mut records = tx.range(restorable_at(domain, address), options);
         while let Some((key, value)) = records.next().await? {
             let account = RestorableAccount::decode(&key, &value, now)?;
             if id.is_none_or(|id| id == account.id) {
@@ -187,11 +195,11 @@ impl Directory {
             if is_suspended {
                 account.enabled = false;
                 account.forward.clear();
-                tx.clear(keys::active_script(account.id));
+                ACTIVE_ACCOUNT_SCRIPTS.at(account.id).clear(tx);
             }
             links::suspend_if_inactive(tx, &mut account).await?;
             let [address, record] = insert_account(tx, &account).await?;
-            unsettled::mark(tx, account.id);
+            UNSETTLED_ACCOUNTS.at(account.id).mark(tx);
             change_log::append(tx, vec![address, record, CacheKey::Members(account.domain)]).await
         })
         .await?;
@@ -205,12 +213,8 @@ impl Directory {
 
     /// Deletes for good the closed accounts that have expired at `now`, by the store clock.
     pub async fn purge_expired_accounts(&self, now: Timestamp) -> Result<()> {
-        let mut rest = keys::accounts_expired_at(now);
-        loop {
-            let entries = next_batch(&mut self.shared.database.begin(), &mut rest).await?;
-            if entries.is_empty() {
-                return Ok(());
-            }
+        let mut pager = Pager::new(RESTORABLE_ACCOUNTS_BY_TIME.prefix().through(now), DIRECTORY_PAGE);
+        while let Some(entries) = pager.next(&self.shared.database).await? {
             for (_, key) in entries {
                 match self.purge(key).await {
                     Ok(()) | Err(Error::NotFound(_)) => {}
@@ -218,6 +222,7 @@ impl Directory {
                 }
             }
         }
+        Ok(())
     }
 
     async fn purge(&self, key: Bytes) -> Result<()> {
@@ -238,24 +243,24 @@ impl Directory {
         after: Option<AccountId>,
         limit: usize,
     ) -> Result<Vec<DeletedAccount>> {
-        self.records::<DeletedAccountRecord, _>(keys::deleted_accounts(after), limit).await
+        self.records::<DeletedAccountRecord, _>(DELETED_ACCOUNTS.after(after), limit).await
     }
 
     /// Removes a deleted account's record and personal aliases. Call this once all of the account's mail has
     /// been removed.
     pub async fn forget_deleted_account(&self, id: AccountId) -> Result<()> {
-        self.delete_all_indexed(keys::owned_aliases(id)).await?;
-        self.shared.database.clear_range_in_batches(keys::former_places(id)).await?;
+        self.delete_all_indexed(PERSONAL_ALIASES_BY_OWNER.of(id).range()).await?;
+        self.shared.database.clear_range_in_batches(FORMER_PLACES.of(id).range()).await?;
         self.shared
             .database
             .run(async |tx| {
-                tx.clear(keys::deleted_account(id));
-                tx.clear(keys::unfinished_restore(id));
+                DELETED_ACCOUNTS.at(id).clear(tx);
+                UNFINISHED_RESTORES.at(id).clear(tx);
                 // An older release leaves these keys behind when it deletes an account.
-                tx.clear(keys::held(id));
-                tx.clear(keys::password_link(id));
-                tx.clear(keys::login_link(id));
-                tx.clear_range(keys::former_addresses(id));
+                HELD_ACCOUNTS.at(id).clear(tx);
+                PASSWORD_LINKS.at(id).clear(tx);
+                LOGIN_LINKS.at(id).clear(tx);
+                tx.clear_range(FORMER_ADDRESSES.of(id).range());
                 Ok(())
             })
             .await
@@ -266,7 +271,7 @@ impl Directory {
 async fn take_restorable(tx: &mut Transaction, key: Bytes) -> Result<Option<Account>> {
     let Some(value) = tx.get(&key).await? else { return Ok(None) };
     let account = Account::from(AccountRecord::decode(&value)?);
-    tx.clear(keys::account_expiry(keys::read_restorable_due(&key)?, account.id));
+    RESTORABLE_ACCOUNTS_BY_TIME.at(RESTORABLE_ACCOUNTS.parse(&key)?.2, account.id).clear(tx);
     tx.clear(key);
     Ok(Some(account))
 }
@@ -275,11 +280,11 @@ async fn take_restorable(tx: &mut Transaction, key: Bytes) -> Result<Option<Acco
 async fn erase(tx: &mut Transaction, account: Account) -> Result<()> {
     let Account { id, domain, address, .. } = account;
     crate::scim::erase_user_of(tx, id).await?;
-    tx.clear_range(keys::scripts(id.into()));
-    tx.clear(keys::active_script(id));
-    tx.clear(keys::second_factor(id));
+    tx.clear_range(scripts_of(id.into()).range());
+    ACTIVE_ACCOUNT_SCRIPTS.at(id).clear(tx);
+    SECOND_FACTORS.at(id).clear(tx);
     links::unlink(tx, Linked::Account(id)).await?;
     let deleted = DeletedAccount { id, domain, address, deleted: tx.now().await? };
-    tx.set(keys::deleted_account(id), DeletedAccountRecord::from(&deleted).encode());
+    DELETED_ACCOUNTS.at(id).set(tx, &DeletedAccountRecord::from(&deleted));
     Ok(())
 }

@@ -3,15 +3,13 @@
 
 use std::collections::HashSet;
 
-use bytes::Bytes;
 use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
 use sterna_storage_types::{DomainId, Error, Result, boxed};
 
-use crate::accounts::unsettled;
-use crate::change_log::CacheKey;
-use crate::keys;
 use crate::model::Account;
+use crate::records::CacheKey;
 use crate::store::Directory;
+use crate::tables::{DELETED_DOMAINS, DOMAIN_ACCOUNTS, DOMAINS, KEY_USERS, UNSETTLED_ACCOUNTS};
 
 /// Makes the account a member of the domain `to`, and returns the affected cache keys. The caller writes the
 /// account's record and address.
@@ -24,10 +22,10 @@ pub(crate) fn change_domain(
         return Err(Error::Invalid("cannot move to another domain until all nodes run this release".into()));
     }
     let from = std::mem::replace(&mut account.domain, to);
-    tx.clear(keys::member(from, account.id));
-    tx.set(keys::member(to, account.id), Bytes::new());
-    tx.set(keys::key_user(from, to), Bytes::new());
-    unsettled::mark(tx, account.id);
+    DOMAIN_ACCOUNTS.at(from, account.id).clear(tx);
+    DOMAIN_ACCOUNTS.at(to, account.id).set(tx, &());
+    KEY_USERS.at(from, to).set(tx, &());
+    UNSETTLED_ACCOUNTS.at(account.id).mark(tx);
     Ok([CacheKey::Members(from), CacheKey::Members(to)])
 }
 
@@ -36,7 +34,7 @@ impl Directory {
     /// Records that accounts of `user` may have bodies that are encrypted with the key of `domain`.
     pub async fn add_key_user(&self, domain: DomainId, user: DomainId) -> Result<()> {
         let add = self.shared.database.run_idempotent(async |tx| {
-            tx.set(keys::key_user(domain, user), Bytes::new());
+            KEY_USERS.at(domain, user).set(tx, &());
             Ok(())
         });
         add.await
@@ -49,13 +47,13 @@ impl Directory {
         let mut work = vec![domain];
         while let Some(next) = work.pop() {
             let mut tx = self.shared.database.begin();
-            let is_known = tx.get_snapshot(&keys::domain(next)).await?.is_some()
-                || tx.get_snapshot(&keys::deleted_domain(next)).await?.is_some();
+            let is_known = tx.get_snapshot(&DOMAINS.key(next)).await?.is_some()
+                || tx.get_snapshot(&DELETED_DOMAINS.key(next)).await?.is_some();
             if is_known && !expired.contains(&next) {
                 return Ok(true);
             }
-            for (key, _) in tx.range(keys::key_users(next), RangeOptions::SNAPSHOT).collect().await? {
-                let user = keys::read_key_user(&key)?;
+            for (key, _) in tx.range(KEY_USERS.of(next).range(), RangeOptions::SNAPSHOT).collect().await? {
+                let user = KEY_USERS.parse(&key)?.1;
                 work.extend(seen.insert(user).then_some(user));
             }
         }

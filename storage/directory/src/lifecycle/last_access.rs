@@ -5,71 +5,28 @@
 //! A restored account has a new id. All accounts that stem from the same original share one record.
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Address, Result, Timestamp, boxed};
+use sterna_storage_types::{AccountId, Address, Result, boxed};
 
-use crate::access::second_factor::{SecondFactor, SecondFactorRecord};
-use crate::filters::scripts::{ActiveScriptRecord, ScriptRecord};
+use crate::access::second_factor::SecondFactor;
+use crate::links;
 use crate::model::{Account, Alias, ExternalIdentity};
-use crate::records::AddressRecord;
+use crate::records::{AddressRecord, Digest, FactorState, Fate, LastAccess, ScriptRecord};
 use crate::store::Directory;
-use crate::{keys, links};
+use crate::tables::{
+    ACTIVE_ACCOUNT_SCRIPTS, LAST_ACCESSES, PERSONAL_ALIASES_BY_OWNER, RESTORED_FROM, SECOND_FACTORS,
+    aliases_of_target, folded, script_name, scripts_of,
+};
 
 /// Maximum ordinary aliases that are remembered. A restore creates no others, but most still exist anyway.
 const REMEMBERED_ALIASES: usize = 200;
-
-type Digest = [u8; 16];
-
-/// What has become of the account.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) enum Fate {
-    /// It is closed, and can be undeleted until this time of the store clock.
-    Closed(Timestamp),
-    Purged,
-    /// A restore has created it. The rest of the record describes its predecessor.
-    Restored,
-}
-
-#[derive(Debug, Clone, Serialize, Deserialize)]
-struct FactorState {
-    /// Identifies the secret.
-    created: Timestamp,
-    last_step: u64,
-    recovery_codes: Vec<Digest>,
-}
-
-/// The access that an account had when it was deleted.
-#[derive(Debug, Clone, Serialize, Deserialize)]
-pub struct LastAccess {
-    pub(crate) account: AccountId,
-    pub(crate) fate: Fate,
-    enabled: bool,
-    has_left: bool,
-    is_forward_paused: bool,
-    shared: bool,
-    recipients_per_day: Option<u32>,
-    login_networks: Vec<String>,
-    password: Option<Digest>,
-    identity: Option<Digest>,
-    factor: Option<FactorState>,
-    forward: Vec<Digest>,
-    scripts: Digest,
-    /// `None` if an earlier release has deleted the account.
-    pub(crate) aliases: Option<Vec<Digest>>,
-}
-
-impl Record for LastAccess {
-    const VERSION: u8 = 1;
-}
 
 #[boxed]
 impl LastAccess {
     /// Reads the access of an account that is not purged yet, except for its aliases.
     pub(crate) async fn of(tx: &mut Transaction, account: &Account, fate: Fate) -> Result<Self> {
-        let factor = tx.get(&keys::second_factor(account.id)).await?;
-        let factor = factor.map(|value| SecondFactorRecord::decode(&value)).transpose()?;
+        let factor = SECOND_FACTORS.at(account.id).get(tx).await?;
         let factor = factor.filter(|factor| factor.is_confirmed).map(|factor| FactorState {
             created: factor.created,
             last_step: factor.last_step,
@@ -146,7 +103,7 @@ impl LastAccess {
 
     /// Returns whether the account still had this personal alias.
     pub fn had_personal_alias(&self, alias: &Address) -> bool {
-        self.had(digest([keys::folded(alias.local_part())]))
+        self.had(digest([folded(alias.local_part())]))
     }
 
     fn had(&self, alias: Digest) -> bool {
@@ -162,8 +119,10 @@ impl LastAccess {
 /// Returns the key of the record that an account shares with those that it stems from. The creation time is part
 /// of it, because another installation's backup has the same ids for other accounts.
 pub(crate) async fn key_of(tx: &mut Transaction, account: &Account) -> Result<Bytes> {
-    let inherited = tx.get(&keys::restored_from(account.id, account.created)).await?;
-    Ok(inherited.unwrap_or_else(|| keys::last_access(account.id, account.created)))
+    let inherited =
+        tx.get(&RESTORED_FROM.key(account.id, account.created.as_millis().cast_unsigned())).await?;
+    Ok(inherited
+        .unwrap_or_else(|| LAST_ACCESSES.key(account.id, account.created.as_millis().cast_unsigned())))
 }
 
 pub(crate) async fn read(tx: &mut Transaction, key: &[u8]) -> Result<Option<LastAccess>> {
@@ -193,11 +152,13 @@ pub(crate) async fn record_purge(tx: &mut Transaction, account: &Account) -> Res
 
 async fn alias_digests(tx: &mut Transaction, account: &Account) -> Result<Vec<Digest>> {
     let mut digests = Vec::new();
-    for (key, _) in tx.range(keys::owned_aliases(account.id), RangeOptions::SNAPSHOT).collect().await? {
-        digests.push(digest([keys::read_owned_alias(&key)?]));
+    for (key, _) in
+        tx.range(PERSONAL_ALIASES_BY_OWNER.of(account.id).range(), RangeOptions::SNAPSHOT).collect().await?
+    {
+        digests.push(digest([PERSONAL_ALIASES_BY_OWNER.parse(&key)?.1]));
     }
     let address = &account.address;
-    let index = keys::aliases_by_target(address.local_part(), address.domain(), Some(account.domain));
+    let index = aliases_of_target(address.local_part(), address.domain()).and(account.domain).range();
     let options = RangeOptions { limit: Some(REMEMBERED_ALIASES), ..RangeOptions::SNAPSHOT };
     let aliases: Vec<Bytes> =
         tx.range(index, options).collect().await?.into_iter().map(|(_, key)| key).collect();
@@ -210,12 +171,11 @@ async fn alias_digests(tx: &mut Transaction, account: &Account) -> Result<Vec<Di
 }
 
 async fn scripts_digest(tx: &mut Transaction, account: AccountId) -> Result<Digest> {
-    let active = tx.get_snapshot(&keys::active_script(account)).await?;
-    let active = active.map(|value| ActiveScriptRecord::decode(&value)).transpose()?;
+    let active = ACTIVE_ACCOUNT_SCRIPTS.at(account).get_snapshot(tx).await?;
     let mut parts = vec![digest(active.map(|active| active.name))];
-    let mut scripts = tx.range(keys::scripts(account.into()), RangeOptions::SNAPSHOT);
+    let mut scripts = tx.range(scripts_of(account.into()).range(), RangeOptions::SNAPSHOT);
     while let Some((key, value)) = scripts.next().await? {
-        let name = keys::read_script_name(account.into(), &key)?;
+        let name = script_name(account.into(), &key)?;
         parts.push(digest([name, ScriptRecord::decode(&value)?.text]));
     }
     Ok(digest(parts))

@@ -7,15 +7,14 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Result, boxed};
 
-use super::last_access::{self, Fate, LastAccess};
+use super::last_access;
 use crate::access::second_factor::SecondFactor;
 use crate::accounts::account::{NewAccount, insert_account, missing};
-use crate::change_log;
-use crate::change_log::CacheKey;
 use crate::model::Account;
-use crate::records::AccountRecord;
+use crate::records::{AccountRecord, CacheKey, Fate, LastAccess};
 use crate::store::Directory;
-use crate::{keys, links, scim};
+use crate::tables::{RESTORABLE_ACCOUNTS_BY_TIME, RESTORED_FROM, UNFINISHED_RESTORES, restorable_at};
+use crate::{change_log, links, scim};
 
 /// An account of a backup, without what it has lost since.
 struct Predecessor {
@@ -69,7 +68,7 @@ impl Directory {
             if let Some(factor) = &predecessor.factor {
                 self.shared.put_factor(tx, account.id, factor)?;
             }
-            tx.set(keys::unfinished_restore(account.id), Bytes::new());
+            UNFINISHED_RESTORES.at(account.id).set(tx, &());
             change_log::append(tx, vec![address, record, CacheKey::Members(account.domain)]).await
         })
         .await?;
@@ -143,7 +142,7 @@ impl Predecessor {
         last.account = account.id;
         last.fate = Fate::Restored;
         tx.set(self.key.clone(), last.encode());
-        tx.set(keys::restored_from(account.id, account.created), self.key.clone());
+        tx.set(RESTORED_FROM.key(account.id, account.created.as_millis().cast_unsigned()), self.key.clone());
         Ok(())
     }
 }
@@ -166,12 +165,12 @@ async fn closed_account(
     let decode = |value: &Bytes| AccountRecord::decode(value).map(Account::from);
     let id = last.map_or(old.id, |last| last.account);
     if let Some(Fate::Closed(due)) = last.map(|last| last.fate)
-        && let Some(key) = tx.get(&keys::account_expiry(due, id)).await?
+        && let Some(key) = tx.get(&RESTORABLE_ACCOUNTS_BY_TIME.key(due, id)).await?
         && let Some(value) = tx.get(&key).await?
     {
         return Ok(Some((key, decode(&value)?)));
     }
-    let mut closed = tx.range(keys::restorable_at(old.domain, &old.address), RangeOptions::SNAPSHOT);
+    let mut closed = tx.range(restorable_at(old.domain, &old.address), RangeOptions::SNAPSHOT);
     while let Some((key, value)) = closed.next().await? {
         let account = decode(&value)?;
         if account.id == id && (last.is_some() || account.created == old.created) {

@@ -8,19 +8,17 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Result, Timestamp, boxed};
 
 use super::domain_moves::change_domain;
-use crate::access::app_password::AppPasswordRecord;
 use crate::accounts::account::{check, check_exists, claim_address};
 use crate::addresses::alias_index::retarget;
 use crate::addresses::personal_alias::disown;
 use crate::change_log;
-use crate::change_log::CacheKey;
 use crate::domains::domain::domain_in;
-use crate::keys;
 use crate::model::{Account, Alias};
-use crate::records::{AccountRecord, AddressRecord};
+use crate::records::{AccountRecord, AddressRecord, AppPasswordRecord, CacheKey};
 use crate::store::{Directory, encode_bounded};
+use crate::tables::{ACCOUNTS, APP_PASSWORD_HASHES, BROWSER_SESSIONS, address_of, folded, former_address};
 
-/// Value stored under [`keys::former_address`] until the old address has been replaced in all groups.
+/// Value in `FORMER_ADDRESSES` until the old address has been replaced in all groups.
 pub(crate) const UNFINISHED: Bytes = Bytes::from_static(&[1]);
 
 #[boxed]
@@ -53,7 +51,7 @@ impl Directory {
         }
         // If the key `former` is missing, the old address is an ordinary alias and not the result of a
         // rename.
-        let former = keys::former_address(account.id, &old, new);
+        let former = former_address(account.id, &old, new).key();
         let database = &self.shared.database;
         let progress = database.run(async |tx| tx.get(&former).await).await?;
         if progress.ok_or_else(missing)? == UNFINISHED {
@@ -72,12 +70,11 @@ impl Directory {
     pub(crate) async fn change_address(&self, id: AccountId, new: &Address) -> Result<()> {
         let missing = || Error::NotFound(format!("account {id}").into());
         self.change(async |tx| {
-            let value = tx.get(&keys::account(id)).await?.ok_or_else(missing)?;
-            let mut account: Account = AccountRecord::decode(&value)?.into();
+            let mut account: Account = ACCOUNTS.at(id).get(tx).await?.ok_or_else(missing)?.into();
             self.precondition.check("the account", &account)?;
             let touched = readdress(tx, &mut account, new).await?;
             check(&account)?;
-            tx.set(keys::account(id), encode_bounded(&AccountRecord::from(&account))?);
+            tx.set(ACCOUNTS.key(id), encode_bounded(&AccountRecord::from(&account))?);
             change_log::append(tx, touched).await
         })
         .await
@@ -105,7 +102,7 @@ pub(crate) async fn readdress(
         account.session_epoch += 1;
         account.revocations += 1;
         account.address_since = Some(Timestamp::now());
-        tx.clear_range(keys::web_sessions(id));
+        tx.clear_range(BROWSER_SESSIONS.of(id).range());
     }
     Ok(touched)
 }
@@ -120,28 +117,29 @@ async fn move_address(
 ) -> Result<[CacheKey; 2]> {
     let domain = account.domain;
     let new = &account.address;
-    let known = tx.get(&keys::address_of(domain, new)).await?;
-    if let Some(AddressRecord::Alias(_, targets)) =
-        known.map(|value| AddressRecord::decode(&value)).transpose()?
+    let known = address_of(domain, new).get(tx).await?;
+    if let Some(AddressRecord::Alias(_, targets)) = known
         && targets.iter().all(|target| target.lookup_key() == old.lookup_key())
     {
-        tx.clear(keys::address_of(domain, new));
+        address_of(domain, new).clear(tx);
         disown(tx, domain, new).await?;
         retarget(tx, domain, new, &targets, &[]).await?;
     }
     let claimed = claim_address(tx, domain, new, &AddressRecord::Account(account.id.0)).await?;
     let alias = Alias { address: old.clone(), targets: vec![new.clone()] };
-    tx.set(keys::address_of(old_domain, old), encode_bounded(&AddressRecord::from(&alias))?);
+    tx.set(address_of(old_domain, old).key(), encode_bounded(&AddressRecord::from(&alias))?);
     retarget(tx, old_domain, old, &[], &alias.targets).await?;
-    tx.set(keys::former_address(account.id, old, new), UNFINISHED);
-    tx.clear(keys::former_address(account.id, new, old));
-    Ok([claimed, CacheKey::Address(old_domain, keys::folded(old.local_part()))])
+    tx.set(former_address(account.id, old, new).key(), UNFINISHED);
+    former_address(account.id, new, old).clear(tx);
+    Ok([claimed, CacheKey::Address(old_domain, folded(old.local_part()))])
 }
 
 /// Removes the SCRAM keys of all passwords, because their salt depends on the address.
 async fn drop_scram_keys(tx: &mut Transaction, account: &mut Account) -> Result<()> {
     account.scram.clear();
-    for (key, value) in tx.range(keys::app_passwords(account.id), RangeOptions::default()).collect().await? {
+    for (key, value) in
+        tx.range(APP_PASSWORD_HASHES.of(account.id).range(), RangeOptions::default()).collect().await?
+    {
         let mut record = AppPasswordRecord::decode(&value)?;
         *record.scram_keys() = None;
         tx.set(key, encode_bounded(&record)?);

@@ -3,28 +3,25 @@
 
 use sterna_storage_kv::merge::baseline::{earlier_forms, note_new_form};
 use sterna_storage_kv::merge::compare::Change;
-use sterna_storage_kv::merge::facts::digest;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::facts::digest;
 use sterna_storage_kv::{Database, Transaction};
 use sterna_storage_types::{AccountId, Error, OperationId, Result, Secret, Timestamp, boxed};
 
 use super::closed;
 use super::credentials::confirmed;
-use super::facts::{
+use crate::accounts::tenure;
+use crate::lifecycle::last_access;
+use crate::model::{Account, Domain};
+use crate::records::{AccountRecord, CacheKey, DomainRecord, Fate, Link};
+use crate::store::Directory;
+use crate::tables::facts::{
     ENABLED, FORWARD, FORWARD_PAUSED, HAS_LEFT, IDENTITY, NEEDS_SECOND_FACTOR, NETWORKS, PASSWORD,
     REVOCATIONS, SESSIONS, SHARED, STATE, TEMPORARY_PASSWORD, WITHDRAWN, password_of, state_of,
     temporary_password_of,
 };
-use crate::accounts::tenure;
-use crate::change_log;
-use crate::change_log::CacheKey;
-use crate::keys;
-use crate::lifecycle::last_access::{self, Fate};
-use crate::links;
-use crate::links::Link;
-use crate::model::{Account, Domain};
-use crate::records::{AccountRecord, DomainRecord};
-use crate::store::Directory;
+use crate::tables::{ACCOUNTS, BROWSER_SESSIONS, SECOND_FACTORS};
+use crate::{change_log, links};
 
 /// Returns whether the list `former` admits no network that `here` refuses. An empty list admits all.
 fn is_narrower(former: &[String], here: &[String]) -> bool {
@@ -138,14 +135,14 @@ async fn distrust(tx: &mut Transaction, account: &Account) -> Result<()> {
 
 /// Returns the time that identifies an account's second factor.
 async fn factor_of(database: &Database, id: AccountId) -> Result<Option<Timestamp>> {
-    let value = database.begin().get_snapshot(&keys::second_factor(id)).await?;
+    let value = database.begin().get_snapshot(&SECOND_FACTORS.key(id)).await?;
     Ok(confirmed(value.as_deref())?.map(|factor| factor.created))
 }
 
 /// Restricts an open or a closed account. Returns whether it is open.
 async fn restrict(directory: &Directory, id: AccountId, former: &Account, change: &Change) -> Result<bool> {
     let database = &directory.shared.database;
-    let value = database.begin().get_snapshot(&keys::account(id)).await?;
+    let value = database.begin().get_snapshot(&ACCOUNTS.key(id)).await?;
     let Some(value) = value else {
         return restrict_closed(database, id, former, change).await.map(|()| false);
     };
@@ -194,8 +191,8 @@ async fn end_sessions(
     change: &Change,
     is_forward_paused: bool,
 ) -> Result<Vec<CacheKey>> {
-    let Some(value) = tx.get(&keys::account(id)).await? else { return Ok(Vec::new()) };
-    let mut account = Account::from(AccountRecord::decode(&value)?);
+    let Some(record) = ACCOUNTS.at(id).get(tx).await? else { return Ok(Vec::new()) };
+    let mut account = Account::from(record);
     let is_revoked = change.adds(REVOCATIONS, former.revocations);
     let has_ended = change.adds(SESSIONS, former.session_epoch);
     // Above the values of both regions, to which a session or a link may be bound.
@@ -210,10 +207,10 @@ async fn end_sessions(
         tenure::end(&mut account);
     }
     if is_revoked && has_ended {
-        tx.clear_range(keys::web_sessions(id));
+        tx.clear_range(BROWSER_SESSIONS.of(id).range());
     }
     account.is_forward_paused |= is_forward_paused && !account.enabled;
-    tx.set(keys::account(id), AccountRecord::from(&account).encode());
+    ACCOUNTS.at(id).set(tx, &AccountRecord::from(&account));
     change_log::append(tx, vec![CacheKey::Account(id)]).await
 }
 

@@ -3,20 +3,19 @@
 use sterna_storage_kv::Database;
 use sterna_storage_kv::merge::compare::Change;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Address, DomainId, Result};
+use sterna_storage_types::{AccountId, Address, Result};
 
-use super::facts::{NAMED_SENDERS, OWNERS, SEND_AS, SENDERS, TARGETS, after_kind};
-use crate::groups::group::{AddressGroup, GroupRecord, contains};
-use crate::groups::group_members::{GroupMember, GroupMemberRecord};
-use crate::keys;
-use crate::model::Alias;
-use crate::records::{AccountRecord, AddressRecord};
+use crate::groups::group::contains;
+use crate::groups::group_members::GroupMember;
+use crate::model::{AddressGroup, Alias};
+use crate::records::{AddressRecord, GroupMemberRecord, GroupRecord};
 use crate::store::Directory;
+use crate::tables::facts::{NAMED_SENDERS, OWNERS, SEND_AS, SENDERS, TARGETS};
+use crate::tables::{ACCOUNTS, GROUP_MEMBERSHIPS};
 
 /// Returns the address of an account in one region's directory.
 pub(super) async fn address_in(database: &Database, id: AccountId) -> Result<Option<Address>> {
-    let value = database.begin().get_snapshot(&keys::account(id)).await?;
-    value.map(|value| Ok(AccountRecord::decode(&value)?.address)).transpose()
+    Ok(ACCOUNTS.at(id).get_snapshot(&mut database.begin()).await?.map(|record| record.address))
 }
 
 /// The two directories of a merge.
@@ -106,8 +105,8 @@ impl Addresses<'_> {
     pub(super) async fn is_renamed_member(&self, change: &Change) -> Result<bool> {
         let Some(account) = GroupMemberRecord::decode(change.value())?.account else { return Ok(false) };
         let Some(address) = address_in(self.former, AccountId(account)).await? else { return Ok(false) };
-        let mut key = after_kind(&change.key)?;
-        let member = keys::group_member(DomainId(key.u64()?), key.u64()?, &address.lookup_key());
+        let (domain, group, _) = GROUP_MEMBERSHIPS.parse(&change.key)?;
+        let member = GROUP_MEMBERSHIPS.key(domain, group, &address.lookup_key());
         Ok(member != change.key && self.former.begin().get_snapshot(&member).await?.is_some())
     }
 
@@ -115,9 +114,7 @@ impl Addresses<'_> {
         if change.here.is_none() || !change.is_deletion() || self.is_renamed_member(change).await? {
             return Ok(());
         }
-        let mut key = after_kind(&change.key)?;
-        let domain = DomainId(key.u64()?);
-        let id = key.u64()?;
+        let (domain, id, _) = GROUP_MEMBERSHIPS.parse(&change.key)?;
         let Some(group) = self.directory.group_by_id(domain, id).await? else { return Ok(()) };
         let member = GroupMember::from(GroupMemberRecord::decode(change.value())?);
         self.directory.remove_group_members(&group.address, &[member.address]).await.map(drop)

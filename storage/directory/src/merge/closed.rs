@@ -2,27 +2,25 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, Transaction};
-use sterna_storage_types::{AccountId, Error, Result, Timestamp};
+use sterna_storage_kv::{Database, Pager, Transaction};
+use sterna_storage_types::{AccountId, Error, Result};
 
-use crate::keys;
-use crate::lifecycle::last_access::{self, Fate};
+use crate::lifecycle::last_access;
 use crate::model::Account;
-use crate::records::AccountRecord;
-use crate::store::next_batch;
+use crate::records::{AccountRecord, Fate};
+use crate::store::DIRECTORY_PAGE;
+use crate::tables::RESTORABLE_ACCOUNTS_BY_TIME;
 
 /// Returns the key of a closed account's record. Searches the index of all closed accounts.
 pub(super) async fn key_of(database: &Database, id: AccountId) -> Result<Option<Bytes>> {
-    let mut rest = keys::accounts_expired_at(Timestamp::from_millis(i64::MAX));
-    loop {
-        let entries = next_batch(&mut database.begin(), &mut rest).await?;
-        if entries.is_empty() {
-            return Ok(None);
-        }
-        if let Some((_, key)) = entries.into_iter().find(|(entry, _)| entry.ends_with(&id.0.to_be_bytes())) {
+    let mut pager = Pager::new(RESTORABLE_ACCOUNTS_BY_TIME.all(), DIRECTORY_PAGE);
+    while let Some(page) = pager.next(database).await? {
+        let entries = RESTORABLE_ACCOUNTS_BY_TIME.entries(&page)?;
+        if let Some((_, key)) = entries.into_iter().find(|((_, account), _)| *account == id) {
             return Ok(Some(key));
         }
     }
+    Ok(None)
 }
 
 /// Fails with `NotFound` if the account was restored or purged meanwhile.

@@ -5,15 +5,12 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Result};
 
 use super::closed;
-use super::facts::{DOMAINS, MAIL_ACCESS, RECOVERY_CODE, SECRET, SERVER, parts_of};
-use crate::access::admin_role::{AdminRole, StoredRole, decode_parts};
-use crate::access::api_token::ApiToken;
-use crate::access::second_factor::SecondFactorRecord;
 use crate::accounts::revocation::change_and_end_sessions;
-use crate::keys;
-use crate::keys::MergedAs;
-use crate::model::Account;
+use crate::model::{Account, AdminRole};
+use crate::records::{ApiToken, SecondFactorRecord, StoredRole, decode_parts};
 use crate::store::Directory;
+use crate::tables::facts::{DOMAINS, MAIL_ACCESS, RECOVERY_CODE, SECRET, SERVER, parts_of};
+use crate::tables::{ACCOUNTS, BROWSER_SESSIONS, SECOND_FACTORS};
 
 pub(super) fn confirmed(value: Option<&[u8]>) -> Result<Option<SecondFactorRecord>> {
     Ok(value.map(SecondFactorRecord::decode).transpose()?.filter(|factor| factor.is_confirmed))
@@ -22,9 +19,9 @@ pub(super) fn confirmed(value: Option<&[u8]>) -> Result<Option<SecondFactorRecor
 /// Adds, replaces or removes the second factor, unless it was changed here too. Used codes stay used.
 pub(super) async fn apply_second_factor(directory: &Directory, id: AccountId, change: &Change) -> Result<()> {
     let former = confirmed(change.former.as_deref())?;
-    let key = keys::second_factor(id);
+    let key = SECOND_FACTORS.key(id);
     let database = &directory.shared.database;
-    let is_open = database.begin().get_snapshot(&keys::account(id)).await?.is_some();
+    let is_open = database.begin().get_snapshot(&ACCOUNTS.key(id)).await?.is_some();
     let closed_key = if is_open { None } else { closed::key_of(database, id).await? };
     directory
         .change(async |tx| {
@@ -93,7 +90,7 @@ pub(super) async fn apply_token_limit(directory: &Directory, change: &Change) ->
 
 /// Deletes a browser session that the former region has ended, or a link that it has used or replaced.
 pub(super) async fn apply_session(directory: &Directory, change: &Change) -> Result<()> {
-    let has_ended = change.is_deletion() && keys::merged_as(&change.key) == MergedAs::WebSession;
+    let has_ended = change.is_deletion() && BROWSER_SESSIONS.has(&change.key);
     let delete = directory.shared.database.run_idempotent(async |tx| {
         let value = tx.get(&change.key).await?;
         if value.is_some_and(|value| has_ended || change.removes(SECRET, &value[..])) {

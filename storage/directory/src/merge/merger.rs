@@ -3,9 +3,12 @@
 use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_kv::Database;
+use sterna_storage_kv::merge::ComparedRange;
 use sterna_storage_kv::merge::baseline::Baseline;
 use sterna_storage_kv::merge::compare::{Change, Merger};
+use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::{OwnerKind, Tables};
 use sterna_storage_types::{AccountId, DomainId, Result, boxed};
 
 use super::accounts::{apply_account, apply_domain, apply_link};
@@ -13,21 +16,30 @@ use super::addresses::{Addresses, address_in};
 use super::closed;
 use super::credentials::{apply_role, apply_second_factor, apply_session, apply_token_limit};
 use super::deleted::Deleted;
-use super::facts::after_kind;
-use crate::access::api_token::ApiToken;
-use crate::access::app_password::{AppPassword, AppPasswordRecord};
-use crate::groups::group::{AddressGroup, GroupRecord};
-use crate::groups::group_members::{GroupMember, GroupMemberRecord};
-use crate::keys;
-use crate::keys::MergedAs;
-use crate::links::Link;
 use crate::model::{Account, Domain};
-use crate::records::{AccountRecord, AddressRecord, DomainRecord};
+use crate::records::{
+    AccountRecord, AddressRecord, ApiToken, AppPasswordRecord, DomainRecord, GroupMemberRecord, GroupRecord,
+    Link,
+};
 use crate::scim::{apply_scim, describe_scim};
 use crate::store::Directory;
+use crate::tables::{
+    ACCOUNTS, ACTIVE_ACCOUNT_SCRIPTS, ACTIVE_DOMAIN_SCRIPTS, ADDRESSES, ADMIN_ROLES, API_TOKEN_HASHES,
+    APP_PASSWORD_HASHES, BROWSER_SESSIONS, DOMAIN_NAMES, DOMAINS, GROUP_MEMBERSHIPS, GROUPS, LINKS,
+    LOGIN_LINKS, PASSWORD_LINKS, RESTORABLE_ACCOUNTS, SCIM_MEMBERS, SCIM_RESOURCES, SCRIPTS_OF_ACCOUNTS,
+    SCRIPTS_OF_DOMAINS, SECOND_FACTORS, SETTINGS, TABLES,
+};
+
+/// The tables that have keys among those of the directory.
+static COMPARED: Tables = Tables::Joined(&[&TABLES, &sterna_storage_kv::TABLES]);
+
+/// The keys of the directory. Their order puts the accounts before all that follows them.
+pub const DIRECTORY_RANGE: ComparedRange =
+    ComparedRange { role: DatabaseRole::Config, prefix: b"d", read: |key, value| COMPARED.facts(key, value) };
 
 /// The part of the directory in a merge.
 pub struct DirectoryMerger<'a> {
+    /// The directory of this installation.
     pub directory: &'a Directory,
     /// The former region's database of the directory.
     pub former: &'a Database,
@@ -54,13 +66,13 @@ impl DirectoryMerger<'_> {
     /// Returns what a report calls an account.
     pub async fn owner(&self, id: AccountId) -> Result<String> {
         let record =
-            self.value(keys::account(id)).await?.map(|value| AccountRecord::decode(&value)).transpose()?;
+            self.value(ACCOUNTS.key(id)).await?.map(|value| AccountRecord::decode(&value)).transpose()?;
         Ok(record.map_or_else(|| format!("the deleted account {id}"), |record| record.address.to_string()))
     }
 
     async fn domain(&self, id: DomainId) -> Result<String> {
         let record =
-            self.value(keys::domain(id)).await?.map(|value| DomainRecord::decode(&value)).transpose()?;
+            self.value(DOMAINS.key(id)).await?.map(|value| DomainRecord::decode(&value)).transpose()?;
         Ok(record
             .map_or_else(|| "a deleted domain".to_owned(), |record| Domain::from(record).name.to_string()))
     }
@@ -83,7 +95,7 @@ impl DirectoryMerger<'_> {
     /// The record of an account that both regions have needs no line: the account's own record has it.
     async fn describe_closed(&self, change: &Change) -> Result<Option<String>> {
         let account = Account::from(AccountRecord::decode(change.value())?);
-        let is_open = self.value(keys::account(account.id)).await?.is_some();
+        let is_open = self.value(ACCOUNTS.key(account.id)).await?.is_some();
         let is_merged = change.is_creation()
             && self.directory.restorable_account(&account.address, Some(account.id)).await.is_ok();
         Ok((!is_open && !is_merged).then(|| format!("deleted account {}", account.address)))
@@ -93,52 +105,55 @@ impl DirectoryMerger<'_> {
         if self.addresses().is_renamed_member(change).await? {
             return Ok(None);
         }
-        let mut key = after_kind(&change.key)?;
-        let group = keys::group(DomainId(key.u64()?), key.u64()?);
-        let group = GroupRecord::decode(&self.value(group).await?.unwrap_or_default())?;
-        let member = GroupMember::from(GroupMemberRecord::decode(change.value())?);
-        Ok(Some(format!("member {} of {}", member.address, AddressGroup::from(group).address)))
+        let (domain, group, _) = GROUP_MEMBERSHIPS.parse(&change.key)?;
+        let group = GroupRecord::decode(&self.value(GROUPS.key(domain, group)).await?.unwrap_or_default())?;
+        let member = GroupMemberRecord::decode(change.value())?;
+        Ok(Some(format!("member {} of {}", member.address, group.address)))
     }
 
-    /// Names a record whose key begins with the id of an account or a domain.
-    async fn describe_owned(&self, kind: MergedAs, change: &Change) -> Result<String> {
-        let mut key = after_kind(&change.key)?;
-        let id = key.u64()?;
+    /// Names a record that belongs to an account or a domain.
+    async fn describe_owned(&self, change: &Change) -> Result<String> {
+        let Change { key, .. } = change;
         let value = change.value();
-        let what = match kind {
-            MergedAs::Script | MergedAs::DomainScript => format!("script {:?} of", key.text()?),
-            MergedAs::ActiveScript | MergedAs::ActiveDomainScript => {
-                "choice of the active script of".to_owned()
-            }
-            MergedAs::AppPassword => {
-                format!("app password {:?} of", AppPassword::from(AppPasswordRecord::decode(value)?).name)
-            }
-            MergedAs::ApiToken => format!("API token {:?} of", ApiToken::decode(value)?.name),
-            MergedAs::Role => "role of".to_owned(),
-            MergedAs::SecondFactor => "second factor of".to_owned(),
-            _ => match AddressRecord::decode(value)? {
-                AddressRecord::Relayed => format!("relay recipient {} in", key.text()?),
-                _ => return Ok(format!("alias {}@{}", key.text()?, self.domain(DomainId(id)).await?)),
-            },
-        };
-        let owner = match kind {
-            MergedAs::DomainScript | MergedAs::ActiveDomainScript | MergedAs::Address => {
-                self.domain(DomainId(id)).await?
-            }
+        let unknown = || format!("record {}", key.escape_ascii());
+        let Some(table) = TABLES.find(key) else { return Ok(unknown()) };
+        let Some(id) = table.owner_of(key) else { return Ok(unknown()) };
+        let owner = match table.owner {
+            OwnerKind::Domain => self.domain(DomainId(id)).await?,
             _ => self.owner(AccountId(id)).await?,
+        };
+        let what = if let Ok((_, local_part)) = ADDRESSES.parse(key) {
+            match AddressRecord::decode(value)? {
+                AddressRecord::Relayed => format!("relay recipient {local_part} in"),
+                _ => return Ok(format!("alias {local_part}@{owner}")),
+            }
+        } else if let Some(resource) = describe_scim(change)? {
+            format!("{resource} in")
+        } else if let Some(name) = name_of_part(key, value)? {
+            format!("{name} of")
+        } else {
+            return Ok(unknown());
         };
         Ok(format!("{what} {owner}"))
     }
 }
 
-fn account_of(change: &Change) -> Result<AccountId> {
-    after_kind(&change.key)?.u64().map(AccountId)
-}
-
-fn credential_of(change: &Change) -> Result<[u8; 16]> {
-    let mut key = after_kind(&change.key)?;
-    key.u64()?;
-    key.fixed()
+/// Returns what a report calls a script, a credential or a role.
+fn name_of_part(key: &[u8], value: &[u8]) -> Result<Option<String>> {
+    Ok(Some(match key {
+        key if SCRIPTS_OF_ACCOUNTS.has(key) => format!("script {:?}", SCRIPTS_OF_ACCOUNTS.parse(key)?.1),
+        key if SCRIPTS_OF_DOMAINS.has(key) => format!("script {:?}", SCRIPTS_OF_DOMAINS.parse(key)?.1),
+        key if ACTIVE_ACCOUNT_SCRIPTS.has(key) || ACTIVE_DOMAIN_SCRIPTS.has(key) => {
+            "choice of the active script".to_owned()
+        }
+        key if APP_PASSWORD_HASHES.has(key) => {
+            format!("app password {:?}", AppPasswordRecord::decode(value)?.name)
+        }
+        key if API_TOKEN_HASHES.has(key) => format!("API token {:?}", ApiToken::decode(value)?.name),
+        key if ADMIN_ROLES.has(key) => "role".to_owned(),
+        key if SECOND_FACTORS.has(key) => "second factor".to_owned(),
+        _ => return Ok(None),
+    }))
 }
 
 #[async_trait]
@@ -146,34 +161,39 @@ impl Merger for DirectoryMerger<'_> {
     async fn apply(&self, change: &Change) -> Result<()> {
         let directory = self.directory;
         let is_revoked = change.is_deletion() && change.here.is_some();
-        match keys::merged_as(&change.key) {
-            MergedAs::Account => apply_account(directory, self.former, change).await,
-            MergedAs::Domain => apply_domain(directory, change).await,
-            MergedAs::Link => apply_link(directory, change).await,
-            MergedAs::Scim => apply_scim(directory, self.former, change).await,
-            MergedAs::Address => self.addresses().apply_alias(change).await,
-            MergedAs::Group => self.addresses().apply_group(change).await,
-            MergedAs::GroupMember => self.addresses().apply_member(change).await,
-            MergedAs::Role => apply_role(directory, account_of(change)?, change).await,
-            MergedAs::SecondFactor => apply_second_factor(directory, account_of(change)?, change).await,
-            MergedAs::WebSession | MergedAs::SecretLink => apply_session(directory, change).await,
-            MergedAs::AppPassword if is_revoked => {
-                directory.delete_app_password(account_of(change)?, credential_of(change)?).await
+        match &change.key[..] {
+            key if ACCOUNTS.has(key) => apply_account(directory, self.former, change).await,
+            key if DOMAINS.has(key) => apply_domain(directory, change).await,
+            key if LINKS.has(key) => apply_link(directory, change).await,
+            key if SCIM_RESOURCES.has(key) || SCIM_MEMBERS.has(key) => {
+                apply_scim(directory, self.former, change).await
             }
-            MergedAs::ApiToken if is_revoked => {
-                directory.delete_api_token(account_of(change)?, credential_of(change)?).await
+            key if ADDRESSES.has(key) => self.addresses().apply_alias(change).await,
+            key if GROUPS.has(key) => self.addresses().apply_group(change).await,
+            key if GROUP_MEMBERSHIPS.has(key) => self.addresses().apply_member(change).await,
+            key if ADMIN_ROLES.has(key) => apply_role(directory, ADMIN_ROLES.parse(key)?, change).await,
+            key if SECOND_FACTORS.has(key) => {
+                apply_second_factor(directory, SECOND_FACTORS.parse(key)?, change).await
             }
-            MergedAs::ApiToken => apply_token_limit(directory, change).await,
+            key if BROWSER_SESSIONS.has(key) || PASSWORD_LINKS.has(key) || LOGIN_LINKS.has(key) => {
+                apply_session(directory, change).await
+            }
+            key if APP_PASSWORD_HASHES.has(key) && is_revoked => {
+                let (account, hash) = APP_PASSWORD_HASHES.parse(key)?;
+                directory.delete_app_password(account, hash).await
+            }
+            key if API_TOKEN_HASHES.has(key) && is_revoked => {
+                let (account, hash) = API_TOKEN_HASHES.parse(key)?;
+                directory.delete_api_token(account, hash).await
+            }
+            key if API_TOKEN_HASHES.has(key) => apply_token_limit(directory, change).await,
             _ => Ok(()),
         }
     }
 
     async fn retained(&self, key: &Bytes) -> Result<Option<Bytes>> {
-        if keys::merged_as(key) != MergedAs::Account {
-            return Ok(None);
-        }
+        let Ok(id) = ACCOUNTS.parse(key) else { return Ok(None) };
         let database = &self.directory.shared.database;
-        let id = AccountId(after_kind(key)?.u64()?);
         let Some(key) = closed::key_of(database, id).await? else { return Ok(None) };
         database.begin().get_snapshot(&key).await
     }
@@ -188,25 +208,22 @@ impl Merger for DirectoryMerger<'_> {
 
     async fn describe(&self, change: &Change) -> Result<Option<String>> {
         let value = change.value();
-        Ok(Some(match keys::merged_as(&change.key) {
-            MergedAs::Account => return self.describe_account(change).await,
-            MergedAs::ClosedAccount => return self.describe_closed(change).await,
-            MergedAs::GroupMember => return self.describe_member(change).await,
-            MergedAs::Derived | MergedAs::WebSession | MergedAs::SecretLink => return Ok(None),
-            MergedAs::Domain => format!("domain {}", Domain::from(DomainRecord::decode(value)?).name),
-            MergedAs::Name => format!("alias domain {}", keys::read_name(&change.key)?),
-            MergedAs::Group => format!("group {}", AddressGroup::from(GroupRecord::decode(value)?).address),
-            MergedAs::Settings => "default domain and postmaster".to_owned(),
-            MergedAs::Link => {
+        Ok(Some(match &change.key[..] {
+            key if ACCOUNTS.has(key) => return self.describe_account(change).await,
+            key if RESTORABLE_ACCOUNTS.has(key) => return self.describe_closed(change).await,
+            key if GROUP_MEMBERSHIPS.has(key) => return self.describe_member(change).await,
+            key if BROWSER_SESSIONS.has(key) || PASSWORD_LINKS.has(key) || LOGIN_LINKS.has(key) => {
+                return Ok(None);
+            }
+            key if DOMAINS.has(key) => format!("domain {}", Domain::from(DomainRecord::decode(value)?).name),
+            key if DOMAIN_NAMES.has(key) => format!("alias domain {}", DOMAIN_NAMES.parse(key)?),
+            key if GROUPS.has(key) => format!("group {}", GroupRecord::decode(value)?.address),
+            key if SETTINGS.has(key) => "default domain and postmaster".to_owned(),
+            key if LINKS.has(key) => {
                 let link = Link::decode(value)?;
                 format!("entry {:?} of the source {}", link.id, link.source)
             }
-            MergedAs::Scim => {
-                let (domain, what) = describe_scim(change)?;
-                format!("{what} in {}", self.domain(domain).await?)
-            }
-            MergedAs::Unknown => format!("record {}", change.key.escape_ascii()),
-            kind => self.describe_owned(kind, change).await?,
+            _ => self.describe_owned(change).await?,
         }))
     }
 }

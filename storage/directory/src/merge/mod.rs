@@ -1,6 +1,6 @@
-//! The directory in the merge of a former primary region.
+//! The directory in the merge of a former primary region. The fates of its tables say what is compared.
 //!
-//! Reading order: `facts` (what is compared), `closed` (the records of closed accounts), `accounts`, `addresses`,
+//! Reading order: `closed` (the records of closed accounts), `accounts`, `addresses`,
 //! `credentials` and `deleted` (what is applied), `merger` (calls them, and names the records in reports).
 
 mod accounts;
@@ -8,8 +8,6 @@ mod addresses;
 mod closed;
 mod credentials;
 mod deleted;
-mod facts;
 mod merger;
 
-pub use facts::DIRECTORY_TABLE;
-pub use merger::DirectoryMerger;
+pub use merger::{DIRECTORY_RANGE, DirectoryMerger};

@@ -1,15 +1,20 @@
 //! Public types of the directory. Types that contain secrets cannot be serialized, so a secret can only be
 //! read with [`Secret::expose`](sterna_storage_types::Secret::expose).
 //!
-//! Reading order: `types`, `setting` (how a setting is declared), then `domain` and `account` with their settings.
+//! Reading order: `types`, `setting` (how a setting is declared), then `domain` and `account` with their settings,
+//! `group` and `role`.
 
 pub(crate) mod account;
 pub(crate) mod domain;
+mod group;
+mod role;
 pub(crate) mod setting;
 mod types;
 
 pub use account::Account;
 pub use domain::{DEFAULT_QUARANTINE_DAYS, Domain};
+pub use group::{AddressGroup, GroupSenders, SendAs};
+pub use role::{AdminRole, RoleParts};
 pub use types::{
     Alias, AliasDomain, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin, DomainPolicy, DomainRelay,
     DomainScripts, ExternalIdentity, FailureAction, FilterScript, FilterScriptEntry, InactiveKey,

@@ -1,59 +1,39 @@
 //! SCIM resources in the merge of a former primary region. They follow the suspensions, deletions and ended
 //! memberships that the merge applies, so that the provider reads back what it has sent.
 
-use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::Database;
 use sterna_storage_kv::merge::compare::Change;
-use sterna_storage_kv::merge::facts::Facts;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, KeyReader};
-use sterna_storage_types::{AccountId, DomainId, Result};
+use sterna_storage_types::{AccountId, Result};
 
-use super::layout::{COUNT, ENDPOINT, HELD, MEMBER, MEMBERSHIP, ORDER, RESOURCE, TERM, last_id};
-use super::model::{ScimId, ScimKind, ScimResource};
-use crate::keys;
 use crate::model::Account;
-use crate::records::AccountRecord;
+use crate::records::ScimResource;
 use crate::store::Directory;
-
-const ATTRIBUTES: &str = "attributes";
-
-/// Returns the domain and the table of a key, and a reader for its rest.
-fn split(key: &[u8]) -> Result<(DomainId, u8, KeyReader<'_>)> {
-    let mut reader = KeyReader::new(key, subspace::DIRECTORY)?;
-    reader.u8()?;
-    Ok((DomainId(reader.u64()?), reader.u8()?, reader))
-}
-
-pub(crate) fn scim_facts(key: &[u8], value: &[u8]) -> Result<Option<Facts>> {
-    Ok(match split(key)?.1 {
-        RESOURCE => Some(Facts::existing().with(ATTRIBUTES, ScimResource::decode(value)?.attributes)),
-        MEMBER | HELD => Some(Facts::existing()),
-        ENDPOINT | ORDER | COUNT | TERM | MEMBERSHIP => None,
-        _ => Some(Facts::whole(value)),
-    })
-}
+use crate::tables::facts::ATTRIBUTES;
+use crate::tables::{ACCOUNTS, HELD_SUSPENSIONS, SCIM_MEMBERS, SCIM_RESOURCES};
 
 /// Returns whether an account is suspended or deleted.
 async fn is_locked_out(database: &Database, account: AccountId) -> Result<bool> {
-    let Some(value) = database.begin().get_snapshot(&keys::account(account)).await? else { return Ok(true) };
-    Ok(!Account::from(AccountRecord::decode(&value)?).enabled)
+    let Some(record) = ACCOUNTS.at(account).get_snapshot(&mut database.begin()).await? else {
+        return Ok(true);
+    };
+    Ok(!Account::from(record).enabled)
 }
 
-/// Applies a change. The accounts must have been merged before.
+/// Applies a change of a resource or a membership. The accounts must have been merged before.
 pub(crate) async fn apply_scim(directory: &Directory, former_db: &Database, change: &Change) -> Result<()> {
     let Some(here) = &change.here else { return Ok(()) };
-    let (domain, table, mut rest) = split(&change.key)?;
-    let store = directory.scim(domain);
-    if table != MEMBER && table != RESOURCE {
-        return Ok(());
-    }
-    let kind = if rest.u8()? == ScimKind::User as u8 { ScimKind::User } else { ScimKind::Group };
-    let id = ScimId(rest.fixed()?);
-    if change.is_deletion() {
-        return match table {
-            MEMBER => store.remove_members(id, &[last_id(&change.key)?]).await,
-            _ => store.delete(kind, id).await,
+    if let Ok((domain, group, user)) = SCIM_MEMBERS.parse(&change.key) {
+        return if change.is_deletion() {
+            directory.scim(domain).remove_members(group, &[user]).await
+        } else {
+            Ok(())
         };
+    }
+    let (domain, kind, id) = SCIM_RESOURCES.parse(&change.key)?;
+    let store = directory.scim(domain);
+    if change.is_deletion() {
+        return store.delete(kind, id).await;
     }
     let here = ScimResource::decode(here)?;
     let former = ScimResource::decode(change.value())?;
@@ -70,21 +50,19 @@ pub(crate) async fn apply_scim(directory: &Directory, former_db: &Database, chan
     Ok(())
 }
 
-/// Returns the domain of a record, and what a report calls the record.
-pub(crate) fn describe_scim(change: &Change) -> Result<(DomainId, String)> {
-    let (domain, table, mut rest) = split(&change.key)?;
-    let text = match table {
-        RESOURCE => {
-            let resource = ScimResource::decode(change.value())?;
-            let name = resource.terms.first().map(|term| term.chars().take(200).collect::<String>());
-            format!("SCIM resource {} ({})", resource.id, name.unwrap_or_default().escape_debug())
-        }
-        MEMBER => {
-            rest.u8()?;
-            format!("member {} of the SCIM group {}", last_id(&change.key)?, ScimId(rest.fixed()?))
-        }
-        HELD => "held SCIM suspension".to_owned(),
-        _ => "SCIM record".to_owned(),
-    };
-    Ok((domain, text))
+/// Returns what a report calls the record, if it is one of SCIM.
+pub(crate) fn describe_scim(change: &Change) -> Result<Option<String>> {
+    if SCIM_RESOURCES.has(&change.key) {
+        let resource = ScimResource::decode(change.value())?;
+        let name = resource.terms.first().map(|term| term.chars().take(200).collect::<String>());
+        return Ok(Some(format!(
+            "SCIM resource {} ({})",
+            resource.id,
+            name.unwrap_or_default().escape_debug()
+        )));
+    }
+    Ok(match SCIM_MEMBERS.parse(&change.key) {
+        Ok((_, group, user)) => Some(format!("member {user} of the SCIM group {group}")),
+        Err(_) => HELD_SUSPENSIONS.has(&change.key).then(|| "held SCIM suspension".to_owned()),
+    })
 }

@@ -3,15 +3,14 @@
 
 use std::time::Duration;
 
-use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, DomainId, OperationId, Result, Timestamp, boxed};
+use sterna_storage_kv::table::Value;
+use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, DomainId, Error, OperationId, Result, Timestamp, boxed};
 
-use super::layout::{Layout, number};
-use super::model::Endpoint;
 use super::store::{ScimStore, check_writable, endpoint_in};
-use crate::keys;
+use crate::records::{Endpoint, ScimUser};
 use crate::store::Directory;
+use crate::tables::{HELD_SUSPENSIONS, SCIM_ENDPOINTS, SCIM_USERS_OF_ACCOUNTS};
 
 /// The period in which suspensions are counted.
 const SCIM_SUSPENSION_PERIOD: Duration = Duration::from_secs(60 * 60);
@@ -73,23 +72,23 @@ impl ScimStore {
         approved: u64,
         allows: impl Fn(u64) -> bool + Send + Sync,
     ) -> Result<bool> {
-        let layout = self.layout;
+        let domain = self.domain;
         let Suspension { account, is_limited, .. } = suspension;
         let admit = self.database.run_once(OperationId::random(), async |tx| {
-            check_writable(tx, layout).await?;
+            check_writable(tx, domain).await?;
             let now = tx.now().await?;
-            let mut endpoint = endpoint_in(tx, layout).await?;
+            let mut endpoint = endpoint_in(tx, domain).await?;
             endpoint.approve(approved, now);
             if endpoint.period_start.is_none_or(|start| now.since(start) >= SCIM_SUSPENSION_PERIOD) {
                 endpoint.begin_period(now);
             }
-            let held = held_in(tx, layout, account).await?;
+            let held = held_in(tx, domain, account).await?;
             let is_approved = held.is_some_and(|held| {
                 held.serial <= endpoint.approved && now.since(held.at) < SCIM_APPROVAL_LIFETIME
             });
             let is_admitted = is_approved || endpoint.count(is_limited, &allows);
             if is_admitted {
-                tx.clear(layout.held(account));
+                tx.clear(HELD_SUSPENSIONS.key(domain, account));
             } else {
                 endpoint.holds_only_limited =
                     is_limited && (endpoint.held == endpoint.approved || endpoint.holds_only_limited);
@@ -101,9 +100,9 @@ impl ScimStore {
                         Held { serial: endpoint.held, at: now, suspension }
                     }
                 };
-                tx.set(layout.held(account), held.encode());
+                tx.set(HELD_SUSPENSIONS.key(domain, account), held.encode());
             }
-            tx.set(layout.endpoint(), endpoint.encode());
+            SCIM_ENDPOINTS.at(domain).set(tx, &endpoint);
             Ok(is_admitted)
         });
         admit.await
@@ -112,8 +111,8 @@ impl ScimStore {
     /// Returns the suspensions that wait for approval.
     pub async fn held_suspensions(&self) -> Result<HeldSuspensions> {
         let mut tx = self.database.begin();
-        let endpoint = endpoint_in(&mut tx, self.layout).await?;
-        let page = held_page(&mut tx, self.layout).await?;
+        let endpoint = endpoint_in(&mut tx, self.domain).await?;
+        let page = held_page(&mut tx, self.domain).await?;
         let waiting = page.iter().filter(|held| held.serial > endpoint.approved);
         let accounts: Vec<AccountId> = waiting.map(|held| held.suspension.account).collect();
         let count = match page.len() < PREVIEWED {
@@ -128,9 +127,9 @@ impl ScimStore {
         let mut from = after.map_or(0, |account| account.0 + 1);
         loop {
             let mut tx = self.database.begin();
-            let approved = endpoint_in(&mut tx, self.layout).await?.approved;
+            let approved = endpoint_in(&mut tx, self.domain).await?.approved;
             let options = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
-            let rest = KeyRange::new(self.layout.held(AccountId(from)), self.layout.all_held().end);
+            let rest = HELD_SUSPENSIONS.of(self.domain).since(AccountId(from));
             let Some((key, value)) = tx.range(rest, options).collect().await?.pop() else { return Ok(None) };
             let held = Held::decode(&key, &value)?;
             if (approved + 1..=serial).contains(&held.serial) {
@@ -142,7 +141,7 @@ impl ScimStore {
 
     /// Deletes a held suspension that has been carried out or discarded.
     pub async fn forget_suspension(&self, account: AccountId) -> Result<()> {
-        let key = self.layout.held(account);
+        let key = HELD_SUSPENSIONS.key(self.domain, account);
         let forget = self.database.run_idempotent(async |tx| {
             tx.clear(key.clone());
             Ok(())
@@ -153,24 +152,24 @@ impl ScimStore {
     /// Deletes the held suspension of a user that is active again, and returns whether there was one. A token
     /// that `is_limited` withdraws only the suspensions of such tokens.
     pub async fn withdraw_suspension(&self, account: AccountId, is_limited: bool) -> Result<bool> {
-        let layout = self.layout;
+        let domain = self.domain;
         let may_withdraw = |held: Held| held.suspension.is_limited || !is_limited;
-        if !held_in(&mut self.database.begin(), layout, account).await?.is_some_and(may_withdraw) {
+        if !held_in(&mut self.database.begin(), domain, account).await?.is_some_and(may_withdraw) {
             return Ok(false);
         }
         let withdraw = self.database.run_once(OperationId::random(), async |tx| {
-            check_writable(tx, layout).await?;
-            let mut endpoint = endpoint_in(tx, layout).await?;
-            if !held_in(tx, layout, account).await?.is_some_and(may_withdraw) {
+            check_writable(tx, domain).await?;
+            let mut endpoint = endpoint_in(tx, domain).await?;
+            if !held_in(tx, domain, account).await?.is_some_and(may_withdraw) {
                 return Ok(false);
             }
-            let page = held_page(tx, layout).await?;
+            let page = held_page(tx, domain).await?;
             let waits = |held: &Held| held.serial > endpoint.approved && held.suspension.account != account;
             if page.len() < PREVIEWED && !page.iter().any(waits) {
                 endpoint.approved = endpoint.held;
-                tx.set(layout.endpoint(), endpoint.encode());
+                SCIM_ENDPOINTS.at(domain).set(tx, &endpoint);
             }
-            tx.clear(layout.held(account));
+            tx.clear(HELD_SUSPENSIONS.key(domain, account));
             Ok(true)
         });
         withdraw.await
@@ -178,12 +177,12 @@ impl ScimStore {
 
     /// Ends the wait of the suspensions up to a serial number. Those that are still held may be repeated.
     pub async fn approve_suspensions(&self, serial: u64) -> Result<()> {
-        let layout = self.layout;
+        let domain = self.domain;
         let approve = self.database.run_idempotent(async |tx| {
-            check_writable(tx, layout).await?;
-            let mut endpoint = endpoint_in(tx, layout).await?;
+            check_writable(tx, domain).await?;
+            let mut endpoint = endpoint_in(tx, domain).await?;
             endpoint.approve(serial, tx.now().await?);
-            tx.set(layout.endpoint(), endpoint.encode());
+            SCIM_ENDPOINTS.at(domain).set(tx, &endpoint);
             Ok(())
         });
         approve.await
@@ -195,8 +194,8 @@ impl Directory {
     /// Returns whether a provider has lately asked for the suspension of an account, and has been held back.
     pub async fn is_suspension_held(&self, account: AccountId) -> Result<bool> {
         let reads = self.uncached_source();
-        let Some(user) = reads.value(&keys::scim_user_of(account)).await? else { return Ok(false) };
-        let key = Layout(DomainId(number(&user, 0)?)).held(account);
+        let Some(user) = reads.value(&SCIM_USERS_OF_ACCOUNTS.key(account)).await? else { return Ok(false) };
+        let key = HELD_SUSPENSIONS.key(ScimUser::from_value(&user)?.domain, account);
         let Some(held) = reads.value(&key).await? else { return Ok(false) };
         Ok(self.shared.database.now().await?.since(Held::decode(&key, &held)?.at) < SCIM_APPROVAL_LIFETIME)
     }
@@ -240,22 +239,29 @@ impl Held {
             Some(2) => Departure::CreatedInactive,
             _ => Departure::Deactivated,
         };
-        let account = AccountId(number(key, key.len().saturating_sub(8))?);
+        let (_, account) = HELD_SUSPENSIONS.parse(key)?;
+        let number = |offset: usize| {
+            let octets = value.get(offset..).and_then(<[u8]>::first_chunk);
+            octets
+                .copied()
+                .map(u64::from_be_bytes)
+                .ok_or_else(|| Error::Corrupt("malformed SCIM index".into()))
+        };
         Ok(Self {
-            serial: number(value, 0)?,
-            at: Timestamp::from_millis(number(value, 8)? as i64),
+            serial: number(0)?,
+            at: Timestamp::from_millis(number(8)? as i64),
             suspension: Suspension { account, departure, is_limited: value.get(17) == Some(&1) },
         })
     }
 }
 
-async fn held_in(tx: &mut Transaction, layout: Layout, account: AccountId) -> Result<Option<Held>> {
-    let key = layout.held(account);
+async fn held_in(tx: &mut Transaction, domain: DomainId, account: AccountId) -> Result<Option<Held>> {
+    let key = HELD_SUSPENSIONS.key(domain, account);
     tx.get(&key).await?.map(|value| Held::decode(&key, &value)).transpose()
 }
 
-async fn held_page(tx: &mut Transaction, layout: Layout) -> Result<Vec<Held>> {
+async fn held_page(tx: &mut Transaction, domain: DomainId) -> Result<Vec<Held>> {
     let options = RangeOptions { limit: Some(PREVIEWED), ..RangeOptions::SNAPSHOT };
-    let pairs = tx.range(layout.all_held(), options).collect().await?;
+    let pairs = tx.range(HELD_SUSPENSIONS.of(domain).range(), options).collect().await?;
     pairs.iter().map(|(key, value)| Held::decode(key, value)).collect()
 }

@@ -5,7 +5,8 @@ use std::time::Duration;
 use sterna_storage_types::AccountId;
 
 use super::fixture::*;
-use crate::{Domain, change_log, keys};
+use crate::tables::DIRECTORY_LOG_START;
+use crate::{Domain, change_log};
 
 /// Waits until the directory has applied a change later than `version`.
 async fn later(directory: &Directory, version: u64) {
@@ -140,12 +141,12 @@ async fn trimmed_log_position_never_decreases() {
     let (here, database) = empty().await;
     let further = [0xfe; 10];
     let trimmed_further = database.run(async |tx| {
-        tx.set(keys::trimmed_through(), further.to_vec());
+        tx.set(DIRECTORY_LOG_START.key(), further.to_vec());
         Ok(())
     });
     trimmed_further.await.expect("written");
     here.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     assert_eq!(change_log::trim(&database, Duration::ZERO).await.expect("trims"), 1);
-    let mark = database.run(async |tx| tx.get(&keys::trimmed_through()).await).await.expect("reads");
+    let mark = database.run(async |tx| tx.get(&DIRECTORY_LOG_START.key()).await).await.expect("reads");
     assert_eq!(mark.as_deref(), Some(&further[..]));
 }

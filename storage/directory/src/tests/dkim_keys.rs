@@ -7,7 +7,8 @@ use sterna_storage_kv::{CommonFormat, Database, MemoryEngine};
 use sterna_storage_types::{Error, Secret, Timestamp};
 
 use super::fixture::*;
-use crate::{DkimAlgorithm, DkimKey, DkimOrigin, keys};
+use crate::tables::DOMAINS;
+use crate::{DkimAlgorithm, DkimKey, DkimOrigin};
 
 const PRIVATE: &[u8] = b"0 very private key";
 
@@ -30,7 +31,7 @@ async fn open(database: &Database, cluster_key: u8) -> Directory {
 
 async fn is_stored_in_plaintext(database: &Database, directory: &Directory) -> bool {
     let id = directory.domain(&name("a.example")).await.expect("reads").expect("exists").id;
-    let stored = database.begin().get_snapshot(&keys::domain(id)).await.expect("reads").expect("stored");
+    let stored = database.begin().get_snapshot(&DOMAINS.key(id)).await.expect("reads").expect("stored");
     stored.windows(PRIVATE.len()).any(|part| part == PRIVATE)
 }
 
@@ -76,7 +77,7 @@ async fn finished_conversion_reads_no_domain() {
     convert(&directory).await;
     // A conversion that reads this record fails.
     let mut tx = database.begin();
-    tx.set(keys::domain(id), vec![0xff_u8]);
+    tx.set(DOMAINS.key(id), vec![0xff_u8]);
     tx.commit().await.expect("commits");
     convert(&open(&database, 1).await).await;
 }

@@ -14,7 +14,8 @@ use crate::domains::domain::{ALIAS_DOMAINS, DKIM_KEYS, MAIL_RULES};
 use crate::mail_rule::MAIL_RULE_OCTETS;
 use crate::model::account::ACCOUNT_NAME_OCTETS;
 use crate::store::{DIRECTORY_RECORD_OCTETS, SKIPPED_IDS};
-use crate::{DkimAlgorithm, DkimKey, DkimOrigin, Domain, keys};
+use crate::tables::ADDRESSES;
+use crate::{DkimAlgorithm, DkimKey, DkimOrigin, Domain};
 
 fn is_taken<T>(result: Result<T>) -> bool {
     matches!(result, Err(Error::Exists(_)))
@@ -118,11 +119,11 @@ async fn domain_with_many_aliases_is_deleted() {
     let directory = Directory::open(database.clone()).await.expect("opens");
     let domain = directory.create_domain(NewDomain::named(name("a.example"))).await.expect("created");
     alias(&directory, "sales@a.example", &["x@else.example"]).await;
-    let one = keys::address(domain.id, "sales");
+    let one = ADDRESSES.key(domain.id, "sales");
     let fill = async |tx: &mut Transaction| {
         let value = tx.get(&one).await?.expect("the alias exists");
         (0..MANY)
-            .for_each(|number| tx.set(keys::address(domain.id, &format!("sales{number}")), value.clone()));
+            .for_each(|number| tx.set(ADDRESSES.key(domain.id, &format!("sales{number}")), value.clone()));
         Ok(())
     };
     database.run(fill).await.expect("fills");
@@ -130,7 +131,7 @@ async fn domain_with_many_aliases_is_deleted() {
     directory.delete_domain(&name("a.example")).await.expect("deleted");
     assert_eq!(recipients(&directory, "sales8@a.example").await, "not local");
     let left =
-        database.begin().range(keys::addresses(domain.id, None), RangeOptions::default()).collect().await;
+        database.begin().range(ADDRESSES.of(domain.id).range(), RangeOptions::default()).collect().await;
     assert_eq!(left.expect("reads").len(), 0);
     drop(directory);
     database.close().await;

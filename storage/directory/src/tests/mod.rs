@@ -6,6 +6,7 @@ mod change;
 mod dkim_keys;
 mod fixture;
 mod groups;
+mod keys;
 mod local_replica;
 mod manage;
 mod many;

@@ -9,7 +9,8 @@ use sterna_storage_types::{Error, Result, Timestamp};
 use super::fixture::*;
 use crate::model::domain::PERSONAL_ALIASES;
 use crate::records::AddressRecord;
-use crate::{Domain, PersonalAlias, keys};
+use crate::tables::address_of;
+use crate::{Domain, PersonalAlias};
 
 const HOUR: Duration = Duration::from_secs(3600);
 
@@ -99,7 +100,7 @@ async fn alias_with_other_targets_does_not_expire() {
     // Change the second alias as an earlier release would: without updating the separate record that names
     // the alias's owner.
     let mut tx = database.begin();
-    tx.set(keys::address_of(ann.domain, &elsewhere.address), AddressRecord::from(&elsewhere).encode());
+    tx.set(address_of(ann.domain, &elsewhere.address).key(), AddressRecord::from(&elsewhere).encode());
     tx.commit().await.expect("committed");
     assert_eq!(directory.personal_aliases(ann.id).await.expect("lists"), []);
     expire(&directory, &database, 2).await;

@@ -1,37 +1,17 @@
-//! Stored records of the directory. They are separate from the public types, so that a public type that
-//! contains a secret cannot be serialized by accident.
+//! The records of domains and of the work on their DKIM keys.
 
 use serde::{Deserialize, Serialize};
-
-use super::mail_rule::MailRule;
-use super::model::{
-    Account, Alias, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin, Domain,
-    DomainRelay, ExternalIdentity, FailureAction, InactiveKey, InactiveState, ListedAction, MailGroup,
-    ScramKeys, Settings, StsMode, TemporaryPassword, Tenths,
-};
-#[cfg(doc)]
-use sterna_storage_kv::DataFormat;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Secret, Timestamp};
+use sterna_storage_types::{Address, DomainId, DomainName, Secret, Timestamp};
 
-macro_rules! record {
-    ($($name:ident = $version:literal),* $(,)?) => {
-        $(impl Record for $name {
-            const VERSION: u8 = $version;
-        })*
-    };
-}
-record!(
-    DomainRecord = 1,
-    AccountRecord = 1,
-    NameRecord = 1,
-    AddressRecord = 1,
-    DeletedAccountRecord = 1,
-    SettingsRecord = 1,
-);
+use crate::mail_rule::MailRule;
+use crate::model::{
+    DEFAULT_QUARANTINE_DAYS, DkimAlgorithm, DkimKey, DkimOrigin, Domain, DomainRelay, FailureAction,
+    InactiveKey, InactiveState, ListedAction, StsMode, Tenths,
+};
 
 #[derive(Serialize, Deserialize)]
-pub(super) struct DomainRecord {
+pub(crate) struct DomainRecord {
     id: u64,
     name: DomainName,
     enabled: bool,
@@ -53,7 +33,7 @@ pub(super) struct DomainRecord {
     /// The `host`, `port` and `any_recipient` of a [`DomainRelay`].
     #[serde(default)]
     relay: Option<(String, u16, bool)>,
-    /// Set only after all nodes can read [`DataFormat::SECOND_FACTOR`]. The same applies to `second_factor`
+    /// Set only after all nodes can read `DataFormat::SECOND_FACTOR`. The same applies to `second_factor`
     /// in account records.
     #[serde(default)]
     needs_second_factor: bool,
@@ -68,7 +48,7 @@ pub(super) struct DomainRecord {
     personal_aliases: u32,
     #[serde(default)]
     session_epoch: u32,
-    /// Requires [`DataFormat::SUBDOMAINS`].
+    /// Requires `DataFormat::SUBDOMAINS`.
     #[serde(default)]
     subdomains: bool,
     /// Stored as text, like `rules`.
@@ -84,19 +64,23 @@ pub(super) struct DomainRecord {
     mark_external: bool,
     #[serde(default)]
     footer: Option<String>,
-    /// Requires [`DataFormat::LOGIN_NETWORKS`].
+    /// Requires `DataFormat::LOGIN_NETWORKS`.
     #[serde(default)]
     login_networks: Vec<String>,
-    /// Requires [`DataFormat::FILTER_RULES`].
+    /// Requires `DataFormat::FILTER_RULES`.
     #[serde(default)]
     forbids_external_forwarding: bool,
     /// Apart from `dkim`, because earlier releases sign with all keys there. Requires
-    /// [`DataFormat::DKIM_STATES`].
+    /// `DataFormat::DKIM_STATES`.
     #[serde(default)]
     inactive_dkim: Vec<(DkimKeyRecord, InactiveState)>,
     /// Selectors of the keys, with their origins.
     #[serde(default)]
     dkim_origins: Vec<(String, DkimOrigin)>,
+}
+
+impl Record for DomainRecord {
+    const VERSION: u8 = 1;
 }
 
 #[derive(Serialize, Deserialize)]
@@ -110,20 +94,20 @@ struct DkimKeyRecord {
 
 impl DomainRecord {
     /// Returns whether a change of the domain may have ended sessions of its accounts.
-    pub(super) fn may_end_sessions(&self) -> bool {
+    pub(crate) fn may_end_sessions(&self) -> bool {
         !self.enabled || self.needs_second_factor || self.session_epoch > 0 || !self.login_networks.is_empty()
     }
 
     /// Preserves rules that only a later release can parse. If the rules that this release can parse are
     /// unchanged, copies the complete list of rules from `stored`.
-    pub(super) fn keep_unknown_rules(&mut self, stored: Self) {
+    pub(crate) fn keep_unknown_rules(&mut self, stored: Self) {
         if parse_rules(&self.rules) == parse_rules(&stored.rules) {
             self.rules = stored.rules;
         }
     }
 
     /// Returns the private keys as they are stored.
-    pub(super) fn private_keys(&mut self) -> impl Iterator<Item = &mut Vec<u8>> {
+    pub(crate) fn private_keys(&mut self) -> impl Iterator<Item = &mut Vec<u8>> {
         let inactive = self.inactive_dkim.iter_mut().map(|(key, _)| key);
         self.dkim.iter_mut().chain(inactive).map(|key| &mut key.private_key)
     }
@@ -233,203 +217,27 @@ impl From<DomainRecord> for Domain {
     }
 }
 
-#[derive(Serialize, Deserialize)]
-pub(super) struct AccountRecord {
-    id: u64,
-    domain: u64,
-    pub(super) address: Address,
-    name: String,
-    password_hash: Option<String>,
-    quota_octets: Option<u64>,
-    enabled: bool,
-    forward: Vec<Address>,
-    keep_copy: bool,
-    mail_group: u32,
-    created: Timestamp,
-    /// Hash and expiry.
-    #[serde(default)]
-    temporary_password: Option<(String, Timestamp)>,
-    #[serde(default)]
-    recipients_per_day: Option<u32>,
-    #[serde(default)]
-    session_epoch: u32,
-    #[serde(default)]
-    shared: bool,
-    #[serde(default)]
-    second_factor: bool,
-    #[serde(default)]
-    pub(super) scram: Vec<ScramKeys>,
-    /// Issuer and subject. An older release drops the field when it changes the record; the next login with a
-    /// token then sets it again.
-    #[serde(default)]
-    identity: Option<(String, String)>,
-    /// An older release drops the field when it changes the record, which ends the newer push subscriptions.
-    #[serde(default)]
-    revocations: u32,
-    #[serde(default)]
-    address_since: Option<Timestamp>,
-    /// Requires [`DataFormat::LOGIN_NETWORKS`].
-    #[serde(default)]
-    login_networks: Vec<String>,
-    /// Only sources set this field and the next, so they require [`DataFormat::SOURCE_LINKS`].
-    #[serde(default)]
-    has_left: bool,
-    #[serde(default)]
-    is_forward_paused: bool,
-    #[serde(default)]
-    withdrawn: Option<Timestamp>,
+/// The task of a domain.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DkimTask {
+    /// When it is due, by the store clock.
+    pub due: Timestamp,
+    /// Names of records of pending keys that DNS did not show at the last look.
+    pub missing: Vec<String>,
+    /// Why the last look at DNS had no result.
+    pub lookup_error: Option<String>,
+    /// Why the last update of a zone failed.
+    pub update_error: Option<String>,
 }
 
-impl AccountRecord {
-    /// Ends all open sessions of the account.
-    pub(super) fn end_sessions(&mut self) {
-        self.session_epoch += 1;
-    }
+impl Record for DkimTask {
+    const VERSION: u8 = 1;
 }
 
-impl From<&Account> for AccountRecord {
-    fn from(account: &Account) -> Self {
-        Self {
-            id: account.id.0,
-            domain: account.domain.0,
-            address: account.address.clone(),
-            name: account.name.clone(),
-            password_hash: account.password_hash.as_ref().map(|hash| hash.expose().clone()),
-            quota_octets: account.quota_octets,
-            enabled: account.enabled,
-            forward: account.forward.clone(),
-            keep_copy: account.keep_copy,
-            mail_group: account.mail_group.0,
-            created: account.created,
-            temporary_password: account
-                .temporary_password
-                .as_ref()
-                .map(|password| (password.hash.expose().clone(), password.expires)),
-            recipients_per_day: account.recipients_per_day,
-            session_epoch: account.session_epoch,
-            revocations: account.revocations,
-            address_since: account.address_since,
-            shared: account.shared,
-            second_factor: account.second_factor,
-            scram: account.scram.clone(),
-            login_networks: account.login_networks.clone(),
-            has_left: account.has_left,
-            is_forward_paused: account.is_forward_paused,
-            withdrawn: account.withdrawn,
-            identity: account.identity.clone().map(|identity| (identity.issuer, identity.subject)),
-        }
-    }
-}
-
-impl From<AccountRecord> for Account {
-    fn from(record: AccountRecord) -> Self {
-        Self {
-            id: AccountId(record.id),
-            domain: DomainId(record.domain),
-            address: record.address,
-            name: record.name,
-            password_hash: record.password_hash.map(Secret::new),
-            quota_octets: record.quota_octets,
-            enabled: record.enabled,
-            forward: record.forward,
-            keep_copy: record.keep_copy,
-            mail_group: MailGroup(record.mail_group),
-            created: record.created,
-            temporary_password: record
-                .temporary_password
-                .map(|(hash, expires)| TemporaryPassword { hash: Secret::new(hash), expires }),
-            recipients_per_day: record.recipients_per_day,
-            session_epoch: record.session_epoch,
-            revocations: record.revocations,
-            address_since: record.address_since,
-            shared: record.shared,
-            second_factor: record.second_factor,
-            scram: record.scram,
-            login_networks: record.login_networks,
-            has_left: record.has_left,
-            is_forward_paused: record.is_forward_paused,
-            withdrawn: record.withdrawn,
-            login_source: None,
-            identity: record.identity.map(|(issuer, subject)| ExternalIdentity { issuer, subject }),
-            login: None,
-        }
-    }
-}
-
-/// What a domain name refers to.
-#[derive(Serialize, Deserialize)]
-pub(super) enum NameRecord {
-    Domain(u64),
-    AliasOf(u64),
-}
-
-/// What a local part refers to.
-#[derive(Clone, Serialize, Deserialize)]
-pub(super) enum AddressRecord {
-    Account(u64),
-    /// The address as it was entered, and the targets.
-    Alias(Address, Vec<Address>),
-    /// A recipient with a mailbox on the server to which the domain relays. Requires
-    /// [`DataFormat::RELAY_DOMAINS`].
-    Relayed,
-    /// The id of a group. Requires [`DataFormat::GROUPS`].
-    Group(u64),
-}
-
-impl From<&Alias> for AddressRecord {
-    fn from(alias: &Alias) -> Self {
-        Self::Alias(alias.address.clone(), alias.targets.clone())
-    }
-}
-
-#[derive(Serialize, Deserialize)]
-pub(super) struct DeletedAccountRecord {
-    id: u64,
-    domain: u64,
-    address: Address,
-    deleted: Timestamp,
-}
-
-impl From<&DeletedAccount> for DeletedAccountRecord {
-    fn from(deleted: &DeletedAccount) -> Self {
-        Self {
-            id: deleted.id.0,
-            domain: deleted.domain.0,
-            address: deleted.address.clone(),
-            deleted: deleted.deleted,
-        }
-    }
-}
-
-impl From<DeletedAccountRecord> for DeletedAccount {
-    fn from(record: DeletedAccountRecord) -> Self {
-        Self {
-            id: AccountId(record.id),
-            domain: DomainId(record.domain),
-            address: record.address,
-            deleted: record.deleted,
-        }
-    }
-}
-
-#[derive(Serialize, Deserialize)]
-pub(super) struct SettingsRecord {
-    default_domain: Option<u64>,
-    postmaster: Option<Address>,
-}
-
-impl From<&Settings> for SettingsRecord {
-    fn from(settings: &Settings) -> Self {
-        Self {
-            default_domain: settings.default_domain.map(|id| id.0),
-            postmaster: settings.postmaster.clone(),
-        }
-    }
-}
-
-impl From<SettingsRecord> for Settings {
-    fn from(record: SettingsRecord) -> Self {
-        Self { default_domain: record.default_domain.map(DomainId), postmaster: record.postmaster }
+impl DkimTask {
+    /// Returns a task without results.
+    pub fn due_at(due: Timestamp) -> Self {
+        Self { due, missing: Vec::new(), lookup_error: None, update_error: None }
     }
 }
 
@@ -438,7 +246,8 @@ mod tests {
     use sterna_storage_kv::{Database, MemoryEngine};
 
     use super::*;
-    use crate::{Directory, NewDomain, keys};
+    use crate::tables::DOMAINS;
+    use crate::{Directory, NewDomain};
 
     #[tokio::test]
     async fn domain_update_keeps_rules_of_later_releases() {
@@ -446,7 +255,7 @@ mod tests {
         let directory = Directory::open(database.clone()).await.expect("opens");
         let new = NewDomain::named("a.example".parse().expect("a name"));
         let domain = directory.create_domain(new).await.expect("created");
-        let key = keys::domain(domain.id);
+        let key = DOMAINS.key(domain.id);
         let rules = ["future rule", "junk header x"].map(String::from);
         let record = DomainRecord { rules: rules.to_vec(), ..DomainRecord::from(&*domain) };
         let write = database.run(async |tx| {

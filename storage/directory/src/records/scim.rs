@@ -3,13 +3,15 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::Timestamp;
+use sterna_storage_kv::table::Value;
+use sterna_storage_types::{DomainId, Error, Result, Timestamp};
 
 /// The id of a user or group. It is random, so it is not reused after a loss of data.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
-pub struct ScimId(pub(super) [u8; 16]);
+pub struct ScimId(pub(crate) [u8; 16]);
 
 impl ScimId {
     /// Returns a new id.
@@ -55,7 +57,7 @@ pub struct ScimResource {
     /// When it was last changed, by the wall clock.
     pub modified: Timestamp,
     /// How often it has been stored.
-    pub(super) revision: u64,
+    pub(crate) revision: u64,
     /// Whether the provider has last set a group's members by POST or PUT, and not by PATCH.
     #[serde(default)]
     pub lists_members: bool,
@@ -90,7 +92,7 @@ impl ScimResource {
         }
     }
 
-    pub(super) fn next_revision(self) -> Self {
+    pub(crate) fn next_revision(self) -> Self {
         Self { revision: self.revision + 1, ..self }
     }
 }
@@ -103,23 +105,41 @@ impl Record for ScimResource {
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Endpoint {
     /// The other domains in which the provider has had addresses.
-    pub(super) domains: BTreeSet<u64>,
+    pub(crate) domains: BTreeSet<u64>,
     /// When the period began in which suspensions are counted, by the store clock.
-    pub(super) period_start: Option<Timestamp>,
+    pub(crate) period_start: Option<Timestamp>,
     /// Suspensions in that period.
-    pub(super) suspended: u64,
+    pub(crate) suspended: u64,
     /// The serial number of the last suspension that was held back.
-    pub(super) held: u64,
+    pub(crate) held: u64,
     /// Held suspensions up to this serial number are approved.
-    pub(super) approved: u64,
+    pub(crate) approved: u64,
     /// Suspensions by tokens without `mail_access` in the period. They are not part of `suspended`.
     #[serde(default)]
-    pub(super) suspended_by_limited: u64,
+    pub(crate) suspended_by_limited: u64,
     /// Whether all suspensions that wait come from such tokens.
     #[serde(default)]
-    pub(super) holds_only_limited: bool,
+    pub(crate) holds_only_limited: bool,
 }
 
 impl Record for Endpoint {
     const VERSION: u8 = 1;
+}
+
+/// Names a user among those of all domains.
+pub(crate) struct ScimUser {
+    pub(crate) domain: DomainId,
+    pub(crate) id: ScimId,
+}
+
+impl Value for ScimUser {
+    fn to_value(&self) -> Bytes {
+        self.domain.0.to_be_bytes().into_iter().chain(self.id.0).collect()
+    }
+
+    fn from_value(value: &Bytes) -> Result<Self> {
+        let parts = value.first_chunk().zip(value.last_chunk());
+        let (domain, id) = parts.ok_or_else(|| Error::Corrupt("malformed SCIM index".into()))?;
+        Ok(Self { domain: DomainId(u64::from_be_bytes(*domain)), id: ScimId(*id) })
+    }
 }

@@ -1,0 +1,71 @@
+//! Groups, and who may use them.
+
+use std::collections::HashMap;
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_types::{AccountId, Address, DomainId, Timestamp};
+
+/// An address with members.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AddressGroup {
+    /// Id of the group. Ids are never reused.
+    pub id: u64,
+    /// The domain of its address.
+    pub domain: DomainId,
+    /// Its address.
+    pub address: Address,
+    /// Its name; may be empty.
+    pub name: String,
+    /// Whether it is a mailing list.
+    pub is_list: bool,
+    /// Its owners; at least one. They may change the group, and they receive the delivery reports for mail
+    /// that did not reach a member.
+    pub owners: Vec<Address>,
+    /// Which senders may write to the group. Its owners always may.
+    pub senders: GroupSenders,
+    /// Individual addresses that may write to the group in addition to `senders`.
+    pub named_senders: Vec<Address>,
+    /// Accounts that may use the group's address as their sender address.
+    pub send_as: SendAs,
+    /// When it was created.
+    pub created: Timestamp,
+    /// Number of members, including suspended ones.
+    pub members: u32,
+    /// The accounts among the owners and named senders. Their rights follow the id, so they move with a
+    /// rename and end with a deletion. `None` if an earlier release has stored the group.
+    pub(crate) accounts: Option<HashMap<Address, AccountId>>,
+}
+
+/// Which senders may write to a group. This enum is stored, so only append variants, and introduce a new data
+/// format for each addition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum GroupSenders {
+    /// Every address.
+    #[default]
+    Anyone,
+    /// Addresses in the group's domain.
+    Domain,
+    /// The group's members.
+    Members,
+    /// Only the group's owners and its `named_senders`.
+    Named,
+}
+
+sterna_storage_types::string_schema!(GroupSenders { "enum": ["anyone", "domain", "members", "named"] });
+
+/// Accounts that may use a group's address as sender. This enum is stored, so only append variants, and
+/// introduce a new data format for each addition.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum SendAs {
+    /// No account.
+    #[default]
+    None,
+    /// The group's owners.
+    Owners,
+    /// The group's owners and members.
+    Members,
+}
+
+sterna_storage_types::string_schema!(SendAs { "enum": ["none", "owners", "members"] });

@@ -1,0 +1,143 @@
+//! Roles of administrators: what an account may change apart from its own settings.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use sterna_storage_types::{DomainId, Timestamp};
+
+/// What an account may administer; by default nothing.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct AdminRole {
+    /// Whether the account may administer the whole server.
+    pub server: bool,
+    /// The domains that the account may administer. The set may include deleted domains, which is harmless
+    /// because ids are not reused.
+    pub domains: BTreeSet<DomainId>,
+    /// Whether the account may make changes that give it access to the mail of other accounts, such as
+    /// setting their passwords.
+    pub mail_access: bool,
+}
+
+impl AdminRole {
+    /// Returns whether this role allows everything that `other` allows.
+    pub fn covers(&self, other: &Self) -> bool {
+        let has_domains = self.server || (!other.server && self.domains.is_superset(&other.domains));
+        has_domains && (self.mail_access || !(other.mail_access && other.is_any()))
+    }
+
+    /// Returns whether the role allows anything.
+    pub fn is_any(&self) -> bool {
+        self.server || !self.domains.is_empty()
+    }
+
+    /// Returns the role that administers everything that one of `roles` does. It has `mail_access` only if
+    /// those with that right cover all of it, so that no combination grants more than its parts.
+    pub fn union<'r>(roles: impl IntoIterator<Item = &'r Self>) -> Self {
+        let mut all = Self::default();
+        let mut with_access = Self::default();
+        for role in roles {
+            all.add_scope(role);
+            if role.mail_access {
+                with_access.add_scope(role);
+            }
+        }
+        Self { mail_access: all.is_any() && with_access.covers(&all), ..all }
+    }
+
+    /// Returns the role that allows only what both roles allow.
+    pub fn intersection(&self, other: &Self) -> Self {
+        let all = self.domains.union(&other.domains).copied();
+        let domains = all.filter(|id| self.administers(Some(*id)) && other.administers(Some(*id))).collect();
+        Self {
+            server: self.server && other.server,
+            domains,
+            mail_access: self.mail_access && other.mail_access,
+        }
+    }
+
+    /// Returns whether the role administers a domain, or for `None` the whole server.
+    pub fn administers(&self, scope: Option<DomainId>) -> bool {
+        self.server || scope.is_some_and(|domain| self.domains.contains(&domain))
+    }
+
+    fn add_scope(&mut self, other: &Self) {
+        self.server |= other.server;
+        self.domains.extend(&other.domains);
+    }
+}
+
+/// The role of an account, by origin.
+#[derive(Debug, Clone, Default, PartialEq, Eq)]
+pub struct RoleParts {
+    /// What an administrator has granted.
+    pub manual: AdminRole,
+    /// What the account's groups granted at its last login at each identity provider, by the provider's id. Has
+    /// no empty roles.
+    pub providers: BTreeMap<String, AdminRole>,
+    /// When each provider last named the groups of its part, by the wall clock. Earlier releases store no time.
+    pub confirmed: BTreeMap<String, Timestamp>,
+    /// The ids that [`Self::grant`] returns. A domain without an entry has the id of the server; the default is 0.
+    pub(crate) grants: BTreeMap<Option<DomainId>, u64>,
+}
+
+impl RoleParts {
+    /// Returns the role that all parts give together.
+    pub fn combined(&self) -> AdminRole {
+        AdminRole::union(std::iter::once(&self.manual).chain(self.providers.values()))
+    }
+
+    /// Returns the role that all providers give together.
+    pub fn of_providers(&self) -> AdminRole {
+        AdminRole::union(self.providers.values())
+    }
+
+    /// Returns the role of a credential from `provider`, which gets nothing from other providers. Without a
+    /// provider, all parts count.
+    pub fn through(&self, provider: Option<&str>) -> AdminRole {
+        match provider {
+            Some(id) => AdminRole::union(std::iter::once(&self.manual).chain(self.providers.get(id))),
+            None => self.combined(),
+        }
+    }
+
+    /// Returns the id of the right to administer a domain, or for `None` the whole server, if the account has that
+    /// right. The id stays the same until the account loses the right, and is another if it gets the right again.
+    pub fn grant(&self, scope: Option<DomainId>) -> Option<u64> {
+        self.combined().administers(scope).then(|| self.grant_id(scope))
+    }
+
+    fn grant_id(&self, scope: Option<DomainId>) -> u64 {
+        self.grants.get(&scope).or(self.grants.get(&None)).copied().unwrap_or(0)
+    }
+
+    /// Replaces the part of a provider, or else the manual part. Returns the old part.
+    pub(crate) fn replace(&mut self, provider: Option<&str>, role: AdminRole) -> AdminRole {
+        let before = self.combined();
+        let old = match provider {
+            Some(id) if role.is_any() => {
+                self.confirmed.insert(id.to_owned(), Timestamp::now());
+                self.providers.insert(id.to_owned(), role).unwrap_or_default()
+            }
+            Some(id) => {
+                self.confirmed.remove(id);
+                self.providers.remove(id).unwrap_or_default()
+            }
+            None => std::mem::replace(&mut self.manual, role),
+        };
+        self.renew_grants(&before);
+        old
+    }
+
+    /// Keeps the ids of the rights that `before` had too, and gives the others a new one.
+    fn renew_grants(&mut self, before: &AdminRole) {
+        let after = self.combined();
+        let fresh = rand::random::<u64>().max(1);
+        let id_of = |scope| if before.administers(scope) { self.grant_id(scope) } else { fresh };
+        let of_server = after.server.then(|| id_of(None));
+        let named = before.domains.union(&after.domains).map(|domain| Some(*domain));
+        let scopes = named.chain(self.grants.keys().copied()).filter(|scope| after.administers(*scope));
+        let mut grants: BTreeMap<_, _> = scopes.map(|scope| (scope, id_of(scope))).collect();
+        grants.retain(|_, id| Some(*id) != of_server);
+        grants.extend(of_server.map(|id| (None, id)));
+        self.grants = grants;
+    }
+}

@@ -1,0 +1,168 @@
+//! The records of accounts.
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{AccountId, Address, DomainId, Secret, Timestamp};
+
+use crate::model::{Account, DeletedAccount, ExternalIdentity, MailGroup, ScramKeys, TemporaryPassword};
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct AccountRecord {
+    id: u64,
+    domain: u64,
+    pub(crate) address: Address,
+    name: String,
+    password_hash: Option<String>,
+    quota_octets: Option<u64>,
+    enabled: bool,
+    forward: Vec<Address>,
+    keep_copy: bool,
+    mail_group: u32,
+    created: Timestamp,
+    /// Hash and expiry.
+    #[serde(default)]
+    temporary_password: Option<(String, Timestamp)>,
+    #[serde(default)]
+    recipients_per_day: Option<u32>,
+    #[serde(default)]
+    session_epoch: u32,
+    #[serde(default)]
+    shared: bool,
+    #[serde(default)]
+    second_factor: bool,
+    #[serde(default)]
+    pub(crate) scram: Vec<ScramKeys>,
+    /// Issuer and subject. An older release drops the field when it changes the record; the next login with a
+    /// token then sets it again.
+    #[serde(default)]
+    identity: Option<(String, String)>,
+    /// An older release drops the field when it changes the record, which ends the newer push subscriptions.
+    #[serde(default)]
+    revocations: u32,
+    #[serde(default)]
+    address_since: Option<Timestamp>,
+    /// Requires `DataFormat::LOGIN_NETWORKS`.
+    #[serde(default)]
+    login_networks: Vec<String>,
+    /// Only sources set this field and the next, so they require `DataFormat::SOURCE_LINKS`.
+    #[serde(default)]
+    has_left: bool,
+    #[serde(default)]
+    is_forward_paused: bool,
+    #[serde(default)]
+    withdrawn: Option<Timestamp>,
+}
+
+impl Record for AccountRecord {
+    const VERSION: u8 = 1;
+}
+
+impl AccountRecord {
+    /// Ends all open sessions of the account.
+    pub(crate) fn end_sessions(&mut self) {
+        self.session_epoch += 1;
+    }
+}
+
+impl From<&Account> for AccountRecord {
+    fn from(account: &Account) -> Self {
+        Self {
+            id: account.id.0,
+            domain: account.domain.0,
+            address: account.address.clone(),
+            name: account.name.clone(),
+            password_hash: account.password_hash.as_ref().map(|hash| hash.expose().clone()),
+            quota_octets: account.quota_octets,
+            enabled: account.enabled,
+            forward: account.forward.clone(),
+            keep_copy: account.keep_copy,
+            mail_group: account.mail_group.0,
+            created: account.created,
+            temporary_password: account
+                .temporary_password
+                .as_ref()
+                .map(|password| (password.hash.expose().clone(), password.expires)),
+            recipients_per_day: account.recipients_per_day,
+            session_epoch: account.session_epoch,
+            revocations: account.revocations,
+            address_since: account.address_since,
+            shared: account.shared,
+            second_factor: account.second_factor,
+            scram: account.scram.clone(),
+            login_networks: account.login_networks.clone(),
+            has_left: account.has_left,
+            is_forward_paused: account.is_forward_paused,
+            withdrawn: account.withdrawn,
+            identity: account.identity.clone().map(|identity| (identity.issuer, identity.subject)),
+        }
+    }
+}
+
+impl From<AccountRecord> for Account {
+    fn from(record: AccountRecord) -> Self {
+        Self {
+            id: AccountId(record.id),
+            domain: DomainId(record.domain),
+            address: record.address,
+            name: record.name,
+            password_hash: record.password_hash.map(Secret::new),
+            quota_octets: record.quota_octets,
+            enabled: record.enabled,
+            forward: record.forward,
+            keep_copy: record.keep_copy,
+            mail_group: MailGroup(record.mail_group),
+            created: record.created,
+            temporary_password: record
+                .temporary_password
+                .map(|(hash, expires)| TemporaryPassword { hash: Secret::new(hash), expires }),
+            recipients_per_day: record.recipients_per_day,
+            session_epoch: record.session_epoch,
+            revocations: record.revocations,
+            address_since: record.address_since,
+            shared: record.shared,
+            second_factor: record.second_factor,
+            scram: record.scram,
+            login_networks: record.login_networks,
+            has_left: record.has_left,
+            is_forward_paused: record.is_forward_paused,
+            withdrawn: record.withdrawn,
+            login_source: None,
+            identity: record.identity.map(|(issuer, subject)| ExternalIdentity { issuer, subject }),
+            login: None,
+        }
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct DeletedAccountRecord {
+    id: u64,
+    domain: u64,
+    address: Address,
+    deleted: Timestamp,
+}
+
+impl Record for DeletedAccountRecord {
+    const VERSION: u8 = 1;
+}
+
+impl From<&DeletedAccount> for DeletedAccountRecord {
+    fn from(deleted: &DeletedAccount) -> Self {
+        Self {
+            id: deleted.id.0,
+            domain: deleted.domain.0,
+            address: deleted.address.clone(),
+            deleted: deleted.deleted,
+        }
+    }
+}
+
+impl From<DeletedAccountRecord> for DeletedAccount {
+    fn from(record: DeletedAccountRecord) -> Self {
+        Self {
+            id: AccountId(record.id),
+            domain: DomainId(record.domain),
+            address: record.address,
+            deleted: record.deleted,
+        }
+    }
+}

@@ -1,0 +1,58 @@
+//! The records of names, addresses and personal aliases.
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{AccountId, Address, DomainId, Timestamp};
+
+use crate::model::Alias;
+
+/// What a domain name refers to.
+#[derive(Serialize, Deserialize)]
+pub(crate) enum NameRecord {
+    Domain(u64),
+    AliasOf(u64),
+}
+
+impl Record for NameRecord {
+    const VERSION: u8 = 1;
+}
+
+/// What a local part refers to.
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) enum AddressRecord {
+    Account(u64),
+    /// The address as it was entered, and the targets.
+    Alias(Address, Vec<Address>),
+    /// A recipient with a mailbox on the server to which the domain relays. Requires
+    /// `DataFormat::RELAY_DOMAINS`.
+    Relayed,
+    /// The id of a group. Requires `DataFormat::GROUPS`.
+    Group(u64),
+}
+
+impl Record for AddressRecord {
+    const VERSION: u8 = 1;
+}
+
+impl From<&Alias> for AddressRecord {
+    fn from(alias: &Alias) -> Self {
+        Self::Alias(alias.address.clone(), alias.targets.clone())
+    }
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct PersonalAliasRecord {
+    pub(crate) domain: DomainId,
+    pub(crate) owner: AccountId,
+    pub(crate) address: Address,
+    /// Address of the owner when the alias was created.
+    pub(crate) target: Address,
+    /// When the alias expires, by the wall clock; for display.
+    pub(crate) expires: Option<Timestamp>,
+    /// When the alias expires, by the store clock.
+    pub(crate) due: Option<Timestamp>,
+}
+
+impl Record for PersonalAliasRecord {
+    const VERSION: u8 = 1;
+}

@@ -1,0 +1,85 @@
+//! The records of what deleted accounts had.
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{AccountId, Address, Timestamp};
+
+pub(crate) type Digest = [u8; 16];
+
+/// What has become of the account.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum Fate {
+    /// It is closed, and can be undeleted until this time of the store clock.
+    Closed(Timestamp),
+    Purged,
+    /// A restore has created it. The rest of the record describes its predecessor.
+    Restored,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct FactorState {
+    /// Identifies the secret.
+    pub(crate) created: Timestamp,
+    pub(crate) last_step: u64,
+    pub(crate) recovery_codes: Vec<Digest>,
+}
+
+/// The access that an account had when it was deleted.
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub struct LastAccess {
+    pub(crate) account: AccountId,
+    pub(crate) fate: Fate,
+    pub(crate) enabled: bool,
+    pub(crate) has_left: bool,
+    pub(crate) is_forward_paused: bool,
+    pub(crate) shared: bool,
+    pub(crate) recipients_per_day: Option<u32>,
+    pub(crate) login_networks: Vec<String>,
+    pub(crate) password: Option<Digest>,
+    pub(crate) identity: Option<Digest>,
+    pub(crate) factor: Option<FactorState>,
+    pub(crate) forward: Vec<Digest>,
+    pub(crate) scripts: Digest,
+    /// `None` if an earlier release has deleted the account.
+    pub(crate) aliases: Option<Vec<Digest>>,
+}
+
+impl Record for LastAccess {
+    const VERSION: u8 = 1;
+}
+
+#[derive(Serialize, Deserialize)]
+pub(crate) enum FormerPlace {
+    Group(FormerGroup),
+    /// A personal alias, and its expiry by the wall clock.
+    Alias(Address, Option<Timestamp>),
+}
+
+impl Record for FormerPlace {
+    const VERSION: u8 = 1;
+}
+
+impl FormerPlace {
+    /// Returns this place without the rights that `other`, a place at the same address, lacks.
+    pub(crate) fn shared_with(mut self, other: &Self) -> Self {
+        if let (Self::Group(own), Self::Group(other)) = (&mut self, other) {
+            own.is_owner &= other.is_owner;
+            own.is_only_owner &= other.is_owner;
+            own.is_sender &= other.is_sender;
+            own.member.take_if(|_| other.member.is_none());
+        }
+        self
+    }
+}
+
+#[derive(Clone, Serialize, Deserialize)]
+pub(crate) struct FormerGroup {
+    pub(crate) address: Address,
+    pub(crate) id: u64,
+    pub(crate) is_owner: bool,
+    /// If so, the postmaster has taken the account's place.
+    pub(crate) is_only_owner: bool,
+    pub(crate) is_sender: bool,
+    /// The address under which the account was a member, which may have a detail.
+    pub(crate) member: Option<Address>,
+}

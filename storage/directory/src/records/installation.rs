@@ -1,0 +1,82 @@
+//! The records of the global settings and of the change log.
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Timestamp};
+
+use crate::model::Settings;
+
+#[derive(Serialize, Deserialize)]
+pub(crate) struct SettingsRecord {
+    default_domain: Option<u64>,
+    postmaster: Option<Address>,
+}
+
+impl Record for SettingsRecord {
+    const VERSION: u8 = 1;
+}
+
+impl From<&Settings> for SettingsRecord {
+    fn from(settings: &Settings) -> Self {
+        Self {
+            default_domain: settings.default_domain.map(|id| id.0),
+            postmaster: settings.postmaster.clone(),
+        }
+    }
+}
+
+impl From<SettingsRecord> for Settings {
+    fn from(record: SettingsRecord) -> Self {
+        Self { default_domain: record.default_domain.map(DomainId), postmaster: record.postmaster }
+    }
+}
+
+/// Key of a cached lookup, also stored in the change log.
+#[derive(Debug, Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub(crate) enum CacheKey {
+    /// What a domain name refers to.
+    Name(DomainName),
+    /// A domain's record.
+    Domain(DomainId),
+    /// An account's record.
+    Account(AccountId),
+    /// What a case-folded local part refers to.
+    Address(DomainId, String),
+    /// The accounts of a domain.
+    Members(DomainId),
+    /// The settings.
+    Settings,
+    /// The active mail filter script of an account. Earlier releases cannot decode this variant, so the log
+    /// contains [`CacheKey::Account`] instead.
+    Script(AccountId),
+    /// The active mail filter scripts of a domain. Earlier releases cannot decode this variant, so the log
+    /// contains [`CacheKey::Domain`] instead.
+    DomainScripts(DomainId),
+}
+
+impl CacheKey {
+    /// Returns the length of the text in the key, in octets.
+    pub(crate) fn text_octets(&self) -> u32 {
+        match self {
+            Self::Name(name) => name.as_str().len() as u32,
+            Self::Address(_, local_part) => local_part.len() as u32,
+            Self::Domain(_)
+            | Self::Account(_)
+            | Self::Members(_)
+            | Self::Settings
+            | Self::Script(_)
+            | Self::DomainScripts(_) => 0,
+        }
+    }
+}
+
+/// An entry of the change log.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct Change {
+    pub(crate) at: Timestamp,
+    pub(crate) touched: Vec<CacheKey>,
+}
+
+impl Record for Change {
+    const VERSION: u8 = 1;
+}

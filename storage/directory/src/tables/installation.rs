@@ -1,0 +1,53 @@
+//! The directory's tables that belong to no account or domain.
+
+use bytes::Bytes;
+use sterna_storage_kv::table::facts::whole_value;
+use sterna_storage_kv::table::{Fates, presets};
+use sterna_storage_kv::{Versionstamp, tables};
+
+use crate::records::{Change, SettingsRecord};
+
+/// Only running processes need the change log, and its versionstamps are valid only in one database.
+const LOG: Fates = presets::OF_DATABASE;
+
+tables! {
+    /// The default domain and the postmaster.
+    pub(crate) SETTINGS: SettingsRecord {
+        key: [b"ds"],
+        database: Config, stripe: Subspace, owner: Installation,
+        merge: Reported(whole_value), export: Directory,
+        ..presets::INTERNAL
+    }
+    /// The first id that is not reserved yet.
+    pub(crate) NEXT_ID: u64 {
+        key: [b"di"],
+        database: Config, stripe: Subspace, owner: Installation,
+        merge: Dropped("the promoted region has skipped the ids of the former one"),
+        ..presets::INTERNAL
+    }
+    /// The secret for tokens in outgoing mail; see `Directory::mail_secret`.
+    pub(crate) MAIL_SECRET: Bytes {
+        key: [b"dk"],
+        database: Config, stripe: Subspace, owner: Installation,
+        merge: Dropped("it never changes, and a second one could not replace the first"),
+        ..presets::INTERNAL
+    }
+    /// The change log.
+    pub(crate) DIRECTORY_LOG: Change {
+        key: [b"dl", stamp: Versionstamp],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..LOG
+    }
+    /// The versionstamp of the last entry that was trimmed from the log.
+    pub(crate) DIRECTORY_LOG_START: Bytes {
+        key: [b"dt"],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..LOG
+    }
+    /// The versionstamp of the latest change. Every node watches this key.
+    pub(crate) LATEST_CHANGE: Bytes {
+        key: [b"dv"],
+        database: Config, stripe: Subspace, owner: Installation,
+        ..LOG
+    }
+}
