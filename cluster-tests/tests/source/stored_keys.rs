@@ -10,8 +10,6 @@ const RAW_KEYS: &[&str] = &[
     // Its keys are not declared yet.
     "storage/auxiliary/",
     // Its keys are not declared yet.
-    "storage/bodies/",
-    // Its keys are not declared yet.
     "storage/mail/",
 ];
 

@@ -3,4 +3,4 @@
 use sterna_storage_kv::table::Tables;
 
 /// The tables of this crate.
-pub static TABLES: Tables = Tables::Joined(&[]);
+pub static TABLES: Tables = Tables::Joined(&[&crate::records::tables::TABLES]);

@@ -13,7 +13,7 @@ use sterna_storage_types::{Backoff, Error, Result};
 use super::config::BodyStoreConfig;
 use super::gc_state::GcTotals;
 use super::objects::Failures;
-use super::records::keys;
+use super::records::tables::PACKING_LEASE;
 use super::store::BodyStore;
 
 /// Interval between checks of a bucket that could not be checked at startup.
@@ -102,7 +102,7 @@ impl BodyStore {
 
     /// Returns the lease under which earlier releases pack and collect garbage.
     pub fn former_lease(&self) -> Lease {
-        self.lease_of(keys::lease())
+        self.lease_of(PACKING_LEASE.key())
     }
 
     /// Returns this node's handle to the lease that is stored under `key` in the body store's database.

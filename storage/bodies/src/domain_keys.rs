@@ -15,8 +15,8 @@ use super::encryption::keys::{BodyKey, DomainKey, WrappedKey, open_with_any};
 use super::records::object_name::ObjectName;
 use super::records::wrapped_keys::{WrappedKeys, no_key};
 use crate::objects::ObjectClient;
-use crate::records::keys;
 use crate::records::pending_object::PendingObject;
+use crate::records::tables::{DOMAIN_KEYS, KEY_CHECK_VALUE, PENDING_OBJECTS};
 
 /// Domain id of the check value. The check value is a wrapped key that is stored only to detect a wrong
 /// cluster key. No real domain has this id.
@@ -27,11 +27,11 @@ struct BodyRings;
 
 impl RingFormat for BodyRings {
     fn key(&self, domain: DomainId) -> Bytes {
-        keys::domain_key(domain)
+        DOMAIN_KEYS.key(domain)
     }
 
     fn all(&self) -> KeyRange {
-        keys::domain_keys()
+        DOMAIN_KEYS.all()
     }
 
     fn rotations(&self, domain: DomainId, value: &[u8]) -> Result<u16> {
@@ -87,7 +87,7 @@ impl DomainKeys {
     }
 
     async fn load(&self, domain: DomainId) -> Result<WrappedKeys> {
-        match self.db.begin().get_snapshot(&keys::domain_key(domain)).await? {
+        match self.db.begin().get_snapshot(&DOMAIN_KEYS.key(domain)).await? {
             Some(value) => WrappedKeys::decode(domain, &value),
             None => Err(no_key(domain)),
         }
@@ -116,7 +116,7 @@ impl DomainKeys {
     /// Gives each domain a new key, and wraps its keys with the newest cluster key, unless that was done
     /// before. From then on the store opens only with that cluster key. Returns the domains that have keys.
     pub(crate) async fn renew_all(&self) -> Result<Vec<DomainId>> {
-        self.rings.renew(keys::key_check_value(), NO_DOMAIN).await?;
+        self.rings.renew(KEY_CHECK_VALUE.key(), NO_DOMAIN).await?;
         self.rings.renew_all().await
     }
 
@@ -131,10 +131,10 @@ impl DomainKeys {
         let name = ObjectName::DomainKey(domain);
         self.db
             .run(async |tx| {
-                tx.set(keys::domain_key(domain), WrappedKeys::erased());
+                tx.set(DOMAIN_KEYS.key(domain), WrappedKeys::erased());
                 // Another node may be writing the copy right now, so the copy is deleted repeatedly until the
                 // time `until`.
-                tx.set(name.key(), PendingObject::Abandoned(until).encode());
+                PENDING_OBJECTS.at(name).set(tx, &PendingObject::Abandoned(until));
                 Ok(())
             })
             .await?;
@@ -146,11 +146,11 @@ impl DomainKeys {
 
 async fn check(db: &Database, cluster_key: &ClusterKey) -> Result<()> {
     let stored = db.run_idempotent(async |tx| {
-        if let Some(value) = tx.get(&keys::key_check_value()).await? {
+        if let Some(value) = tx.get(&KEY_CHECK_VALUE.key()).await? {
             return WrappedKeys::decode(NO_DOMAIN, &value);
         }
         let wrapped = WrappedKeys::new(cluster_key, NO_DOMAIN, &[DomainKey::random().0]);
-        tx.set(keys::key_check_value(), wrapped.encode());
+        tx.set(KEY_CHECK_VALUE.key(), wrapped.encode());
         Ok(wrapped)
     });
     let stored = stored.await?;

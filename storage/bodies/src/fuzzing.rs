@@ -7,9 +7,9 @@ use sterna_storage_types::{BodyId, Result};
 use super::encryption::frame::{self, FRAME_OCTETS};
 use super::encryption::keys::{DomainKey, FrameNumber};
 use super::records::body::{self, BodyRecord, SegmentRecord};
-use super::records::keys;
 use super::records::pending_object::PendingObject;
 use super::records::segment_format::{self, TRAILER_OCTETS, Trailer};
+use super::records::tables::REFERENCES;
 use super::records::wrapped_keys::WrappedKeys;
 
 /// The fuzz corpus depends on the order of these checks, so only append.
@@ -31,7 +31,7 @@ fn upload(octets: &Bytes) -> Result<()> {
 
 fn reference(octets: &Bytes) -> Result<()> {
     assert_round_trip(octets, |octets| {
-        keys::reference_of(octets).map(|(body, owner)| keys::reference(body, owner))
+        REFERENCES.parse(octets).map(|(body, owner)| REFERENCES.key(body, owner))
     })
 }
 

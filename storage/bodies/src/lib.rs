@@ -5,7 +5,7 @@
 //! `ObjectUpload`); reading (`BodyReader`, `FrameCache`, `DiskCache`); packing staged bodies (`PackBacklog`,
 //! `SegmentDraft`); garbage collection and repacking, with the background tasks; verification, and recovery
 //! without metadata; finding the objects that the metadata refers to (`named_objects`). All of these build on
-//! `encryption` (domain keys and frames), `records` (stored records and their database keys) and `objects`
+//! `encryption` (domain keys and frames), `records` (stored records and their tables) and `objects`
 //! (the client of the object store). `sterna_storage_transfer::migrate` copies bodies to another bucket.
 
 mod all_tables;
@@ -24,7 +24,7 @@ mod pack_trigger;
 mod packing;
 mod pages;
 mod read;
-pub mod records;
+mod records;
 mod recover;
 mod references;
 mod rewrite;
@@ -70,8 +70,8 @@ pub use read::reader::BODY_READ_AHEAD_OCTETS;
 pub use read::reader::BodyReader;
 pub use read::reader::concat;
 pub use records::body::Owner;
-pub use records::keys::not_migrated;
 pub use records::object_name::ObjectName;
+pub use records::tables::BUCKET_MARKED;
 pub use recover::{BucketRecovery, RecoverableBody};
 pub use store::BodyStore;
 pub use verify::{Problem, VerifyOptions, VerifyReport};

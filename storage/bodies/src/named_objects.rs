@@ -1,59 +1,48 @@
 //! Finds the objects that the metadata refers to, for backups and standbys.
 
 use bytes::Bytes;
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{BodyId, Result, boxed};
 
-use super::records::body::{BodyLocation, BodyRecord, Owner, SegmentId, SegmentRecord};
-use super::records::keys;
+use super::records::body::{BodyLocation, BodyRecord, Owner, SegmentRecord};
 use super::records::object_name::ObjectName;
+use super::records::tables::{
+    BODIES, DOMAIN_KEYS, PENDING_OBJECTS, REFERENCES, SEGMENT_BODIES, SEGMENTS, UNREFERENCED_OBJECTS,
+};
 
 /// Returns the object that a key-value pair of the metadata refers to, with the object's length if the pair
 /// records it. Returns `None` if the pair refers to no object. Objects that hold a copy of a domain key are
 /// never returned, because the metadata contains those keys too.
 pub fn object_named_by(key: &[u8], value: &Bytes) -> Result<Option<(ObjectName, Option<u64>)>> {
-    match key.first() {
-        Some(&subspace::SEGMENT) => {
-            let mut reader = KeyReader::new(key, subspace::SEGMENT)?;
-            let segment = ObjectName::Segment(SegmentId(reader.fixed()?));
-            // A longer key belongs to one of the bodies in the segment, not to the segment's own record.
-            if !reader.rest().is_empty() {
-                return Ok(None);
-            }
-            // The key identifies the object even if the record is damaged.
-            Ok(Some((segment, SegmentRecord::decode(value).ok().map(|record| record.octets))))
-        }
-        Some(&subspace::BODY) => {
-            let is_object = BodyRecord::decode(value)?.place == BodyLocation::Object;
-            Ok(if is_object { Some((ObjectName::Body(keys::body_of(key)?), None)) } else { None })
-        }
-        _ => Ok(None),
+    if SEGMENTS.has(key) {
+        // The key identifies the object even if the record is damaged.
+        let octets = SegmentRecord::decode(value).ok().map(|record| record.octets);
+        return Ok(Some((ObjectName::Segment(SEGMENTS.parse(key)?), octets)));
     }
+    if BODIES.has(key) && BodyRecord::decode(value)?.place == BodyLocation::Object {
+        return Ok(Some((ObjectName::Body(BODIES.parse(key)?), None)));
+    }
+    Ok(None)
 }
 
 /// Returns the key ranges that contain every record that refers to an object.
 pub fn naming_ranges() -> [KeyRange; 2] {
-    [keys::segments(), keys::bodies()]
+    [SEGMENTS.all(), BODIES.all()]
 }
 
 /// Returns the object that a key of a pending upload or of an unreferenced object names; `None` for other
 /// keys. Garbage collection clears such a key when it deletes the object. The key is also cleared when the
 /// object comes into use, so the caller must check whether the object is gone.
 pub fn object_dropped_with(key: &[u8]) -> Option<ObjectName> {
-    match key.first() {
-        Some(&subspace::UPLOAD) => ObjectName::of_key(key).ok(),
-        Some(&subspace::BODY_PIECE) => keys::read_unreferenced(key),
-        _ => None,
-    }
+    PENDING_OBJECTS.parse(key).or_else(|_| UNREFERENCED_OBJECTS.parse(key)).ok()
 }
 
 /// Returns the key of the record that refers to an object in use.
 pub fn naming_key(name: ObjectName) -> Bytes {
     match name {
-        ObjectName::Segment(id) => keys::segment(id),
-        ObjectName::Body(id) => keys::body(id),
-        ObjectName::DomainKey(id) => keys::domain_key(id),
+        ObjectName::Segment(id) => SEGMENTS.key(id),
+        ObjectName::Body(id) => BODIES.key(id),
+        ObjectName::DomainKey(id) => DOMAIN_KEYS.key(id),
     }
 }
 
@@ -73,8 +62,8 @@ pub async fn is_known(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
 
 /// Returns whether an object is being uploaded, or will be deleted.
 pub(super) async fn is_pending(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
-    let is_uploading = tx.get_snapshot(&name.key()).await?.is_some();
-    Ok(is_uploading || tx.get_snapshot(&keys::unreferenced(name)).await?.is_some())
+    let is_uploading = tx.get_snapshot(&PENDING_OBJECTS.key(name)).await?.is_some();
+    Ok(is_uploading || tx.get_snapshot(&UNREFERENCED_OBJECTS.key(name)).await?.is_some())
 }
 
 /// Returns the bodies that are in this object now.
@@ -86,47 +75,48 @@ pub async fn bodies_in(tx: &mut Transaction, name: ObjectName) -> Result<Vec<Bod
         ObjectName::DomainKey(_) => return Ok(Vec::new()),
     };
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-    let pairs = tx.range(keys::segment_bodies(segment), options).collect().await?;
-    pairs.iter().map(|(key, _)| keys::segment_body_of(key)).collect()
+    let pairs = tx.range(SEGMENT_BODIES.of(segment).longer(), options).collect().await?;
+    pairs.iter().map(|(key, _)| Ok(SEGMENT_BODIES.parse(key)?.1)).collect()
 }
 
 /// Returns whether the metadata has a record of a body.
 #[boxed]
 pub async fn has_body(tx: &mut Transaction, id: BodyId) -> Result<bool> {
-    Ok(tx.get_snapshot(&keys::body(id)).await?.is_some())
+    Ok(tx.get_snapshot(&BODIES.key(id)).await?.is_some())
 }
 
 /// Returns whether a queue entry has this body.
 #[boxed]
 pub async fn is_queued(tx: &mut Transaction, id: BodyId) -> Result<bool> {
     let options = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
-    Ok(tx.range(keys::references_of_kind(id, Owner::QUEUE), options).next().await?.is_some())
+    let queued = REFERENCES.of(id).starting((Owner::QUEUE, None));
+    Ok(tx.range(queued, options).next().await?.is_some())
 }
 
 /// Returns at most `limit` owners of a body.
 #[boxed]
 pub async fn owners_of(tx: &mut Transaction, id: BodyId, limit: Option<usize>) -> Result<Vec<Owner>> {
     let options = RangeOptions { limit, snapshot: true, ..RangeOptions::default() };
-    let pairs = tx.range(keys::references(id), options).collect().await?;
-    pairs.iter().map(|(key, _)| Ok(keys::reference_of(key)?.1)).collect()
+    let pairs = tx.range(REFERENCES.of(id).range(), options).collect().await?;
+    pairs.iter().map(|(key, _)| Ok(REFERENCES.parse(key)?.1)).collect()
 }
 
 /// Returns the highest id of a body, or `None` if there are no bodies.
 #[boxed]
 pub async fn last_body(tx: &mut Transaction) -> Result<Option<BodyId>> {
     let options = RangeOptions { limit: Some(1), reverse: true, ..RangeOptions::SNAPSHOT };
-    let last = tx.range(keys::bodies(), options).next().await?;
-    last.map(|(key, _)| keys::body_of(&key)).transpose()
+    let last = tx.range(BODIES.all(), options).next().await?;
+    last.map(|(key, _)| BODIES.parse(&key)).transpose()
 }
 
 /// Returns the first body with an id of at least `id`, or `None` if there is no such body. If the body is
 /// stored in an object, that object is returned too.
 #[boxed]
 pub async fn body_after(tx: &mut Transaction, id: BodyId) -> Result<Option<(BodyId, Option<ObjectName>)>> {
-    let range = KeyRange::new(keys::body(id), keys::bodies().end);
+    let range = BODIES.prefix().since(id);
     let options = RangeOptions { limit: Some(1), snapshot: true, ..RangeOptions::default() };
     let Some((key, value)) = tx.range(range, options).next().await? else { return Ok(None) };
-    let id = keys::body_of(&key)?;
+    let id = BODIES.parse(&key)?;
     let object = match BodyRecord::decode(&value)?.place {
         BodyLocation::Inline(_) | BodyLocation::Pieces => None,
         BodyLocation::Segment(segment, _) => Some(ObjectName::Segment(segment)),

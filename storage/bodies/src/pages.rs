@@ -1,23 +1,19 @@
-//! Reads the body store's indexes page by page.
+//! Reads the part of an index that is in this node's shards, page by page.
 
 use bytes::Bytes;
 use sterna_storage_kv::shards::{Duty, Shard};
-use sterna_storage_kv::{KeyRange, RangeOptions};
+use sterna_storage_kv::{KeyRange, PageOptions, RangeOptions};
 use sterna_storage_types::Result;
 
 use super::config::BODIES_BATCH;
 use super::store::BodyStore;
 
+/// A page of any table of the body store.
+pub(crate) const PAGE: PageOptions = PageOptions::new(BODIES_BATCH, usize::MAX);
 /// Maximum keys that one transaction reads to find those of this node's shards.
 const SCANNED_KEYS: usize = 16 * BODIES_BATCH;
 
 impl BodyStore {
-    /// Reads the next page of an index.
-    pub(super) async fn page(&self, range: &KeyRange) -> Result<Vec<(Bytes, Bytes)>> {
-        let options = RangeOptions { limit: Some(BODIES_BATCH), ..RangeOptions::SNAPSHOT };
-        self.inner.db.begin().range(range.clone(), options).collect().await
-    }
-
     /// Reads the next pairs of an index that are in this node's shards, and advances the start of `left` past
     /// them. The page may be empty although `left` is not.
     pub(super) async fn own_page(

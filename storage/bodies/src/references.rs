@@ -1,18 +1,17 @@
 //! Adds, moves and drops references to bodies. A body is kept as long as it has at least one reference.
 
-use bytes::Bytes;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, BodyId, Error, MailboxKey, Result, Uid, boxed};
 
 use super::BodyStore;
 use super::records::body::Owner;
-use super::records::keys;
+use super::records::tables::{BODIES, GC_CANDIDATES, REFERENCES};
 
 #[boxed]
 impl BodyStore {
     /// Announces that the transaction will read the records of these bodies, as it does to commit one.
     pub fn read_records_ahead(tx: &mut Transaction, ids: impl IntoIterator<Item = BodyId>) {
-        tx.read_ahead(|| ids.into_iter().map(keys::body));
+        tx.read_ahead(|| ids.into_iter().map(|id| BODIES.key(id)));
     }
 
     /// Returns the mailbox and UID of at most `limit` of the account's messages that use this body.
@@ -24,10 +23,11 @@ impl BodyStore {
         limit: usize,
     ) -> Result<Vec<(MailboxKey, Uid)>> {
         let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };
-        let references = tx.range(keys::references_of_messages(id, account), options).collect().await?;
+        let range = REFERENCES.of(id).starting((Owner::MESSAGE, Some(account)));
+        let references = tx.range(range, options).collect().await?;
         let mut found = Vec::with_capacity(references.len());
         for (key, _) in references {
-            if let (_, Owner::Message { mailbox, uid }) = keys::reference_of(&key)? {
+            if let (_, Owner::Message { mailbox, uid }) = REFERENCES.parse(&key)? {
                 found.push((mailbox, uid));
             }
         }
@@ -42,20 +42,18 @@ impl BodyStore {
         after: Option<Owner>,
         limit: usize,
     ) -> Result<Vec<Owner>> {
-        let mut range = keys::references_of_kind(id, kind);
-        if let Some(after) = after {
-            range.begin = KeyRange::key(&keys::reference(id, after)).end;
-        }
+        let last = after.map(|owner| REFERENCES.key(id, owner));
+        let range = REFERENCES.of(id).starting((kind, None)).after(last.as_deref());
         let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };
         let references = tx.range(range, options).collect().await?;
-        references.iter().map(|(key, _)| Ok(keys::reference_of(key)?.1)).collect()
+        references.iter().map(|(key, _)| Ok(REFERENCES.parse(key)?.1)).collect()
     }
 
     /// Adds a reference to a committed body. The transaction must already have read a record that holds
     /// another reference to the same body, and that read must have added a conflict range. Otherwise the body
     /// could be deleted before the commit.
     pub fn add_reference(&self, tx: &mut Transaction, id: BodyId, owner: Owner) {
-        tx.set(keys::reference(id, owner), Bytes::new());
+        REFERENCES.at(id, owner).set(tx, &());
     }
 
     /// Adds a reference to a body, for a caller that holds no other reference to it. Fails with `Invalid` if
@@ -63,7 +61,7 @@ impl BodyStore {
     pub async fn add_checked_reference(&self, tx: &mut Transaction, id: BodyId, owner: Owner) -> Result<()> {
         // This read adds a conflict range on the body's record. Garbage collection clears that record when it
         // deletes the body, so a concurrent deletion makes this commit fail.
-        if tx.get(&keys::body(id)).await?.is_none() {
+        if !BODIES.at(id).exists(tx).await? {
             return Err(Error::Invalid(format!("body {id} no longer exists").into()));
         }
         self.add_reference(tx, id, owner);
@@ -72,13 +70,13 @@ impl BodyStore {
 
     /// Drops a reference. After the last reference is dropped, garbage collection deletes the body.
     pub fn drop_reference(&self, tx: &mut Transaction, id: BodyId, owner: Owner) {
-        tx.clear(keys::reference(id, owner));
-        tx.set(keys::gc_candidate(id), Bytes::new());
+        REFERENCES.at(id, owner).clear(tx);
+        GC_CANDIDATES.at(id).set(tx, &());
     }
 
     /// Replaces one reference by another. The body does not become a candidate for garbage collection.
     pub fn move_reference(&self, tx: &mut Transaction, id: BodyId, from: Owner, to: Owner) {
-        tx.clear(keys::reference(id, from));
-        tx.set(keys::reference(id, to), Bytes::new());
+        REFERENCES.at(id, from).clear(tx);
+        REFERENCES.at(id, to).set(tx, &());
     }
 }

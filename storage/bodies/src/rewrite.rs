@@ -11,9 +11,10 @@ use crate::encryption::frame::{FRAME_OCTETS, Sealer, frame_count};
 use crate::gc::unreferenced::schedule_deletion;
 use crate::packing::pack::{clear_location, owners};
 use crate::records::body::{BodyLocation, BodyRecord, Header, SegmentId, SegmentRecord};
-use crate::records::keys;
-use crate::records::pending_object::is_uploading;
 use crate::records::segment_format::{MAGIC, SINGLE_BODY_OFFSET, SegmentEntry, encode_footer};
+use crate::records::tables::{
+    BODIES, MULTIPART_UPLOADS, PENDING_OBJECTS, SEGMENT_BODIES, SEGMENT_COPIES, SEGMENTS, is_uploading,
+};
 use crate::store::BodyStore;
 
 #[boxed]
@@ -71,8 +72,8 @@ impl BodyStore {
         if !is_uploading(tx, name).await? {
             return Err(Error::Unavailable("the upload took too long, and was abandoned".into()));
         }
-        let value = tx.get(&keys::body(id)).await?;
-        let former = BodyRecord::decode(&value.ok_or_else(|| Error::NotFound(format!("body {id}").into()))?)?;
+        let former =
+            BODIES.at(id).get(tx).await?.ok_or_else(|| Error::NotFound(format!("body {id}").into()))?;
         clear_location(tx, id, &former);
         if former.place == BodyLocation::Object {
             schedule_deletion(tx, ObjectName::Body(id), self.inner.config.deletion_delay).await?;
@@ -80,12 +81,12 @@ impl BodyStore {
         let body_octets = entry.header.sealed_octets();
         let octets = (MAGIC.len() + encode_footer(std::iter::once(entry)).len()) as u64 + body_octets;
         let place = BodyLocation::Segment(segment, entry.offset);
-        tx.set(keys::body(id), BodyRecord { header: entry.header.clone(), place }.encode());
-        tx.set(keys::segment(segment), SegmentRecord { octets, body_octets }.encode());
-        tx.set(keys::segment_body(segment, id), body_octets.to_be_bytes().to_vec());
-        tx.clear(name.key());
-        tx.clear(keys::multipart(name));
-        tx.clear_range(keys::copies_of_segment(segment));
+        BODIES.at(id).set(tx, &BodyRecord { header: entry.header.clone(), place });
+        SEGMENTS.at(segment).set(tx, &SegmentRecord { octets, body_octets });
+        SEGMENT_BODIES.at(segment, id).set(tx, &body_octets);
+        PENDING_OBJECTS.at(name).clear(tx);
+        MULTIPART_UPLOADS.at(name).clear(tx);
+        tx.clear_range(SEGMENT_COPIES.of(segment).range());
         Ok(())
     }
 }

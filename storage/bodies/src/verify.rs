@@ -7,15 +7,18 @@ use std::collections::{BTreeMap, HashMap};
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
-use sterna_storage_kv::{KeyRange, RangeOptions};
+use sterna_storage_kv::{Pager, RangeOptions};
 use sterna_storage_types::{BodyId, Error, Result, boxed};
 
 use super::named_objects::is_pending;
+use super::pages::PAGE;
 use super::read::reader::BODY_READ_AHEAD_OCTETS;
 use super::records::body::{BodyLocation, BodyRecord, Owner, SegmentId, SegmentRecord, piece_count};
-use super::records::keys;
 use super::records::object_name::ObjectName;
 use super::records::segment_format::SINGLE_BODY_OFFSET;
+use super::records::tables::{
+    BODIES, BODY_PIECES, DOMAIN_KEYS, GC_CANDIDATES, REFERENCES, SEGMENT_BODIES, SEGMENTS,
+};
 use super::recover::footer;
 use super::store::BodyStore;
 
@@ -140,12 +143,13 @@ impl BodyStore {
         let mut sample = BTreeMap::new();
         for reverse in [false, true] {
             let options = RangeOptions { limit: Some(SAMPLED_BODIES), reverse, snapshot: true };
-            sample.extend(tx.range(keys::bodies(), options).collect().await?);
+            sample.extend(tx.range(BODIES.all(), options).collect().await?);
         }
         let last = RangeOptions { limit: Some(1), reverse: true, snapshot: true };
-        let packed = tx.range(keys::segments(), last).next().await?;
+        let packed = tx.range(SEGMENTS.all(), last).next().await?;
         // The key is that of the segment itself if all its bodies have been deleted.
-        if let Some(key) = packed.and_then(|(key, _)| keys::segment_body_of(&key).ok()).map(keys::body) {
+        if let Some((_, id)) = packed.and_then(|(key, _)| SEGMENT_BODIES.parse(&key).ok()) {
+            let key = BODIES.key(id);
             sample.extend(tx.get_snapshot(&key).await?.map(|value| (key, value)));
         }
         drop(tx);
@@ -171,11 +175,8 @@ struct VerifyRun<'a> {
 impl VerifyRun<'_> {
     /// Checks many bodies at once, since most of the time is spent waiting for other nodes and the bucket.
     async fn walk_bodies(&mut self) -> Result<()> {
-        let mut left = keys::bodies();
-        loop {
-            let page = self.bodies.page(&left).await?;
-            let Some((last, _)) = page.last() else { return Ok(()) };
-            left.begin = KeyRange::key(last).end;
+        let mut pager = Pager::new(BODIES.all(), PAGE);
+        while let Some(page) = pager.next(&self.bodies.inner.db).await? {
             let look = BodyCheck { bodies: self.bodies, options: self.options, sizes: &self.sizes };
             let looks = page.into_iter().map(|(key, value)| look.body(key, value));
             let mut looks = stream::iter(looks).buffered(VERIFIED_CONCURRENCY);
@@ -185,18 +186,16 @@ impl VerifyRun<'_> {
             drop(looks);
             (self.progress)(&self.report);
         }
+        Ok(())
     }
 
     async fn walk_references(&mut self) -> Result<()> {
-        let mut left = keys::all_references();
-        loop {
-            let page = self.bodies.page(&left).await?;
-            let Some((last, _)) = page.last() else { return Ok(()) };
-            left.begin = KeyRange::key(last).end;
+        let mut pager = Pager::new(REFERENCES.all(), PAGE);
+        while let Some(page) = pager.next(&self.bodies.inner.db).await? {
             let mut of_bodies: Vec<(BodyId, Vec<(Bytes, Owner)>)> = Vec::new();
             for (key, _) in page {
                 self.report.references += 1;
-                let (body, owner) = keys::reference_of(&key)?;
+                let (body, owner) = REFERENCES.parse(&key)?;
                 match of_bodies.last_mut().filter(|(last, _)| *last == body) {
                     Some((_, references)) => references.push((key, owner)),
                     None => of_bodies.push((body, vec![(key, owner)])),
@@ -211,6 +210,7 @@ impl VerifyRun<'_> {
             drop(looks);
             (self.progress)(&self.report);
         }
+        Ok(())
     }
 
     async fn walk_objects(&mut self, folder: &str) -> Result<()> {
@@ -252,13 +252,13 @@ impl VerifyRun<'_> {
     async fn usage(&self, name: ObjectName, size: u64) -> Result<ObjectUsage> {
         let mut tx = self.bodies.inner.db.begin();
         let is_named = match name {
-            ObjectName::Body(id) => match tx.get_snapshot(&keys::body(id)).await? {
+            ObjectName::Body(id) => match tx.get_snapshot(&BODIES.key(id)).await? {
                 Some(value) => {
                     BodyRecord::decode(&value).is_ok_and(|record| record.place == BodyLocation::Object)
                 }
                 None => false,
             },
-            ObjectName::Segment(id) => match tx.get_snapshot(&keys::segment(id)).await? {
+            ObjectName::Segment(id) => match tx.get_snapshot(&SEGMENTS.key(id)).await? {
                 Some(value) => match SegmentRecord::decode(&value) {
                     Ok(record) => record.octets == size,
                     Err(error) => return Ok(ObjectUsage::Damaged(error.to_string())),
@@ -266,7 +266,7 @@ impl VerifyRun<'_> {
                 None => false,
             },
             ObjectName::DomainKey(id) => {
-                tx.get_snapshot(&keys::domain_key(id)).await?.is_some_and(|key| key.len() > 1)
+                tx.get_snapshot(&DOMAIN_KEYS.key(id)).await?.is_some_and(|key| key.len() > 1)
             }
         };
         Ok(match is_named {
@@ -312,7 +312,7 @@ impl BodyCheck<'_> {
     /// Checks one body. Reports a problem only if the body's record did not change during the check, since a
     /// body that was moved or deleted meanwhile may only seem damaged.
     async fn body(self, key: Bytes, mut value: Bytes) -> Result<BodyCheckResult> {
-        let id = keys::body_of(&key)?;
+        let id = BODIES.parse(&key)?;
         loop {
             let found = match BodyRecord::decode(&value) {
                 Ok(record) => self.whole(id, record).await,
@@ -349,7 +349,7 @@ impl BodyCheck<'_> {
     async fn references(self, body: BodyId, references: Vec<(Bytes, Owner)>) -> Result<Vec<Problem>> {
         let mut tx = self.bodies.inner.db.begin();
         let mut dangling = Vec::new();
-        if tx.get_snapshot(&keys::body(body)).await?.is_some() {
+        if tx.get_snapshot(&BODIES.key(body)).await?.is_some() {
             return Ok(dangling);
         }
         for (key, owner) in references {
@@ -377,11 +377,11 @@ impl BodyCheck<'_> {
     async fn is_leaked(&self, id: BodyId) -> Result<bool> {
         let one = RangeOptions { limit: Some(1), snapshot: true, ..RangeOptions::default() };
         let mut tx = self.bodies.inner.db.begin();
-        if tx.range(keys::references(id), one).next().await?.is_some() {
+        if tx.range(REFERENCES.of(id).range(), one).next().await?.is_some() {
             return Ok(false);
         }
-        let known = tx.get_snapshot(&keys::gc_candidate(id)).await?.is_some();
-        Ok(!known && tx.get_snapshot(&keys::body(id)).await?.is_some())
+        let known = tx.get_snapshot(&GC_CANDIDATES.key(id)).await?.is_some();
+        Ok(!known && tx.get_snapshot(&BODIES.key(id)).await?.is_some())
     }
 
     /// Fails with `Corrupt` unless all of the body's octets exist at the location given in `record`.
@@ -393,14 +393,14 @@ impl BodyCheck<'_> {
             BodyLocation::Inline(_) => Ok(()),
             BodyLocation::Pieces => {
                 for number in 0..piece_count(sealed) {
-                    if tx.get_snapshot(&keys::piece(id, number)).await?.is_none() {
+                    if tx.get_snapshot(&BODY_PIECES.key(id, number)).await?.is_none() {
                         return missing("a staged piece is missing");
                     }
                 }
                 Ok(())
             }
             BodyLocation::Segment(segment, offset) => {
-                if tx.get_snapshot(&keys::segment_body(*segment, id)).await?.is_none() {
+                if tx.get_snapshot(&SEGMENT_BODIES.key(*segment, id)).await?.is_none() {
                     return missing("it is missing from its segment's index");
                 }
                 let size = self.size_of(*segment).await?;

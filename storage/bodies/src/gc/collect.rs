@@ -13,9 +13,9 @@ use super::deletion::DeletionPass;
 use super::unreferenced::schedule_deletion;
 use crate::gc_state::GcTotals;
 use crate::packing::pack::{BODIES_BATCH_TIME, clear_location};
-use crate::records::body::{BodyLocation, BodyRecord};
-use crate::records::keys;
+use crate::records::body::BodyLocation;
 use crate::records::object_name::ObjectName;
+use crate::records::tables::{BODIES, GC_CANDIDATES, REFERENCES};
 use crate::store::BodyStore;
 
 #[boxed]
@@ -37,18 +37,18 @@ impl BodyStore {
         settled.and(unreferenced).and(rewritten).map(|()| collected)
     }
 
-    /// Goes through the bodies that are candidates for deletion (`b c` keys), and deletes each one that has
+    /// Goes through the bodies that are candidates for deletion, and deletes each one that has
     /// no reference left.
     async fn collect_candidates(&self, collected: &mut GcTotals) -> Result<()> {
         let delay = self.inner.config.deletion_delay;
-        let mut left = keys::candidates();
+        let mut left = GC_CANDIDATES.all();
         while !left.is_empty() {
             let page = self.collected_page(&mut left).await?;
-            let mut ids = page.iter().map(|(key, _)| keys::read_body_id(key)).collect::<Result<Vec<_>>>()?;
+            let mut ids = GC_CANDIDATES.keys(&page)?;
             while !ids.is_empty() {
                 let run = self.inner.db.run(async |tx| {
                     let begun = Instant::now();
-tx.read_ahead(|| ids.iter().flat_map(|id| [Read::first(keys::references(*id), 1), keys::body(*id).into()]));
+                    tx.read_ahead(|| ids.iter().copied().flat_map(first_reads));
                     let mut removed = 0;
                     let mut count = 0;
                     for id in ids.iter().take_while(|_| begun.elapsed() < BODIES_BATCH_TIME) {
@@ -72,6 +72,11 @@ tx.read_ahead(|| ids.iter().flat_map(|id| [Read::first(keys::references(*id), 1)
     }
 }
 
+/// Returns what [`remove_unreferenced`] reads first.
+fn first_reads(id: BodyId) -> [Read; 2] {
+    [Read::first(REFERENCES.of(id).range(), 1), BODIES.key(id).into()]
+}
+
 /// Deletes the body if it has no reference, and returns whether it was deleted. In both cases the body stops
 /// being a candidate for deletion. If its record is damaged, fails with `Corrupt`, and the body remains a
 /// candidate. If a deleted body has an object of its own, that object is kept for `delay`.
@@ -79,15 +84,14 @@ async fn remove_unreferenced(tx: &mut Transaction, id: BodyId, delay: Duration) 
     // This read adds a conflict range, so the transaction is retried if a reference is added or dropped
     // meanwhile.
     let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
-    let is_held = tx.range(keys::references(id), one).next().await?.is_some();
-    let value = if is_held { None } else { tx.get(&keys::body(id)).await? };
-    let record = value.map(|value| BodyRecord::decode(&value)).transpose()?;
-    tx.clear(keys::gc_candidate(id));
+    let is_held = tx.range(REFERENCES.of(id).range(), one).next().await?.is_some();
+    let record = if is_held { None } else { BODIES.at(id).get(tx).await? };
+    GC_CANDIDATES.at(id).clear(tx);
     let Some(record) = record else { return Ok(false) };
     clear_location(tx, id, &record);
     if record.place == BodyLocation::Object {
         schedule_deletion(tx, ObjectName::Body(id), delay).await?;
     }
-    tx.clear(keys::body(id));
+    BODIES.at(id).clear(tx);
     Ok(true)
 }

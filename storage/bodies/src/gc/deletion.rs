@@ -5,8 +5,8 @@ use futures::future::join_all;
 use sterna_storage_types::{Result, Timestamp};
 
 use crate::gc_state::GcTotals;
-use crate::records::keys;
 use crate::records::object_name::ObjectName;
+use crate::records::tables::MULTIPART_UPLOADS;
 use crate::store::BodyStore;
 
 /// After this many consecutive failures, the remaining deletions wait for the next run.
@@ -72,7 +72,7 @@ impl BodyStore {
     }
 
     async fn delete_object(&self, name: ObjectName) -> Result<()> {
-        let key = keys::multipart(name);
+        let key = MULTIPART_UPLOADS.key(name);
         let upload = self.inner.db.begin().get_snapshot(&key).await?;
         if let Some(id) = &upload {
             self.inner.objects.abort_parts(name, id).await?;

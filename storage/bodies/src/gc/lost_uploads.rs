@@ -3,11 +3,12 @@
 
 use std::time::Duration;
 
-use sterna_storage_kv::{KeyRange, Transaction};
+use sterna_storage_kv::{Pager, Transaction};
 use sterna_storage_types::{Result, boxed};
 
-use crate::records::object_name::ObjectName;
+use crate::pages::PAGE;
 use crate::records::pending_object::PendingObject;
+use crate::records::tables::PENDING_OBJECTS;
 use crate::store::BodyStore;
 
 /// How long such an object waits for the merge before its upload times out.
@@ -17,11 +18,8 @@ const LOST_UPLOAD_RETENTION: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 impl BodyStore {
     /// Postpones the timeout of all uploads in progress by `LOST_UPLOAD_RETENTION`. Safe to repeat.
     pub async fn keep_lost_uploads(&self) -> Result<()> {
-        let mut left = ObjectName::keys();
-        loop {
-            let page = self.page(&left).await?;
-            let Some((last, _)) = page.last() else { return Ok(()) };
-            left.begin = KeyRange::key(last).end;
+        let mut pager = Pager::new(PENDING_OBJECTS.all(), PAGE);
+        while let Some(page) = pager.next(&self.inner.db).await? {
             let keys: Vec<_> = page.into_iter().map(|(key, _)| key).collect();
             let keep = async |tx: &mut Transaction| {
                 let kept = PendingObject::Uploading(tx.now().await?.plus(LOST_UPLOAD_RETENTION));
@@ -36,5 +34,6 @@ impl BodyStore {
             };
             self.inner.db.run_idempotent(keep).await?;
         }
+        Ok(())
     }
 }

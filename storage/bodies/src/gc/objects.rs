@@ -10,10 +10,10 @@ use tokio::time::Instant;
 
 use super::deletion::DeletionPass;
 use crate::gc_state::GcState;
-use crate::records::body::{BodyLocation, BodyRecord};
-use crate::records::keys;
+use crate::records::body::BodyLocation;
 use crate::records::object_name::ObjectName;
 use crate::records::pending_object::PendingObject;
+use crate::records::tables::{BODIES, BODY_PIECES, FALLBACK_OCTETS, PENDING_OBJECTS};
 use crate::store::BodyStore;
 use crate::write::intent::end_upload;
 
@@ -27,7 +27,7 @@ impl BodyStore {
         memory: &mut GcState,
         pass: &mut DeletionPass<'_>,
     ) -> Result<()> {
-        let mut left = ObjectName::keys();
+        let mut left = PENDING_OBJECTS.all();
         let mut tidied = HashMap::new();
         while !left.is_empty() {
             let page = self.collected_page(&mut left).await?;
@@ -91,10 +91,8 @@ impl BodyStore {
 
     async fn clear_pending(&self, name: ObjectName, upload: PendingObject) -> Result<()> {
         let run = self.inner.db.run(async |tx| {
-            if let Some(value) = tx.get(&name.key()).await?
-                && PendingObject::decode(&value)? == upload
-            {
-                tx.clear(name.key());
+            if PENDING_OBJECTS.at(name).get(tx).await? == Some(upload) {
+                PENDING_OBJECTS.at(name).clear(tx);
             }
             Ok(())
         });
@@ -105,7 +103,7 @@ impl BodyStore {
 /// Decodes a pending object from its key and record. Logs and skips a corrupt record, so that it does not
 /// block the other objects.
 fn unsettled((key, value): &(Bytes, Bytes)) -> Option<(ObjectName, PendingObject)> {
-    let read = ObjectName::of_key(key).and_then(|name| Ok((name, PendingObject::decode(value)?)));
+    let read = PENDING_OBJECTS.parse(key).and_then(|name| Ok((name, PendingObject::decode(value)?)));
     let told = |error: &Error| tracing::error!(key = %key.escape_ascii(), %error, "corrupt record of a pending object skipped");
     read.inspect_err(told).ok()
 }
@@ -114,13 +112,13 @@ fn unsettled((key, value): &(Bytes, Bytes)) -> Option<(ObjectName, PendingObject
 /// `Corrupt` if the body's record points to this object after all. The object must then not be deleted.
 async fn delete_uncommitted(tx: &mut Transaction, name: ObjectName) -> Result<()> {
     let ObjectName::Body(id) = name else { return Ok(()) };
-    match tx.get(&keys::body(id)).await? {
+    match BODIES.at(id).get(tx).await? {
         None => {
-            tx.clear_range(keys::pieces(id));
-            tx.clear(keys::fallback_octets(id));
+            tx.clear_range(BODY_PIECES.of(id).range());
+            FALLBACK_OCTETS.at(id).clear(tx);
             Ok(())
         }
-        Some(value) if BodyRecord::decode(&value)?.place == BodyLocation::Object => Err(Error::Corrupt(
+        Some(record) if record.place == BodyLocation::Object => Err(Error::Corrupt(
             format!("body {id} is stored in an object that was recorded as abandoned").into(),
         )),
         Some(_) => Ok(()),

@@ -15,8 +15,8 @@ use crate::packing::pack::{
     BODIES_BATCH_TIME, PackableBody, PackedFrom, SegmentDraft, owners, read_owners_ahead,
 };
 use crate::records::body::{BodyLocation, BodyRecord, SegmentId, SegmentRecord};
-use crate::records::keys;
 use crate::records::object_name::ObjectName;
+use crate::records::tables::{BODIES, GARBAGE_OCTETS, PENDING_OBJECTS, SEGMENT_BODIES, SEGMENTS};
 use crate::store::BodyStore;
 
 /// Segments whose live data is measured at the same time.
@@ -35,14 +35,13 @@ enum SegmentLiveness {
 impl BodyStore {
     /// Checks all segments that have lost bodies since the last run.
     pub(crate) async fn collect_segments(&self, collected: &mut GcTotals) -> Result<()> {
-        let mut left = keys::all_waste();
+        let mut left = GARBAGE_OCTETS.all();
         let mut sparse = Vec::new();
 
         let mut draft = SegmentDraft::new();
         while !left.is_empty() {
             let page = self.collected_page(&mut left).await?;
-            let segments =
-                page.iter().map(|(key, _)| keys::read_segment_id(key)).collect::<Result<Vec<_>>>()?;
+            let segments = GARBAGE_OCTETS.keys(&page)?;
             let looks: Vec<_> = segments.iter().map(|segment| self.look(*segment)).collect();
             let looks: Vec<_> = stream::iter(looks).buffered(LOOKS_CONCURRENCY).collect().await;
             for (segment, look) in segments.into_iter().zip(looks) {
@@ -103,8 +102,7 @@ impl BodyStore {
                 if begun.elapsed() >= BODIES_BATCH_TIME {
                     (tx, begun) = (self.inner.db.begin(), Instant::now());
                 }
-                let Some(value) = tx.get_snapshot(&keys::body(*id)).await? else { continue };
-                let record = BodyRecord::decode(&value)?;
+                let Some(record) = BODIES.at(*id).get_snapshot(&mut tx).await? else { continue };
                 if let BodyLocation::Segment(at, offset) = record.place
                     && at == segment
                 {
@@ -146,28 +144,28 @@ impl BodyStore {
 }
 
 async fn look(tx: &mut Transaction, segment: SegmentId, delay: Duration) -> Result<SegmentLiveness> {
-    tx.read_ahead(|| [ObjectName::Segment(segment).key().into(), Read::range(keys::segment_bodies(segment))]);
-    let Some(value) = tx.get(&keys::segment(segment)).await? else {
-        tx.clear(keys::garbage_octets(segment));
+    let name = ObjectName::Segment(segment);
+    tx.read_ahead(|| [PENDING_OBJECTS.key(name).into(), Read::range(SEGMENT_BODIES.of(segment).longer())]);
+    let Some(value) = tx.get(&SEGMENTS.key(segment)).await? else {
+        GARBAGE_OCTETS.at(segment).clear(tx);
         return Ok(SegmentLiveness::Nothing);
     };
     // While the segment is pending, more bodies may still be assigned to it. Its live content is
     // therefore not known yet.
-    let name = ObjectName::Segment(segment);
-    if tx.get(&name.key()).await?.is_some() {
+    if PENDING_OBJECTS.at(name).exists(tx).await? {
         return Ok(SegmentLiveness::Nothing);
     }
     let mut bodies = Vec::new();
     let mut live_octets = 0;
-    let mut reader = tx.range(keys::segment_bodies(segment), RangeOptions::default());
+    let mut reader = tx.range(SEGMENT_BODIES.of(segment).longer(), RangeOptions::default());
     while let Some((key, value)) = reader.next().await? {
-        bodies.push(keys::segment_body_of(&key)?);
+        bodies.push(SEGMENT_BODIES.parse(&key)?.1);
         live_octets += u64::from_be_bytes(value[..].try_into().unwrap_or_default());
     }
     drop(reader);
     if bodies.is_empty() {
-        tx.clear(keys::segment(segment));
-        tx.clear(keys::garbage_octets(segment));
+        SEGMENTS.at(segment).clear(tx);
+        GARBAGE_OCTETS.at(segment).clear(tx);
         schedule_deletion(tx, name, delay).await?;
         return Ok(SegmentLiveness::PendingDeletion);
     }
@@ -176,7 +174,7 @@ async fn look(tx: &mut Transaction, segment: SegmentId, delay: Duration) -> Resu
         SegmentLiveness::Sparse(bodies)
     } else {
         // The next deletion of a body lists the segment again.
-        tx.clear(keys::garbage_octets(segment));
+        GARBAGE_OCTETS.at(segment).clear(tx);
         SegmentLiveness::Nothing
     })
 }

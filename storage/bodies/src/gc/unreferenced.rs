@@ -4,15 +4,14 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
 use sterna_storage_kv::{DataFormat, Transaction};
 use sterna_storage_types::{Result, Timestamp};
 use tokio::time::Instant;
 
 use super::deletion::DeletionPass;
-use crate::records::keys;
 use crate::records::object_name::ObjectName;
 use crate::records::pending_object::PendingObject;
+use crate::records::tables::{PENDING_OBJECTS, UNREFERENCED_BY_TIME, UNREFERENCED_OBJECTS};
 use crate::store::BodyStore;
 
 /// Time limit for one run; the remaining objects wait for the next run. Reducing the deletion delay can make
@@ -31,30 +30,31 @@ pub(crate) async fn schedule_deletion(tx: &mut Transaction, name: ObjectName, de
     if tx.may_write(DataFormat::UNREFERENCED_BY_TIME) {
         index(tx, name, now);
     } else {
-        tx.set(name.key(), PendingObject::Unreferenced(now.plus(delay)).encode());
+        PENDING_OBJECTS.at(name).set(tx, &PendingObject::Unreferenced(now.plus(delay)));
     }
     Ok(())
 }
 
 /// Adds an object to the index. `since` is when it lost its last reference, on the store clock.
 fn index(tx: &mut Transaction, name: ObjectName, since: Timestamp) {
-    tx.set(keys::unreferenced(name), Bytes::new());
-    tx.set(keys::unreferenced_since(since, name), Bytes::new());
+    UNREFERENCED_OBJECTS.at(name).set(tx, &());
+    UNREFERENCED_BY_TIME.at(since, name).set(tx, &());
 }
 
 impl BodyStore {
     /// Deletes the unreferenced objects whose deletion delay is over.
     pub(super) async fn delete_unreferenced(&self, pass: &mut DeletionPass<'_>) -> Result<()> {
         let begun = Instant::now();
-        let mut left = keys::unreferenced_until(pass.now.minus(self.inner.config.deletion_delay));
+        let mut left =
+            UNREFERENCED_BY_TIME.prefix().through(pass.now.minus(self.inner.config.deletion_delay));
         while !left.is_empty() && !pass.is_refused() && begun.elapsed() < LONGEST_RUN {
             let mut names = Vec::new();
             let mut entries = Vec::new();
             for (key, _) in self.collected_page(&mut left).await? {
-                match keys::read_unreferenced_since(&key) {
+                match UNREFERENCED_BY_TIME.parse(&key) {
                     Ok((_, name)) => {
                         names.push(name);
-                        entries.push([key, keys::unreferenced(name)]);
+                        entries.push([key, UNREFERENCED_OBJECTS.key(name)]);
                     }
                     Err(error) => {
                         tracing::warn!(key = %key.escape_ascii(), %error, "corrupt key of an object skipped")
@@ -98,8 +98,8 @@ impl BodyStore {
             }
             for (name, since) in &unreferenced {
                 // Another node may have deleted the object meanwhile.
-                if tx.get(&name.key()).await?.is_some() {
-                    tx.clear(name.key());
+                if PENDING_OBJECTS.at(*name).exists(tx).await? {
+                    PENDING_OBJECTS.at(*name).clear(tx);
                     // `schedule_deletion` may have recorded a time in the future.
                     index(tx, *name, now.min(*since));
                 }

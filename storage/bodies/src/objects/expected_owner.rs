@@ -11,7 +11,7 @@ use sterna_storage_kv::{Database, RangeOptions, Transaction};
 use sterna_storage_types::{BodyId, Error, Result, boxed};
 use tokio::time::Instant;
 
-use crate::records::keys;
+use crate::records::tables::{BUCKET_MARKED, BUCKET_OWNER, SEGMENTS};
 
 /// Random id of the bucket's owner, created with the metadata.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -50,15 +50,15 @@ pub struct ExpectedOwner {
 impl ExpectedOwner {
     /// Reads the expected owner. Returns `None` if the metadata has no id yet.
     pub async fn known(tx: &mut Transaction) -> Result<Option<Self>> {
-        let Some(value) = tx.get(&keys::cluster_id()).await? else { return Ok(None) };
+        let Some(value) = tx.get(&BUCKET_OWNER.key()).await? else { return Ok(None) };
         let id = value[..].try_into().map_err(|_| Error::Corrupt("id of the cluster".into()))?;
         Self::of(tx, BucketOwnerId(id)).await.map(Some)
     }
 
     async fn of(tx: &mut Transaction, cluster: BucketOwnerId) -> Result<Self> {
         let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
-        let is_used = tx.range(keys::segments(), one).next().await?.is_some();
-        Ok(Self { cluster, is_placed: tx.get(&keys::bucket_marked()).await?.is_some(), is_used })
+        let is_used = tx.range(SEGMENTS.all(), one).next().await?.is_some();
+        Ok(Self { cluster, is_placed: BUCKET_MARKED.at().exists(tx).await?, is_used })
     }
 }
 
@@ -71,7 +71,7 @@ pub(crate) async fn claim(db: &Database, new: Option<[u8; 16]>) -> Result<Expect
             return Ok(claim);
         }
         let cluster = BucketOwnerId(new.unwrap_or_else(rand::random));
-        tx.set(keys::cluster_id(), Bytes::copy_from_slice(&cluster.0));
+        tx.set(BUCKET_OWNER.key(), Bytes::copy_from_slice(&cluster.0));
         ExpectedOwner::of(tx, cluster).await
     });
     run.await
@@ -80,8 +80,8 @@ pub(crate) async fn claim(db: &Database, new: Option<[u8; 16]>) -> Result<Expect
 /// Records that a bucket has the marker.
 pub(crate) async fn record_marked(db: &Database) -> Result<()> {
     let run = db.run_idempotent(async |tx| {
-        if tx.get(&keys::bucket_marked()).await?.is_none() {
-            tx.set(keys::bucket_marked(), Bytes::new());
+        if !BUCKET_MARKED.at().exists(tx).await? {
+            BUCKET_MARKED.at().set(tx, &());
         }
         Ok(())
     });
@@ -93,9 +93,9 @@ pub(crate) async fn record_marked(db: &Database) -> Result<()> {
 #[boxed]
 pub async fn set_owner(db: &Database, cluster: BucketOwnerId) -> Result<()> {
     let run = db.run_idempotent(async |tx| {
-        if tx.get(&keys::cluster_id()).await?.is_none_or(|known| known != cluster.0[..]) {
-            tx.set(keys::cluster_id(), Bytes::copy_from_slice(&cluster.0));
-            tx.clear(keys::bucket_marked());
+        if tx.get(&BUCKET_OWNER.key()).await?.is_none_or(|known| known != cluster.0[..]) {
+            tx.set(BUCKET_OWNER.key(), Bytes::copy_from_slice(&cluster.0));
+            BUCKET_MARKED.at().clear(tx);
         }
         Ok(())
     });

@@ -2,14 +2,16 @@
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
-use sterna_storage_kv::shards::Duty;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::shards::{Duty, Shard};
+use sterna_storage_kv::{KeyRange, Pager, RangeOptions, Transaction};
 use sterna_storage_types::{BodyId, CompactSort, Error, Result, boxed};
 
 use super::pack::{PackableBody, owners, read_owners_ahead};
+use crate::pages::PAGE;
 use crate::records::body::BodyLocation;
-use crate::records::keys;
 use crate::records::segment_format::BODY_OWNERS_LISTED;
+use crate::records::staged_record::StagedRecord;
+use crate::records::tables::{BODY_PIECES, REFERENCES, STAGED_BODIES};
 use crate::store::BodyStore;
 
 /// Staged bodies read in parallel while packing. This costs no extra memory, since all bodies of a segment
@@ -30,14 +32,12 @@ impl BodyStore {
     /// Counts all staged bodies. This reads the whole index of staged bodies.
     pub async fn pack_backlog(&self) -> Result<PackBacklog> {
         let mut waiting = PackBacklog::default();
-        let mut left = keys::all_staged();
-        loop {
-            let page = self.page(&left).await?;
-            let Some((last, _)) = page.last() else { return Ok(waiting) };
-            left.begin = KeyRange::key(last).end;
+        let mut pager = Pager::new(STAGED_BODIES.all(), PAGE);
+        while let Some(page) = pager.next(&self.inner.db).await? {
             waiting.bodies += page.len() as u64;
-            waiting.octets += page.iter().map(|(_, value)| keys::staged_octets(value)).sum::<u64>();
+            waiting.octets += page.iter().map(|(_, value)| StagedRecord::decode(value).octets).sum::<u64>();
         }
+        Ok(waiting)
     }
 
     /// Returns whether this node's shards have enough staged octets for a segment.
@@ -47,17 +47,17 @@ impl BodyStore {
 
     /// Returns whether at least `wanted` octets are staged in this node's shards.
     pub(crate) async fn is_staged(&self, wanted: u64) -> Result<bool> {
-        let mut left = keys::all_staged();
+        let mut left = STAGED_BODIES.all();
         let mut octets = 0;
         while octets < wanted && !left.is_empty() {
             let page = self.own_staged(&mut left).await?;
-            octets += page.iter().map(|(_, value)| keys::staged_octets(value)).sum::<u64>();
+            octets += page.iter().map(|(_, value)| StagedRecord::decode(value).octets).sum::<u64>();
         }
         Ok(octets >= wanted)
     }
 
     async fn own_staged(&self, left: &mut KeyRange) -> Result<Vec<(Bytes, Bytes)>> {
-        self.own_page(left, Duty::Packing, keys::staged_shard).await
+        self.own_page(left, Duty::Packing, staged_shard).await
     }
 
     /// Reads enough staged bodies for the next segment, several at a time. Advances the start of the range
@@ -69,8 +69,7 @@ impl BodyStore {
             left.begin = next.clone();
         }
         staged.truncate(begun);
-        let ids: Vec<BodyId> =
-            staged.iter().map(|(key, _)| keys::read_body_id(key)).collect::<Result<_>>()?;
+        let ids: Vec<BodyId> = STAGED_BODIES.keys(&staged)?;
         let each = ids.len().div_ceil(PACKED_CONCURRENCY).max(1);
         let reads: Vec<_> = ids.chunks(each).map(|ids| self.find_staged(ids)).collect();
         let found: Vec<Vec<PackableBody>> =
@@ -86,7 +85,7 @@ impl BodyStore {
         let mut octets = 0u64;
         let begun = staged.iter().take_while(|(_, value)| {
             let begins = octets < self.inner.config.segment_octets as u64;
-            octets = octets.saturating_add(keys::staged_octets(value));
+            octets = octets.saturating_add(StagedRecord::decode(value).octets);
             begins
         });
         begun.count()
@@ -127,9 +126,9 @@ impl BodyStore {
         };
         let owners = match references {
             Some(references) => {
-                let own = keys::references(id);
+                let own = REFERENCES.of(id).range();
                 let own = references.iter().filter(|key| own.contains(key));
-                own.map(|key| Ok(keys::reference_of(key)?.1)).collect::<Result<_>>()?
+                own.map(|key| Ok(REFERENCES.parse(key)?.1)).collect::<Result<_>>()?
             }
             None => owners(tx, id).await?,
         };
@@ -143,7 +142,7 @@ impl BodyStore {
                 Vec::new()
             }
             BodyLocation::Pieces => {
-                let pieces = tx.range(keys::pieces(id), snapshot).collect().await?;
+                let pieces = tx.range(BODY_PIECES.of(id).range(), snapshot).collect().await?;
                 pieces.into_iter().map(|(_, piece)| piece).collect()
             }
             BodyLocation::Segment(..) | BodyLocation::Object => return Ok(None),
@@ -152,11 +151,15 @@ impl BodyStore {
     }
 }
 
+fn staged_shard(key: &[u8], value: &[u8]) -> Shard {
+    StagedRecord::decode(value).shard.unwrap_or_else(|| Shard::of_id(key))
+}
+
 /// Returns the reference keys of all bodies from the first to the last of the ascending `ids`. One range read
 /// costs much less than one for each body. Returns `None` if these bodies have many references.
 async fn few_references(tx: &mut Transaction, ids: &[BodyId]) -> Result<Option<Vec<Bytes>>> {
     let Some((first, last)) = ids.first().zip(ids.last()) else { return Ok(None) };
-    let range = KeyRange::new(keys::references(*first).begin, keys::references(*last).end);
+    let range = REFERENCES.prefix().between(*first, *last);
     let limit = BODY_OWNERS_LISTED.min(4 * ids.len());
     let options = RangeOptions { limit: Some(limit), snapshot: true, ..RangeOptions::default() };
     let pairs = tx.range(range, options).collect().await?;

@@ -15,11 +15,14 @@ use tokio::time::Instant;
 use crate::config::BODIES_BATCH;
 use crate::named_objects::owners_of;
 use crate::records::body::{BODY_PIECE_OCTETS, BodyLocation, BodyRecord, Owner, SegmentId, SegmentRecord};
-use crate::records::keys;
 use crate::records::object_name::ObjectName;
-use crate::records::pending_object::{PendingObject, is_uploading};
+use crate::records::pending_object::PendingObject;
 use crate::records::segment_format::{
     BODY_OWNERS_LISTED, Builder, MAGIC, SINGLE_BODY_OFFSET, SegmentEntry, encode_footer,
+};
+use crate::records::tables::{
+    BODIES, BODY_PIECES, FALLBACK_OCTETS, GARBAGE_OCTETS, MULTIPART_UPLOADS, PENDING_OBJECTS, REFERENCES,
+    SEGMENT_BODIES, SEGMENT_COPIES, SEGMENTS, STAGED_BODIES, is_uploading,
 };
 use crate::store::BodyStore;
 use crate::write::object_upload::ObjectUpload;
@@ -107,7 +110,7 @@ impl BodyStore {
         // garbage collection would then repeat the deletion of its object for a day.
         self.inner.objects.ensure_available().await?;
         let mut packed = PackTotals::default();
-        let mut left = keys::all_staged();
+        let mut left = STAGED_BODIES.all();
         let mut draft = SegmentDraft::new();
         let mut failed = Vec::new();
         loop {
@@ -189,7 +192,8 @@ impl BodyStore {
     pub(crate) async fn intend_segment(&self) -> Result<SegmentId> {
         let segment = SegmentId(rand::random());
         let intend = self.inner.db.run(async |tx| {
-            tx.set(ObjectName::Segment(segment).key(), PendingObject::Uploading(tx.now().await?).encode());
+            let upload = PendingObject::Uploading(tx.now().await?);
+            PENDING_OBJECTS.at(ObjectName::Segment(segment)).set(tx, &upload);
             Ok(())
         });
         intend.await.map(|()| segment)
@@ -265,14 +269,14 @@ impl BodyStore {
                 .db
                 .run(async |tx| {
                     let (pointed, count) = point_batch(tx, segment, entries_left, sources_left).await?;
-                    tx.set(keys::segment(segment), record.encode());
+                    SEGMENTS.at(segment).set(tx, &record);
                     if count == entries_left.len() {
-                        tx.clear(ObjectName::Segment(segment).key());
-                        tx.clear(keys::multipart(ObjectName::Segment(segment)));
-                        tx.clear_range(keys::copies_of_segment(segment));
+                        PENDING_OBJECTS.at(ObjectName::Segment(segment)).clear(tx);
+                        MULTIPART_UPLOADS.at(ObjectName::Segment(segment)).clear(tx);
+                        tx.clear_range(SEGMENT_COPIES.of(segment).range());
                         let wasted = total - packed.octets - pointed.octets;
                         if wasted > 0 {
-                            tx.add(keys::garbage_octets(segment), wasted as i64);
+                            GARBAGE_OCTETS.at(segment).add(tx, wasted as i64);
                         }
                     }
                     Ok((pointed, count))
@@ -301,7 +305,7 @@ pub(crate) async fn owners(tx: &mut Transaction, id: BodyId) -> Result<Vec<Owner
 
 /// Announces the reads of [`owners`].
 pub(crate) fn read_owners_ahead(tx: &mut Transaction, ids: &[BodyId]) {
-    tx.read_ahead(|| ids.iter().map(|id| Read::first(keys::references(*id), BODY_OWNERS_LISTED)));
+    tx.read_ahead(|| ids.iter().map(|id| Read::first(REFERENCES.of(*id).range(), BODY_OWNERS_LISTED)));
 }
 
 /// Takes one batch of bodies from the start of `entries`, and changes their records to point to the segment.
@@ -326,17 +330,16 @@ async fn point_batch(
             break;
         }
         count += 1;
-        let key = keys::body(entry.id);
-        let Some(value) = tx.get(&key).await? else { continue };
-        let record = BodyRecord::decode(&value)?;
+        let row = BODIES.at(entry.id);
+        let Some(record) = row.get(tx).await? else { continue };
         if !source.is(&record.place) {
             continue;
         }
         clear_location(tx, entry.id, &record);
         let place = BodyLocation::Segment(segment, entry.offset);
         let sealed_octets = record.header.sealed_octets();
-        tx.set(key, BodyRecord { header: record.header, place }.encode());
-        tx.set(keys::segment_body(segment, entry.id), sealed_octets.to_be_bytes().to_vec());
+        row.set(tx, &BodyRecord { header: record.header, place });
+        SEGMENT_BODIES.at(segment, entry.id).set(tx, &sealed_octets);
         packed.bodies += 1;
         packed.octets += sealed_octets;
     }
@@ -346,15 +349,15 @@ async fn point_batch(
 /// Clears the keys that belong to the body's current location, except the body's record.
 pub(crate) fn clear_location(tx: &mut Transaction, id: BodyId, record: &BodyRecord) {
     match record.place {
-        BodyLocation::Inline(_) => tx.clear(keys::staged(id)),
+        BodyLocation::Inline(_) => STAGED_BODIES.at(id).clear(tx),
         BodyLocation::Pieces => {
-            tx.clear(keys::staged(id));
-            tx.clear(keys::fallback_octets(id));
-            tx.clear_range(keys::pieces(id));
+            STAGED_BODIES.at(id).clear(tx);
+            FALLBACK_OCTETS.at(id).clear(tx);
+            tx.clear_range(BODY_PIECES.of(id).range());
         }
         BodyLocation::Segment(segment, _) => {
-            tx.clear(keys::segment_body(segment, id));
-            tx.add(keys::garbage_octets(segment), record.header.sealed_octets() as i64);
+            SEGMENT_BODIES.at(segment, id).clear(tx);
+            GARBAGE_OCTETS.at(segment).add(tx, record.header.sealed_octets() as i64);
         }
         BodyLocation::Object => {}
     }

@@ -2,21 +2,20 @@
 //! bodies stay in the metadata, which standbys replicate. The wait keeps a body from existing only in the
 //! primary region. Repacking is not urgent, so it is postponed while a standby does not copy.
 //!
-//! A standby announces itself periodically (key `b y`). After copying a segment, the standby writes a
-//! confirmation (key `b a`), provided that the segment's upload record still exists in the state `Uploading`.
+//! A standby announces itself periodically (`COPYING_STANDBYS`). After copying a segment, the standby writes a
+//! confirmation (`SEGMENT_COPIES`), provided that the segment's upload record still exists in the state `Uploading`.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use bytes::Bytes;
 use sterna_storage_kv::{Database, RangeOptions, Transaction};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 use tokio::time::Instant;
 
 use crate::records::body::SegmentId;
-use crate::records::keys;
 use crate::records::object_name::ObjectName;
-use crate::records::pending_object::{PendingObject, is_uploading};
+use crate::records::pending_object::PendingObject;
+use crate::records::tables::{COPYING_STANDBYS, PENDING_OBJECTS, SEGMENT_COPIES, is_uploading};
 use crate::store::BodyStore;
 
 /// Longest wait for one segment.
@@ -46,7 +45,7 @@ impl BodyStore {
     pub(crate) async fn require_standbys(&self, segment: SegmentId) -> Result<()> {
         let begun = Instant::now();
         for (node, _) in standbys(&mut self.inner.db.begin()).await? {
-            let confirmation = keys::copied_segment(segment, node);
+            let confirmation = SEGMENT_COPIES.key(segment, node);
             while self.inner.db.begin().get_snapshot(&confirmation).await?.is_none() {
                 if begun.elapsed() >= LONGEST_REPACK_WAIT {
                     self.inner.is_standby_slow.store(true, Ordering::Relaxed);
@@ -87,8 +86,7 @@ impl BodyStore {
     async fn awaits_standby(&self, segment: SegmentId) -> Result<bool> {
         let mut tx = self.inner.db.begin();
         for (node, silence) in standbys(&mut tx).await? {
-            if silence < SILENT_AFTER
-                && tx.get_snapshot(&keys::copied_segment(segment, node)).await?.is_none()
+            if silence < SILENT_AFTER && tx.get_snapshot(&SEGMENT_COPIES.key(segment, node)).await?.is_none()
             {
                 let most = self.inner.config.segment_octets as u64 * MOST_WAITING_SEGMENTS;
                 return Ok(!self.is_staged(most).await?);
@@ -101,11 +99,11 @@ impl BodyStore {
 /// Returns the standbys that are not forgotten, each with the time since its last announcement.
 async fn standbys(tx: &mut Transaction) -> Result<Vec<(u64, Duration)>> {
     let mut found = Vec::new();
-    for (key, seen) in tx.range(keys::standbys(), RangeOptions::SNAPSHOT).collect().await? {
+    for (key, seen) in tx.range(COPYING_STANDBYS.all(), RangeOptions::SNAPSHOT).collect().await? {
         let seen = seen.first_chunk().map_or(0, |millis| i64::from_be_bytes(*millis));
         let silence = tx.now().await?.since(Timestamp::from_millis(seen));
         if silence < FORGOTTEN_AFTER {
-            found.push((keys::standby_of(&key)?, silence));
+            found.push((COPYING_STANDBYS.parse(&key)?, silence));
         }
     }
     Ok(found)
@@ -113,15 +111,15 @@ async fn standbys(tx: &mut Transaction) -> Result<Vec<(u64, Duration)>> {
 
 /// Records that `node` is no longer a standby.
 pub fn withdraw_standby(tx: &mut Transaction, node: u64) {
-    tx.clear(keys::standby(node));
+    COPYING_STANDBYS.at(node).clear(tx);
 }
 
 /// Records that the standby `node` is running and copies segments.
 #[boxed]
 pub async fn announce_standby(db: &Database, node: u64) -> Result<()> {
     let run = db.run_idempotent(async |tx| {
-        let now = tx.now().await?.as_millis().to_be_bytes();
-        tx.set(keys::standby(node), Bytes::copy_from_slice(&now));
+        let now = tx.now().await?.as_millis().cast_unsigned();
+        COPYING_STANDBYS.at(node).set(tx, &now);
         Ok(())
     });
     run.await
@@ -133,7 +131,7 @@ pub async fn announce_standby(db: &Database, node: u64) -> Result<()> {
 pub async fn confirm_copy(db: &Database, segment: SegmentId, node: u64) -> Result<()> {
     let run = db.run_idempotent(async |tx| {
         if is_uploading(tx, ObjectName::Segment(segment)).await? {
-            tx.set(keys::copied_segment(segment, node), Bytes::new());
+            SEGMENT_COPIES.at(segment, node).set(tx, &());
         }
         Ok(())
     });
@@ -142,6 +140,6 @@ pub async fn confirm_copy(db: &Database, segment: SegmentId, node: u64) -> Resul
 
 /// If the pair is the record of a segment upload in progress, returns that segment.
 pub fn uploading_segment(key: &[u8], value: &[u8]) -> Option<ObjectName> {
-    let name = ObjectName::of_key(key).ok().filter(|name| matches!(name, ObjectName::Segment(_)))?;
+    let name = PENDING_OBJECTS.parse(key).ok().filter(|name| matches!(name, ObjectName::Segment(_)))?;
     matches!(PendingObject::decode(value), Ok(PendingObject::Uploading(_))).then_some(name)
 }

@@ -15,9 +15,9 @@ use crate::encryption::frame::{FRAME_OCTETS, plain_octets};
 use crate::encryption::keys::{BodyKey, FrameNumber};
 use crate::frame_cache::Frame;
 use crate::records::body::{BODY_PIECE_OCTETS, BodyLocation, BodyRecord, Header, piece_count};
-use crate::records::keys;
 use crate::records::object_name::ObjectName;
 use crate::records::segment_format::SINGLE_BODY_OFFSET;
+use crate::records::tables::{BODIES, BODY_PIECES};
 use crate::store::BodyStore;
 
 /// Maximum octets that a body reader fetches in one request. The limit applies to both the compressed and the
@@ -70,10 +70,7 @@ impl BodyStore {
 
     /// Reads the body's record in this transaction, without a conflict range.
     pub(crate) async fn record(&self, tx: &mut Transaction, id: BodyId) -> Result<BodyRecord> {
-        match tx.get_snapshot(&keys::body(id)).await? {
-            Some(value) => BodyRecord::decode(&value),
-            None => Err(Error::NotFound(format!("body {id}").into())),
-        }
+        BODIES.at(id).get_snapshot(tx).await?.ok_or_else(|| Error::NotFound(format!("body {id}").into()))
     }
 
     /// Unwraps the body's key and computes the offsets of its frames.
@@ -115,7 +112,7 @@ async fn pieces(tx: &mut Transaction, id: BodyId, range: Range<u64>) -> Result<B
     let piece = BODY_PIECE_OCTETS as u64;
     let first = range.start / piece;
     let end = u64::from(piece_count(range.end));
-    let keys = KeyRange::new(keys::piece(id, first as u32), keys::piece(id, end as u32));
+    let keys = KeyRange::new(BODY_PIECES.key(id, first as u32), BODY_PIECES.key(id, end as u32));
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
     let mut octets = BytesMut::with_capacity(((end - first) * piece) as usize);
     let mut reader = tx.range(keys, options);

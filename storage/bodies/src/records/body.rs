@@ -1,9 +1,10 @@
-//! Stored forms of bodies (`B`), references (`R`) and segments (`S`). They are encoded by hand, because a
+//! Stored forms of bodies, references and segments. They are encoded by hand, because a
 //! record may contain the body's octets, and those must not be copied or processed octet by octet.
 
 use bytes::{Buf, Bytes};
 use smallvec::SmallVec;
-use sterna_storage_kv::CLEAR_RANGE_KEYS;
+use sterna_storage_kv::table::{Divisible, Part, Value};
+use sterna_storage_kv::{CLEAR_RANGE_KEYS, KeyRange, KeyReader, KeyWriter, key_part};
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, QueueId, Result, Uid};
 
 use crate::encryption::frame::{FRAME_OVERHEAD_OCTETS, SEALED_FRAME_OCTETS, frame_count, plain_octets};
@@ -22,6 +23,8 @@ const SEGMENT_VERSION: u8 = 1;
 /// Id of a segment. Random, so that its object's name is unique without coordination.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct SegmentId(pub(crate) [u8; 16]);
+
+key_part!(SegmentId([u8; 16]));
 
 /// The holder of a reference to a body. A body is kept as long as it has an owner.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -105,6 +108,34 @@ impl Owner {
             Self::SEARCH_INDEX => Ok(Self::SearchIndex { mailbox, uid }),
             _ => Err(corrupt("owner of an unknown kind")),
         }
+    }
+}
+
+/// An owner is always the last part of its key.
+impl Part for Owner {
+    type Given<'a> = Self;
+    type Parsed = Self;
+    const OCTETS: Option<usize> = None;
+
+    fn write(key: KeyWriter, owner: Self) -> KeyWriter {
+        key.raw(&owner.encode())
+    }
+
+    fn read(key: &mut KeyReader<'_>) -> Result<Self> {
+        Self::decode(&mut key.take_rest())
+    }
+}
+
+impl Divisible for Owner {
+    /// A kind, such as [`Owner::MESSAGE`], and perhaps the account of the mailbox.
+    type Start<'a> = (u8, Option<AccountId>);
+
+    fn starting(key: KeyWriter, (kind, account): (u8, Option<AccountId>)) -> KeyRange {
+        let key = match account {
+            Some(account) => key.u8(kind).u64(account.0),
+            None => key.u8(kind),
+        };
+        KeyRange::prefix(&key.finish())
     }
 }
 
@@ -246,6 +277,16 @@ impl BodyRecord {
     }
 }
 
+impl Value for BodyRecord {
+    fn to_value(&self) -> Bytes {
+        self.encode()
+    }
+
+    fn from_value(value: &Bytes) -> Result<Self> {
+        Self::decode(value)
+    }
+}
+
 /// Returns the number of pieces of a staged body.
 pub(crate) fn piece_count(sealed_octets: u64) -> u32 {
     sealed_octets.div_ceil(BODY_PIECE_OCTETS as u64) as u32
@@ -279,6 +320,16 @@ impl SegmentRecord {
             return Err(corrupt("segment record of a wrong length"));
         }
         Ok(Self { octets, body_octets })
+    }
+}
+
+impl Value for SegmentRecord {
+    fn to_value(&self) -> Bytes {
+        self.encode()
+    }
+
+    fn from_value(value: &Bytes) -> Result<Self> {
+        Self::decode(value)
     }
 }
 

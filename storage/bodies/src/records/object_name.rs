@@ -1,11 +1,8 @@
-//! Names of objects, and the keys that record pending objects. Each name is unique and written once, so
-//! nothing depends on the order of writes.
+//! Names of objects. Each name is unique and written once, so nothing depends on the order of writes.
 
-use bytes::Bytes;
 use object_store::path::Path;
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::table::Part;
-use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter};
+use sterna_storage_kv::{KeyReader, KeyWriter};
 use sterna_storage_types::{BodyId, DomainId, Error, Result};
 
 use crate::records::body::SegmentId;
@@ -46,35 +43,6 @@ impl ObjectName {
         };
         (found.path() == *path).then_some(found)
     }
-
-    /// `U object`: state of a pending object.
-    pub fn key(self) -> Bytes {
-        self.append_to(KeyWriter::new(subspace::UPLOAD)).finish()
-    }
-
-    /// Appends this name to a key.
-    pub(crate) fn append_to(self, key: KeyWriter) -> KeyWriter {
-        match self {
-            Self::Body(id) => key.u8(0).fixed(&id.0),
-            Self::Segment(id) => key.u8(1).fixed(&id.0),
-            Self::DomainKey(id) => key.u8(2).u64(id.0),
-        }
-    }
-
-    /// Returns the key range of all pending objects.
-    pub(crate) fn keys() -> KeyRange {
-        KeyRange::prefix(&[subspace::UPLOAD])
-    }
-
-    /// Returns the name in a `U` key.
-    pub fn of_key(key: &[u8]) -> Result<Self> {
-        Self::read(KeyReader::new(key, subspace::UPLOAD)?)
-    }
-
-    /// Reads a name that [`Self::append_to`] has written.
-    pub(crate) fn read(mut reader: KeyReader<'_>) -> Result<Self> {
-        <Self as Part>::read(&mut reader)
-    }
 }
 
 impl Part for ObjectName {
@@ -83,7 +51,11 @@ impl Part for ObjectName {
     const OCTETS: Option<usize> = None;
 
     fn write(key: KeyWriter, name: Self) -> KeyWriter {
-        name.append_to(key)
+        match name {
+            Self::Body(id) => key.u8(0).fixed(&id.0),
+            Self::Segment(id) => key.u8(1).fixed(&id.0),
+            Self::DomainKey(id) => key.u8(2).u64(id.0),
+        }
     }
 
     fn read(reader: &mut KeyReader<'_>) -> Result<Self> {
@@ -108,7 +80,6 @@ mod tests {
             ObjectName::DomainKey(DomainId(77)),
         ] {
             assert_eq!(ObjectName::from_path(&name.path()), Some(name));
-            assert_eq!(ObjectName::of_key(&name.key()).expect("decodes"), name);
         }
         for foreign in ["bodies/x", "bodies/1", "segments/0/1", "elsewhere/00000000000000000000000000000000"]
         {

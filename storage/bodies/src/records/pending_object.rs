@@ -1,11 +1,10 @@
-//! Stored state of pending objects (`U` keys): objects that no committed record refers to.
+//! Stored state of pending objects: objects that no committed record refers to.
 
 use bytes::Bytes;
-use sterna_storage_kv::Transaction;
+use sterna_storage_kv::table::Value;
 use sterna_storage_types::{Result, Timestamp};
 
 use super::body::corrupt;
-use super::object_name::ObjectName;
 
 const UPLOAD_VERSION: u8 = 2;
 
@@ -17,7 +16,7 @@ pub(crate) enum PendingObject {
     /// The object has no references, and its deletion delay counts from this time. The time may be in the
     /// future (see `schedule_deletion`). This state is written only while some node still runs the first
     /// release of Sterna. Once all nodes run a later release, unreferenced objects are recorded under
-    /// separate keys (`keys::unreferenced`), so that garbage collection need not read all their records in
+    /// separate keys (`UNREFERENCED_OBJECTS`), so that garbage collection need not read all their records in
     /// each run.
     Unreferenced(Timestamp),
     /// The upload was abandoned. A late PUT may still create the object, so the object is deleted repeatedly
@@ -58,10 +57,14 @@ impl PendingObject {
     }
 }
 
-/// Returns whether the object is recorded as being uploaded: neither committed nor abandoned.
-pub(crate) async fn is_uploading(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
-    let upload = tx.get(&name.key()).await?.map(|value| PendingObject::decode(&value)).transpose()?;
-    Ok(matches!(upload, Some(PendingObject::Uploading(_))))
+impl Value for PendingObject {
+    fn to_value(&self) -> Bytes {
+        self.encode()
+    }
+
+    fn from_value(value: &Bytes) -> Result<Self> {
+        Self::decode(value)
+    }
 }
 
 #[cfg(test)]

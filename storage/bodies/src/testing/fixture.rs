@@ -8,7 +8,7 @@ use bytes::Bytes;
 use futures::TryStreamExt;
 use object_store::ObjectStore;
 use sterna_storage_kv::local::{LocalConfig, LocalEngine};
-use sterna_storage_kv::{Database, MemoryEngine};
+use sterna_storage_kv::{Database, KeyRange, MemoryEngine, RangeOptions};
 use sterna_storage_types::{AccountId, BodyId, DomainId, MailboxId, MailboxKey, Secret, Uid};
 use tempfile::TempDir;
 
@@ -93,6 +93,11 @@ impl Fixture {
             |folder| std::fs::read_dir(self.folder.path().join("objects").join(folder)).expect("a folder");
         let files = ["bodies", "segments"].into_iter().flat_map(in_folder);
         files.map(|file| file.expect("a file").path()).collect()
+    }
+
+    /// Returns all pairs of a range.
+    pub async fn pairs(&self, range: KeyRange) -> Vec<(Bytes, Bytes)> {
+        self.db.begin().range(range, RangeOptions::SNAPSHOT).collect().await.expect("reads")
     }
 
     /// Packs and collects garbage until nothing is left to do.

@@ -11,15 +11,15 @@ use sterna_storage_kv::{CommonFormat, DataFormat, Database, KeyRange, MemoryEngi
 use sterna_storage_types::{BodyId, Error, Secret};
 
 use crate::packing::pack::{PackedFrom, SegmentDraft};
-use crate::records::keys;
 use crate::records::object_name::ObjectName;
 use crate::records::pending_object::PendingObject;
+use crate::records::tables::{BODIES, COPYING_STANDBYS, GARBAGE_OCTETS, PENDING_OBJECTS, STAGED_BODIES};
 use crate::testing::{Fixture, config, noise, owner, read};
 use crate::{BodyStore, BodyStoreConfig};
 
 async fn gather(bodies: &BodyStore) -> SegmentDraft {
     let mut draft = SegmentDraft::new();
-    for body in bodies.staged_page(&mut keys::all_staged()).await.expect("reads") {
+    for body in bodies.staged_page(&mut STAGED_BODIES.all()).await.expect("reads") {
         draft.push(PackedFrom::Staged, body);
     }
     draft
@@ -33,7 +33,7 @@ async fn body_deleted_during_packing_stays_deleted() {
     let draft = gather(&fixture.bodies).await;
     let (segment, octets, entries) = fixture.bodies.put_segment(draft.builder).await.expect("written");
     fixture.drop_reference(gone, owner(2)).await;
-    let collected = fixture.db.run(async |tx| Ok(tx.get(&keys::body(gone)).await?.is_some())).await;
+    let collected = fixture.db.run(async |tx| Ok(tx.get(&BODIES.key(gone)).await?.is_some())).await;
     assert!(collected.expect("reads"));
     let one = BodyStoreConfig { upload_timeout: std::time::Duration::from_secs(60), ..config() };
     let collector =
@@ -122,7 +122,7 @@ async fn unreferenced_bodies_are_deleted_everywhere() {
 #[tokio::test]
 async fn checked_segment_is_not_checked_again() {
     let fixture = Fixture::new().await;
-    let known = async || fixture.bodies.page(&keys::all_waste()).await.expect("reads").len();
+    let known = async || fixture.count(GARBAGE_OCTETS.all()).await;
     for uid in 0..20 {
         let kept_owner = owner(2 * uid + 1);
         let gone_owner = owner(2 * uid + 2);
@@ -166,7 +166,7 @@ const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
 impl Fixture {
     async fn count(&self, range: KeyRange) -> usize {
-        self.db.begin().range(range, RangeOptions::default()).collect().await.expect("reads").len()
+        self.pairs(range).await.len()
     }
 }
 
@@ -183,7 +183,7 @@ async fn unreferenced_objects_are_kept_for_grace_period() {
     // Now the three objects have been unreferenced for 30, 20 and 10 days.
     assert_eq!(fixture.files().len(), 3);
     assert_eq!(
-        fixture.count(ObjectName::keys()).await,
+        fixture.count(PENDING_OBJECTS.all()).await,
         0,
         "unreferenced objects must not be pending, because each run reads all pending objects"
     );
@@ -210,7 +210,7 @@ async fn objects_that_released_versions_scheduled_are_deleted() {
         let name = ObjectName::Body(BodyId([uid; 16]));
         fixture.objects.put(&name.path(), vec![uid; 1000].into()).await.expect("written");
         let scheduled = fixture.db.run(async |tx| {
-            tx.set(name.key(), record.clone());
+            tx.set(PENDING_OBJECTS.key(name), record.clone());
             Ok(())
         });
         scheduled.await.expect("committed");
@@ -240,7 +240,7 @@ async fn objects_are_indexed_once_every_node_reads_index() {
     fixture.drop_reference(packed, owner(2)).await;
     let now = fixture.db.now().await.expect("the store's clock");
     fixture.settle().await;
-    let pending = fixture.db.begin().range(ObjectName::keys(), RangeOptions::default()).collect().await;
+    let pending = fixture.db.begin().range(PENDING_OBJECTS.all(), RangeOptions::default()).collect().await;
     let pending = pending.expect("reads");
     assert_eq!(pending.len(), 2);
     for (_, record) in pending {
@@ -255,7 +255,7 @@ async fn objects_are_indexed_once_every_node_reads_index() {
     formats.set_listed([DataFormat::CURRENT]);
     formats.set_running([DataFormat::CURRENT]);
     fixture.settle().await;
-    assert_eq!(fixture.count(ObjectName::keys()).await, 0);
+    assert_eq!(fixture.count(PENDING_OBJECTS.all()).await, 0);
     fixture.db.advance_clock(29 * DAY).await.expect("set");
     fixture.settle().await;
     assert_eq!(fixture.files().len(), 2);
@@ -302,7 +302,7 @@ async fn full_disk_does_not_prevent_object_deletion() {
     let record = Bytes::from_static(&[1, 1]);
     fixture.objects.put(&name.path(), vec![9; 1000].into()).await.expect("written");
     let scheduled = fixture.db.run(async |tx| {
-        tx.set(name.key(), record.clone());
+        tx.set(PENDING_OBJECTS.key(name), record.clone());
         Ok(())
     });
     scheduled.await.expect("committed");
@@ -327,7 +327,7 @@ async fn repacking_waits_for_lagging_standby() {
     let copied = fixture.files();
     let silent = fixture.db.run(async |tx| {
         let seen = tx.now().await?.as_millis() - 3_600_000;
-        tx.set(keys::standby(4), seen.to_be_bytes().to_vec());
+        tx.set(COPYING_STANDBYS.key(4), seen.to_be_bytes().to_vec());
         Ok(())
     });
     silent.await.expect("commits");

@@ -2,6 +2,7 @@
 
 mod disk_cache;
 mod gc;
+mod keys;
 mod model;
 mod packing;
 mod read_write;

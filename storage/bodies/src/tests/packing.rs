@@ -16,8 +16,8 @@ use tokio::time::Instant;
 
 use crate::packing::backlog::PACKED_CONCURRENCY;
 use crate::records::body::BodyLocation;
-use crate::records::keys;
 use crate::records::object_name::ObjectName;
+use crate::records::tables::{BODIES, GC_CANDIDATES, PACKING_LEASE, SEGMENTS, STAGED_BODIES};
 use crate::testing::{DOMAIN, Fixture, config, noise, owner, read, read_whole};
 use crate::{BodyReader, BodyStoreConfig};
 
@@ -52,7 +52,10 @@ async fn workers_pack_and_delete_automatically() {
     stop.cancel();
     tasks.close();
     tasks.wait().await;
-    assert!(fixture.db.begin().get(&keys::lease()).await.expect("reads").is_none(), "the lease was released");
+    assert!(
+        fixture.db.begin().get(&PACKING_LEASE.key()).await.expect("reads").is_none(),
+        "the lease was released"
+    );
 }
 
 #[tokio::test]
@@ -120,7 +123,7 @@ async fn corrupt_body_record_does_not_block_packing() {
     let broken = fixture.put(b"broken", owner(1)).await;
     let whole = fixture.put(b"whole", owner(2)).await;
     let damage = fixture.db.run(async |tx| {
-        tx.set(keys::body(broken), Bytes::from_static(b"?"));
+        tx.set(BODIES.key(broken), Bytes::from_static(b"?"));
         Ok(())
     });
     damage.await.expect("committed");
@@ -130,7 +133,7 @@ async fn corrupt_body_record_does_not_block_packing() {
     for collected in [1, 0] {
         assert_eq!(fixture.bodies.run_gc().await.expect("collects").bodies, collected);
     }
-    let left = fixture.bodies.page(&keys::candidates()).await.expect("reads");
+    let left = fixture.pairs(GC_CANDIDATES.all()).await;
     assert_eq!(left.len(), 1, "the damaged body is checked again later");
 }
 
@@ -148,7 +151,7 @@ async fn corrupt_segment_record_does_not_block_rewriting() {
         let BodyLocation::Segment(segment, _) = fixture.bodies.record(tx, living[0]).await?.place else {
             panic!("the body is not in a segment")
         };
-        tx.set(keys::segment(segment), Bytes::from_static(b"?"));
+        tx.set(SEGMENTS.key(segment), Bytes::from_static(b"?"));
         Ok(())
     });
     damage.await.expect("committed");
@@ -186,7 +189,7 @@ async fn staged_bodies_are_read_in_order_concurrently() {
     }
     staged.sort();
     most.store(0, Ordering::SeqCst);
-    let mut left = keys::all_staged();
+    let mut left = STAGED_BODIES.all();
     let mut read = Vec::new();
     while !left.is_empty() {
         let page = fixture.bodies.staged_page(&mut left).await.expect("reads");

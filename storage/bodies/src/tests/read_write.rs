@@ -140,7 +140,7 @@ async fn two_batches_in_progress_share_memory_limit() {
     assert_eq!(readers.try_next().await.expect("opens").expect("exists").id(), ids[0]);
     // Only the bodies whose records were read ahead can still be opened.
     let forget = async |tx: &mut sterna_storage_kv::Transaction| {
-        ids.iter().for_each(|id| tx.clear(crate::records::keys::body(*id)));
+        ids.iter().for_each(|id| tx.clear(crate::records::tables::BODIES.key(*id)));
         Ok(())
     };
     fixture.db.run(forget).await.expect("commits");

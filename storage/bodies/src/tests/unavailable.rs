@@ -5,8 +5,8 @@ use std::sync::atomic::Ordering;
 use sterna_storage_types::Error;
 
 use crate::BodyStoreConfig;
-use crate::records::keys;
 use crate::records::object_name::ObjectName;
+use crate::records::tables::FALLBACK_OCTETS;
 use crate::testing::{DOMAIN, Fixture, config, noise, owner, read, read_whole};
 
 #[tokio::test]
@@ -147,7 +147,7 @@ async fn uncommitted_pieces_are_deleted_without_bucket() {
     for _ in 0..2 {
         fixture.bodies.run_gc().await.expect("collects");
     }
-    assert_eq!(fixture.bodies.page(&keys::all_away()).await.expect("reads"), []);
+    assert_eq!(fixture.pairs(FALLBACK_OCTETS.all()).await, []);
     *switch.kept.lock() = None;
     let collected = fixture.bodies.run_gc().await.expect("collects");
     assert_eq!(collected.objects, BODIES, "the next run deletes the remaining objects");

@@ -2,11 +2,10 @@
 
 use std::os::unix::fs::FileExt;
 
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{KeyRange, RangeOptions};
+use sterna_storage_kv::RangeOptions;
 use sterna_storage_types::{BodyId, Error};
 
-use crate::records::keys;
+use crate::records::tables::{BODIES, REFERENCES, SEGMENTS};
 use crate::testing::{DOMAIN, Fixture, noise, owner, read};
 use crate::{Problem, VerifyOptions, VerifyReport};
 
@@ -50,10 +49,10 @@ async fn verify_reports_damaged_dangling_and_orphaned_bodies() {
     let fixture = Fixture::new().await;
     let id = fixture.put(b"octets", owner(1)).await;
     let damage = fixture.db.run(async |tx| {
-        let mut value = tx.get(&keys::body(id)).await?.expect("exists").to_vec();
+        let mut value = tx.get(&BODIES.key(id)).await?.expect("exists").to_vec();
         *value.last_mut().expect("not empty") ^= 1;
-        tx.set(keys::body(id), value);
-        tx.set(keys::reference(BodyId([1; 16]), owner(2)), bytes::Bytes::new());
+        tx.set(BODIES.key(id), value);
+        tx.set(REFERENCES.key(BodyId([1; 16]), owner(2)), bytes::Bytes::new());
         Ok(())
     });
     damage.await.expect("committed");
@@ -73,10 +72,9 @@ async fn verification_continues_after_damaged_segment_record() {
     let id = fixture.put(&noise(1, 3000), owner(1)).await;
     fixture.bodies.pack_once().await.expect("packs");
     let damage = fixture.db.run(async |tx| {
-        let segments = KeyRange::prefix(&[subspace::SEGMENT]);
-        let (record, _) = tx.range(segments, RangeOptions::default()).next().await?.expect("exists");
+        let (record, _) = tx.range(SEGMENTS.all(), RangeOptions::default()).next().await?.expect("exists");
         tx.set(record, vec![0xff]);
-        tx.set(keys::reference(BodyId([1; 16]), owner(2)), bytes::Bytes::new());
+        tx.set(REFERENCES.key(BodyId([1; 16]), owner(2)), bytes::Bytes::new());
         Ok(())
     });
     damage.await.expect("committed");

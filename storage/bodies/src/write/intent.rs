@@ -4,9 +4,11 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_types::Result;
 
 use crate::objects::capabilities::ABANDONED_OBJECT_CLEANUP;
-use crate::records::keys;
 use crate::records::object_name::ObjectName;
-use crate::records::pending_object::{PendingObject, is_uploading};
+use crate::records::pending_object::PendingObject;
+use crate::records::tables::{
+    GARBAGE_OCTETS, MULTIPART_UPLOADS, PENDING_OBJECTS, SEGMENT_COPIES, SEGMENTS, is_uploading,
+};
 use crate::store::BodyStore;
 
 /// Guard for the stored record of an upload in progress. Dropping the guard marks the upload as abandoned,
@@ -21,7 +23,8 @@ impl UploadIntent {
     /// to the upload.
     pub(crate) async fn write(bodies: BodyStore, name: ObjectName) -> Result<Self> {
         let intend = bodies.inner.db.run_idempotent(async |tx| {
-            tx.set(name.key(), PendingObject::Uploading(tx.now().await?).encode());
+            let upload = PendingObject::Uploading(tx.now().await?);
+            PENDING_OBJECTS.at(name).set(tx, &upload);
             Ok(())
         });
         intend.await?;
@@ -46,7 +49,7 @@ impl BodyStore {
         let run = self.inner.db.run_idempotent(async |tx| {
             let until = tx.now().await?.plus(ABANDONED_OBJECT_CLEANUP);
             if is_uploading(tx, name).await? {
-                tx.set(name.key(), PendingObject::Abandoned(until).encode());
+                PENDING_OBJECTS.at(name).set(tx, &PendingObject::Abandoned(until));
                 forget_copies(tx, name);
             }
             Ok(())
@@ -64,7 +67,7 @@ impl BodyStore {
 /// Removes the standbys' confirmations for an abandoned segment.
 pub(crate) fn forget_copies(tx: &mut Transaction, name: ObjectName) {
     if let ObjectName::Segment(segment) = name {
-        tx.clear_range(keys::copies_of_segment(segment));
+        tx.clear_range(SEGMENT_COPIES.of(segment).range());
     }
 }
 
@@ -75,17 +78,17 @@ pub(crate) async fn end_upload(tx: &mut Transaction, name: ObjectName) -> Result
         return Ok(false);
     }
     if let ObjectName::Segment(segment) = name
-        && tx.get(&keys::segment(segment)).await?.is_some()
+        && SEGMENTS.at(segment).exists(tx).await?
     {
-        tx.clear(name.key());
-        tx.clear(keys::multipart(name));
+        PENDING_OBJECTS.at(name).clear(tx);
+        MULTIPART_UPLOADS.at(name).clear(tx);
         forget_copies(tx, name);
         // Makes garbage collection check how much live data the segment contains.
-        tx.add(keys::garbage_octets(segment), 1);
+        GARBAGE_OCTETS.at(segment).add(tx, 1);
         return Ok(false);
     }
     let until = tx.now().await?.plus(ABANDONED_OBJECT_CLEANUP);
-    tx.set(name.key(), PendingObject::Abandoned(until).encode());
+    PENDING_OBJECTS.at(name).set(tx, &PendingObject::Abandoned(until));
     forget_copies(tx, name);
     Ok(true)
 }

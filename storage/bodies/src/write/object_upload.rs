@@ -8,9 +8,9 @@ use tokio::sync::OwnedSemaphorePermit;
 use tokio::task::JoinHandle;
 
 use crate::objects::{MultipartWrite, Sending};
-use crate::records::keys;
 use crate::records::object_name::ObjectName;
 use crate::records::segment_format::{MAGIC, SegmentEntry, encode_footer};
+use crate::records::tables::MULTIPART_UPLOADS;
 use crate::store::BodyStore;
 
 /// Task that sends a part.
@@ -149,7 +149,7 @@ impl BodyStore {
     /// after a crash.
     async fn remember_parts(&self, name: ObjectName, id: Option<Bytes>) -> Result<()> {
         let Some(id) = id else { return Ok(()) };
-        let key = keys::multipart(name);
+        let key = MULTIPART_UPLOADS.key(name);
         let run = self.inner.db.run_idempotent(async |tx| {
             tx.set(key.clone(), id.clone());
             Ok(())

@@ -11,9 +11,13 @@ use super::intent::UploadIntent;
 use crate::gathered_bodies::SharedPlace;
 use crate::objects::capabilities::ABANDONED_OBJECT_CLEANUP;
 use crate::records::body::Owner;
-use crate::records::keys;
 use crate::records::object_name::ObjectName;
-use crate::records::pending_object::{PendingObject, is_uploading};
+use crate::records::pending_object::PendingObject;
+use crate::records::staged_record::StagedRecord;
+use crate::records::tables::{
+    BODIES, BODY_PIECES, MULTIPART_UPLOADS, PENDING_OBJECTS, REFERENCES, SEGMENT_BODIES, SEGMENTS,
+    STAGED_BODIES, is_uploading,
+};
 use crate::store::BodyStore;
 
 /// A complete body, ready to be committed. Cheap to clone. If the last clone is dropped before the body is
@@ -49,44 +53,46 @@ impl StagedBody {
     /// abandoned because it took longer than [`crate::BodyStoreConfig::upload_timeout`]: the body
     /// must be written again.
     pub async fn commit_into(&self, tx: &mut Transaction, owner: Owner) -> Result<()> {
-        let key = keys::body(self.id);
-        tx.read_ahead(|| self.shared.iter().map(|shared| ObjectName::Segment(shared.segment).key()));
+        let key = BODIES.key(self.id);
+        tx.read_ahead(|| {
+            self.shared.iter().map(|shared| PENDING_OBJECTS.key(ObjectName::Segment(shared.segment)))
+        });
         let is_stored = tx.get(&key).await?.is_some();
-        tx.set(keys::reference(self.id, owner), Bytes::new());
+        REFERENCES.at(self.id, owner).set(tx, &());
         if is_stored {
             return Ok(());
         }
         if self.intent.is_some() {
             let name = ObjectName::Body(self.id);
             check_uploading(tx, name).await?;
-            self.end_intent(tx, name.key()).await?;
+            self.end_intent(tx, name).await?;
         }
         if let Some(shared) = &self.shared {
             check_uploading(tx, ObjectName::Segment(shared.segment)).await?;
-            tx.set(keys::segment(shared.segment), shared.record.encode());
-            tx.set(keys::segment_body(shared.segment, self.id), shared.sealed_octets.to_be_bytes().to_vec());
+            SEGMENTS.at(shared.segment).set(tx, &shared.record);
+            SEGMENT_BODIES.at(shared.segment, self.id).set(tx, &shared.sealed_octets);
         }
         tx.set(key, self.record.clone());
         for (number, piece) in (0..).zip(&self.pieces) {
-            tx.set(keys::piece(self.id, number), piece.clone());
+            BODY_PIECES.at(self.id, number).set(tx, piece);
         }
         if let Some(octets) = self.unpacked_octets {
-            tx.set(keys::staged(self.id), keys::staged_value(octets, owner));
+            STAGED_BODIES.at(self.id).set(tx, &StagedRecord::new(octets, owner));
             self.bodies.inner.pack_hint.staged(octets);
         }
         Ok(())
     }
 
-    async fn end_intent(&self, tx: &mut Transaction, intent: Bytes) -> Result<()> {
+    async fn end_intent(&self, tx: &mut Transaction, name: ObjectName) -> Result<()> {
         if self.unpacked_octets.is_none() {
-            tx.clear(keys::multipart(ObjectName::Body(self.id)));
-            tx.clear(intent);
+            MULTIPART_UPLOADS.at(name).clear(tx);
+            PENDING_OBJECTS.at(name).clear(tx);
             return Ok(());
         }
         // The body was stored in pieces because the object store was unavailable. A request that was sent
         // before this fallback may still create the object, so the upload is recorded as abandoned.
         let until = tx.now().await?.plus(ABANDONED_OBJECT_CLEANUP);
-        tx.set(intent, PendingObject::Abandoned(until).encode());
+        PENDING_OBJECTS.at(name).set(tx, &PendingObject::Abandoned(until));
         Ok(())
     }
 

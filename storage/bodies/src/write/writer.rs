@@ -18,9 +18,9 @@ use super::staged::StagedBody;
 use crate::encryption::frame::{FRAME_OCTETS, Sealer};
 use crate::encryption::keys::WrappedKey;
 use crate::records::body::{BODY_OCTETS, BODY_PIECE_OCTETS, BodyLocation, BodyRecord, Header, Owner};
-use crate::records::keys;
 use crate::records::object_name::ObjectName;
 use crate::records::segment_format::{SINGLE_BODY_OFFSET, SegmentEntry};
+use crate::records::tables::{BODY_PIECES, FALLBACK_OCTETS};
 use crate::store::BodyStore;
 
 /// Maximum pieces of a long body written in one transaction, to keep it below 1 MB.
@@ -304,8 +304,8 @@ impl BodyWriter {
 async fn write_pieces(tx: &mut Transaction, id: BodyId, from: u32, batch: &Bytes, most: u64) -> Result<()> {
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
     let mut kept = 0;
-    for (key, value) in tx.range(keys::all_away(), options).collect().await? {
-        if key != keys::fallback_octets(id) {
+    for (key, value) in tx.range(FALLBACK_OCTETS.all(), options).collect().await? {
+        if key != FALLBACK_OCTETS.key(id) {
             kept += u64::from_be_bytes(value[..].try_into().unwrap_or_default());
         }
     }
@@ -317,9 +317,9 @@ async fn write_pieces(tx: &mut Transaction, id: BodyId, from: u32, batch: &Bytes
                 .into(),
         ));
     }
-    tx.set(keys::fallback_octets(id), own.to_be_bytes().to_vec());
+    FALLBACK_OCTETS.at(id).set(tx, &own);
     for (number, at) in (from..).zip((0..batch.len()).step_by(BODY_PIECE_OCTETS)) {
-        tx.set(keys::piece(id, number), batch.slice(at..batch.len().min(at + BODY_PIECE_OCTETS)));
+        tx.set(BODY_PIECES.key(id, number), batch.slice(at..batch.len().min(at + BODY_PIECE_OCTETS)));
     }
     Ok(())
 }

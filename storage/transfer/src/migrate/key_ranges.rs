@@ -34,7 +34,10 @@ fn skipped_ranges() -> Vec<KeyRange> {
     // The new installation makes backups of its own.
     let backups = KeyRange::prefix(&[subspace::BACKUP]);
     let mut all = vec![heartbeats, workers, outbox, cluster, clock, marks, backups];
-    all.extend(bodies::not_migrated());
+    let of_bodies = bodies::TABLES.to_vec().into_iter();
+    all.extend(
+        of_bodies.filter(|table| table.fates.migration != Migration::Copied).map(|table| table.range()),
+    );
     all.extend(bound_to_engine());
     all
 }

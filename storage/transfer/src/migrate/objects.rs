@@ -7,12 +7,12 @@ use std::sync::atomic::{AtomicU64, Ordering};
 
 use bytes::Bytes;
 use futures::TryStreamExt;
+use sterna_storage_bodies::BUCKET_MARKED;
 use sterna_storage_bodies::MIGRATION_PART_OCTETS;
 use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::{
     Bucket, CopySide, ExpectedOwner, ObjectClient, ObjectCopier, TransferRate,
 };
-use sterna_storage_bodies::records::keys;
 use sterna_storage_kv::{Database, KeyRange, Transaction};
 use sterna_storage_types::{Error, Result, boxed};
 
@@ -44,7 +44,7 @@ pub async fn identity(db: &Database) -> Result<Option<Identity>> {
 
 /// Records in migrated metadata that the new bucket has the ownership marker.
 pub(crate) fn set_placed(tx: &mut Transaction) {
-    tx.set(keys::bucket_marked(), Bytes::new());
+    BUCKET_MARKED.at().set(tx, &());
 }
 
 /// Number of objects and their total length.
