@@ -2,5 +2,13 @@
 
 use sterna_storage_kv::table::Tables;
 
+use crate::{account_index, account_objects, mailstore, queue, submissions};
+
 /// The tables of this crate.
-pub static TABLES: Tables = Tables::Joined(&[&crate::queue::heartbeat::TABLES]);
+pub static TABLES: Tables = Tables::Joined(&[
+    &account_objects::TABLES,
+    &submissions::TABLES,
+    &queue::TABLES,
+    &mailstore::TABLES,
+    &account_index::TABLES,
+]);

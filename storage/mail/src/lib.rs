@@ -2,11 +2,11 @@
 //! Contains no mail protocol and no listeners.
 
 pub mod account_index;
+mod account_objects;
 mod all_tables;
 pub mod former_changes;
 pub mod mailstore;
 pub mod metrics;
-mod object_keys;
 pub mod queue;
 pub mod submissions;
 

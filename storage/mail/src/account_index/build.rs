@@ -1,15 +1,25 @@
 //! Marks every account for a refresh: once after an upgrade, and after each data loss, in which the two databases
 //! may have lost different commits.
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Transaction, data_loss};
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{data_loss, tables};
 use sterna_storage_types::{AccountId, Result};
 
-use super::keys::{self, Mark};
+use super::entry::INDEXED_ACCOUNTS;
+use super::keys::BUILD_MARKS;
 use super::refresh::{MARKS_READ, read_accounts};
 use super::store::AccountIndex;
+
+tables! {
+    /// Exists once a build has begun.
+    pub(super) INDEX_BUILD: BuildState {
+        key: [b"zs"],
+        database: Mail, stripe: Offset(9), owner: Installation,
+        ..presets::INTERNAL
+    }
+}
 
 /// The progress of the latest build.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -42,7 +52,7 @@ enum Phase {
 impl AccountIndex {
     /// Returns whether the index has all accounts, apart from those that are marked as changed.
     pub(super) async fn is_complete(&self) -> Result<bool> {
-        match read_state(&mut self.database.begin()).await? {
+        match INDEX_BUILD.at().get(&mut self.database.begin()).await? {
             Some(state) => Ok(state.is_complete),
             None => Ok(self.directory()?.accounts_by_id(None, 1).await?.is_empty()),
         }
@@ -52,7 +62,7 @@ impl AccountIndex {
     pub(super) async fn build_step(&self) -> Result<bool> {
         let directory = self.directory()?;
         let step = self.database.run_idempotent(async |tx| {
-            let stored = read_state(tx).await?;
+            let stored = INDEX_BUILD.at().get(tx).await?;
             let losses = [data_loss::count(tx).await?, directory.data_losses().await?];
             let mut state = stored.clone().unwrap_or_default();
             if state.losses != losses {
@@ -63,10 +73,8 @@ impl AccountIndex {
                 Phase::Accounts => {
                     directory.accounts_by_id(after, MARKS_READ).await?.iter().map(|found| found.id).collect()
                 }
-                Phase::Entries => read_accounts(tx, keys::entries(after), MARKS_READ).await?,
-                Phase::Waiting if read_accounts(tx, Mark::Build.after(None), 1).await?.is_empty() => {
-                    Vec::new()
-                }
+                Phase::Entries => read_accounts(tx, INDEXED_ACCOUNTS.after(after), MARKS_READ).await?,
+                Phase::Waiting if read_accounts(tx, BUILD_MARKS.all(), 1).await?.is_empty() => Vec::new(),
                 Phase::Waiting | Phase::Ended => return Ok(false),
             };
             // An empty installation stays empty, so that it can be the target of a migration.
@@ -74,10 +82,10 @@ impl AccountIndex {
                 return Ok(false);
             }
             for account in &marked {
-                tx.set(Mark::Build.key(*account), Bytes::new());
+                BUILD_MARKS.at(*account).set(tx, &());
             }
             state.advance(&marked);
-            tx.set(keys::build_state(), state.encode());
+            INDEX_BUILD.at().set(tx, &state);
             Ok(true)
         });
         step.await
@@ -96,8 +104,4 @@ impl BuildState {
         }
         self.is_complete |= self.phase == Phase::Ended;
     }
-}
-
-async fn read_state(tx: &mut Transaction) -> Result<Option<BuildState>> {
-    tx.get(&keys::build_state()).await?.as_deref().map(BuildState::decode).transpose()
 }

@@ -7,14 +7,29 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_directory::Account;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::tables;
 use sterna_storage_types::{AccountId, DomainId, Timestamp};
 
+use super::keys::ACCOUNT_COUNTS;
 use super::model::{AccountOrder, AccountState, Class};
 use super::{keys, words};
 use crate::mailstore::Activity;
 
 /// Time without a login after which an account counts as unused.
 pub const UNUSED_AFTER: Duration = Duration::from_secs(90 * 24 * 60 * 60);
+
+tables! {
+    /// The entries. Each operation marks the accounts that it changes, and the refresh follows.
+    pub(super) INDEXED_ACCOUNTS: IndexedAccount {
+        key: [b"ze", account: AccountId],
+        database: Mail, stripe: Part("account"), owner: Account,
+        restore: By("AccountIndex::refresh_at"), merge: By("AccountIndex::refresh_at"),
+        deletion: By("AccountIndex::refresh_at"), undelete: By("AccountIndex::refresh_at"),
+        rename: By("AccountIndex::refresh_at"),
+        ..presets::INTERNAL
+    }
+}
 
 /// An account as the index has last seen it.
 #[derive(Debug, Clone, Serialize, Deserialize)]
@@ -105,7 +120,7 @@ impl IndexedAccount {
         let sorted = AccountOrder::ALL.map(|order| (order as u8, self.position(order)));
         let terms = self.terms.iter().map(|term| (keys::TERMS, keys::text_position(term, self.id())));
         let in_both_scopes = |(order, position): (u8, Bytes)| {
-            [keys::SERVER, self.domain].map(|scope| keys::listed(scope, self.class, order, &position))
+            [keys::SERVER, self.domain()].map(|scope| keys::listed(scope, self.class, order, &position))
         };
         sorted.into_iter().chain(terms).flat_map(in_both_scopes).collect()
     }
@@ -113,10 +128,10 @@ impl IndexedAccount {
     /// Returns the counters that include the account, with its share of each.
     pub(super) fn shares(&self) -> [(Bytes, i64); 4] {
         [
-            (keys::counter(keys::SERVER, self.class.0), 1),
-            (keys::counter(self.domain, self.class.0), 1),
-            (keys::counter(keys::SERVER, keys::STORAGE), self.octets as i64),
-            (keys::counter(self.domain, keys::STORAGE), self.octets as i64),
+            (ACCOUNT_COUNTS.key(keys::SERVER, self.class.0), 1),
+            (ACCOUNT_COUNTS.key(self.domain(), self.class.0), 1),
+            (ACCOUNT_COUNTS.key(keys::SERVER, keys::STORAGE), self.octets as i64),
+            (ACCOUNT_COUNTS.key(self.domain(), keys::STORAGE), self.octets as i64),
         ]
     }
 }

@@ -1,29 +1,15 @@
-//! Builds and reads the keys of the index. A scope is the id of a domain, or 0 for the whole server.
-//!
-//! | key | value |
-//! | --- | --- |
-//! | `z e account` | what is indexed of the account |
-//! | `z o spread scope class order position` | empty. The position is the sorted value, then the account |
-//! | `z o spread scope class 0 position` | empty. The position is a search term, then the account |
-//! | `z n scope class` | number of accounts |
-//! | `z n scope FF` | their used storage |
-//! | `z d account`, `z w account`, `z b account` | empty; see [`Mark`] |
-//! | `z s` | progress of the build |
-//!
-//! `spread` is an octet that follows from scope and order. It selects the stripe on FoundationDB, so that the lists of a
-//! large scope are in different ranges, while each list is still read from one.
+//! The lists, counters and marks of the index. A scope is a domain, or [`SERVER`].
 
 use bytes::Bytes;
-use sterna_storage_kv::key::subspace::ACCOUNT_INDEX;
-use sterna_storage_kv::range::key_after;
-use sterna_storage_kv::{KeyRange, KeyWriter};
-use sterna_storage_types::{AccountId, Error, Result};
+use sterna_storage_kv::table::{Counter, Rest, Table, presets};
+use sterna_storage_kv::tables;
+use sterna_storage_types::{AccountId, DomainId, Error, Result};
 
 use super::model::{AccountOrder, Class};
-use crate::mailstore::ACTIVITY_MARK;
+use crate::mailstore::ACTIVITY_MARKS;
 
 /// The scope that has all accounts. No domain has this id.
-pub(super) const SERVER: u64 = 0;
+pub(super) const SERVER: DomainId = DomainId(0);
 /// The number that stands in place of an order in the keys of search terms.
 pub(super) const TERMS: u8 = 0;
 /// Length of a key's part before the position.
@@ -31,9 +17,37 @@ pub(super) const LIST_OCTETS: usize = 13;
 /// The number that stands in place of a class in the key of the used storage.
 pub(super) const STORAGE: u8 = 0xff;
 
-const ENTRY: u8 = b'e';
+tables! {
+    /// The accounts of a scope and a class in one order. A position is the sorted value or a search term, then the
+    /// account. `spread` follows from scope and order, so that the lists of a large scope are in different stripes,
+    /// while each list is still read from one.
+    pub(super) ACCOUNT_LISTS: () {
+        key: [b"zo", spread: u8, scope: DomainId, class: u8, order: u8, position: Rest],
+        database: Mail, stripe: Part("spread"), owner: Account,
+        ..presets::follows("INDEXED_ACCOUNTS")
+    }
+    /// The number of a scope's accounts in a class, or with [`STORAGE`] the used storage of all.
+    pub(super) ACCOUNT_COUNTS: Counter {
+        key: [b"zn", scope: DomainId, counted: u8],
+        database: Mail, stripe: Part("scope"), owner: Domain,
+        deletion: By("AccountIndex::forget_domain"),
+        ..presets::follows("INDEXED_ACCOUNTS")
+    }
+    /// See [`Mark::Collected`].
+    pub(super) COLLECTED_MARKS: () {
+        key: [b"zw", account: AccountId],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..presets::TASK
+    }
+    /// See [`Mark::Build`].
+    pub(super) BUILD_MARKS: () {
+        key: [b"zb", account: AccountId],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..presets::TASK
+    }
+}
 
-/// Why the entry of an account must be refreshed.
+/// Why the entry of an account must be refreshed. These marks have no token: a read conflict protects them.
 #[derive(Debug, Clone, Copy)]
 pub(super) enum Mark {
     /// The mail store has changed its storage or logins.
@@ -45,43 +59,13 @@ pub(super) enum Mark {
 }
 
 impl Mark {
-    fn kind(self) -> u8 {
+    pub(super) fn table(self) -> &'static Table<(AccountId,), ()> {
         match self {
-            Self::Active => ACTIVITY_MARK,
-            Self::Collected => b'w',
-            Self::Build => b'b',
+            Self::Active => &ACTIVITY_MARKS,
+            Self::Collected => &COLLECTED_MARKS,
+            Self::Build => &BUILD_MARKS,
         }
     }
-
-    pub(super) fn key(self, account: AccountId) -> Bytes {
-        writer(self.kind()).u64(account.0).finish()
-    }
-
-    /// Returns the marks of the accounts with ids after `after`.
-    pub(super) fn after(self, after: Option<AccountId>) -> KeyRange {
-        accounts_after(self.kind(), after)
-    }
-}
-
-fn writer(kind: u8) -> KeyWriter {
-    KeyWriter::new(ACCOUNT_INDEX).u8(kind)
-}
-
-fn accounts_after(kind: u8, after: Option<AccountId>) -> KeyRange {
-    let mut range = KeyRange::prefix(&writer(kind).finish());
-    if let Some(after) = after {
-        range.begin = key_after(&writer(kind).u64(after.0).finish());
-    }
-    range
-}
-
-pub(super) fn entry(account: AccountId) -> Bytes {
-    writer(ENTRY).u64(account.0).finish()
-}
-
-/// Returns the entries of the accounts with ids after `after`.
-pub(super) fn entries(after: Option<AccountId>) -> KeyRange {
-    accounts_after(ENTRY, after)
 }
 
 /// Reads the account at the end of a position, or of the key of an entry or mark.
@@ -91,30 +75,19 @@ pub(super) fn read_account(key: &[u8]) -> Result<AccountId> {
 }
 
 /// Returns the key of a position in one list. `order` is the number of an order, or [`TERMS`].
-pub(super) fn listed(scope: u64, class: Class, order: u8, position: &[u8]) -> Bytes {
+pub(super) fn listed(scope: DomainId, class: Class, order: u8, position: &[u8]) -> Bytes {
     let lists_per_scope = AccountOrder::ALL.len() as u8 + 1;
     // The server's lists avoid the first stripes, which have all keys without a rule.
-    let spread = (scope as u8).wrapping_add(1).wrapping_mul(lists_per_scope).wrapping_add(order);
-    [&writer(b'o').u8(spread).u64(scope).u8(class.0).u8(order).finish()[..], position].concat().into()
+    let spread = (scope.0 as u8).wrapping_add(1).wrapping_mul(lists_per_scope).wrapping_add(order);
+    ACCOUNT_LISTS.of(spread).and(scope).and(class.0).and(order).and(position).key()
 }
 
 pub(super) fn number_position(value: u64, account: AccountId) -> Bytes {
-    KeyWriter::default().u64(value).u64(account.0).finish()
+    [value.to_be_bytes(), account.0.to_be_bytes()].concat().into()
 }
 
+/// Writes the text as in a key, so that it sorts before all longer texts that begin with it.
 pub(super) fn text_position(value: &str, account: AccountId) -> Bytes {
-    KeyWriter::default().text(value).u64(account.0).finish()
-}
-
-/// Returns the key of a counter. `counted` is the number of a class, or [`STORAGE`].
-pub(super) fn counter(scope: u64, counted: u8) -> Bytes {
-    writer(b'n').u64(scope).u8(counted).finish()
-}
-
-pub(super) fn counters(scope: u64) -> KeyRange {
-    KeyRange::prefix(&writer(b'n').u64(scope).finish())
-}
-
-pub(super) fn build_state() -> Bytes {
-    writer(b's').finish()
+    let escaped = value.bytes().flat_map(|octet| [octet].into_iter().chain((octet == 0).then_some(0xff)));
+    escaped.chain([0]).chain(account.0.to_be_bytes()).collect()
 }

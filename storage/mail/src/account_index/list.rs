@@ -7,6 +7,7 @@ use sterna_storage_kv::{KeyRange, RangeOptions, Read, Transaction};
 use sterna_storage_types::{DomainId, Error, Result, boxed};
 
 use super::entry::IndexedAccount;
+use super::keys::ACCOUNT_COUNTS;
 use super::merge::{Merge, beyond};
 use super::model::{AccountCounts, AccountOrder, AccountState, Class};
 use super::store::{AccountIndex, read_entries};
@@ -55,7 +56,7 @@ pub struct IndexPage {
 
 /// A scope and a class that have accounts, with their number.
 struct Part {
-    scope: u64,
+    scope: DomainId,
     class: Class,
     accounts: u64,
 }
@@ -237,13 +238,13 @@ async fn read_counts(
     tx: &mut Transaction,
     domains: Option<&[DomainId]>,
 ) -> Result<(AccountCounts, Vec<Part>)> {
-    let scopes =
-        domains.map_or(vec![keys::SERVER], |domains| domains.iter().map(|domain| domain.0).collect());
-    tx.read_ahead(|| scopes.iter().map(|scope| Read::range(keys::counters(*scope))));
+    let scopes = domains.map_or(vec![keys::SERVER], <[DomainId]>::to_vec);
+    tx.read_ahead(|| scopes.iter().map(|scope| Read::range(ACCOUNT_COUNTS.of(*scope).range())));
     let mut counts = AccountCounts::default();
     let mut parts = Vec::new();
     for scope in scopes {
-        for (key, value) in tx.range(keys::counters(scope), RangeOptions::SNAPSHOT).collect().await? {
+        let counters = ACCOUNT_COUNTS.of(scope).range();
+        for (key, value) in tx.range(counters, RangeOptions::SNAPSHOT).collect().await? {
             let number = value.first_chunk().map_or(0, |octets| i64::from_le_bytes(*octets)).max(0) as u64;
             match key.last().copied() {
                 Some(keys::STORAGE) => counts.octets += number,

@@ -3,6 +3,7 @@
 //!
 //! Reading order: `model`, `words`, `keys`, `entry`, `store`, `refresh`, `build`, `worker`, `merge`, `list`.
 
+mod all_tables;
 mod build;
 mod entry;
 #[cfg(any(test, fuzzing, feature = "testing"))]
@@ -18,6 +19,7 @@ mod tests;
 mod words;
 mod worker;
 
+pub(crate) use all_tables::TABLES;
 pub use entry::{IndexedAccount, UNUSED_AFTER};
 pub use list::{AccountSelection, IndexPage};
 pub use model::{AccountCounts, AccountOrder, AccountState};

@@ -3,16 +3,15 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
-use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::{Duty, ShardSet};
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{KeyRange, PageOptions, Pager, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Result, Timestamp};
 
-use super::entry::{IndexedAccount, UNUSED_AFTER};
-use super::keys::{self, Mark};
+use super::entry::{INDEXED_ACCOUNTS, IndexedAccount, UNUSED_AFTER};
+use super::keys::{self, COLLECTED_MARKS, Mark};
 use super::model::{AccountOrder, AccountState, Class};
 use super::store::{AccountIndex, read_entries};
-use crate::mailstore::Activity;
+use crate::mailstore::{ACTIVITY_MARKS, Activity};
 
 /// Number of accounts that one transaction refreshes. Each has about 17 keys.
 pub(super) const REFRESHED_ACCOUNTS: usize = 100;
@@ -62,12 +61,9 @@ impl AccountIndex {
 
     /// Refreshes the accounts that have this mark.
     pub(super) async fn follow(&self, mark: Mark, portion: Portion<'_>) -> Result<()> {
-        let mut after = None;
-        loop {
-            let accounts =
-                read_accounts(&mut self.database.begin(), mark.after(after), portion.marks()).await?;
-            let is_last = portion.is_brief || accounts.len() < portion.marks();
-            after = accounts.last().copied();
+        let mut pager = Pager::new(mark.table().all(), PageOptions::pairs(portion.marks()));
+        while let Some(page) = pager.next(&self.database).await? {
+            let accounts = mark.table().keys(&page)?;
             // On a busy server, one batch would not make an order current.
             if portion.is_brief && matches!(mark, Mark::Active) && accounts.len() == portion.marks() {
                 return Ok(());
@@ -80,10 +76,11 @@ impl AccountIndex {
                 };
                 self.refresh(batch, Some(cleared)).await?;
             }
-            if is_last {
-                return Ok(());
+            if portion.is_brief {
+                break;
             }
         }
+        Ok(())
     }
 
     /// Returns the accounts that belong to a portion, by their present domain or the indexed one.
@@ -104,8 +101,8 @@ impl AccountIndex {
     async fn collect(&self, accounts: &[AccountId]) -> Result<()> {
         let replace = self.database.run_idempotent(async |tx| {
             for account in accounts {
-                tx.clear(Mark::Active.key(*account));
-                tx.set(Mark::Collected.key(*account), Bytes::new());
+                ACTIVITY_MARKS.at(*account).clear(tx);
+                COLLECTED_MARKS.at(*account).set(tx, &());
             }
             Ok(())
         });
@@ -124,7 +121,7 @@ impl AccountIndex {
                 let begin = keys::listed(keys::SERVER, class, order, &[]);
                 let range = KeyRange::new(begin, keys::listed(keys::SERVER, class, order, &oldest));
                 for account in read_accounts(tx, range, MARKS_READ).await? {
-                    tx.set(Mark::Collected.key(account), Bytes::new());
+                    COLLECTED_MARKS.at(account).set(tx, &());
                 }
             }
             Ok(())
@@ -157,12 +154,13 @@ impl AccountIndex {
                     .map(|(found, has_role)| IndexedAccount::new(found, *has_role, activities[at], now));
                 replace(tx, &mut counters, entries[at].as_ref(), new.as_ref());
                 match new {
-                    Some(new) => tx.set(keys::entry(*account), new.encode()),
-                    None => tx.clear(keys::entry(*account)),
+                    Some(new) => INDEXED_ACCOUNTS.at(*account).set(tx, &new),
+                    None => INDEXED_ACCOUNTS.at(*account).clear(tx),
                 }
                 if let Some(mark) = cleared {
-                    tx.add_read_conflict(KeyRange::key(&mark.key(*account)));
-                    tx.clear(mark.key(*account));
+                    let key = mark.table().key(*account);
+                    tx.add_read_conflict(KeyRange::key(&key));
+                    tx.clear(key);
                 }
             }
             for (counter, change) in counters {

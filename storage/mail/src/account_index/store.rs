@@ -5,8 +5,8 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 
-use super::entry::IndexedAccount;
-use super::keys;
+use super::entry::{INDEXED_ACCOUNTS, IndexedAccount};
+use super::keys::ACCOUNT_COUNTS;
 use crate::mailstore::MailStore;
 
 /// The index of accounts; cheap to clone.
@@ -37,7 +37,7 @@ impl AccountIndex {
 
     /// Deletes the counters of a domain whose accounts are deleted.
     pub async fn forget_domain(&self, domain: DomainId) -> Result<()> {
-        self.database.clear_range_in_batches(keys::counters(domain.0)).await
+        self.database.clear_range_in_batches(ACCOUNT_COUNTS.of(domain).range()).await
     }
 }
 
@@ -46,7 +46,7 @@ pub(super) async fn read_entries(
     tx: &mut Transaction,
     accounts: &[AccountId],
 ) -> Result<Vec<Option<IndexedAccount>>> {
-    let keys: Vec<_> = accounts.iter().copied().map(keys::entry).collect();
+    let keys: Vec<_> = accounts.iter().map(|account| INDEXED_ACCOUNTS.key(*account)).collect();
     let values = tx.get_many(&keys, false).await?;
     values.iter().map(|value| value.as_deref().map(IndexedAccount::decode).transpose()).collect()
 }

@@ -60,7 +60,7 @@ pub const ORIGIN_CHECKS: &[Check] = &[record::<OriginRecord>];
 
 /// Fuzz checks for the stored forms of identities, and of the known states of lists.
 pub const IDENTITY_CHECKS: &[Check] =
-    &[record::<super::StoredIdentity>, record::<super::commands::known_states::KnownStates>];
+    &[record::<super::StoredIdentity>, record::<crate::account_objects::KnownStates>];
 /// Checks of the index of Emails.
 pub const EMAIL_CHECKS: &[Check] = &[
     record::<Head>,

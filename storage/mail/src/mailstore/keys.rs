@@ -73,12 +73,17 @@ pub(in crate::mailstore) fn browser_login(account: AccountId) -> Bytes {
     of_account(subspace::ACCOUNT, account).u8(12).finish()
 }
 
-/// The kind of key of [`activity_mark`] in the index of accounts.
-pub(crate) const ACTIVITY_MARK: u8 = b'd';
+sterna_storage_kv::tables! {
+    /// The accounts whose storage or logins have changed, until the index of accounts has seen that.
+    pub(crate) ACTIVITY_MARKS: () {
+        key: [b"zd", account: AccountId],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..sterna_storage_kv::table::presets::TASK
+    }
+}
 
-/// Marks an account whose storage or logins have changed, until the index of accounts has seen that.
 pub(in crate::mailstore) fn activity_mark(account: AccountId) -> Bytes {
-    KeyWriter::new(subspace::ACCOUNT_INDEX).u8(ACTIVITY_MARK).u64(account.0).finish()
+    ACTIVITY_MARKS.key(account)
 }
 
 pub(in crate::mailstore) fn domain_usage(domain: DomainId, shard: u8) -> Bytes {

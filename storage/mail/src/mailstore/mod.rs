@@ -58,11 +58,8 @@ pub use commands::copy_move::{CopyTarget, CopyUid};
 pub use commands::deleted::{DeletedMail, DeletedMessage};
 pub use commands::edit_mailboxes::MailboxChange;
 pub use commands::edit_messages::{CopyEdit, Editor, MessageEdit, NewCopy};
-pub use commands::identities::{
-    IDENTITY_OCTETS, IdentityId, NamedAddress, STORED_IDENTITIES, StoredIdentity,
-};
+pub use commands::identities::{IDENTITY_OCTETS, STORED_IDENTITIES};
 pub use commands::import::IMPORT_LOOKUPS;
-pub use commands::known_states::{ListState, ObjectList};
 pub use commands::logins::RECENT_LOGINS;
 pub use commands::logins::{LoginHistory, RecentLogin};
 pub use commands::mailboxes::Mailbox;
@@ -84,7 +81,7 @@ pub use former::origin::{CopyOrigin, Separation};
 pub use former::read::{RetainedCopy, RetainedMailbox};
 pub use former::withheld::OpenRecalls;
 pub use imported_message::{ImportOutcome, ImportedMessage};
-pub(crate) use keys::ACTIVITY_MARK;
+pub(crate) use keys::{ACTIVITY_MARKS, TABLES};
 pub use mailbox_name::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS};
 pub use mailbox_name::{MailboxName, SpecialUse};
 pub(crate) use merge::{ACCOUNT_RANGE, ACL_RANGE, RightsMerger};
@@ -119,3 +116,5 @@ pub use withheld::hidden::Hidden;
 pub use withheld::listing::{WithheldKind, WithheldMessage};
 pub use withheld::releaser::{QuarantinedCopy, Releaser};
 pub use word_tables::pattern::SearchPattern;
+
+pub use crate::account_objects::{IdentityId, ListState, NamedAddress, ObjectList, StoredIdentity};

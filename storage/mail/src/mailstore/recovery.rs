@@ -9,7 +9,6 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Timestamp, Uid, boxed};
 
-use super::commands::identities::revision_key;
 use super::commands::mailboxes::pass_over_mailboxes;
 use super::records::at_loss::{self, MailboxAtLoss};
 use super::records::deferred_task::DeferredTask;
@@ -17,6 +16,7 @@ use super::records::loss_epoch::{SKIPPED_MODSEQ_BITS, loss_epoch};
 use super::records::mailbox::{CountersRecord, MailAccountRecord, UidReservation};
 use super::withheld::listing::WithheldKind;
 use super::{Counters, MailStore, keys};
+use crate::account_objects::IDENTITY_REVISIONS;
 
 /// UIDs (of 2^32) that a mailbox skips after a data loss. The lost commits cannot have assigned this many
 /// UIDs, even though each very large COPY leaves a gap of `BULK_INSERT_UID_GAP`.
@@ -172,7 +172,7 @@ async fn record_for_merge(tx: &mut Transaction, loss: u64, pairs: &[(Bytes, Byte
         }
     }
     let mut wanted: Vec<_> = mailboxes.iter().map(|(mailbox, _)| keys::mailbox(*mailbox)).collect();
-    wanted.extend(accounts.iter().copied().map(revision_key));
+    wanted.extend(accounts.iter().map(|account| IDENTITY_REVISIONS.key(*account)));
     let mut values = tx.get_many(&wanted, true).await?.into_iter();
     for (mailbox, Counters { uid_next, highest_modseq, .. }) in mailboxes {
         let digest = at_loss::digest(&values.next().flatten().unwrap_or_default());

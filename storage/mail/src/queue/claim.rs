@@ -10,8 +10,8 @@ use sterna_storage_types::{Error, QueueId, Result, Timestamp, boxed};
 use tokio::time::Instant;
 
 use super::due_index::DueIndexCache;
-use super::entry::{self, Entry, EntryHeader, Incarnation, SHARDS};
-use super::heartbeat::{beat, heartbeat_key};
+use super::entry::{self, DUE_ENTRIES, Entry, EntryHeader, Incarnation, SHARDS};
+use super::heartbeat::{HEARTBEATS, beat};
 use super::late_entries::QUEUE_CLAIMED_BATCH;
 use super::store::Queue;
 
@@ -97,13 +97,13 @@ impl Queue {
         now: Timestamp,
         limit: usize,
     ) -> Result<Vec<QueueId>> {
-        let range = entry::shard(shard, Some(now));
+        let range = DUE_ENTRIES.of(shard).through(now);
         let unreadable = &self.inner.unreadable;
         let most = Some(limit + unreadable.count());
         let options = RangeOptions { limit: most, snapshot: true, ..RangeOptions::default() };
         let due = tx.range(range, options).collect().await?;
-        let due = due.iter().map(|(key, _)| Ok(entry::due_of(key)?.1)).collect::<Result<Vec<_>>>()?;
-        Ok(due.into_iter().filter(|id| !unreadable.contains(*id)).take(limit).collect())
+        let due = DUE_ENTRIES.keys(&due)?.into_iter().map(|(_, _, id)| id);
+        Ok(due.filter(|id| !unreadable.contains(*id)).take(limit).collect())
     }
 
     /// Claims the entries in `unknown_claims` and clears that list. If a temporary error occurs (such as an
@@ -142,7 +142,7 @@ impl Queue {
 
     async fn claim_all(&self, tx: &mut Transaction, ids: &[QueueId], now: Timestamp) -> Result<Vec<Claim>> {
         let incarnation = self.inner.incarnation;
-        if tx.get(&heartbeat_key(incarnation)).await?.is_none() {
+        if !HEARTBEATS.at(incarnation).exists(tx).await? {
             // Other nodes assumed that this node had stopped, and deleted its heartbeat. Write the heartbeat
             // again to show them that this node is still running.
             beat(tx, incarnation);
@@ -181,7 +181,7 @@ impl Queue {
     /// commit, [`Queue::initial_claim`] returns the claim.
     pub async fn put_claimed(&self, tx: &mut Transaction, entry: &Entry) -> Result<()> {
         let incarnation = self.inner.incarnation;
-        if tx.get(&heartbeat_key(incarnation)).await?.is_none() {
+        if !HEARTBEATS.at(incarnation).exists(tx).await? {
             beat(tx, incarnation);
         }
         let head = EntryHeader { claim: Some(incarnation), epoch: FIRST_EPOCH, ..EntryHeader::of(entry) };

@@ -3,11 +3,11 @@
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{QueueId, Result, Timestamp};
 
-use super::entry::{self, SHARDS, SIGNALS};
+use super::entry::{self, DUE_ENTRIES, SHARDS, SIGNALS};
 use super::unreadable::UnreadableEntries;
 
 /// Due time of the first entry of each shard, as last read. Invariant: while the wake-up counters (see
-/// `entry::wakeup_key`) are unchanged, the cached time is never later than the actual one. The cached time
+/// `entry::WAKEUPS`) are unchanged, the cached time is never later than the actual one. The cached time
 /// may be earlier, since removing an entry does not increment a counter.
 #[derive(Default)]
 pub(super) struct DueIndexCache {
@@ -72,9 +72,9 @@ async fn first_due(
 ) -> Result<Option<Timestamp>> {
     let limit = Some(1 + unreadable.count());
     let options = RangeOptions { limit, snapshot: true, ..RangeOptions::default() };
-    let mut reader = tx.range(entry::shard(shard, None), options);
+    let mut reader = tx.range(DUE_ENTRIES.of(shard).range(), options);
     while let Some((key, _)) = reader.next().await? {
-        let (due, id) = entry::due_of(&key)?;
+        let (_, due, id) = DUE_ENTRIES.parse(&key)?;
         if !unreadable.contains(id) {
             return Ok(Some(due));
         }

@@ -4,9 +4,9 @@
 
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
+use sterna_storage_kv::table::{Counter, presets};
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction, key_part, tables};
 use sterna_storage_types::{AccountId, BodyId, Error, QueueId, Result, Timestamp};
 
 /// Longest payload of a queue entry, in octets: about 10,000 recipients with their state.
@@ -19,12 +19,51 @@ const QUEUE_PIECE_OCTETS: usize = 90_000;
 pub(super) const SHARDS: u8 = 64;
 /// Number of counters that wake waiting workers.
 pub(super) const SIGNALS: u8 = 8;
-/// Takes the place of the shard number in the keys of claimed entries, which are grouped by incarnation.
-const CLAIMED: u8 = 0xff;
-/// Takes the place of the shard number in the keys of the wake-up counters.
-const SIGNAL: u8 = 0xfe;
-/// Takes the place of the shard number in the keys of held junk.
-const JUNK: u8 = 0xfd;
+
+tables! {
+    /// The header of an entry.
+    pub(super) QUEUE_ENTRIES: EntryHeader {
+        key: [b"Q", id: QueueId],
+        database: Mail, stripe: Part("id"), owner: Installation,
+        backup: Copied, migration: Copied, restore: Dropped("the message may have been sent or cancelled since"),
+        merge: By("Queue::put_former"), deletion: Expires("the message is delivered, returned or cancelled"),
+        undelete: Kept, rename: Kept, export: Dropped("the message is still on its way"), rotation: Plain,
+    }
+    /// The pieces of an entry's payload. They follow its header.
+    pub(super) QUEUE_PAYLOADS: Bytes {
+        key: [b"Q", id: QueueId, number: u32],
+        database: Mail, stripe: Part("id"), owner: Installation,
+        ..presets::follows("QUEUE_ENTRIES")
+    }
+    /// The entries that are neither claimed nor held, by due time.
+    pub(super) DUE_ENTRIES: () {
+        key: [b"D", shard: u8, due: Timestamp, id: QueueId],
+        database: Mail, stripe: Part("shard"), owner: Installation,
+        ..presets::follows("QUEUE_ENTRIES")
+    }
+    /// The entries that are held as junk, by the beginning of the hold.
+    pub(super) HELD_JUNK: () {
+        key: [b"D\xfd", since: Timestamp, id: QueueId],
+        reserved: "there are only 64 shards",
+        database: Mail, stripe: Kind, owner: Installation,
+        ..presets::follows("QUEUE_ENTRIES")
+    }
+    /// The wake-up counters. One is incremented when an entry is added, rescheduled or released. The last octet of the
+    /// entry's id, modulo [`SIGNALS`], selects it.
+    pub(super) WAKEUPS: Counter {
+        key: [b"D\xfe", number: u8],
+        reserved: "there are only 64 shards",
+        database: Mail, stripe: Kind, owner: Installation,
+        ..presets::INTERNAL
+    }
+    /// The claimed entries of each incarnation. In a copy of the database, they are taken over like any others.
+    pub(super) CLAIMS: () {
+        key: [b"D\xff", incarnation: Incarnation, id: QueueId],
+        reserved: "there are only 64 shards",
+        database: Mail, stripe: Part("id"), owner: Installation,
+        ..presets::follows("QUEUE_ENTRIES")
+    }
+}
 
 /// A message that waits for delivery.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -65,7 +104,7 @@ pub struct ListedEntry {
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct Incarnation(pub(crate) [u8; 16]);
 
-sterna_storage_kv::key_part!(Incarnation([u8; 16]));
+key_part!(Incarnation([u8; 16]));
 
 /// An entry without its payload. Invariant: it has a claim key while claimed, a due key while neither claimed
 /// nor held, and never has both keys.
@@ -150,119 +189,33 @@ impl EntryHeader {
             tx.set(key, Bytes::new());
         }
         if self.claim.is_none() && !self.held {
-            tx.add(wakeup_key(id.0[9] % SIGNALS), 1);
+            WAKEUPS.at(id.0[9] % SIGNALS).add(tx, 1);
         }
-        tx.set(head_key(id), self.encode());
+        QUEUE_ENTRIES.at(id).set(tx, self);
     }
 
     pub(super) fn index_key(&self, id: QueueId) -> Option<Bytes> {
         match self.claim {
-            Some(incarnation) => Some(claim_key(incarnation, id)),
-            None if self.held => self.junk_since.map(|since| junk_key(since, id)),
-            None => Some(due_key(self.due, id)),
+            Some(incarnation) => Some(CLAIMS.key(incarnation, id)),
+            None if self.held => self.junk_since.map(|since| HELD_JUNK.key(since, id)),
+            None => Some(DUE_ENTRIES.key(shard_of(id), self.due, id)),
         }
     }
 }
 
-/// `Q id`: header of an entry.
-pub(super) fn head_key(id: QueueId) -> Bytes {
-    KeyWriter::new(subspace::QUEUE).fixed(&id.0).finish()
-}
-
-/// Returns the range of `Q` keys after the entry `after`. In this range, each header is followed by its
-/// payload.
-pub(super) fn entries(after: Option<QueueId>) -> KeyRange {
-    let mut range = KeyRange::prefix(&[subspace::QUEUE]);
-    if let Some(after) = after {
-        range.begin = KeyRange::prefix(&head_key(after)).end;
-    }
-    range
-}
-
-/// Returns the id of the entry that a `Q` key belongs to, and whether the key is that entry's header key.
-pub(super) fn entry_of(key: &[u8]) -> Result<(QueueId, bool)> {
-    let mut reader = KeyReader::new(key, subspace::QUEUE)?;
-    let id = QueueId(reader.fixed()?);
-    Ok((id, reader.rest().is_empty()))
-}
-
-fn payload_key(id: QueueId, number: u32) -> Bytes {
-    KeyWriter::new(subspace::QUEUE).fixed(&id.0).u32(number).finish()
-}
-
 fn payload_keys(id: QueueId) -> KeyRange {
-    let all = KeyRange::prefix(&head_key(id));
-    KeyRange::new(payload_key(id, 0), all.end)
+    QUEUE_PAYLOADS.of(id).since(0)
 }
 
-/// `D shard due id`: the entry is due at this time.
-fn due_key(due: Timestamp, id: QueueId) -> Bytes {
-    KeyWriter::new(subspace::DUE).u8(id.0[9] % SHARDS).u64(due_millis(due)).fixed(&id.0).finish()
-}
-
-/// `D JUNK since id`: the entry is held as junk since this time.
-fn junk_key(since: Timestamp, id: QueueId) -> Bytes {
-    KeyWriter::new(subspace::DUE).u8(JUNK).u64(due_millis(since)).fixed(&id.0).finish()
-}
-
-/// Returns the key range of the junk that was put on hold at or before `until`.
-pub(super) fn junk(until: Timestamp) -> KeyRange {
-    shard(JUNK, Some(until))
-}
-
-fn due_millis(due: Timestamp) -> u64 {
-    due.as_millis().max(0) as u64
-}
-
-/// Returns the key range of a shard's entries that are due at `now`, or of all its entries if `now` is
-/// `None`.
-pub(super) fn shard(shard: u8, now: Option<Timestamp>) -> KeyRange {
-    let key = |millis| KeyWriter::new(subspace::DUE).u8(shard).u64(millis).finish();
-    KeyRange::new(key(0), key(now.map_or(u64::MAX, |now| due_millis(now) + 1)))
-}
-
-/// Returns the due time and the entry id in a `D` key.
-pub(super) fn due_of(key: &[u8]) -> Result<(Timestamp, QueueId)> {
-    let mut reader = KeyReader::new(key, subspace::DUE)?;
-    reader.u8()?;
-    let due = Timestamp::from_millis(reader.u64()? as i64);
-    Ok((due, QueueId(reader.fixed()?)))
-}
-
-fn claim_key(incarnation: Incarnation, id: QueueId) -> Bytes {
-    KeyWriter::new(subspace::DUE).u8(CLAIMED).fixed(&incarnation.0).fixed(&id.0).finish()
-}
-
-/// Returns the key range of all claims of an incarnation.
-pub(super) fn claims(incarnation: Incarnation) -> KeyRange {
-    KeyRange::prefix(&KeyWriter::new(subspace::DUE).u8(CLAIMED).fixed(&incarnation.0).finish())
-}
-
-/// Returns the key range of all claims.
-pub(super) fn all_claims() -> KeyRange {
-    // `CLAIMED` is 0xff, the highest possible octet, so the range extends to the end of the subspace.
-    KeyRange::new(Bytes::from_static(&[subspace::DUE, CLAIMED]), Bytes::from_static(&[subspace::DUE + 1]))
-}
-
-/// Returns the incarnation and the entry id in a claim's key.
-pub(super) fn claim_of(key: &[u8]) -> Result<(Incarnation, QueueId)> {
-    let mut reader = KeyReader::new(key, subspace::DUE)?;
-    reader.u8()?;
-    Ok((Incarnation(reader.fixed()?), QueueId(reader.fixed()?)))
-}
-
-/// Returns the key of wake-up counter `number`. A counter is incremented when an entry is added, rescheduled
-/// or released. The last octet of the entry's id, modulo [`SIGNALS`], selects the counter.
-pub(super) fn wakeup_key(number: u8) -> Bytes {
-    KeyWriter::new(subspace::DUE).u8(SIGNAL).u8(number).finish()
+fn shard_of(id: QueueId) -> u8 {
+    id.0[9] % SHARDS
 }
 
 /// Reads all wake-up counters; 0 for one that does not exist yet.
 pub(super) async fn wakeups(tx: &mut Transaction) -> Result<[u64; SIGNALS as usize]> {
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-    let range = KeyRange::prefix(&[subspace::DUE, SIGNAL]);
     let mut signals = [0; SIGNALS as usize];
-    for (key, value) in tx.range(range, options).collect().await? {
+    for (key, value) in tx.range(WAKEUPS.all(), options).collect().await? {
         let number = key.last().map_or(0, |number| usize::from(*number));
         if let (Some(signal), Ok(count)) = (signals.get_mut(number), value[..].try_into()) {
             *signal = u64::from_le_bytes(count);
@@ -273,10 +226,7 @@ pub(super) async fn wakeups(tx: &mut Transaction) -> Result<[u64; SIGNALS as usi
 
 /// Reads the entry's header with a conflict range. Fails with `NotFound` if there is no such entry.
 pub(super) async fn head(tx: &mut Transaction, id: QueueId) -> Result<EntryHeader> {
-    match tx.get(&head_key(id)).await? {
-        Some(value) => EntryHeader::decode(&value),
-        None => Err(Error::NotFound(format!("queue entry {id}").into())),
-    }
+    QUEUE_ENTRIES.at(id).get(tx).await?.ok_or_else(|| Error::NotFound(format!("queue entry {id}").into()))
 }
 
 /// Reads at most `limit` headers after the entry `after`, oldest first, and skips the payloads between them.
@@ -288,14 +238,12 @@ pub(super) async fn read_heads(
     mut on_unreadable: impl FnMut(QueueId, &Error),
 ) -> Result<Vec<(QueueId, EntryHeader)>> {
     let mut heads = Vec::new();
-    let mut reader = tx.range(entries(after), RangeOptions::SNAPSHOT);
+    // The range of the longer keys has the headers too, and begins after the payload of `after`.
+    let mut reader = tx.range(QUEUE_PAYLOADS.after(after), RangeOptions::SNAPSHOT);
     while heads.len() < limit
         && let Some((key, value)) = reader.next().await?
     {
-        let (id, is_head) = entry_of(&key)?;
-        if !is_head {
-            continue;
-        }
+        let Ok(id) = QUEUE_ENTRIES.parse(&key) else { continue };
         match EntryHeader::decode(&value) {
             Ok(head) => heads.push((id, head)),
             Err(error) => on_unreadable(id, &error),
@@ -330,7 +278,7 @@ pub(super) fn set_payload(tx: &mut Transaction, id: QueueId, payload: &Bytes, is
     }
     for (number, at) in (0..).zip((0..payload.len()).step_by(QUEUE_PIECE_OCTETS)) {
         let end = payload.len().min(at + QUEUE_PIECE_OCTETS);
-        tx.set(payload_key(id, number), payload.slice(at..end));
+        tx.set(QUEUE_PAYLOADS.key(id, number), payload.slice(at..end));
     }
     Ok(())
 }
@@ -340,7 +288,7 @@ pub(super) fn clear(tx: &mut Transaction, id: QueueId, head: &EntryHeader) {
     if let Some(key) = head.index_key(id) {
         tx.clear(key);
     }
-    tx.clear(head_key(id));
+    QUEUE_ENTRIES.at(id).clear(tx);
     tx.clear_range(payload_keys(id));
 }
 
@@ -348,12 +296,12 @@ pub(super) fn clear(tx: &mut Transaction, id: QueueId, head: &EntryHeader) {
 /// searching for the id, so this function reads all claims and the entry's shard.
 pub(super) async fn clear_unreadable(tx: &mut Transaction, id: QueueId) -> Result<()> {
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-    for range in [shard(id.0[9] % SHARDS, None), all_claims()] {
+    for range in [DUE_ENTRIES.of(shard_of(id)).range(), CLAIMS.all()] {
         let keys = tx.range(range, options).collect().await?;
         // Both kinds of index keys end with the id.
         keys.into_iter().filter(|(key, _)| key.ends_with(&id.0)).for_each(|(key, _)| tx.clear(key));
     }
-    tx.clear(head_key(id));
+    QUEUE_ENTRIES.at(id).clear(tx);
     tx.clear_range(payload_keys(id));
     Ok(())
 }

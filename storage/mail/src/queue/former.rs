@@ -8,7 +8,7 @@ use sterna_storage_kv::{Database, Transaction};
 use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result, boxed};
 
 use super::entry::{self, Entry, EntryHeader};
-use super::known_ids::KnownId;
+use super::known_ids::{KNOWN_QUEUE_IDS, KnownId};
 use super::store::{QUEUE_LISTED_BATCH, Queue};
 use crate::submissions::former::FormerSubmission;
 use crate::submissions::{Scheduled, UndoStatus, scheduled, write};
@@ -92,7 +92,7 @@ impl Queue {
         if let Some(submission) = &former.submission {
             submission.add(tx).await?;
         }
-        KnownId { loss: 0, was_held: entry.held }.write(tx, entry.id);
+        KNOWN_QUEUE_IDS.at(entry.id).set(tx, &KnownId { loss: 0, was_held: entry.held });
         Ok(())
     }
 
@@ -138,14 +138,14 @@ impl Queue {
                     self.end_schedule(tx, former, &mut head).await?;
                 }
             }
-            let known = KnownId::read(tx, id).await?.unwrap_or_default();
+            let known = KNOWN_QUEUE_IDS.at(id).get(tx).await?.unwrap_or_default();
             if former.head.held && !known.was_held {
                 if !head.held || head.is_overdue {
                     head.junk_since = former.head.junk_since.map(|_| self.now());
                 }
                 head.held = true;
                 head.is_overdue = false;
-                KnownId { was_held: true, ..known }.write(tx, id);
+                KNOWN_QUEUE_IDS.at(id).set(tx, &KnownId { was_held: true, ..known });
             } else if head.is_overdue && is_recent {
                 head.held = false;
                 head.is_overdue = false;

@@ -27,10 +27,6 @@ tables! {
     }
 }
 
-pub(crate) fn heartbeat_key(incarnation: Incarnation) -> Bytes {
-    HEARTBEATS.key(incarnation)
-}
-
 /// Octets of the random number in a heartbeat. The number is followed by the data format, except in
 /// heartbeats that the first release wrote.
 const NUMBER_OCTETS: usize = 8;
@@ -41,7 +37,7 @@ const NUMBER_OCTETS: usize = 8;
 pub(super) fn beat(tx: &mut Transaction, incarnation: Incarnation) {
     let mut value = rand::random::<[u8; NUMBER_OCTETS]>().to_vec();
     value.push(DataFormat::CURRENT.octet());
-    tx.set(heartbeat_key(incarnation), value);
+    tx.set(HEARTBEATS.key(incarnation), value);
 }
 
 /// Returns the data format that the process with this heartbeat can read.

@@ -5,7 +5,7 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{Error, OperationId, QueueId, Result, Timestamp, boxed};
 
 use super::claim::{Claim, claimed_header};
-use super::entry::{self, EntryHeader};
+use super::entry::{self, EntryHeader, HELD_JUNK};
 use super::store::Queue;
 
 /// Number of entries that one transaction deletes.
@@ -36,7 +36,8 @@ impl Queue {
     ) -> Result<()> {
         let options = RangeOptions { limit: Some(HELD_JUNK_BATCH), ..RangeOptions::SNAPSHOT };
         loop {
-            let pairs = self.inner.db.begin().range(entry::junk(until), options).collect().await?;
+            let expired = HELD_JUNK.prefix().through(until);
+            let pairs = self.inner.db.begin().range(expired, options).collect().await?;
             if pairs.is_empty() {
                 return Ok(());
             }
@@ -54,7 +55,7 @@ impl Queue {
     /// Deletes an index key, and its entry if the key is current. A node of an earlier release leaves the key
     /// behind when it releases or cancels the entry.
     async fn delete_indexed(&self, tx: &mut Transaction, key: &Bytes) -> Result<Option<QueueId>> {
-        let (_, id) = entry::due_of(key)?;
+        let (_, id) = HELD_JUNK.parse(key)?;
         tx.clear(key.clone());
         match entry::head(tx, id).await {
             Ok(head) if head.index_key(id).as_ref() == Some(key) => {

@@ -9,6 +9,7 @@
 //! the next due entry. The module also stores the counts of external recipients, and the ids of the entries
 //! that were in the queue after a data loss. `former` takes over the entries of a former primary region.
 
+mod all_tables;
 mod claim;
 mod crashes;
 mod due_index;
@@ -16,7 +17,7 @@ mod entry;
 mod former;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
-pub(crate) mod heartbeat;
+mod heartbeat;
 mod held_junk;
 mod known_ids;
 mod late_entries;
@@ -31,11 +32,11 @@ mod waiting;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use all_tables::TABLES;
 pub use claim::Claim;
 pub use entry::QUEUE_PAYLOAD_OCTETS;
 pub use entry::{Entry, Incarnation, ListedEntry};
 pub use former::{FormerEntry, entry_ids};
 pub use heartbeat::HEARTBEATS;
-pub(crate) use heartbeat::heartbeat_key;
 pub use sent::{DailyLimit, RecipientCounter, SentRecipients};
 pub use store::{Counts, Queue, QueueConfig};

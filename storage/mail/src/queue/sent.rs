@@ -1,21 +1,14 @@
 //! Counts the external recipients of the mail of each account, of its scripts and of each group, so that all
 //! nodes enforce the same daily limits. A count changes in the transaction that queues the message, or that
 //! records the recipients as counted.
-//!
-//! | key | value |
-//! | --- | --- |
-//! | `s counter` | when counting began, and the recipients of the first message |
-//! | `s counter since` | recipients since then, a counter to which messages add without conflict |
-//!
-//! `counter` is an account's id, or `OTHER_COUNTERS`, a letter and the id of an account or group.
 
 use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::key::{KeyWriter, subspace};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, Transaction};
+use sterna_storage_kv::table::{Counter, Fates, Prefix, Row, presets};
+use sterna_storage_kv::{KeyRange, Transaction, fates, tables};
 use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
 use super::Queue;
@@ -27,8 +20,56 @@ const PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
 /// remaining allowance is at least `PARALLEL` times the message's number of recipients.
 const PARALLEL: u64 = 100;
 
-/// Takes the place of the account's id in the keys of scripts and groups. No account has this id.
-const OTHER_COUNTERS: u64 = u64::MAX;
+const DAILY_COUNT: Fates = fates! {
+    restore: Dropped("the count is valid only for a day"), merge: Dropped("the count is valid only for a day"),
+    deletion: Cleared,
+    ..presets::INTERNAL
+};
+
+tables! {
+    /// The counting period of the mail that an account submits.
+    pub(super) SENDER_PERIODS: SentRecord {
+        key: [b"s", account: AccountId],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..DAILY_COUNT
+    }
+    /// The further recipients of that period, to which messages add without conflict.
+    pub(super) SENDER_COUNTS: Counter {
+        key: [b"s", account: AccountId, since: Timestamp],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..DAILY_COUNT
+    }
+    /// The counting period of the mail of an account's scripts.
+    pub(super) SCRIPT_PERIODS: SentRecord {
+        key: [b"s\xff\xff\xff\xff\xff\xff\xff\xffs", account: AccountId],
+        reserved: "no account has the highest id",
+        database: Mail, stripe: Offset(8), owner: Account,
+        ..DAILY_COUNT
+    }
+    /// The further recipients of that period, to which messages add without conflict.
+    pub(super) SCRIPT_COUNTS: Counter {
+        key: [b"s\xff\xff\xff\xff\xff\xff\xff\xffs", account: AccountId, since: Timestamp],
+        reserved: "no account has the highest id",
+        database: Mail, stripe: Offset(8), owner: Account,
+        ..DAILY_COUNT
+    }
+    /// The counting period of the mail that a group distributes.
+    pub(super) GROUP_PERIODS: SentRecord {
+        key: [b"s\xff\xff\xff\xff\xff\xff\xff\xffg", group: u64],
+        reserved: "no account has the highest id",
+        database: Mail, stripe: Offset(8), owner: Domain,
+        restore: Unaffected, deletion: Kept("the mail database does not learn of the deletion of a group"),
+        ..DAILY_COUNT
+    }
+    /// The further recipients of that period, to which messages add without conflict.
+    pub(super) GROUP_COUNTS: Counter {
+        key: [b"s\xff\xff\xff\xff\xff\xff\xff\xffg", group: u64, since: Timestamp],
+        reserved: "no account has the highest id",
+        database: Mail, stripe: Offset(8), owner: Domain,
+        restore: Unaffected, deletion: Kept("the mail database does not learn of the deletion of a group"),
+        ..DAILY_COUNT
+    }
+}
 
 /// What external recipients are counted against. This enum is stored with queued mail, so only append
 /// variants.
@@ -62,8 +103,8 @@ pub struct SentRecipients {
     pub max_per_day: u32,
 }
 
-/// Value of the key `s account`: the start of the account's counting period, by the store clock, and a
-/// number of recipients. The period's other recipients are in the counter under `s account since`.
+/// The start of a counting period, by the store clock, and a number of recipients. The period's other recipients are
+/// in a counter.
 #[derive(Debug, Serialize, Deserialize)]
 pub(super) struct SentRecord {
     since: Timestamp,
@@ -75,21 +116,23 @@ impl Record for SentRecord {
     const VERSION: u8 = 1;
 }
 
-fn key_writer(counter: RecipientCounter) -> KeyWriter {
-    let writer = KeyWriter::new(subspace::SENT);
-    match counter {
-        RecipientCounter::Sender(account) => writer.u64(account.0),
-        RecipientCounter::Scripts(account) => writer.u64(OTHER_COUNTERS).u8(b's').u64(account.0),
-        RecipientCounter::Group(group) => writer.u64(OTHER_COUNTERS).u8(b'g').u64(group),
+impl RecipientCounter {
+    fn period(self) -> Row<SentRecord> {
+        match self {
+            Self::Sender(account) => SENDER_PERIODS.at(account),
+            Self::Scripts(account) => SCRIPT_PERIODS.at(account),
+            Self::Group(group) => GROUP_PERIODS.at(group),
+        }
     }
-}
 
-fn key(counter: RecipientCounter) -> Bytes {
-    key_writer(counter).finish()
-}
-
-fn counter_key(counter: RecipientCounter, since: Timestamp) -> Bytes {
-    key_writer(counter).u64(since.as_millis().max(0) as u64).finish()
+    /// Begins the keys of the counts. Their range has the key of the period too.
+    fn counts(self) -> Prefix<(Timestamp,), Counter> {
+        match self {
+            Self::Sender(account) => SENDER_COUNTS.of(account),
+            Self::Scripts(account) => SCRIPT_COUNTS.of(account),
+            Self::Group(group) => GROUP_COUNTS.of(group),
+        }
+    }
 }
 
 fn count_of(value: &[u8]) -> Result<u64> {
@@ -120,10 +163,9 @@ impl DailyLimit {
     /// many more recipients the limit allows.
     async fn read(&self, tx: &mut Transaction) -> Result<(Option<Bytes>, u64)> {
         let now = tx.now().await?;
-        let stored = tx.get_snapshot(&key(self.counter)).await?;
-        let stored = stored.map(|value| SentRecord::decode(&value)).transpose()?;
+        let stored = self.counter.period().get_snapshot(tx).await?;
         let known = stored.filter(|known| now.since(known.since) < PERIOD);
-        let counter = known.as_ref().map(|known| counter_key(self.counter, known.since));
+        let counter = known.as_ref().map(|known| self.counter.counts().and(known.since).key());
         let counted = match &counter {
             Some(counter) => tx.get_snapshot(counter).await?.map_or(Ok(0), |value| count_of(&value))?,
             None => 0,
@@ -134,7 +176,6 @@ impl DailyLimit {
 
     /// Adds recipients to the count. Fails with `OverQuota` if the limit is reached or would be exceeded.
     pub async fn count_in(&self, tx: &mut Transaction, recipients: u32) -> Result<()> {
-        let key = key(self.counter);
         let now = tx.now().await?;
         let (counter, left) = self.read(tx).await?;
         if u64::from(recipients.max(1)) > left {
@@ -144,14 +185,15 @@ impl DailyLimit {
             _ if recipients == 0 => {}
             Some(counter) => {
                 if u64::from(recipients) * PARALLEL > left {
-                    tx.add_read_conflict(KeyRange::prefix(&key));
+                    tx.add_read_conflict(self.counter.counts().range());
                 }
                 tx.add(counter, recipients.into());
             }
             None => {
+                let key = self.counter.period().key();
                 tx.add_read_conflict(KeyRange::key(&key));
                 // Delete the counter of the previous period.
-                tx.clear_range(KeyRange::prefix(&key));
+                tx.clear_range(self.counter.counts().range());
                 tx.set(key, SentRecord { since: now, recipients }.encode());
             }
         }
@@ -165,8 +207,7 @@ impl Queue {
     pub async fn time_until_sending(&self, account: AccountId) -> Result<Duration> {
         let mut tx = self.inner.db.begin();
         let now = tx.now().await?;
-        let stored = tx.get_snapshot(&key(RecipientCounter::Sender(account))).await?;
-        let since = stored.map(|value| SentRecord::decode(&value)).transpose()?.map(|known| known.since);
+        let since = SENDER_PERIODS.at(account).get_snapshot(&mut tx).await?.map(|known| known.since);
         Ok(since.map_or(Duration::ZERO, |since| PERIOD.saturating_sub(now.since(since))))
     }
 
@@ -174,7 +215,7 @@ impl Queue {
     pub async fn forget_sent(&self, account: AccountId) -> Result<()> {
         let forget = async |tx: &mut Transaction| {
             for counter in [RecipientCounter::Sender(account), RecipientCounter::Scripts(account)] {
-                tx.clear_range(KeyRange::prefix(&key(counter)));
+                tx.clear_range(counter.counts().range());
             }
             Ok(())
         };

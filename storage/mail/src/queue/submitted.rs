@@ -3,11 +3,10 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::Transaction;
-use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result, boxed};
 
 use super::claim::{Claim, claimed_header};
-use super::entry::{self, EntryHeader};
+use super::entry::{self, EntryHeader, QUEUE_ENTRIES};
 use super::sent::SentRecipients;
 use super::store::Queue;
 use crate::submissions::{Scheduled, UndoStatus, scheduled, write};
@@ -17,7 +16,7 @@ impl Queue {
     /// Links an entry that this transaction has added to the account's submission.
     pub async fn set_submitter(&self, tx: &mut Transaction, id: QueueId, account: AccountId) -> Result<()> {
         let head = EntryHeader { submitter: Some(account), ..entry::head(tx, id).await? };
-        tx.set(entry::head_key(id), head.encode());
+        QUEUE_ENTRIES.at(id).set(tx, &head);
         Ok(())
     }
 
@@ -34,7 +33,7 @@ impl Queue {
         let counted =
             Scheduled { octets: head.body_size, recipients: sent.map_or(0, |sent| sent.recipients) };
         scheduled::add(tx, account, id, counted, sent.map_or(u32::MAX, |sent| sent.max_per_day)).await?;
-        tx.set(entry::head_key(id), head.encode());
+        QUEUE_ENTRIES.at(id).set(tx, &head);
         Ok(())
     }
 

@@ -5,16 +5,15 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::liveness::LastSeen;
-use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{Error, QueueId, Result, boxed};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
-use super::entry::{self, EntryHeader, Incarnation};
-use super::heartbeat::{self, heartbeat_key};
+use super::entry::{self, CLAIMS, EntryHeader, Incarnation};
+use super::heartbeat::{self, HEARTBEATS};
 use super::late_entries::QUEUE_CLAIMED_BATCH;
 use super::store::Queue;
 
@@ -27,7 +26,7 @@ impl Queue {
 
     /// Returns the key of this process's heartbeat.
     pub fn heartbeat_key(&self) -> Bytes {
-        heartbeat_key(self.incarnation())
+        HEARTBEATS.key(self.incarnation())
     }
 
     /// Until shutdown, updates this node's heartbeat and takes over the claims of stopped nodes. At shutdown,
@@ -83,7 +82,7 @@ impl Queue {
     /// shutdown, after the workers have stopped.
     pub async fn release_claims(&self) -> Result<()> {
         let own = self.inner.incarnation;
-        let seen = self.inner.db.begin().get_snapshot(&heartbeat_key(own)).await?;
+        let seen = self.inner.db.begin().get_snapshot(&HEARTBEATS.key(own)).await?;
         self.take_over(own, seen).await.map(|_| ())
     }
 
@@ -123,16 +122,16 @@ impl Queue {
     /// heartbeat.
     async fn take_over(&self, incarnation: Incarnation, seen: Option<Bytes>) -> Result<usize> {
         let mut freed = 0;
-        let mut left = entry::claims(incarnation);
+        let mut last: Option<Bytes> = None;
         loop {
-            let from = left.clone();
+            let from = CLAIMS.of(incarnation).range().after(last.as_deref());
             let run =
                 self.inner.db.run(async |tx| self.free_batch(tx, incarnation, seen.as_ref(), &from).await);
             let batch = run.await?;
             freed += batch.freed;
-            match batch.last {
-                Some(last) => left.begin = KeyRange::key(&last).end,
-                None => break,
+            last = batch.last;
+            if last.is_none() {
+                break;
             }
         }
         if freed > 0 {
@@ -150,7 +149,7 @@ impl Queue {
         seen: Option<&Bytes>,
         left: &KeyRange,
     ) -> Result<FreedBatch> {
-        let heartbeat = heartbeat_key(incarnation);
+        let heartbeat = HEARTBEATS.key(incarnation);
         if tx.get(&heartbeat).await?.as_ref() != seen {
             return Ok(FreedBatch::default());
         }
@@ -158,7 +157,7 @@ impl Queue {
         let claims = tx.range(left.clone(), options).collect().await?;
         let mut freed = 0;
         for (key, _) in &claims {
-            let (_, id) = entry::claim_of(key)?;
+            let (_, id) = CLAIMS.parse(key)?;
             match free(tx, incarnation, id, key, incarnation != self.inner.incarnation).await {
                 // The entry cannot be read, so its claim stays. A node that can read the entry releases the
                 // claim later.
@@ -189,16 +188,15 @@ struct FreedBatch {
 async fn heartbeats(tx: &mut Transaction) -> Result<HashMap<Incarnation, Option<Bytes>>> {
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
     let mut heartbeats = HashMap::new();
-    for (key, value) in tx.range(KeyRange::prefix(&[subspace::NODE]), options).collect().await? {
-        let incarnation = Incarnation(KeyReader::new(&key, subspace::NODE)?.fixed()?);
-        heartbeats.insert(incarnation, Some(value));
+    for (key, value) in tx.range(HEARTBEATS.all(), options).collect().await? {
+        heartbeats.insert(HEARTBEATS.parse(&key)?, Some(value));
     }
-    let mut left = entry::all_claims();
+    let mut last = None;
     let first = RangeOptions { limit: Some(1), ..options };
-    while let Some((key, _)) = tx.range(left.clone(), first).next().await? {
-        let (incarnation, _) = entry::claim_of(&key)?;
+    while let Some((key, _)) = tx.range(CLAIMS.after(last), first).next().await? {
+        let (incarnation, _) = CLAIMS.parse(&key)?;
         heartbeats.entry(incarnation).or_insert(None);
-        left.begin = entry::claims(incarnation).end.max(KeyRange::key(&key).end);
+        last = Some(incarnation);
     }
     Ok(heartbeats)
 }

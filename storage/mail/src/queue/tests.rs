@@ -417,7 +417,7 @@ async fn returned_node_never_repeats_heartbeat() {
     let fixture = Fixture::new().await;
     let one = fixture.queue(false).await;
     let two = fixture.queue(false).await;
-    let own = super::heartbeat::heartbeat_key(one.inner.incarnation);
+    let own = super::HEARTBEATS.key(one.inner.incarnation);
     let start = Instant::now();
     let mut seen = Vec::new();
     for round in 0..3u64 {
@@ -509,7 +509,7 @@ async fn queue_listing_pages_are_limited() {
 /// Overwrites the header of an entry.
 async fn damage(fixture: &Fixture, id: QueueId, header: &'static [u8]) {
     let damaged = fixture.db.run(async |tx| {
-        tx.set(super::entry::head_key(id), header);
+        tx.set(super::entry::QUEUE_ENTRIES.key(id), header);
         Ok(())
     });
     damaged.await.expect("committed");

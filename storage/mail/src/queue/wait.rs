@@ -7,7 +7,7 @@ use futures::FutureExt as _;
 use futures::future::select_all;
 use sterna_storage_types::{Result, Timestamp, boxed};
 
-use super::entry::{self, SIGNALS};
+use super::entry::{SIGNALS, WAKEUPS};
 use super::store::Queue;
 
 /// Longest time that a queue worker sleeps before it checks the queue, even if no watch fired.
@@ -26,7 +26,7 @@ impl Queue {
         watches.retain(|_, watch| watch.now_or_never().is_none());
         for number in 0..SIGNALS {
             if let Entry::Vacant(missing) = watches.entry(number) {
-                missing.insert(tx.watch(&entry::wakeup_key(number)).await?);
+                missing.insert(tx.watch(&WAKEUPS.key(number)).await?);
             }
         }
         let earliest = {

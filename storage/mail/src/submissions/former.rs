@@ -3,7 +3,7 @@
 use sterna_storage_kv::{Database, Transaction};
 use sterna_storage_types::{AccountId, QueueId, Result};
 
-use super::records::{NewSubmission, SubmissionRecord, UndoStatus, read_record};
+use super::records::{NewSubmission, SUBMISSIONS, SubmissionRecord, UndoStatus};
 use super::store::{SubmissionDetails, SubmissionStore};
 use super::write;
 
@@ -32,7 +32,7 @@ impl FormerSubmission {
 
     /// Adds the submission, unless the account has it.
     pub(crate) async fn add(&self, tx: &mut Transaction) -> Result<()> {
-        if read_record(tx, self.account, self.id).await?.is_some() {
+        if SUBMISSIONS.at(self.account, self.id).get(tx).await?.is_some() {
             return Ok(());
         }
         let SubmissionRecord { identity, email, thread, send_at, undo, .. } = self.record.clone();

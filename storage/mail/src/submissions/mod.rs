@@ -5,6 +5,7 @@
 //! Reading order: `records`, `scheduled` (limits on the mail that waits for its release), `write` (changes within a
 //! transaction), `store` (reads), `former` (the merge of regions).
 
+mod all_tables;
 pub(crate) mod former;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
@@ -15,6 +16,7 @@ mod store;
 mod tests;
 pub(crate) mod write;
 
+pub(crate) use all_tables::TABLES;
 pub use records::{
     ChangeKind, DeliveryOutcome, DeliveryStatus, LogPosition, NewSubmission, SubmissionChange,
     SubmissionRecord, UndoStatus,

@@ -1,12 +1,53 @@
-//! Stored forms of submissions, and their keys.
+//! Stored forms of submissions, and their tables.
 
 use bytes::{Bytes, BytesMut};
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::table::{Table, presets};
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction, tables};
 use sterna_storage_types::{AccountId, QueueId, Result, Timestamp};
 
-use crate::object_keys::{self, Kind};
+tables! {
+    /// The size of an account's submissions, and the end of their log.
+    pub(super) SUBMISSION_TOTALS: Totals {
+        key: [b"m", account: AccountId, b"\x04"],
+        database: Mail, stripe: Part("account"), owner: Account,
+        deletion: Cleared,
+        ..presets::follows("SUBMISSIONS")
+    }
+    /// A submission. A merge takes over only those that have a queue entry in one of the regions.
+    pub(super) SUBMISSIONS: SubmissionRecord {
+        key: [b"m", account: AccountId, b"\x05", id: QueueId],
+        database: Mail, stripe: Part("account"), owner: Account,
+        backup: Copied, migration: Copied, restore: Dropped("its queue entry does not return, and its message gets a new id"),
+        merge: By("FormerSubmission::add"), deletion: Cleared, undelete: Kept, rename: Kept,
+        export: Dropped("it only describes a delivery"), rotation: Plain,
+    }
+    /// The pieces of a submission's envelope.
+    pub(super) ENVELOPES: Bytes {
+        key: [b"m", account: AccountId, b"\x06", id: QueueId, number: u32],
+        database: Mail, stripe: Part("account"), owner: Account,
+        deletion: Cleared,
+        ..presets::follows("SUBMISSIONS")
+    }
+    /// The pieces of a submission's [`Statuses`].
+    pub(super) DELIVERY_STATUSES: Bytes {
+        key: [b"m", account: AccountId, b"\x07", id: QueueId, number: u32],
+        database: Mail, stripe: Part("account"), owner: Account,
+        deletion: Cleared,
+        ..presets::follows("SUBMISSIONS")
+    }
+    /// The log of an account's submissions.
+    pub(super) SUBMISSION_CHANGES: SubmissionChange {
+        key: [b"m", account: AccountId, b"\x08", sequence: u64],
+        database: Mail, stripe: Part("account"), owner: Account,
+        deletion: Cleared,
+        ..presets::follows("SUBMISSIONS")
+    }
+}
+
+/// A table with one long value for each submission.
+type Pieces = Table<(AccountId, QueueId, u32), Bytes>;
 
 /// Size of one value of an envelope or of a list of statuses, in octets.
 const PIECE_OCTETS: usize = 90_000;
@@ -142,48 +183,36 @@ impl Record for SubmissionChange {
     const VERSION: u8 = 1;
 }
 
-/// Returns the key of a submission's record, or the prefix of its pieces.
-pub(super) fn key(account: AccountId, kind: Kind, id: QueueId) -> Bytes {
-    object_keys::key(account, kind).fixed(&id.0).finish()
-}
-
-pub(super) fn totals_key(account: AccountId) -> Bytes {
-    object_keys::key(account, Kind::SubmissionTotals).finish()
-}
-
-pub(super) fn change_key(account: AccountId, sequence: u64) -> Bytes {
-    object_keys::key(account, Kind::SubmissionChange).u64(sequence).finish()
-}
-
 /// Reads the totals with a conflict, which serializes the changes of an account's submissions.
 pub(super) async fn read_totals(tx: &mut Transaction, account: AccountId) -> Result<Totals> {
-    let value = tx.get(&totals_key(account)).await?;
-    value.map_or_else(|| Ok(Totals::default()), |value| Totals::decode(&value))
+    Ok(SUBMISSION_TOTALS.at(account).get(tx).await?.unwrap_or_default())
 }
 
-pub(super) async fn read_record(
-    tx: &mut Transaction,
-    account: AccountId,
-    id: QueueId,
-) -> Result<Option<SubmissionRecord>> {
-    let value = tx.get(&key(account, Kind::Submission, id)).await?;
-    value.map(|value| SubmissionRecord::decode(&value)).transpose()
-}
-
-/// Reads the value whose pieces have this prefix.
-pub(super) async fn read_pieces(tx: &mut Transaction, prefix: &Bytes) -> Result<Bytes> {
+/// Reads the value whose pieces are in this range.
+pub(super) async fn read_pieces(tx: &mut Transaction, pieces: KeyRange) -> Result<Bytes> {
     let mut whole = BytesMut::new();
-    let mut reader = tx.range(KeyRange::prefix(prefix), RangeOptions::default());
+    let mut reader = tx.range(pieces, RangeOptions::default());
     while let Some((_, piece)) = reader.next().await? {
         whole.extend_from_slice(&piece);
     }
     Ok(whole.freeze())
 }
 
-/// Replaces the value whose pieces have this prefix.
-pub(super) fn write_pieces(tx: &mut Transaction, prefix: &Bytes, value: &Bytes) {
-    tx.clear_range(KeyRange::prefix(prefix));
+/// Returns the keys of a submission's pieces.
+pub(super) fn pieces(table: &Pieces, account: AccountId, id: QueueId) -> KeyRange {
+    table.of(account).and(id).range()
+}
+
+/// Replaces a submission's pieces.
+pub(super) fn write_pieces(
+    tx: &mut Transaction,
+    table: &Pieces,
+    account: AccountId,
+    id: QueueId,
+    value: &Bytes,
+) {
+    tx.clear_range(pieces(table, account, id));
     for (number, piece) in (0_u32..).zip(value.chunks(PIECE_OCTETS)) {
-        tx.set([&prefix[..], &number.to_be_bytes()].concat(), value.slice_ref(piece));
+        tx.set(table.key(account, id, number), value.slice_ref(piece));
     }
 }

@@ -2,11 +2,19 @@
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{RangeOptions, Transaction};
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{RangeOptions, Transaction, tables};
 use sterna_storage_types::{AccountId, Error, QueueId, Result};
 
-use super::records::key;
-use crate::object_keys::{self, Kind};
+tables! {
+    /// The queue entries of an account that wait for their release.
+    pub(super) SCHEDULED_ENTRIES: Scheduled {
+        key: [b"m", account: AccountId, b"\x09", id: QueueId],
+        database: Mail, stripe: Part("account"), owner: Account,
+        deletion: Cleared,
+        ..presets::follows("QUEUE_ENTRIES")
+    }
+}
 
 /// Maximum messages of an account that wait for their release.
 pub(super) const SCHEDULED_MESSAGES: usize = 100;
@@ -42,13 +50,12 @@ pub(crate) async fn add(
 
 /// Counts a waiting message, whatever the limits.
 pub(crate) fn set(tx: &mut Transaction, account: AccountId, id: QueueId, new: Scheduled) {
-    tx.set(key(account, Kind::Scheduled, id), new.encode());
+    SCHEDULED_ENTRIES.at(account, id).set(tx, &new);
 }
 
 /// Returns what a message counts for, if it waits.
 pub(crate) async fn read(tx: &mut Transaction, account: AccountId, id: QueueId) -> Result<Option<Scheduled>> {
-    let value = tx.get_snapshot(&key(account, Kind::Scheduled, id)).await?;
-    value.map(|value| Scheduled::decode(&value)).transpose()
+    SCHEDULED_ENTRIES.at(account, id).get_snapshot(tx).await
 }
 
 /// Fails with `Denied` if the account would have too much waiting mail. All of it may be released at once, so together
@@ -59,8 +66,7 @@ pub(super) async fn check(
     new: Scheduled,
     max_recipients: u32,
 ) -> Result<()> {
-    let pairs =
-        tx.range(object_keys::all(account, Kind::Scheduled), RangeOptions::default()).collect().await?;
+    let pairs = tx.range(SCHEDULED_ENTRIES.of(account).range(), RangeOptions::default()).collect().await?;
     let mut octets = new.octets;
     let mut recipients = new.recipients;
     for (_, value) in &pairs {
@@ -81,5 +87,5 @@ pub(super) async fn check(
 
 /// Stops counting a message.
 pub(crate) fn remove(tx: &mut Transaction, account: AccountId, id: QueueId) {
-    tx.clear(key(account, Kind::Scheduled, id));
+    SCHEDULED_ENTRIES.at(account, id).clear(tx);
 }

@@ -2,16 +2,15 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, KeyRange, RangeOptions, Read};
+use sterna_storage_kv::{Database, RangeOptions, Read};
 use sterna_storage_types::{AccountId, Error, OperationId, QueueId, Result, boxed};
 
 use super::records::{
-    DeliveryStatus, LogPosition, Statuses, SubmissionChange, SubmissionRecord, change_key, key, read_pieces,
-    read_record, read_totals,
+    DELIVERY_STATUSES, DeliveryStatus, ENVELOPES, LogPosition, SUBMISSION_CHANGES, SUBMISSIONS, Statuses,
+    SubmissionChange, SubmissionRecord, pieces, read_pieces, read_totals,
 };
 use super::scheduled::{self, Scheduled};
 use super::write;
-use crate::object_keys::{self, Kind};
 
 /// The submissions of all accounts; cheap to clone.
 #[derive(Clone)]
@@ -49,14 +48,11 @@ impl SubmissionStore {
     /// Returns the end of the log, and all submissions at that position, oldest first.
     pub async fn list(&self, account: AccountId) -> Result<(LogPosition, Vec<(QueueId, SubmissionRecord)>)> {
         let mut tx = self.db.begin();
-        let range = object_keys::all(account, Kind::Submission);
+        let range = SUBMISSIONS.of(account).range();
         tx.read_ahead(|| [Read::range(range.clone())]);
         let end = read_totals(&mut tx, account).await?.end;
         let pairs = tx.range(range, RangeOptions::SNAPSHOT).collect().await?;
-        let read = |(key, value): &(Bytes, Bytes)| -> Result<_> {
-            Ok((QueueId(object_keys::id_of(key)?), SubmissionRecord::decode(value)?))
-        };
-        Ok((end, pairs.iter().map(read).collect::<Result<_>>()?))
+        Ok((end, SUBMISSIONS.entries(&pairs)?.into_iter().map(|((_, id), record)| (id, record)).collect()))
     }
 
     /// Returns the records of these submissions; `None` for one that does not exist.
@@ -65,7 +61,7 @@ impl SubmissionStore {
         account: AccountId,
         ids: &[QueueId],
     ) -> Result<Vec<Option<SubmissionRecord>>> {
-        let keys: Vec<Bytes> = ids.iter().map(|id| key(account, Kind::Submission, *id)).collect();
+        let keys: Vec<Bytes> = ids.iter().map(|id| SUBMISSIONS.key(account, *id)).collect();
         let values = self.db.begin().get_many(&keys, true).await?;
         values.iter().map(|value| value.as_deref().map(SubmissionRecord::decode).transpose()).collect()
     }
@@ -77,12 +73,13 @@ impl SubmissionStore {
         ids: &[QueueId],
     ) -> Result<Vec<Option<SubmissionDetails>>> {
         let mut tx = self.db.begin();
-        let prefixes = |id: &QueueId| [Kind::Envelope, Kind::Statuses].map(|kind| key(account, kind, *id));
-        tx.read_ahead(|| ids.iter().flat_map(prefixes).map(|prefix| Read::range(KeyRange::prefix(&prefix))));
+        let of_id = |id: &QueueId| [&ENVELOPES, &DELIVERY_STATUSES].map(|table| pieces(table, account, *id));
+        let ranges: Vec<_> = ids.iter().map(of_id).collect();
+        tx.read_ahead(|| ranges.iter().flatten().cloned().map(Read::range));
         let mut found = Vec::with_capacity(ids.len());
-        for [envelope, statuses] in ids.iter().map(prefixes).collect::<Vec<_>>() {
-            let envelope = read_pieces(&mut tx, &envelope).await?;
-            let statuses = read_pieces(&mut tx, &statuses).await?;
+        for [envelope, statuses] in ranges {
+            let envelope = read_pieces(&mut tx, envelope).await?;
+            let statuses = read_pieces(&mut tx, statuses).await?;
             found.push(match statuses.is_empty() {
                 true => None,
                 false => Some(SubmissionDetails { envelope, statuses: Statuses::decode(&statuses)?.list }),
@@ -99,12 +96,10 @@ impl SubmissionStore {
         since: LogPosition,
         limit: usize,
     ) -> Result<Option<Vec<SubmissionChange>>> {
-        let all = object_keys::all(account, Kind::SubmissionChange);
-        let range = KeyRange::new(change_key(account, since.sequence), all.end);
+        let range = SUBMISSION_CHANGES.of(account).since(since.sequence);
         let options = RangeOptions { limit: Some(limit.saturating_add(1)), ..RangeOptions::SNAPSHOT };
         let pairs = self.db.begin().range(range, options).collect().await?;
-        let mut changes =
-            pairs.iter().map(|(_, value)| SubmissionChange::decode(value)).collect::<Result<Vec<_>>>()?;
+        let mut changes = SUBMISSION_CHANGES.values(&pairs)?;
         let first = changes.first().map(|change| change.position);
         if since == LogPosition::default() {
             changes.truncate(limit);
@@ -121,7 +116,8 @@ impl SubmissionStore {
     /// Deletes a submission and returns it. Its delivery goes on. Fails with `NotFound` if there is none.
     pub async fn destroy(&self, account: AccountId, id: QueueId) -> Result<SubmissionRecord> {
         let destroyed = self.db.run_once(OperationId::random(), async |tx| {
-            let record = read_record(tx, account, id).await?.ok_or(Error::NotFound("submission".into()))?;
+            let record =
+                SUBMISSIONS.at(account, id).get(tx).await?.ok_or(Error::NotFound("submission".into()))?;
             let mut totals = read_totals(tx, account).await?;
             write::clear(tx, account, &mut totals, id, &record);
             Ok(record)

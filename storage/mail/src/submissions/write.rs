@@ -1,15 +1,15 @@
 //! Changes submissions within the caller's transaction, and logs each change.
 
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, QueueId, Result, boxed};
 
 use super::records::{
-    ChangeKind, DeliveryOutcome, DeliveryStatus, LogPosition, NewSubmission, Statuses, SubmissionChange,
-    SubmissionRecord, Totals, UndoStatus, change_key, key, read_pieces, read_record, read_totals, totals_key,
-    write_pieces,
+    ChangeKind, DELIVERY_STATUSES, DeliveryOutcome, DeliveryStatus, ENVELOPES, LogPosition, NewSubmission,
+    SUBMISSION_CHANGES, SUBMISSION_TOTALS, SUBMISSIONS, Statuses, SubmissionChange, SubmissionRecord, Totals,
+    UndoStatus, pieces, read_pieces, read_totals, write_pieces,
 };
-use crate::object_keys::{self, Kind, account_changed};
+use crate::account_objects::account_changed;
 
 /// Submissions that are kept for an account. A new one evicts the oldest that is not pending.
 pub(super) const KEPT_SUBMISSIONS: u64 = 1_000;
@@ -40,9 +40,9 @@ pub async fn add(
         clear(tx, account, &mut totals, old, &record);
     }
     let record = SubmissionRecord { identity, email, thread, send_at, undo, octets };
-    tx.set(key(account, Kind::Submission, id), record.encode());
-    write_pieces(tx, &key(account, Kind::Envelope, id), &envelope);
-    write_pieces(tx, &key(account, Kind::Statuses, id), &Statuses { list: statuses }.encode());
+    SUBMISSIONS.at(account, id).set(tx, &record);
+    write_pieces(tx, &ENVELOPES, account, id, &envelope);
+    write_pieces(tx, &DELIVERY_STATUSES, account, id, &Statuses { list: statuses }.encode());
     log(tx, account, &mut totals, id, ChangeKind::Created);
     Ok(())
 }
@@ -55,14 +55,14 @@ async fn evicted(
 ) -> Result<Vec<(QueueId, SubmissionRecord)>> {
     let mut found = Vec::new();
     let mut octets = totals.octets;
-    let mut reader = tx.range(object_keys::all(account, Kind::Submission), RangeOptions::SNAPSHOT);
+    let mut reader = tx.range(SUBMISSIONS.of(account).range(), RangeOptions::SNAPSHOT);
     while (totals.count > KEPT_SUBMISSIONS + found.len() as u64 || octets > KEPT_SUBMISSION_OCTETS)
         && let Some((key, value)) = reader.next().await?
     {
         let record = SubmissionRecord::decode(&value)?;
         if record.undo != UndoStatus::Pending {
             octets = octets.saturating_sub(record.octets);
-            found.push((QueueId(object_keys::id_of(&key)?), record));
+            found.push((SUBMISSIONS.parse(&key)?.1, record));
         }
     }
     Ok(found)
@@ -76,13 +76,12 @@ pub async fn set_statuses(
     id: QueueId,
     list: Vec<DeliveryStatus>,
 ) -> Result<()> {
-    let prefix = key(account, Kind::Statuses, id);
-    let before = read_pieces(tx, &prefix).await?;
+    let before = read_pieces(tx, pieces(&DELIVERY_STATUSES, account, id)).await?;
     let after = Statuses { list }.encode();
     if before.is_empty() || before == after {
         return Ok(());
     }
-    write_pieces(tx, &prefix, &after);
+    write_pieces(tx, &DELIVERY_STATUSES, account, id, &after);
     log_update(tx, account, id).await
 }
 
@@ -93,15 +92,16 @@ pub(crate) async fn end_pending(
     id: QueueId,
     undo: UndoStatus,
 ) -> Result<()> {
-    let pending = read_record(tx, account, id).await?.filter(|record| record.undo == UndoStatus::Pending);
+    let row = SUBMISSIONS.at(account, id);
+    let pending = row.get(tx).await?.filter(|record| record.undo == UndoStatus::Pending);
     let Some(record) = pending else { return Ok(()) };
-    tx.set(key(account, Kind::Submission, id), SubmissionRecord { undo, ..record }.encode());
+    row.set(tx, &SubmissionRecord { undo, ..record });
     log_update(tx, account, id).await
 }
 
 /// Records that the queue entry was removed before its delivery was complete.
 pub(crate) async fn cancel(tx: &mut Transaction, account: AccountId, id: QueueId) -> Result<()> {
-    let stored = read_pieces(tx, &key(account, Kind::Statuses, id)).await?;
+    let stored = read_pieces(tx, pieces(&DELIVERY_STATUSES, account, id)).await?;
     if stored.is_empty() {
         return Ok(());
     }
@@ -121,9 +121,9 @@ pub(super) fn clear(
     id: QueueId,
     record: &SubmissionRecord,
 ) {
-    tx.clear(key(account, Kind::Submission, id));
-    for kind in [Kind::Envelope, Kind::Statuses] {
-        tx.clear_range(KeyRange::prefix(&key(account, kind, id)));
+    SUBMISSIONS.at(account, id).clear(tx);
+    for table in [&ENVELOPES, &DELIVERY_STATUSES] {
+        tx.clear_range(pieces(table, account, id));
     }
     totals.count = totals.count.saturating_sub(1);
     totals.octets = totals.octets.saturating_sub(record.octets);
@@ -139,11 +139,11 @@ async fn log_update(tx: &mut Transaction, account: AccountId, id: QueueId) -> Re
 /// Appends a change to the log, drops the oldest, and writes the totals.
 fn log(tx: &mut Transaction, account: AccountId, totals: &mut Totals, id: QueueId, kind: ChangeKind) {
     let position = LogPosition { sequence: totals.end.sequence + 1, tag: rand::random() };
-    tx.set(change_key(account, position.sequence), SubmissionChange { position, id, kind }.encode());
+    SUBMISSION_CHANGES.at(account, position.sequence).set(tx, &SubmissionChange { position, id, kind });
     if let Some(oldest) = position.sequence.checked_sub(KEPT_SUBMISSION_CHANGES) {
-        tx.clear(change_key(account, oldest));
+        SUBMISSION_CHANGES.at(account, oldest).clear(tx);
     }
     totals.end = position;
-    tx.set(totals_key(account), totals.encode());
+    SUBMISSION_TOTALS.at(account).set(tx, totals);
     account_changed(tx, account);
 }

@@ -2,84 +2,36 @@
 //! from which addresses it may send.
 
 use bytes::Bytes;
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, Result, boxed};
 
+use crate::account_objects::{IDENTITIES, IDENTITY_REVISIONS, IdentityId, StoredIdentity, account_changed};
 use crate::mailstore::MailStore;
 use crate::mailstore::records::mailbox::read_account;
-use crate::object_keys::{self, Kind, account_changed};
 
 /// Maximum stored identities of an account.
 pub const STORED_IDENTITIES: usize = 100;
 /// Maximum size of a stored identity, with its signatures, in octets.
 pub const IDENTITY_OCTETS: usize = 90_000;
 
-/// Identifies an identity within its account.
-pub type IdentityId = [u8; 8];
-
-/// An address with its display name. This struct is stored inside a record, so its fields must not change.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NamedAddress {
-    /// The display name.
-    pub name: Option<String>,
-    /// The address, as the user has written it.
-    pub email: String,
-}
-
-/// What a user has set for an identity. This record is stored, so new fields must be added at the end.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct StoredIdentity {
-    /// The address of an identity that the user has created. `None` if the record only has the settings for an
-    /// address that the directory lists.
-    pub email: Option<String>,
-    /// The display name; `None` for the name in the directory.
-    pub name: Option<String>,
-    /// The addresses for Reply-To.
-    pub reply_to: Option<Vec<NamedAddress>>,
-    /// The addresses that get a blind copy.
-    pub bcc: Option<Vec<NamedAddress>>,
-    /// The signature for plain text.
-    pub text_signature: String,
-    /// The signature for HTML.
-    pub html_signature: String,
-}
-
-impl Record for StoredIdentity {
-    const VERSION: u8 = 1;
-}
-
-fn key(account: AccountId, id: IdentityId) -> Bytes {
-    object_keys::key(account, Kind::Identity).fixed(&id).finish()
-}
-
-pub(in crate::mailstore) fn revision_key(account: AccountId) -> Bytes {
-    object_keys::key(account, Kind::IdentityRevision).finish()
-}
-
 #[boxed]
 impl MailStore {
     /// Returns the stored identities of an account, sorted by id.
     pub async fn identities(&self, account: AccountId) -> Result<Vec<(IdentityId, StoredIdentity)>> {
         let mut tx = self.inner.db.begin();
-        let pairs =
-            tx.range(object_keys::all(account, Kind::Identity), RangeOptions::SNAPSHOT).collect().await?;
-        pairs
-            .iter()
-            .map(|(key, value)| Ok((object_keys::id_of(key)?, StoredIdentity::decode(value)?)))
-            .collect()
+        let pairs = tx.range(IDENTITIES.of(account).range(), RangeOptions::SNAPSHOT).collect().await?;
+        Ok(IDENTITIES.entries(&pairs)?.into_iter().map(|((_, id), identity)| (id, identity)).collect())
     }
 
     /// Returns a stored identity, if there is one with this id.
     pub async fn identity(&self, account: AccountId, id: IdentityId) -> Result<Option<StoredIdentity>> {
-        let value = self.inner.db.begin().get_snapshot(&key(account, id)).await?;
-        value.map(|value| StoredIdentity::decode(&value)).transpose()
+        IDENTITIES.at(account, id).get_snapshot(&mut self.inner.db.begin()).await
     }
 
     /// Returns a value that changes with the stored identities of the account; `None` if it never had any.
     pub async fn identities_revision(&self, account: AccountId) -> Result<Option<Bytes>> {
-        self.inner.db.begin().get_snapshot(&revision_key(account)).await
+        self.inner.db.begin().get_snapshot(&IDENTITY_REVISIONS.key(account)).await
     }
 
     /// Replaces an identity by the result of `change`, where `None` means that nothing is stored. `change` may be
@@ -93,7 +45,8 @@ impl MailStore {
     ) -> Result<()> {
         let write = async |tx: &mut Transaction| {
             read_account(tx, account).await?;
-            let before = tx.get(&key(account, id)).await?;
+            let key = IDENTITIES.key(account, id);
+            let before = tx.get(&key).await?;
             let after = change(before.as_deref().map(StoredIdentity::decode).transpose()?)?;
             match after.map(|identity| identity.encode()) {
                 after if after == before => return Ok(()),
@@ -106,11 +59,11 @@ impl MailStore {
                     if before.is_none() {
                         check_count(tx, account).await?;
                     }
-                    tx.set(key(account, id), value);
+                    tx.set(key, value);
                 }
-                None => tx.clear(key(account, id)),
+                None => tx.clear(key),
             }
-            tx.add(revision_key(account), 1);
+            IDENTITY_REVISIONS.at(account).add(tx, 1);
             account_changed(tx, account);
             Ok(())
         };
@@ -119,7 +72,7 @@ impl MailStore {
 }
 
 async fn check_count(tx: &mut Transaction, account: AccountId) -> Result<()> {
-    let mut reader = tx.range(object_keys::all(account, Kind::Identity), RangeOptions::default());
+    let mut reader = tx.range(IDENTITIES.of(account).range(), RangeOptions::default());
     let mut count = 0;
     while reader.next().await?.is_some() {
         count += 1;

@@ -8,7 +8,7 @@ use sterna_storage_types::{AccountId, Result, boxed};
 
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::{MailStore, keys};
-use crate::queue::{Incarnation, heartbeat_key};
+use crate::queue::{HEARTBEATS, Incarnation};
 
 #[boxed]
 impl MailStore {
@@ -23,7 +23,7 @@ impl MailStore {
             read_account(tx, account).await?;
             // Use a snapshot read, so that the other holder's next heartbeat does not cause a conflict.
             if let Some(other) = other_holder(tx, account, holder).await?
-                && tx.get_snapshot(&heartbeat_key(other)).await?.is_some()
+                && tx.get_snapshot(&HEARTBEATS.key(other)).await?.is_some()
             {
                 return Ok(false);
             }

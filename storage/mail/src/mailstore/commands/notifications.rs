@@ -5,8 +5,8 @@ use futures::future::select_all;
 use sterna_storage_kv::{DataFormat, Transaction, Watch};
 use sterna_storage_types::{AccountId, DomainId, MailboxKey, Result, boxed};
 
+use crate::account_objects::{ACCOUNT_REVISIONS, account_changed};
 use crate::mailstore::{MailStore, keys};
-use crate::object_keys::{self, Kind, account_changed};
 
 #[boxed]
 impl MailStore {
@@ -16,7 +16,7 @@ impl MailStore {
     /// changes of flags that nodes of earlier releases make.
     pub async fn watch_account(&self, account: AccountId) -> Result<Watch> {
         let mut tx = self.inner.db.begin();
-        let revision = tx.watch(&object_keys::key(account, Kind::Revision).finish()).await?;
+        let revision = tx.watch(&ACCOUNT_REVISIONS.key(account)).await?;
         if tx.may_write(DataFormat::ACCOUNT_REVISION) {
             return Ok(revision);
         }

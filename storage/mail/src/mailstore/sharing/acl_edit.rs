@@ -7,9 +7,9 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result};
 
 use super::acl::{Acl, AclRecord, Grantee};
+use crate::account_objects::account_changed;
 use crate::mailstore::records::mailbox::{MailAccountRecord, check_key_count, find_id};
 use crate::mailstore::{MailboxName, keys};
-use crate::object_keys::account_changed;
 
 /// Maximum number of access control lists in which one user or domain can have an entry. LIST reads all of
 /// them.

@@ -10,6 +10,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{DomainId, Error, Flags, MailboxKey, ModSeq, Result, Uid};
 
 use super::expunged::retain_expunged;
+use crate::account_objects::account_changed;
 use crate::mailstore::email_records::schedule::{EMAIL_INDEX_DUE_CHANGES, schedule};
 use crate::mailstore::quota::{add_domain_usage, add_usage};
 use crate::mailstore::records::change_log::{self, RangeChange};
@@ -20,7 +21,6 @@ use crate::mailstore::records::message::{ExpungedMessage, StoredMessage};
 use crate::mailstore::search_index::schedule::schedule_after_commit;
 use crate::mailstore::snapshots::commit_delta::CommitDelta;
 use crate::mailstore::{Counters, keys};
-use crate::object_keys::account_changed;
 
 /// Number of commits to a mailbox between two checks of whether its change log must be trimmed.
 const CHANGE_LOG_CHECK_COMMITS: u64 = 1024;
