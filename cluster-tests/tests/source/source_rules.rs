@@ -237,7 +237,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
         "node/operations/src/webhooks/",
         "timestamps that receivers read; the last success and error, for display",
     ),
-    ("storage/auxiliary/src/webhooks/records.rs", "when a webhook was created, for display"),
+    ("storage/auxiliary/src/subscribers.rs", "when a webhook was created, for display"),
     ("node/server/src/cleanup.rs", "app passwords that expire; the days of reports"),
     ("gateway/login/src/recent_logins.rs", "when a program logged in, for display"),
     ("gateway/delivery/src/deliver/envelope.rs", "when an attempt failed, for reports"),

@@ -8,8 +8,6 @@ const RAW_KEYS: &[&str] = &[
     "storage/kv/src/table/",
     "storage/kv/src/testing/tables.rs",
     // Its keys are not declared yet.
-    "storage/auxiliary/",
-    // Its keys are not declared yet.
     "storage/mail/",
 ];
 

@@ -4,9 +4,19 @@
 
 use std::time::Duration;
 
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{Database, KeyRange, KeyWriter, Transaction};
-use sterna_storage_types::{Error, OperationId, Result, Timestamp, boxed};
+use sterna_storage_kv::table::{Counter, presets};
+use sterna_storage_kv::{Database, Transaction, tables};
+use sterna_storage_types::{OperationId, Result, Timestamp, boxed};
+
+tables! {
+    /// What was added to a counter in one window.
+    pub(crate) SHARED_COUNTERS: Counter {
+        key: [b"r", window: u32, id: OperationId],
+        database: Mail, stripe: Offset(5), owner: Installation,
+        merge: Dropped("they expire within two hours"),
+        ..presets::INTERNAL
+    }
+}
 
 /// Length of a window. A total covers the current and the previous window.
 const WINDOW_MS: i64 = 60 * 60 * 1000;
@@ -32,9 +42,8 @@ impl SharedCounters {
             let now = window(tx.now().await?);
             let mut totals = Vec::with_capacity(changes.len());
             for (id, change) in changes {
-                let present = key(now, *id);
-                tx.add(present.clone(), *change);
-                totals.push(read(tx, &present).await? + read(tx, &key(now.saturating_sub(1), *id)).await?);
+                SHARED_COUNTERS.at(now, *id).add(tx, *change);
+                totals.push(read_total(tx, now, *id).await?);
             }
             Ok(totals)
         };
@@ -45,15 +54,15 @@ impl SharedCounters {
     pub async fn total(&self, id: OperationId) -> Result<i64> {
         let mut tx = self.database.begin();
         let now = window(tx.now().await?);
-        Ok(read(&mut tx, &key(now, id)).await? + read(&mut tx, &key(now.saturating_sub(1), id)).await?)
+        read_total(&mut tx, now, id).await
     }
 
     /// Sets a counter to zero.
     pub async fn reset(&self, id: OperationId) -> Result<()> {
         let reset = async |tx: &mut Transaction| {
             let now = window(tx.now().await?);
-            tx.clear(key(now, id));
-            tx.clear(key(now.saturating_sub(1), id));
+            SHARED_COUNTERS.at(now, id).clear(tx);
+            SHARED_COUNTERS.at(now.saturating_sub(1), id).clear(tx);
             Ok(())
         };
         self.database.run_idempotent(reset).await
@@ -62,9 +71,7 @@ impl SharedCounters {
     /// Deletes expired counters.
     pub async fn delete_expired(&self) -> Result<()> {
         let oldest = window(self.database.now().await?).saturating_sub(1);
-        let prefix = || KeyWriter::new(subspace::COUNTER);
-        let expired = KeyRange::new(prefix().finish(), prefix().u32(oldest).finish());
-        self.database.clear_range_in_batches(expired).await
+        self.database.clear_range_in_batches(SHARED_COUNTERS.prefix().before(oldest)).await
     }
 }
 
@@ -72,14 +79,13 @@ fn window(now: Timestamp) -> u32 {
     u32::try_from(now.as_millis() / WINDOW_MS).unwrap_or(0)
 }
 
-fn key(window: u32, id: OperationId) -> bytes::Bytes {
-    KeyWriter::new(subspace::COUNTER).u32(window).fixed(&id.0).finish()
-}
-
-async fn read(tx: &mut Transaction, key: &[u8]) -> Result<i64> {
-    let Some(value) = tx.get_snapshot(key).await? else { return Ok(0) };
-    let octets = value.as_ref().try_into().map_err(|_| Error::Corrupt("shared counter".into()))?;
-    Ok(i64::from_le_bytes(octets))
+/// Returns the sum of the window `now` and the one before it.
+async fn read_total(tx: &mut Transaction, now: u32, id: OperationId) -> Result<i64> {
+    let mut total = 0;
+    for window in [now, now.saturating_sub(1)] {
+        total += SHARED_COUNTERS.at(window, id).get_snapshot(tx).await?.unwrap_or_default().0.cast_signed();
+    }
+    Ok(total)
 }
 
 /// Longest time for which an addition stays part of a total.
@@ -106,7 +112,7 @@ mod tests {
         database.advance_clock(COUNTER_LIFE).await.expect("set");
         assert_eq!(one.add(&[(a, 1)]).await.expect("added"), [1]);
         one.delete_expired().await.expect("deleted");
-        let all = KeyRange::prefix(&[subspace::COUNTER]);
+        let all = SHARED_COUNTERS.all();
         let left = database.begin().range(all, RangeOptions::default()).collect().await.expect("reads");
         assert_eq!(left.len(), 1);
     }

@@ -1,31 +1,50 @@
 //! Results of the last `sterna doctor` run on the server, and the findings that administrators have accepted.
-//!
-//! | key | value |
-//! | --- | --- |
-//! | `u s` | [`LastRun`] |
-//! | `u f subject` | findings about a domain, a mail host or the server |
-//! | `u a id` | [`Acceptance`] |
-//! | `u r` | random octets that change with each finished run and each acceptance |
-//! | `u h` | lease of the node that runs the checks |
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, KeyRange, KeyWriter, Lease, RangeOptions, Transaction, VALUE_OCTETS};
+use sterna_storage_kv::table::{Fates, Text, presets};
+use sterna_storage_kv::{Database, KeyRange, Lease, RangeOptions, Transaction, VALUE_OCTETS, fates, tables};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 /// Maximum number of accepted findings of `sterna doctor`. One transaction reads all of them.
 const ACCEPTED_FINDINGS: usize = 5_000;
 
-/// Checks of this module's decoders.
-#[cfg(any(test, fuzzing, feature = "testing"))]
-pub const CHECKS: &[sterna_storage_kv::fuzzing::Check] = &[
-    sterna_storage_kv::fuzzing::record::<LastRun>,
-    sterna_storage_kv::fuzzing::record::<FindingsRecord>,
-    sterna_storage_kv::fuzzing::record::<Acceptance>,
-];
+const RESULTS: Fates = fates! { merge: Dropped("the next run checks everything again"), ..presets::INTERNAL };
+
+tables! {
+    /// The last run that has finished.
+    pub(crate) LAST_DOCTOR_RUN: LastRun {
+        key: [b"us"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..RESULTS
+    }
+    /// The findings about a domain, a mail host or the server. Those of a domain are deleted with it.
+    pub(crate) FINDINGS: FindingsRecord {
+        key: [b"uf", subject: Text],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..RESULTS
+    }
+    /// The acceptance of a finding. It is deleted with its finding.
+    pub(crate) ACCEPTANCES: Acceptance {
+        key: [b"ua", id: Text],
+        database: Mail, stripe: Subspace, owner: Installation,
+        merge: Dropped("the finding shows as a problem again"), export: Dropped("it is no setting of the directory"),
+        ..presets::INTERNAL
+    }
+    /// Random octets that change with each finished run and each acceptance.
+    pub(crate) FINDINGS_REVISION: Bytes {
+        key: [b"ur"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::INTERNAL
+    }
+    /// The lease of the node that runs the checks.
+    pub(crate) DOCTOR_LEASE: Bytes {
+        key: [b"uh"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::INTERNAL
+    }
+}
 
 /// The last run that has finished.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,7 +92,7 @@ pub struct StoredFinding {
 
 /// The stored form of [`SubjectFindings`].
 #[derive(Serialize, Deserialize)]
-struct FindingsRecord {
+pub(crate) struct FindingsRecord {
     subject: String,
     findings: Vec<StoredFinding>,
     /// The `phrases` of each finding. They are a list of their own, because nested structs cannot change.
@@ -113,12 +132,6 @@ impl Record for Acceptance {
     const VERSION: u8 = 1;
 }
 
-const LAST_RUN: u8 = b's';
-const FINDINGS: u8 = b'f';
-const ACCEPTANCE: u8 = b'a';
-const REVISION: u8 = b'r';
-const LEASE: u8 = b'h';
-
 /// Results and acceptances, shared by all nodes. Cheap to clone.
 #[derive(Clone)]
 pub struct DoctorStore {
@@ -140,24 +153,24 @@ impl DoctorStore {
     /// Returns a handle to the lease that decides which node runs the checks. For the arguments, see
     /// [`Lease::new`].
     pub fn lease(&self, node_id: Option<u64>, single_node: bool) -> Lease {
-        Lease::new(self.database.clone(), prefix(LEASE), node_id, single_node)
+        Lease::new(self.database.clone(), DOCTOR_LEASE.key(), node_id, single_node)
     }
 
     /// Returns the last run, or `None` if no run has finished yet.
     pub async fn last_run(&self) -> Result<Option<LastRun>> {
-        self.load(&prefix(LAST_RUN)).await
+        LAST_DOCTOR_RUN.at().get_snapshot(&mut self.database.begin()).await
     }
 
     /// Returns an opaque value that changes when a run finishes, a subject is deleted, or the acceptances
     /// change.
     pub async fn revision(&self) -> Result<Option<Bytes>> {
-        self.database.begin().get_snapshot(&prefix(REVISION)).await
+        FINDINGS_REVISION.at().get_snapshot(&mut self.database.begin()).await
     }
 
     /// Records that a run has stored all its findings.
     pub async fn finish(&self, run: &LastRun) -> Result<()> {
         let finish = async |tx: &mut Transaction| {
-            tx.set(prefix(LAST_RUN), run.encode());
+            LAST_DOCTOR_RUN.at().set(tx, run);
             revise(tx);
             Ok(())
         };
@@ -166,13 +179,14 @@ impl DoctorStore {
 
     /// Returns the findings about a subject.
     pub async fn findings(&self, subject: &str) -> Result<Vec<StoredFinding>> {
-        let stored: Option<FindingsRecord> = self.load(&key(FINDINGS, subject)).await?;
+        let stored = FINDINGS.at(subject).get_snapshot(&mut self.database.begin()).await?;
         Ok(stored.map(|stored| SubjectFindings::from(stored).findings).unwrap_or_default())
     }
 
     /// Returns the findings of up to `limit` subjects, ordered by subject name.
     pub async fn subjects(&self, after: Option<&str>, limit: usize) -> Result<Vec<SubjectFindings>> {
-        Ok(self.page::<FindingsRecord>(FINDINGS, after, limit).await?.into_iter().map(Into::into).collect())
+        let pairs = self.first(FINDINGS.after(after), limit).await?;
+        Ok(FINDINGS.values(&pairs)?.into_iter().map(Into::into).collect())
     }
 
     /// Replaces the findings about a subject, and deletes the acceptances listed in `outdated`. If the
@@ -186,8 +200,8 @@ impl DoctorStore {
             value = found.encode();
         }
         let replace = async |tx: &mut Transaction| {
-            tx.set(key(FINDINGS, &found.subject), value.clone());
-            outdated.iter().for_each(|id| tx.clear(key(ACCEPTANCE, id)));
+            tx.set(FINDINGS.key(&found.subject), value.clone());
+            outdated.iter().for_each(|id| ACCEPTANCES.at(id.as_str()).clear(tx));
             Ok(())
         };
         self.database.run_idempotent(replace).await
@@ -198,8 +212,8 @@ impl DoctorStore {
         let mut accepted = self.acceptances().await?;
         accepted.retain(|one| one.subject == subject);
         let forget = async |tx: &mut Transaction| {
-            tx.clear(key(FINDINGS, subject));
-            accepted.iter().for_each(|one| tx.clear(key(ACCEPTANCE, &one.id)));
+            FINDINGS.at(subject).clear(tx);
+            accepted.iter().for_each(|one| ACCEPTANCES.at(&one.id).clear(tx));
             revise(tx);
             Ok(())
         };
@@ -208,16 +222,15 @@ impl DoctorStore {
 
     /// Returns all acceptances, in the order of their ids.
     pub async fn acceptances(&self) -> Result<Vec<Acceptance>> {
-        self.page(ACCEPTANCE, None, ACCEPTED_FINDINGS).await
+        ACCEPTANCES.values(&self.first(ACCEPTANCES.all(), ACCEPTED_FINDINGS).await?)
     }
 
     /// Stores an acceptance, or replaces the acceptance with the same id. Fails with `TooLarge` if the number
     /// of acceptances would exceed `ACCEPTED_FINDINGS`.
     pub async fn accept(&self, acceptance: &Acceptance) -> Result<()> {
         let accept = async |tx: &mut Transaction| {
-            let own = key(ACCEPTANCE, &acceptance.id);
-            let all = KeyRange::prefix(&prefix(ACCEPTANCE));
-            let all = tx.range(all, RangeOptions::default()).collect().await?;
+            let own = ACCEPTANCES.key(&acceptance.id);
+            let all = tx.range(ACCEPTANCES.all(), RangeOptions::default()).collect().await?;
             if all.iter().filter(|(key, _)| *key != own).count() >= ACCEPTED_FINDINGS {
                 let text = format!("at most {} findings can be accepted", ACCEPTED_FINDINGS);
                 return Err(Error::TooLarge(text.into()));
@@ -231,42 +244,25 @@ impl DoctorStore {
 
     /// Deletes an acceptance. Fails with `NotFound` if there is none with this id.
     pub async fn reopen(&self, id: &str) -> Result<()> {
-        if self.load::<Acceptance>(&key(ACCEPTANCE, id)).await?.is_none() {
+        if ACCEPTANCES.at(id).get_snapshot(&mut self.database.begin()).await?.is_none() {
             return Err(Error::NotFound(format!("accepted finding {id}").into()));
         }
         let reopen = async |tx: &mut Transaction| {
-            tx.clear(key(ACCEPTANCE, id));
+            ACCEPTANCES.at(id).clear(tx);
             revise(tx);
             Ok(())
         };
         self.database.run_idempotent(reopen).await
     }
 
-    async fn load<R: Record>(&self, key: &[u8]) -> Result<Option<R>> {
-        self.database.begin().get_snapshot(key).await?.map(|value| R::decode(&value)).transpose()
-    }
-
-    async fn page<R: Record>(&self, kind: u8, after: Option<&str>, limit: usize) -> Result<Vec<R>> {
-        let mut range = KeyRange::prefix(&prefix(kind));
-        if let Some(after) = after {
-            range.begin = key_after(&key(kind, after));
-        }
+    async fn first(&self, range: KeyRange, limit: usize) -> Result<Vec<(Bytes, Bytes)>> {
         let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };
-        let pairs = self.database.begin().range(range, options).collect().await?;
-        pairs.iter().map(|(_, value)| R::decode(value)).collect()
+        self.database.begin().range(range, options).collect().await
     }
-}
-
-fn prefix(kind: u8) -> Bytes {
-    KeyWriter::new(subspace::DOCTOR).u8(kind).finish()
-}
-
-fn key(kind: u8, name: &str) -> Bytes {
-    KeyWriter::new(subspace::DOCTOR).u8(kind).text(name).finish()
 }
 
 fn revise(tx: &mut Transaction) {
-    tx.set(prefix(REVISION), rand::random::<[u8; 16]>().to_vec());
+    tx.set(FINDINGS_REVISION.key(), rand::random::<[u8; 16]>().to_vec());
 }
 
 #[cfg(test)]
@@ -285,7 +281,7 @@ mod tests {
         let database = Database::new(MemoryEngine::new());
         let fill = async |tx: &mut Transaction| {
             for one in (0..ACCEPTED_FINDINGS).map(acceptance) {
-                tx.set(key(ACCEPTANCE, &one.id), one.encode());
+                ACCEPTANCES.at(&one.id).set(tx, &one);
             }
             Ok(())
         };

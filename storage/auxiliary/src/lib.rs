@@ -9,6 +9,7 @@ pub mod policy_cache;
 pub mod reports;
 pub mod spam;
 pub mod statistics;
+mod subscribers;
 pub mod sync_status;
 pub mod trace;
 pub mod webhooks;

@@ -3,9 +3,22 @@
 //! their day, so days are those of the wall clock, counted from 1970.
 
 use bytes::Bytes;
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
+use sterna_storage_kv::table::{Text, presets};
+use sterna_storage_kv::{Database, KeyRange, RangeOptions, Transaction, key_part, tables};
 use sterna_storage_types::{OperationId, Result, boxed};
+
+key_part!(Observed { Messages, Connections });
+
+tables! {
+    /// An observation about another mail system's domain. Without the zero octet, the first octet of the random id
+    /// could be read as part of the text.
+    pub(crate) OBSERVATIONS: Bytes {
+        key: [b"e", kind: Observed, day: u32, domain: Text, b"\0", id: OperationId],
+        database: Mail, stripe: Subspace, owner: Installation,
+        merge: Dropped("a report to another domain need not be complete"),
+        ..presets::INTERNAL
+    }
+}
 
 /// Days after which the data collected for reports to other domains is deleted if no report could be sent.
 const OBSERVATION_DAYS: u32 = 2;
@@ -49,7 +62,7 @@ impl ObservationStore {
         let ids: Vec<OperationId> = batch.iter().map(|_| OperationId::random()).collect();
         let add = async |tx: &mut Transaction| {
             for ((domain, content), id) in batch.iter().zip(&ids) {
-                tx.set(of_domain(kind, day, domain).fixed(&id.0).finish(), content.clone());
+                OBSERVATIONS.at(kind, day, domain.as_str(), *id).set(tx, content);
             }
             Ok(())
         };
@@ -64,17 +77,16 @@ impl ObservationStore {
         today: u32,
         last: Option<&DueReport>,
     ) -> Result<Option<DueReport>> {
-        let begin = last.map_or_else(|| prefix(kind), |last| range_of(kind, last).end);
-        let range = KeyRange::new(begin, writer(kind, today).finish());
+        let ended = OBSERVATIONS.of(kind).before(today);
+        let range = KeyRange::new(last.map_or(ended.begin, |last| range_of(kind, last).end), ended.end);
         if range.is_empty() {
             return Ok(None);
         }
         let options = RangeOptions { limit: Some(1), snapshot: true, ..Default::default() };
         let pairs = self.database.begin().range(range, options).collect().await?;
         let Some((key, _)) = pairs.first() else { return Ok(None) };
-        let mut reader = KeyReader::new(key, subspace::REPORT)?;
-        reader.u8()?;
-        Ok(Some(DueReport { day: reader.u32()?, domain: reader.text()? }))
+        let (_, day, domain, _) = OBSERVATIONS.parse(key)?;
+        Ok(Some(DueReport { day, domain }))
     }
 
     /// Removes and returns the observations, so that only one node reports them. They may be lost if the
@@ -93,29 +105,14 @@ impl ObservationStore {
     pub async fn delete_expired(&self, today: u32) -> Result<()> {
         let oldest = self.database.now().await?.day().min(today).saturating_sub(OBSERVATION_DAYS);
         for kind in [Observed::Messages, Observed::Connections] {
-            let expired = KeyRange::new(prefix(kind), writer(kind, oldest).finish());
-            self.database.clear_range_in_batches(expired).await?;
+            self.database.clear_range_in_batches(OBSERVATIONS.of(kind).before(oldest)).await?;
         }
         Ok(())
     }
 }
 
-fn prefix(kind: Observed) -> Bytes {
-    KeyWriter::new(subspace::REPORT).u8(kind as u8).finish()
-}
-
-fn writer(kind: Observed, day: u32) -> KeyWriter {
-    KeyWriter::new(subspace::REPORT).u8(kind as u8).u32(day)
-}
-
-fn of_domain(kind: Observed, day: u32, domain: &str) -> KeyWriter {
-    // The zero octet marks the end of the text. Without it, the first octet of the random id could be read as
-    // part of the text.
-    writer(kind, day).text(domain).u8(0)
-}
-
 fn range_of(kind: Observed, due: &DueReport) -> KeyRange {
-    KeyRange::prefix(&of_domain(kind, due.day, &due.domain).finish())
+    OBSERVATIONS.of(kind).and(due.day).and(due.domain.as_str()).range()
 }
 
 #[cfg(test)]

@@ -4,11 +4,20 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::engine::RANGE_CHUNK_PAIRS;
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, KeyRange, KeyWriter, RangeOptions, Transaction};
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{Database, PageOptions, Pager, Transaction, tables};
 use sterna_storage_types::{DomainName, Result, Timestamp, boxed};
+
+tables! {
+    /// The policy of another mail system's domain.
+    pub(crate) TLS_POLICIES: CachedPolicy {
+        key: [b"p", domain: DomainName],
+        database: Mail, stripe: Subspace, owner: Installation,
+        merge: Dropped("a missing policy is fetched again"),
+        ..presets::INTERNAL
+    }
+}
 
 /// A cached policy.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -43,8 +52,8 @@ impl PolicyCache {
     /// Returns a policy that has not expired, and its age.
     pub async fn load(&self, domain: &DomainName) -> Result<Option<(CachedPolicy, Duration)>> {
         let now = self.database.now().await?;
-        let Some(value) = self.database.begin().get_snapshot(&key(domain)).await? else { return Ok(None) };
-        let policy = CachedPolicy::decode(&value)?;
+        let policy = TLS_POLICIES.at(domain).get_snapshot(&mut self.database.begin()).await?;
+        let Some(policy) = policy else { return Ok(None) };
         Ok((policy.expires > now).then(|| {
             let age = now.since(policy.fetched);
             (policy, age)
@@ -58,7 +67,7 @@ impl PolicyCache {
             let id = id.to_owned();
             let text = text.to_owned();
             let policy = CachedPolicy { id, text, fetched: now, expires: now.plus(lifetime) };
-            tx.set(key(domain), policy.encode());
+            TLS_POLICIES.at(domain).set(tx, &policy);
             Ok(())
         };
         self.database.run_idempotent(store).await
@@ -67,13 +76,8 @@ impl PolicyCache {
     /// Deletes expired policies.
     pub async fn delete_expired(&self) -> Result<()> {
         let now = self.database.now().await?;
-        let mut rest = KeyRange::prefix(&KeyWriter::new(subspace::TLS_POLICY).finish());
-        loop {
-            let options =
-                RangeOptions { limit: Some(RANGE_CHUNK_PAIRS), snapshot: true, ..RangeOptions::default() };
-            let pairs = self.database.begin().range(rest.clone(), options).collect().await?;
-            let Some((last, _)) = pairs.last() else { return Ok(()) };
-            rest.begin = key_after(last);
+        let mut pager = Pager::new(TLS_POLICIES.all(), PageOptions::pairs(RANGE_CHUNK_PAIRS));
+        while let Some(pairs) = pager.next(&self.database).await? {
             let is_expired =
                 |value: &[u8]| CachedPolicy::decode(value).is_ok_and(|policy| policy.expires <= now);
             let expired: Vec<_> =
@@ -92,16 +96,13 @@ impl PolicyCache {
             });
             delete.await?;
         }
+        Ok(())
     }
-}
-
-fn key(domain: &DomainName) -> bytes::Bytes {
-    KeyWriter::new(subspace::TLS_POLICY).text(domain.as_str()).finish()
 }
 
 #[cfg(test)]
 mod tests {
-    use sterna_storage_kv::MemoryEngine;
+    use sterna_storage_kv::{MemoryEngine, RangeOptions};
 
     use super::*;
 
@@ -119,7 +120,7 @@ mod tests {
         database.advance_clock(day).await.expect("set");
         assert_eq!(cache.load(&short).await.expect("read"), None);
         cache.delete_expired().await.expect("deleted");
-        let all = KeyRange::prefix(&[subspace::TLS_POLICY]);
+        let all = TLS_POLICIES.all();
         let left = database.begin().range(all, RangeOptions::default()).collect().await.expect("read");
         assert_eq!(left.len(), 1);
         assert!(cache.load(&long).await.expect("read").is_some_and(|(_, age)| age >= day));

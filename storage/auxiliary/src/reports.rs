@@ -4,10 +4,22 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::range::key_after;
-use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
-use sterna_storage_types::{DomainId, Error, OperationId, Result, boxed};
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{Database, RangeOptions, Transaction, key_part, tables};
+use sterna_storage_types::{DomainId, OperationId, Result, boxed};
+
+key_part!(ReportKind { Dmarc, Tls });
+
+tables! {
+    /// A report about a domain, by its day of arrival.
+    pub(crate) RECEIVED_REPORTS: Bytes {
+        key: [b"e", kind: ReportKind, day: u32, domain: DomainId, id: OperationId],
+        database: Mail, stripe: Subspace, owner: Domain,
+        merge: Dropped("reports only inform, and their senders send new ones each day"),
+        deletion: Expires("they are 90 days old"),
+        ..presets::INTERNAL
+    }
+}
 
 /// Maximum reports from other mail systems that are read at once.
 const REPORTS_LISTED: usize = 100;
@@ -59,7 +71,7 @@ impl ReportStore {
     ) -> Result<()> {
         let store = async |tx: &mut Transaction| {
             let day = tx.now().await?.day();
-            tx.set(writer(kind, day).u64(domain.0).fixed(&id.0).finish(), content.clone());
+            RECEIVED_REPORTS.at(kind, day, domain, id).set(tx, &content);
             Ok(())
         };
         self.database.run_idempotent(store).await
@@ -74,37 +86,22 @@ impl ReportStore {
         after: Option<Bytes>,
     ) -> Result<(Vec<StoredReport>, Option<Bytes>)> {
         let oldest = self.database.now().await?.day().saturating_sub(days(age));
-        let begin = after.map_or_else(|| writer(kind, oldest).finish(), |after| key_after(&after));
-        let range = KeyRange::new(begin, KeyRange::prefix(&prefix(kind)).end);
+        let range = RECEIVED_REPORTS.of(kind).since(oldest).after(after.as_deref());
         let options = RangeOptions { limit: Some(REPORTS_LISTED), snapshot: true, ..Default::default() };
         let pairs = self.database.begin().range(range, options).collect().await?;
         let last = pairs.last().map(|(key, _)| key.clone());
-        let read = |(key, content): (Bytes, Bytes)| {
-            let mut reader = KeyReader::new(&key, subspace::REPORT)?;
-            reader.u8()?;
-            reader.u32()?;
-            Ok(StoredReport { domain: DomainId(reader.u64()?), content })
-        };
-        Ok((pairs.into_iter().map(read).collect::<Result<_, Error>>()?, last))
+        let entries = RECEIVED_REPORTS.entries(&pairs)?.into_iter();
+        Ok((entries.map(|((_, _, domain, _), content)| StoredReport { domain, content }).collect(), last))
     }
 
     /// Deletes reports that are older than `REPORTS_RETENTION`.
     pub async fn delete_expired(&self) -> Result<()> {
         let oldest = self.database.now().await?.day().saturating_sub(days(REPORTS_RETENTION));
         for kind in [ReportKind::Dmarc, ReportKind::Tls] {
-            let expired = KeyRange::new(prefix(kind), writer(kind, oldest).finish());
-            self.database.clear_range_in_batches(expired).await?;
+            self.database.clear_range_in_batches(RECEIVED_REPORTS.of(kind).before(oldest)).await?;
         }
         Ok(())
     }
-}
-
-fn prefix(kind: ReportKind) -> Bytes {
-    KeyWriter::new(subspace::REPORT).u8(kind as u8).finish()
-}
-
-fn writer(kind: ReportKind, day: u32) -> KeyWriter {
-    KeyWriter::new(subspace::REPORT).u8(kind as u8).u32(day)
 }
 
 fn days(age: Duration) -> u32 {

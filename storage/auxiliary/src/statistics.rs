@@ -8,9 +8,32 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_kv::atomic::number;
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{Database, KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
+use sterna_storage_kv::table::{Counter, Fates, Prefix, presets};
+use sterna_storage_kv::{Database, RangeOptions, Transaction, fates, key_part, tables};
 use sterna_storage_types::{DomainId, OperationId, Result, Timestamp, boxed};
+
+const NUMBERS: Fates = fates! {
+    merge: Dropped("a sum does not tell which part of it the other region lacks"),
+    ..presets::INTERNAL
+};
+
+key_part!(Resolution { Hour, Day });
+
+tables! {
+    /// A number of the whole installation. `measure` is a [`Measure`], perhaps one of a later release.
+    pub(crate) SERVER_STATISTICS: Counter {
+        key: [b"V\0\0\0\0\0\0\0\0\0", resolution: Resolution, period: u32, measure: u8],
+        database: Mail, stripe: Offset(9), owner: Installation,
+        ..NUMBERS
+    }
+    /// The same for one domain.
+    pub(crate) DOMAIN_STATISTICS: Counter {
+        key: [b"V\x01", domain: DomainId, resolution: Resolution, period: u32, measure: u8],
+        database: Mail, stripe: Part("domain"), owner: Domain,
+        deletion: Cleared,
+        ..NUMBERS
+    }
+}
 
 /// What a number describes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -173,7 +196,7 @@ impl StatisticsStore {
                 for resolution in Resolution::ALL {
                     tx.set(key(&sample, resolution), value.to_le_bytes().to_vec());
                     let oldest = resolution.period(now).saturating_sub(2 * resolution.shown());
-                    tx.clear_range(periods(subject, resolution, 0, oldest));
+                    tx.clear_range(periods(subject, resolution).before(oldest));
                 }
             }
             Ok(())
@@ -194,9 +217,9 @@ impl StatisticsStore {
         let empty = |period| Row { at: resolution.start_of(period), values: BTreeMap::new() };
         let mut rows: Vec<Row> = (first..end).map(empty).collect();
         for subject in subjects {
-            let range = periods(*subject, resolution, first, end);
+            let range = periods(*subject, resolution).between(first, end - 1);
             for (key, value) in self.database.begin().range(range, RangeOptions::SNAPSHOT).collect().await? {
-                let (period, measure) = read_key(&key)?;
+                let (period, measure) = period_and_measure(*subject, &key)?;
                 let Some(row) = rows.get_mut(period.wrapping_sub(first) as usize) else { continue };
                 let total = row.values.entry(measure).or_default();
                 *total = match measure == Measure::QueueAgeSeconds as u8 {
@@ -210,42 +233,29 @@ impl StatisticsStore {
 
     /// Deletes the statistics of a domain.
     pub async fn delete(&self, domain: DomainId) -> Result<()> {
-        let all = KeyRange::prefix(&prefix(Subject::Domain(domain)).finish());
-        self.database.clear_range_in_batches(all).await
+        self.database.clear_range_in_batches(DOMAIN_STATISTICS.of(domain).range()).await
     }
 }
 
-fn prefix(subject: Subject) -> KeyWriter {
-    let writer = KeyWriter::new(subspace::STATISTICS);
+/// Begins the keys of a subject's series.
+fn periods(subject: Subject, resolution: Resolution) -> Prefix<(u32, u8), Counter> {
     match subject {
-        Subject::Server => writer.u8(0).u64(0),
-        Subject::Domain(domain) => writer.u8(1).u64(domain.0),
+        Subject::Server => SERVER_STATISTICS.of(resolution),
+        Subject::Domain(domain) => DOMAIN_STATISTICS.of(domain).and(resolution),
     }
 }
 
 fn key(observation: &Observation, resolution: Resolution) -> Bytes {
     let Observation { subject, at, measure, .. } = *observation;
-    prefix(subject).u8(resolution as u8).u32(resolution.period(at)).u8(measure as u8).finish()
+    periods(subject, resolution).and(resolution.period(at)).and(measure as u8).key()
 }
 
-/// Returns the keys of the periods from `first` up to, but without, `end`.
-fn periods(subject: Subject, resolution: Resolution, first: u32, end: u32) -> KeyRange {
-    let begin_of = |period| prefix(subject).u8(resolution as u8).u32(period).finish();
-    KeyRange::new(begin_of(first), begin_of(end))
+fn period_and_measure(subject: Subject, key: &[u8]) -> Result<(u32, u8)> {
+    match subject {
+        Subject::Server => SERVER_STATISTICS.parse(key).map(|(_, period, measure)| (period, measure)),
+        Subject::Domain(_) => DOMAIN_STATISTICS.parse(key).map(|(_, _, period, measure)| (period, measure)),
+    }
 }
-
-/// Reads the period and the measure from a key.
-fn read_key(key: &[u8]) -> Result<(u32, u8)> {
-    let mut reader = KeyReader::new(key, subspace::STATISTICS)?;
-    reader.u8()?;
-    reader.u64()?;
-    reader.u8()?;
-    Ok((reader.u32()?, reader.u8()?))
-}
-
-/// Fuzz checks of everything that the statistics decode.
-#[cfg(any(test, fuzzing, feature = "testing"))]
-pub const CHECKS: &[sterna_storage_kv::fuzzing::Check] = &[|octets| read_key(octets).map(drop)];
 
 #[cfg(test)]
 mod tests {

@@ -1,17 +1,20 @@
-//! The status of each source that accounts follow: its last run, and the plan that waits for approval. The key
-//! `y name` has the [`SyncSourceStatus`] of one source.
+//! The status of each source that accounts follow: its last run, and the plan that waits for approval.
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, KeyRange, KeyWriter, RangeOptions, Transaction, Watch};
+use sterna_storage_kv::table::{Text, presets};
+use sterna_storage_kv::{Database, RangeOptions, Transaction, Watch, tables};
 use sterna_storage_types::{OperationId, Result, Timestamp, boxed};
 
-/// Checks of this module's decoders.
-#[cfg(any(test, fuzzing, feature = "testing"))]
-pub const CHECKS: &[sterna_storage_kv::fuzzing::Check] =
-    &[sterna_storage_kv::fuzzing::record::<SyncSourceStatus>];
+tables! {
+    /// The status of a source. That of a SCIM provider is deleted with its domain.
+    pub(crate) SYNC_STATUSES: SyncSourceStatus {
+        key: [b"y", name: Text],
+        database: Mail, stripe: Subspace, owner: Installation,
+        merge: Dropped("the next run makes its own plan, which needs its own approval"),
+        ..presets::INTERNAL
+    }
+}
 
 /// What is known of a source.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -126,14 +129,14 @@ impl SyncStore {
     pub async fn watch(&self, name: &str) -> Result<(SyncSourceStatus, Watch)> {
         let mut tx = self.database.begin();
         let status = read(&mut tx, name).await?.unwrap_or_else(|| empty(name));
-        Ok((status, tx.watch(&key(name)).await?))
+        Ok((status, tx.watch(&SYNC_STATUSES.key(name)).await?))
     }
 
     /// Lists all sources, sorted by name.
     pub async fn list(&self) -> Result<Vec<SyncSourceStatus>> {
         let mut tx = self.database.begin();
-        let pairs = tx.range(KeyRange::prefix(&[subspace::SYNC]), RangeOptions::SNAPSHOT).collect().await?;
-        pairs.iter().map(|(_, value)| SyncSourceStatus::decode(value)).collect()
+        let pairs = tx.range(SYNC_STATUSES.all(), RangeOptions::SNAPSHOT).collect().await?;
+        SYNC_STATUSES.values(&pairs)
     }
 
     /// Changes the status of a source, and returns the result. `update` also gets the time of the store clock.
@@ -146,7 +149,7 @@ impl SyncStore {
             let mut status = read(tx, name).await?.unwrap_or_else(|| empty(name));
             let now = tx.now().await?;
             update(&mut status, now);
-            tx.set(key(name), status.encode());
+            SYNC_STATUSES.at(name).set(tx, &status);
             Ok(())
         });
         write.await?;
@@ -156,7 +159,7 @@ impl SyncStore {
     /// Deletes the status of a source.
     pub async fn forget(&self, name: &str) -> Result<()> {
         let forget = self.database.run_idempotent(async |tx| {
-            tx.clear(key(name));
+            SYNC_STATUSES.at(name).clear(tx);
             Ok(())
         });
         forget.await
@@ -168,9 +171,5 @@ fn empty(name: &str) -> SyncSourceStatus {
 }
 
 async fn read(tx: &mut Transaction, name: &str) -> Result<Option<SyncSourceStatus>> {
-    tx.get(&key(name)).await?.map(|value| SyncSourceStatus::decode(&value)).transpose()
-}
-
-fn key(name: &str) -> Bytes {
-    KeyWriter::new(subspace::SYNC).text(name).finish()
+    SYNC_STATUSES.at(name).get(tx).await
 }

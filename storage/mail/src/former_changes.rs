@@ -16,11 +16,20 @@ use sterna_storage_types::{Result, boxed};
 
 use crate::mailstore::{ACCOUNT_RANGE, ACL_RANGE, MailStore, RightsMerger};
 
+/// The keys of the directory, among which the spam filter has tables too.
+const CONFIG_RANGE: ComparedRange = ComparedRange {
+    read: |key, value| match sterna_storage_auxiliary::TABLES.find(key) {
+        Some(_) => sterna_storage_auxiliary::TABLES.facts(key, value),
+        None => (DIRECTORY_RANGE.read)(key, value),
+    },
+    ..DIRECTORY_RANGE
+};
+
 /// Records the state that later merges compare with, if the stores have yet to recover from a data loss. Must be
 /// called before that recovery.
 #[boxed]
 pub async fn record_baseline(config: &Database, mail: &Database) -> Result<()> {
-    baseline::record(config, mail, &[DIRECTORY_RANGE, ACCOUNT_RANGE, ACL_RANGE, WEBHOOK_RANGE]).await
+    baseline::record(config, mail, &[CONFIG_RANGE, ACCOUNT_RANGE, ACL_RANGE, WEBHOOK_RANGE]).await
 }
 
 /// One of the two databases, in both regions.
@@ -65,7 +74,7 @@ impl FormerChanges<'_> {
         let ranges: [(ComparedRange, &dyn Merger); 3] =
             [(ACCOUNT_RANGE, &rights), (ACL_RANGE, &rights), (WEBHOOK_RANGE, self.webhooks)];
         let mut unmerged = self.merge(DatabaseRole::Mail, baseline.as_ref(), &ranges).await?;
-        let ranges: [(ComparedRange, &dyn Merger); 1] = [(DIRECTORY_RANGE, &directory)];
+        let ranges: [(ComparedRange, &dyn Merger); 1] = [(CONFIG_RANGE, &directory)];
         unmerged.extend(self.merge(DatabaseRole::Config, baseline.as_ref(), &ranges).await?);
         if !self.is_dry_run {
             Box::pin(self.mail.settle_accounts(self.directory)).await?;

@@ -1,7 +1,6 @@
 //! Exposes all decoders of stored data as checks for fuzz targets and tests. This module is built only for
 //! fuzzing and tests; the decoders stay private in their modules.
 
-use sterna_storage_auxiliary::{certificates, trace};
 use sterna_storage_bodies as bodies;
 use sterna_storage_directory as directory;
 use sterna_storage_kv as kv;
@@ -14,7 +13,8 @@ use crate::{ALL_TABLES, backup, migrate};
 /// Covers the keys and values of all tables, so a new table needs no check of its own.
 const TABLE_CHECKS: &[Check] = &[|octets| kv::fuzzing::any_table(&ALL_TABLES, octets)];
 
-/// Returns all checks. Only append: the fuzz corpus refers to their positions.
+/// Returns all checks. Only append: the fuzz corpus refers to their positions. The check of the tables also fills
+/// the positions of the checks that it has replaced.
 pub fn all_checks() -> Vec<Check> {
     [
         kv::lsm::fuzzing::CHECKS,
@@ -26,14 +26,13 @@ pub fn all_checks() -> Vec<Check> {
         cluster::fuzzing::CHECKS,
         migrate::fuzzing::CHECKS,
         kv::data_loss::CHECKS,
-        certificates::fuzzing::CHECKS,
-        trace::fuzzing::CHECKS,
+        &[TABLE_CHECKS[0]; 6],
         backup::fuzzing::CHECKS,
         mailstore::fuzzing::INDEX_CHECKS,
         mailstore::fuzzing::HOLD_CHECKS,
         directory::fuzzing::TOKEN_CHECKS,
         mailstore::fuzzing::DEVICE_CHECKS,
-        sterna_storage_auxiliary::doctor::CHECKS,
+        &[TABLE_CHECKS[0]; 3],
         directory::fuzzing::ALIAS_CHECKS,
         mailstore::fuzzing::RANGE_CHECKS,
         directory::fuzzing::ACCOUNT_CHECKS,
@@ -45,11 +44,11 @@ pub fn all_checks() -> Vec<Check> {
         sterna_storage_auxiliary::spam::fuzzing::CHECKS,
         mailstore::fuzzing::SHARE_CHECKS,
         directory::fuzzing::SCIM_CHECKS,
-        sterna_storage_auxiliary::statistics::CHECKS,
+        TABLE_CHECKS,
         directory::fuzzing::DKIM_CHECKS,
-        sterna_storage_auxiliary::webhooks::CHECKS,
+        &[TABLE_CHECKS[0]; 3],
         directory::fuzzing::LINK_CHECKS,
-        sterna_storage_auxiliary::sync_status::CHECKS,
+        TABLE_CHECKS,
         sterna_storage_mail::account_index::fuzzing::CHECKS,
         directory::fuzzing::LAST_ACCESS_CHECKS,
         TABLE_CHECKS,

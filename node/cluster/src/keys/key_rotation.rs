@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use sterna_node_config::Config;
-use sterna_storage_auxiliary::webhooks::WebhookStore;
+use sterna_storage_kv::reseal::reseal;
 use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
 use sterna_storage_mail::queue::HEARTBEATS;
 use sterna_storage_raft::NodeId;
@@ -86,8 +86,7 @@ impl KeyRotation {
         };
         let domains = stores.bodies.renew_domain_keys().await?;
         let mut secrets = stores.directory.reseal().await?;
-        secrets += stores.certificates.reseal().await?;
-        secrets += WebhookStore::new(stores.mail_db.clone(), stores.cluster_key.clone()).reseal().await?;
+        secrets += reseal(&stores.mail_db, &stores.cluster_key, &sterna_storage_auxiliary::TABLES).await?;
         stores.spam.renew_keys().await?;
         secrets += Roster::new(stores.directory_db.clone(), file.key.clone()).reseal().await?;
         // The bucket comes last, so that its outage leaves nothing else undone.

@@ -3,13 +3,12 @@
 //! records of failed orders, and the lease that selects which node places orders. Secrets are encrypted with
 //! the cluster key. The ACME protocol itself is in a higher layer.
 //!
-//! Reading order: [`model`], `records` (keys and stored forms), [`store`].
+//! Reading order: [`model`], `records` (stored forms), `tables`, [`store`].
 
-#[cfg(any(test, fuzzing, feature = "testing"))]
-pub mod fuzzing;
 pub mod model;
 mod records;
 pub mod store;
+pub(crate) mod tables;
 #[cfg(test)]
 mod tests;
 

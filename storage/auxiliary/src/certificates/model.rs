@@ -4,7 +4,7 @@ use sterna_storage_types::{Secret, Timestamp};
 
 /// Identifies a certificate by the set of names that it covers, regardless of their order and case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-pub struct CertificateId(pub(super) [u8; 32]);
+pub struct CertificateId(pub(crate) [u8; 32]);
 
 /// A certificate from the authority.
 #[derive(Debug, Clone)]

@@ -5,15 +5,15 @@ use sterna_storage_kv::{Database, Lease, RangeOptions, Transaction, Watch};
 use sterna_storage_types::{ClusterKey, Result, Secret, Timestamp, boxed};
 
 use super::model::{CertificateId, Challenge, ChallengeAnswer, FailedOrder, IssuedCertificate};
-use super::records::{self, AccountRecord, CertificateRecord, ChallengeRecord, FailedOrderRecord};
+use super::records::{
+    ACCOUNT_CONTEXT, AccountRecord, CertificateRecord, ChallengeRecord, FailedOrderRecord, KEY_CONTEXT,
+};
+use super::tables::{
+    CERTIFICATE_CHANGES, CERTIFICATES, CHALLENGES, FAILED_ORDERS, ORDER_LEASE, acme_account, answer_to,
+};
 
 /// Longest token or server name of a challenge, in octets: a host name, or a token of at least 128 bits.
 const CHALLENGE_OCTETS: usize = 255;
-
-/// Associated data for encryption: `KEY_CONTEXT` for the private keys of certificates, and `ACCOUNT_CONTEXT`
-/// for the credentials of ACME accounts.
-const KEY_CONTEXT: &[u8] = b"sterna certificate key";
-const ACCOUNT_CONTEXT: &[u8] = b"sterna certificate account";
 
 /// Handle of the stored certificates; cheap to clone.
 #[derive(Clone)]
@@ -41,7 +41,7 @@ impl CertificateStore {
     /// Returns the lease of the node that orders certificates. Only the holder of the lease changes the
     /// stored data.
     pub fn lease(&self) -> Lease {
-        Lease::new(self.database.clone(), records::lease_key(), self.node_id, self.single_node)
+        Lease::new(self.database.clone(), ORDER_LEASE.key(), self.node_id, self.single_node)
     }
 
     /// Returns the time of the store clock.
@@ -53,8 +53,8 @@ impl CertificateStore {
     /// certificate is left out if its key was encrypted with another cluster key.
     pub async fn certificates(&self) -> Result<(Vec<IssuedCertificate>, Watch)> {
         let read = async |tx: &mut Transaction| {
-            let pairs = tx.range(records::certificates(), RangeOptions::default()).collect().await?;
-            Ok((pairs, tx.watch(&records::changed_key()).await?))
+            let pairs = tx.range(CERTIFICATES.all(), RangeOptions::default()).collect().await?;
+            Ok((pairs, tx.watch(&CERTIFICATE_CHANGES.key()).await?))
         };
         let (pairs, changed) = self.database.run(read).await?;
         let mut certificates = Vec::with_capacity(pairs.len());
@@ -77,17 +77,17 @@ impl CertificateStore {
         let id = new.id();
         let sealed_key = self.cluster_key.seal(KEY_CONTEXT, new.key.expose());
         let IssuedCertificate { names, chain, key: _, expires } = new.clone();
-        let record = CertificateRecord { names, chain, sealed_key, expires }.encode();
+        let record = CertificateRecord { names, chain, sealed_key, expires };
         let put = async |tx: &mut Transaction| {
-            let known = tx.range(records::certificates(), RangeOptions::default()).collect().await?;
+            let known = tx.range(CERTIFICATES.all(), RangeOptions::default()).collect().await?;
             for (key, value) in known {
                 if CertificateRecord::decode(&value).is_ok_and(|known| known.expires < now) {
                     tx.clear(key);
                 }
             }
-            tx.set(records::certificate_key(id), record.clone());
-            tx.clear(records::failed_order_key(id));
-            tx.add(records::changed_key(), 1);
+            CERTIFICATES.at(id).set(tx, &record);
+            FAILED_ORDERS.at(id).clear(tx);
+            CERTIFICATE_CHANGES.at().add(tx, 1);
             Ok(())
         };
         self.database.run_idempotent(put).await
@@ -96,64 +96,36 @@ impl CertificateStore {
     /// Returns the credentials of an ACME account. `directory` is the URL of the authority's ACME directory.
     /// Returns `None` if no credentials are stored, or if this cluster key cannot decrypt them.
     pub async fn account(&self, directory: &str) -> Result<Option<Secret<Vec<u8>>>> {
-        let key = records::account_key(directory);
-        let Some(value) = self.database.run(async |tx| tx.get(&key).await).await? else { return Ok(None) };
-        let AccountRecord { sealed_credentials } = AccountRecord::decode(&value)?;
-        Ok(self.cluster_key.open(ACCOUNT_CONTEXT, &sealed_credentials))
+        let record = self.database.run(async |tx| acme_account(directory).get(tx).await).await?;
+        Ok(record.and_then(|record| self.cluster_key.open(ACCOUNT_CONTEXT, &record.sealed_credentials)))
     }
 
     /// Stores the credentials of the account at an authority; `None` deletes them.
     pub async fn set_account(&self, directory: &str, credentials: Option<&Secret<Vec<u8>>>) -> Result<()> {
         let record = credentials.map(|credentials| {
             let sealed = self.cluster_key.seal(ACCOUNT_CONTEXT, credentials.expose());
-            AccountRecord { sealed_credentials: sealed }.encode()
+            AccountRecord { sealed_credentials: sealed }
         });
-        let key = records::account_key(directory);
         let set = async |tx: &mut Transaction| {
-            match record.clone() {
-                Some(record) => tx.set(key.clone(), record),
-                None => tx.clear(key.clone()),
+            match &record {
+                Some(record) => acme_account(directory).set(tx, record),
+                None => acme_account(directory).clear(tx),
             }
             Ok(())
         };
         self.database.run_idempotent(set).await
     }
 
-    /// Encrypts all private keys and account credentials with the newest cluster key. Safe to repeat, and needs
-    /// no lease. Returns the number of changed records.
-    pub async fn reseal(&self) -> Result<u64> {
-        let reseal = async |tx: &mut Transaction| {
-            let mut changed = 0;
-            for (key, value) in tx.range(records::certificates(), RangeOptions::default()).collect().await? {
-                let mut record = CertificateRecord::decode(&value)?;
-                if self.cluster_key.reseal(KEY_CONTEXT, &mut record.sealed_key) {
-                    tx.set(key, record.encode());
-                    changed += 1;
-                }
-            }
-            for (key, value) in tx.range(records::accounts(), RangeOptions::default()).collect().await? {
-                let mut record = AccountRecord::decode(&value)?;
-                if self.cluster_key.reseal(ACCOUNT_CONTEXT, &mut record.sealed_credentials) {
-                    tx.set(key, record.encode());
-                    changed += 1;
-                }
-            }
-            Ok(changed)
-        };
-        self.database.run_idempotent(reseal).await
-    }
-
     /// Returns the failure of the last order for a certificate, or `None` if that order did not fail.
     pub async fn failed_order(&self, id: CertificateId) -> Result<Option<FailedOrder>> {
-        let value = self.database.run(async |tx| tx.get(&records::failed_order_key(id)).await).await?;
-        value.map(|value| Ok(FailedOrderRecord::decode(&value)?.into())).transpose()
+        Ok(self.database.run(async |tx| FAILED_ORDERS.at(id).get(tx).await).await?.map(Into::into))
     }
 
     /// Records that an order failed.
     pub async fn set_failed_order(&self, id: CertificateId, failed: FailedOrder) -> Result<()> {
-        let record = FailedOrderRecord::from(failed).encode();
+        let record = FailedOrderRecord::from(failed);
         let set = async |tx: &mut Transaction| {
-            tx.set(records::failed_order_key(id), record.clone());
+            FAILED_ORDERS.at(id).set(tx, &record);
             Ok(())
         };
         self.database.run_idempotent(set).await
@@ -165,17 +137,16 @@ impl CertificateStore {
         if text.len() > CHALLENGE_OCTETS {
             return Ok(None);
         }
-        let key = records::challenge_key(challenge);
-        let value = self.database.run(async |tx| tx.get(&key).await).await?;
-        let Some(value) = value else { return Ok(None) };
-        let ChallengeRecord { identifier, key_authorization } = ChallengeRecord::decode(&value)?;
+        let row = answer_to(challenge);
+        let record = self.database.run(async |tx| row.get(tx).await).await?;
+        let Some(ChallengeRecord { identifier, key_authorization }) = record else { return Ok(None) };
         Ok(Some(ChallengeAnswer { identifier, key_authorization }))
     }
 
     /// Stores the answer to a challenge. From now on every node can answer the challenge.
     pub async fn put_challenge(&self, challenge: Challenge<'_>, answer: ChallengeAnswer) -> Result<()> {
         let ChallengeAnswer { identifier, key_authorization } = answer;
-        let key = records::challenge_key(challenge);
+        let key = answer_to(challenge).key();
         let record = ChallengeRecord { identifier, key_authorization };
         let put = async |tx: &mut Transaction| {
             tx.set(key.clone(), record.encode());
@@ -187,7 +158,7 @@ impl CertificateStore {
     /// Deletes the answers to all challenges. Call this after an order has ended.
     pub async fn clear_challenges(&self) -> Result<()> {
         let clear = async |tx: &mut Transaction| {
-            tx.clear_range(records::challenges());
+            tx.clear_range(CHALLENGES.all());
             Ok(())
         };
         self.database.run_idempotent(clear).await

@@ -1,7 +1,8 @@
 //! Stored certificates on the in-memory engine.
 
+use sterna_storage_kv::reseal::reseal;
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_types::{Secret, Timestamp};
+use sterna_storage_types::{ClusterKey, Secret, Timestamp};
 
 use super::*;
 
@@ -64,4 +65,24 @@ async fn account_and_challenges_are_stored_and_deleted() {
     assert_eq!(answer(Challenge::Http(&long)).await, None, "the token exceeds the key size limit");
     store.clear_challenges().await.expect("deleted");
     assert_eq!(answer(Challenge::Http("token")).await, None);
+}
+
+#[tokio::test]
+async fn rotation_reseals_private_keys_and_credentials() {
+    let database = Database::new(MemoryEngine::new());
+    let old_key = ClusterKey::random();
+    let new_key = old_key.rotated().expect("rotates");
+    let [old, new] =
+        [&old_key, &new_key].map(|key| CertificateStore::new(database.clone(), key.clone(), None, true));
+    old.put_certificate(&certificate(&["a.example"], NOW), NOW).await.expect("stored");
+    old.set_account("https://ca.example/", Some(&Secret::new(b"credentials".to_vec())))
+        .await
+        .expect("stored");
+    for changed in [2, 0] {
+        assert_eq!(reseal(&database, &new_key, &crate::TABLES).await.expect("commits"), changed);
+    }
+    for (store, is_readable) in [(old, false), (new, true)] {
+        assert_eq!(store.certificates().await.expect("reads").0.len(), usize::from(is_readable));
+        assert_eq!(store.account("https://ca.example/").await.expect("reads").is_some(), is_readable);
+    }
 }

@@ -4,14 +4,13 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
 use sterna_storage_kv::Transaction;
-use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, CompactSort, DomainId, Result, Secret, boxed};
 
-use super::keys;
-use super::records::{Contributors, ExampleClass, ExampleEntry, IndexRecord, Learner, Mark, Owner};
+use super::records::{Contributors, ExampleClass, ExampleEntry, IndexRecord, Learner, Mark, Owner, TaskKind};
 use super::sealing::{decode, split};
 use super::store::SpamStore;
-use super::tasks::{TaskKind, schedule};
+use super::tables::{SPAM_CONTRIBUTORS, SPAM_EXAMPLES, SPAM_FEATURES, examples_of};
+use super::tasks::schedule;
 
 /// A message to learn.
 #[derive(Debug, Clone)]
@@ -54,7 +53,7 @@ impl SpamStore {
     }
 
     async fn read_index(&self, tx: &mut Transaction, account: AccountId) -> Result<ExampleIndex> {
-        let keys = ExampleClass::ALL.map(|class| keys::index(account, class));
+        let keys = ExampleClass::ALL.map(|class| SPAM_EXAMPLES.key(account, class));
         tx.read_ahead(|| keys.clone());
         let mut index = ExampleIndex::default();
         for (entries, key) in index.0.iter_mut().zip(&keys) {
@@ -84,14 +83,14 @@ impl SpamStore {
                 entries.compact_sort_by_key(|entry| Reverse(entry.time_s));
                 for dropped in entries.split_off(entries.len().min(limits[class as usize])) {
                     added.remove(&dropped.id);
-                    tx.clear(keys::example(account, dropped.id));
+                    SPAM_FEATURES.at(account, dropped.id).clear(tx);
                 }
                 if entries != before.of(class) {
-                    sealing.set(tx, keys::index(account, class), &IndexRecord { entries });
+                    sealing.set(tx, SPAM_EXAMPLES.key(account, class), &IndexRecord { entries });
                 }
             }
             for (id, features) in added {
-                let key = keys::example(account, id);
+                let key = SPAM_FEATURES.key(account, id);
                 tx.set(key.clone(), sealing.seal(&key, features));
             }
             if examples.iter().any(|example| example.class != ExampleClass::Sent) {
@@ -105,7 +104,7 @@ impl SpamStore {
 
     /// Returns the encoded features of examples, or `None` for one that is missing or damaged.
     pub async fn features(&self, examples: &[(AccountId, Mark)]) -> Result<Vec<Option<Secret<Vec<u8>>>>> {
-        let keys: Vec<_> = examples.iter().map(|(account, id)| keys::example(*account, *id)).collect();
+        let keys: Vec<_> = examples.iter().map(|(account, id)| SPAM_FEATURES.key(*account, *id)).collect();
         let values = self.mail.begin().get_many(&keys, true).await?;
         let mut features = Vec::with_capacity(keys.len());
         for (key, value) in keys.iter().zip(values) {
@@ -116,14 +115,14 @@ impl SpamStore {
 
     /// Returns the accounts from which a domain has learned.
     pub async fn contributors(&self, domain: DomainId) -> Result<Contributors> {
-        let value = self.mail.begin().get_snapshot(&keys::contributors(domain)).await?;
+        let value = self.mail.begin().get_snapshot(&SPAM_CONTRIBUTORS.key(domain)).await?;
         Ok(value.map(|value| decode(&value)).transpose()?.flatten().unwrap_or_default())
     }
 
     /// Replaces the accounts from which a domain has learned.
     pub async fn set_contributors(&self, domain: DomainId, contributors: &Contributors) -> Result<()> {
         let set = async |tx: &mut Transaction| {
-            tx.set(keys::contributors(domain), contributors.encode());
+            SPAM_CONTRIBUTORS.at(domain).set(tx, contributors);
             Ok(())
         };
         self.mail.run_idempotent(set).await
@@ -133,7 +132,7 @@ impl SpamStore {
     pub(super) async fn delete_examples(&self, owner: Owner) -> Result<()> {
         if let Owner::Account(account) = owner {
             let unlist = async |tx: &mut Transaction| {
-                let keys = ExampleClass::ALL.map(|class| keys::index(account, class));
+                let keys = ExampleClass::ALL.map(|class| SPAM_EXAMPLES.key(account, class));
                 for (key, value) in keys.iter().zip(tx.get_many(&keys, false).await?) {
                     let Some((domain, _)) = value.as_deref().and_then(split) else { continue };
                     tx.clear(key.clone());
@@ -143,6 +142,6 @@ impl SpamStore {
             };
             self.mail.run_idempotent(unlist).await?;
         }
-        self.mail.clear_range_in_batches(keys::all_examples(owner)).await
+        self.mail.clear_range_in_batches(examples_of(owner)).await
     }
 }

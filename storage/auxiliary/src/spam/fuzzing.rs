@@ -6,7 +6,7 @@ use super::records::{
     ContactsRecord, Contributors, IndexRecord, KeysRecord, MovesRecord, Reputation, SenderLists,
 };
 
-/// Checks of this module's decoders.
+/// Checks of this module's decoders. The check of the tables does not reach those of encrypted records.
 pub const CHECKS: &[Check] = &[
     record::<IndexRecord>,
     record::<MovesRecord>,

@@ -4,9 +4,12 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Error, Result, Secret, boxed};
 
-use super::keys::{self, CONTACTS, LISTS, MODEL, REPUTATION};
 use super::records::{ContactsRecord, Learner, Mark, Owner, Reputation, SenderLists};
 use super::store::SpamStore;
+use super::tables::{
+    ACCOUNT_MODELS, ACCOUNT_REPUTATIONS, DOMAIN_MODELS, DOMAIN_REPUTATIONS, SENDER_LISTS, SPAM_CONTACTS,
+    knowledge_of, models_of, reputation_of,
+};
 
 /// Maximum entries in an account's lists of allowed and blocked senders together.
 pub const SENDER_LIST_ENTRIES: usize = 1000;
@@ -33,13 +36,15 @@ pub struct Knowledge {
 }
 
 impl Knowledge {
-    fn add(&mut self, kind: u8, octets: Secret<Vec<u8>>) -> Result<()> {
-        match kind {
-            MODEL => self.models.push(octets),
-            REPUTATION => self.reputation = Reputation::decode(octets.expose())?,
-            CONTACTS => self.contacts.extend(ContactsRecord::decode(octets.expose())?.marks),
-            LISTS => self.lists = SenderLists::decode(octets.expose())?,
-            _ => {}
+    fn add(&mut self, key: &[u8], octets: Secret<Vec<u8>>) -> Result<()> {
+        if SPAM_CONTACTS.has(key) {
+            self.contacts.extend(ContactsRecord::decode(octets.expose())?.marks);
+        } else if ACCOUNT_MODELS.has(key) || DOMAIN_MODELS.has(key) {
+            self.models.push(octets);
+        } else if ACCOUNT_REPUTATIONS.has(key) || DOMAIN_REPUTATIONS.has(key) {
+            self.reputation = Reputation::decode(octets.expose())?;
+        } else if SENDER_LISTS.has(key) {
+            self.lists = SenderLists::decode(octets.expose())?;
         }
         Ok(())
     }
@@ -61,13 +66,11 @@ impl SpamStore {
     }
 
     async fn read_knowledge(&self, config: &Database, owner: Owner) -> Result<Knowledge> {
-        let pairs =
-            config.begin().range(keys::all_knowledge(owner), RangeOptions::SNAPSHOT).collect().await?;
+        let pairs = config.begin().range(knowledge_of(owner), RangeOptions::SNAPSHOT).collect().await?;
         let mut knowledge = Knowledge::default();
         for (key, value) in pairs {
             let octets = self.sealer.open(config, &key, &value).await?;
-            let kind = key[key.len() - 2];
-            knowledge.is_damaged |= octets.is_none_or(|octets| knowledge.add(kind, octets).is_err());
+            knowledge.is_damaged |= octets.is_none_or(|octets| knowledge.add(&key, octets).is_err());
         }
         knowledge.contacts.sort_unstable();
         Ok(knowledge)
@@ -83,12 +86,12 @@ impl SpamStore {
     ) -> Result<()> {
         let sealing = self.sealer.for_writing(domain).await?;
         let publish = async |tx: &mut Transaction| {
-            tx.clear_range(keys::knowledge_of_kind(owner, MODEL));
+            tx.clear_range(models_of(owner).range());
             for (number, model) in (0..=u8::MAX).zip(models) {
-                let key = keys::knowledge(owner, MODEL, number);
+                let key = models_of(owner).and(number).key();
                 tx.set(key.clone(), sealing.seal(&key, model));
             }
-            sealing.set(tx, keys::knowledge(owner, REPUTATION, 0), reputation);
+            sealing.set(tx, reputation_of(owner), reputation);
             Ok(())
         };
         self.config.run_idempotent(publish).await
@@ -98,7 +101,7 @@ impl SpamStore {
     pub async fn add_contacts(&self, learner: Learner, marks: &[Mark]) -> Result<()> {
         let sealing = self.sealer.for_writing(learner.domain).await?;
         let number = |mark: &Mark| mark.0[0] % CONTACT_RECORDS;
-        let key = |number| keys::knowledge(Owner::Account(learner.account), CONTACTS, number);
+        let key = |number: u8| SPAM_CONTACTS.key(learner.account, number);
         let changed: Vec<u8> =
             (0..CONTACT_RECORDS).filter(|one| marks.iter().any(|mark| number(mark) == *one)).collect();
         let add = async |tx: &mut Transaction| {
@@ -119,7 +122,7 @@ impl SpamStore {
 
     /// Returns an account's lists of senders.
     pub async fn sender_lists(&self, account: AccountId) -> Result<SenderLists> {
-        self.sealer.get(&mut self.config.begin(), &keys::knowledge(Owner::Account(account), LISTS, 0)).await
+        self.sealer.get(&mut self.config.begin(), &SENDER_LISTS.key(account)).await
     }
 
     /// Allows (`Some(true)`), blocks or removes senders, and returns the new lists. Fails with `TooLarge` above
@@ -130,7 +133,7 @@ impl SpamStore {
         changes: &[(String, Option<bool>)],
     ) -> Result<SenderLists> {
         let sealing = self.sealer.for_writing(learner.domain).await?;
-        let key = keys::knowledge(Owner::Account(learner.account), LISTS, 0);
+        let key = SENDER_LISTS.key(learner.account);
         let change = async |tx: &mut Transaction| {
             let mut lists: SenderLists = self.sealer.get(tx, &key).await?;
             for (sender, is_allowed) in changes {
@@ -155,9 +158,11 @@ impl SpamStore {
     pub async fn forget(&self, owner: Owner) -> Result<()> {
         self.delete_examples(owner).await?;
         let forget = async |tx: &mut Transaction| {
-            for kind in [CONTACTS, MODEL, REPUTATION] {
-                tx.clear_range(keys::knowledge_of_kind(owner, kind));
+            if let Owner::Account(account) = owner {
+                tx.clear_range(SPAM_CONTACTS.of(account).range());
             }
+            tx.clear_range(models_of(owner).range());
+            tx.clear(reputation_of(owner));
             Ok(())
         };
         self.config.run_idempotent(forget).await
@@ -166,7 +171,7 @@ impl SpamStore {
     /// Deletes all records of a deleted account or domain, and the keys of a domain.
     pub async fn delete(&self, owner: Owner) -> Result<()> {
         self.delete_examples(owner).await?;
-        self.config.clear_range_in_batches(keys::all_knowledge(owner)).await?;
+        self.config.clear_range_in_batches(knowledge_of(owner)).await?;
         match owner {
             Owner::Account(_) => Ok(()),
             Owner::Domain(domain) => self.sealer.erase(domain).await,

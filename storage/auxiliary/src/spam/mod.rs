@@ -3,16 +3,16 @@
 //! Examples and tasks are in the mail database. What is needed to judge a message is in the directory's database,
 //! of which a backup region has a replica. Everything that is derived from mail is encrypted.
 //!
-//! Reading order: `records`, `keys`, `sealing`, `store`, then `examples`, `tasks` and `knowledge`.
+//! Reading order: `records`, `tables`, `sealing`, `store`, then `examples`, `tasks` and `knowledge`.
 
 mod examples;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
-mod keys;
 mod knowledge;
 mod records;
 mod sealing;
 mod store;
+pub(crate) mod tables;
 mod tasks;
 #[cfg(test)]
 mod tests;
@@ -21,6 +21,7 @@ pub use examples::{ExampleIndex, NewExample};
 pub use knowledge::{Knowledge, SENDER_LIST_ENTRIES};
 pub use records::{
     Contributors, ExampleClass, ExampleEntry, Learner, Mark, MovedMessage, Owner, Reputation, SenderLists,
+    TaskKind,
 };
 pub use store::SpamStore;
-pub use tasks::{PENDING_MOVES, Task, TaskKind};
+pub use tasks::{PENDING_MOVES, Task};

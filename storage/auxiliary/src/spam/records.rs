@@ -92,8 +92,19 @@ pub struct MovedMessage {
 
 /// The moved messages that an account has not learned yet, the oldest first.
 #[derive(Default, Serialize, Deserialize)]
-pub(super) struct MovesRecord {
+pub(crate) struct MovesRecord {
     pub(super) messages: Vec<MovedMessage>,
+}
+
+/// What a task asks for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
+pub enum TaskKind {
+    /// Turn the account's moved messages into examples.
+    Moves = 0,
+    /// Train the account's model.
+    Account = 1,
+    /// Train the domain's models, because the account's examples have changed.
+    Domain = 2,
 }
 
 /// The accounts from which a domain has learned.
@@ -127,7 +138,7 @@ pub struct SenderLists {
 
 /// The keys of a domain.
 #[derive(Serialize, Deserialize)]
-pub(super) struct KeysRecord {
+pub(crate) struct KeysRecord {
     /// Number of the rotation whose cluster key has encrypted `sealed`.
     pub(super) rotations: u16,
     /// Keys of 32 octets each, the newest first.

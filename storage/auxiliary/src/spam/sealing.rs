@@ -11,19 +11,19 @@ use sterna_storage_kv::{DataFormat, Database, KeyRange, Transaction, read_replic
 use sterna_storage_types::{ClusterKey, DomainId, Error, Result, Secret, sealed};
 use zeroize::Zeroizing;
 
-use super::keys;
 use super::records::KeysRecord;
+use super::tables::SPAM_KEYS;
 
 /// Stores a ring as a [`KeysRecord`]. A damaged one is replaced, because its domain can learn again.
 struct SpamRings;
 
 impl RingFormat for SpamRings {
     fn key(&self, domain: DomainId) -> Bytes {
-        keys::domain_keys(domain)
+        SPAM_KEYS.key(domain)
     }
 
     fn all(&self) -> KeyRange {
-        keys::all_domain_keys()
+        SPAM_KEYS.all()
     }
 
     fn check_writable(&self, tx: &Transaction) -> Result<()> {
@@ -128,7 +128,7 @@ impl Sealer {
 
     pub(super) async fn erase(&self, domain: DomainId) -> Result<()> {
         let erase = async |tx: &mut Transaction| {
-            tx.clear(keys::domain_keys(domain));
+            SPAM_KEYS.at(domain).clear(tx);
             Ok(())
         };
         self.config.run_idempotent(erase).await?;

@@ -103,7 +103,7 @@ async fn rotation_keeps_records_and_retires_the_key() {
     let rotated = || SpamStore::new(store.mail.clone(), store.config.clone(), new_key.clone());
     rotated().renew_keys().await.unwrap();
     assert_eq!(rotated().knowledge(OWNER).await.unwrap().models[0].expose(), SECRET);
-    let key = keys::domain_keys(ANN.domain);
+    let key = tables::SPAM_KEYS.key(ANN.domain);
     let value = store.config.begin().get(&key).await.unwrap().unwrap();
     let sealed = records::KeysRecord::decode(&value).unwrap().sealed;
     assert!(old_key.open(&key, &sealed).is_none());
@@ -118,8 +118,8 @@ async fn damaged_records_are_left_out_and_replaced() {
     let store = new_store(&ClusterKey::random());
     fill(&store).await;
     let mut tx = store.config.begin();
-    tx.set(keys::knowledge(OWNER, keys::MODEL, 0), &b"damaged model"[..]);
-    tx.set(keys::index(ANN.account, Junk), &b"x"[..]);
+    tx.set(tables::ACCOUNT_MODELS.key(ANN.account, 0), &b"damaged model"[..]);
+    tx.set(tables::SPAM_EXAMPLES.key(ANN.account, Junk), &b"x"[..]);
     tx.commit().await.unwrap();
     let knowledge = store.knowledge(OWNER).await.unwrap();
     assert!(knowledge.is_damaged && knowledge.models.is_empty() && knowledge.contacts.len() == 1);

@@ -3,12 +3,11 @@
 
 use std::time::Duration;
 
-use sterna_storage_kv::atomic::number;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{Result, Timestamp, boxed};
 
-use super::keys::{self, Period};
 use super::store::TraceStore;
+use super::tables::Period;
 
 /// How much of the trace is kept.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -64,28 +63,27 @@ impl TraceStore {
         let mut stored = Vec::new();
         let mut tx = self.database.begin();
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-        for (key, value) in tx.range(keys::all_written(self.log), options).collect().await? {
-            let period = keys::period_in(self.log, &key)?;
-            let written = Timestamp::from_millis(number(&value).cast_signed());
-            let octets = tx.get_snapshot(&keys::size(self.log, period)).await?.as_deref().map_or(0, number);
+        let pairs = tx.range(self.log.periods.all(), options).collect().await?;
+        for (period, written) in self.log.periods.entries(&pairs)? {
+            let written = Timestamp::from_millis(written.0.cast_signed());
+            let octets = self.log.sizes.at(period).get_snapshot(&mut tx).await?.unwrap_or_default().0;
             stored.push(Stored { period, written, octets });
         }
         Ok(stored)
     }
 
-    /// Clears the period. If steps were added meanwhile, its `keys::written` key stays, so that a later run
+    /// Clears the period. If steps were added meanwhile, it stays listed, so that a later run
     /// finds and deletes those steps.
     async fn delete(&self, stored: &Stored) -> Result<()> {
-        self.database.clear_range_in_batches(keys::steps_in(self.log, stored.period)).await?;
-        self.database.clear_range_in_batches(keys::terms_in(self.log, stored.period)).await?;
-        let written = keys::written(self.log, stored.period);
-        let size = keys::size(self.log, stored.period);
+        let period = stored.period;
+        self.database.clear_range_in_batches(self.log.steps.of(period).range()).await?;
+        self.database.clear_range_in_batches(self.log.terms.of(period).range()).await?;
         let forget = self.database.run(async |tx: &mut Transaction| {
-            let now = tx.get(&written).await?.as_deref().map_or(0, number);
-            if now == stored.written.as_millis().cast_unsigned() {
-                tx.clear(written.clone());
+            let written = self.log.periods.at(period).get(tx).await?.unwrap_or_default().0;
+            if written == stored.written.as_millis().cast_unsigned() {
+                self.log.periods.at(period).clear(tx);
             }
-            tx.clear(size.clone());
+            self.log.sizes.at(period).clear(tx);
             Ok(())
         });
         forget.await

@@ -6,7 +6,6 @@ use sterna_storage_kv::shards::{Shard, ShardSet};
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{CompactSort, OperationId, QueueId, Result, boxed};
 
-use super::keys;
 use super::step::{Step, StoredSteps};
 use super::store::{TRACE_RECORDS_PER_MESSAGE, TraceStore};
 
@@ -54,11 +53,11 @@ impl TraceStore {
     pub async fn feed(&self, shards: ShardSet, after: Option<QueueId>) -> Result<FeedPage> {
         let mut tx = self.database.begin();
         let options = RangeOptions { limit: Some(FEED_PAGE_KEYS), ..RangeOptions::SNAPSHOT };
-        let pairs = tx.range(keys::feed(self.log, after), options).collect().await?;
+        let pairs = tx.range(self.log.feed.after(after), options).collect().await?;
         let mut has_more = pairs.len() == FEED_PAGE_KEYS;
         let mut entries: Vec<FeedEntry> = Vec::new();
         for (key, _) in pairs {
-            let id = keys::message_in_feed(&key)?;
+            let (id, ..) = self.log.feed.parse(&key)?;
             match entries.last_mut().filter(|last| last.id == id) {
                 Some(last) => last.keys.push(key),
                 None => entries.push(FeedEntry { id, steps: Vec::new(), keys: vec![key] }),
@@ -89,9 +88,9 @@ impl TraceStore {
     async fn read_steps(&self, tx: &mut Transaction, entry: &mut FeedEntry) -> Result<usize> {
         let options = RangeOptions { limit: Some(TRACE_RECORDS_PER_MESSAGE), ..RangeOptions::SNAPSHOT };
         let mut octets = 0;
-        for (key, value) in tx.range(keys::steps_of(self.log, entry.id), options).collect().await? {
+        for (key, value) in tx.range(self.log.steps_of(entry.id).range(), options).collect().await? {
             octets += value.len();
-            let is_new = keys::in_feed(self.log, &key).is_some_and(|key| entry.keys.contains(&key));
+            let is_new = self.log.in_feed(&key).is_some_and(|row| entry.keys.contains(&row.key()));
             // A record that cannot be read must not stop the feed.
             let Ok(stored) = StoredSteps::decode(&value) else {
                 tracing::warn!(id = %entry.id, "cannot decode steps of the trace, webhooks skip them");

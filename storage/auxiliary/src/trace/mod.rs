@@ -1,7 +1,7 @@
 //! The processing steps of each message, kept for some weeks so that administrators can look them up. The
 //! caller defines the content of a step.
 //!
-//! Reading order: [`Step`] and [`TracedSteps`] (what is stored), the keys, [`TraceStore`] (adds and reads),
+//! Reading order: [`Step`] and [`TracedSteps`] (what is stored), the tables, [`TraceStore`] (adds and reads),
 //! searching, searching within a scope, the feed for webhooks, and the deletion of old steps. The audit
 //! log is stored in the same format, under separate keys.
 //!
@@ -9,25 +9,21 @@
 //! of a message are in one period, and a period is deleted as a whole.
 
 mod expiry;
-mod feed;
 mod feed_reader;
-#[cfg(any(test, fuzzing, feature = "testing"))]
-pub mod fuzzing;
-mod keys;
+mod log;
 mod merge;
 mod scope;
 mod search;
 mod step;
 mod store;
+pub(crate) mod tables;
 
 #[cfg(test)]
 mod tests;
 
 pub use expiry::{ExpiredPeriods, Retention};
-pub(super) use feed::has_subscribers;
 pub use feed_reader::{FeedEntry, FeedPage, FeedStep};
-pub use keys::PERIOD_HOURS;
-pub(super) use keys::subscribers;
+pub use log::PERIOD_HOURS;
 pub use scope::{Scope, ScopedSearch};
 pub use search::{Found, Search};
 pub use step::{Step, Term, TracedSteps};

@@ -4,10 +4,10 @@
 use sterna_storage_kv::RangeOptions;
 use sterna_storage_types::{QueueId, Result, boxed};
 
-use super::keys::{self, Period};
 use super::search::{Search, TRACE_SEARCH_BATCH, TRACE_SEARCH_KEYS};
 use super::step::{Term, TermHash};
 use super::store::TraceStore;
+use super::tables::Period;
 
 /// The index entries with which a search begins. An entry needs only one of the terms.
 #[derive(Debug, Clone, Default)]
@@ -79,7 +79,7 @@ impl ScopedSearch {
         let mut tx = self.store.database.begin();
         for term in &self.search.terms {
             let hash = term.hash();
-            let wanted: Vec<_> = ids.iter().map(|id| keys::term(log, hash, *id)).collect();
+            let wanted: Vec<_> = ids.iter().map(|id| log.term(hash, *id)).collect();
             let mut found = tx.get_many(&wanted, true).await?.into_iter();
             ids.retain(|_| found.next().flatten().is_some());
         }
@@ -90,7 +90,7 @@ impl ScopedSearch {
     pub async fn has_terms(&self, id: QueueId) -> Result<bool> {
         let mut tx = self.store.database.begin();
         for term in &self.search.terms {
-            if tx.get_snapshot(&keys::term(self.store.log, term.hash(), id)).await?.is_none() {
+            if tx.get_snapshot(&self.store.log.term(term.hash(), id)).await?.is_none() {
                 return Ok(false);
             }
         }
@@ -100,8 +100,8 @@ impl ScopedSearch {
     async fn start(&mut self, period: Period) -> Result<()> {
         let log = self.store.log;
         let mut tx = self.store.database.begin();
-        let size = tx.get_snapshot(&keys::size(log, period)).await?;
-        let is_earlier = tx.get_snapshot(&keys::scoped_size(log, period)).await? != size;
+        let size = log.sizes.at(period).get_snapshot(&mut tx).await?;
+        let is_earlier = log.scoped_sizes.at(period).get_snapshot(&mut tx).await? != size;
         let terms = if is_earlier { &self.scope.earlier_terms } else { &self.scope.terms };
         self.lists = terms.iter().map(|term| Some(term.hash())).collect();
         if is_earlier && terms.is_empty() {
@@ -114,25 +114,17 @@ impl ScopedSearch {
     /// Reads the newest entries of each list, and keeps those that no unread entry can precede.
     async fn read(&mut self) -> Result<()> {
         let log = self.store.log;
-        let period = self.period;
-        let before = self.search.before.filter(|before| keys::period_of(*before) == period);
         let batch = (TRACE_SEARCH_KEYS / self.lists.len()).clamp(2, TRACE_SEARCH_BATCH);
         let mut ids = Vec::new();
         let mut oldest_known = None;
         let mut oldest_of_lists = Vec::new();
         let mut tx = self.store.database.begin();
         for list in &self.lists {
-            let (mut range, end) = match *list {
-                Some(hash) => {
-                    (keys::messages_with(log, hash, period), before.map(|id| keys::term(log, hash, id)))
-                }
-                None => (keys::steps_in(log, period), before.map(|id| keys::steps_of(log, id).begin)),
-            };
-            range.end = end.unwrap_or(range.end);
+            let range = log.messages(self.period, *list, self.search.before);
             let options = RangeOptions { limit: Some(batch), reverse: true, snapshot: true };
             let pairs = tx.range(range, options).collect().await?;
-            let read = if list.is_some() { keys::message_in_term } else { keys::message_in_steps };
-            let found = pairs.iter().map(|(key, _)| read(log, key)).collect::<Result<Vec<_>>>()?;
+            let found =
+                pairs.iter().map(|(key, _)| log.message_in(*list, key)).collect::<Result<Vec<_>>>()?;
             if found.len() == batch {
                 oldest_known = oldest_known.max(found.last().copied());
             }

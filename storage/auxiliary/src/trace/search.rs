@@ -1,11 +1,12 @@
 //! Finds messages by address, Message-ID and time, the newest first.
 
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{QueueId, Result, Timestamp, boxed};
 
-use super::keys::{self, Period};
+use super::log::{Log, period_at, period_of};
 use super::step::{Term, TermHash};
 use super::store::TraceStore;
+use super::tables::Period;
 
 /// Maximum keys that one page of a search reads. That takes a few tenths of a second.
 pub(super) const TRACE_SEARCH_KEYS: usize = 20_000;
@@ -61,16 +62,16 @@ impl TraceStore {
     /// Returns the periods that have steps, in order.
     pub(super) async fn periods(&self) -> Result<Vec<Period>> {
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-        let pairs = self.database.begin().range(keys::all_written(self.log), options).collect().await?;
-        pairs.iter().map(|(key, _)| keys::period_in(self.log, key)).collect()
+        let pairs = self.database.begin().range(self.log.periods.all(), options).collect().await?;
+        self.log.periods.keys(&pairs)
     }
 }
 
 impl Search {
     pub(super) fn may_contain(&self, period: Period) -> bool {
-        self.since.is_none_or(|since| period >= keys::period_at(since))
-            && self.until.is_none_or(|until| period <= keys::period_at(until))
-            && self.before.is_none_or(|before| period <= keys::period_of(before))
+        self.since.is_none_or(|since| period >= period_at(since))
+            && self.until.is_none_or(|until| period <= period_at(until))
+            && self.before.is_none_or(|before| period <= period_of(before))
     }
 
     pub(super) fn matches_time(&self, id: QueueId) -> bool {
@@ -82,7 +83,7 @@ impl Search {
 /// A page that is being filled.
 struct Page<'s> {
     search: &'s Search,
-    log: keys::Log,
+    log: &'static Log,
     hashes: &'s [TermHash],
     limit: usize,
     /// How many keys may still be read.
@@ -94,27 +95,15 @@ impl Page<'_> {
     /// Adds the messages of one period. If the page ends within the period, returns the last message that was
     /// examined.
     async fn read(&mut self, tx: &mut Transaction, period: Period) -> Result<Option<QueueId>> {
-        let all = match self.hashes.first() {
-            Some(first) => keys::messages_with(self.log, *first, period),
-            None => keys::steps_in(self.log, period),
-        };
-        let end = match (self.search.before, self.hashes.first()) {
-            (Some(before), _) if keys::period_of(before) != period => all.end,
-            (Some(before), Some(first)) => keys::term(self.log, *first, before),
-            (Some(before), None) => keys::steps_of(self.log, before).begin,
-            (None, _) => all.end,
-        };
-        let mut rest = KeyRange::new(all.begin, end);
+        let term = self.hashes.first().copied();
+        let mut rest = self.log.messages(period, term, self.search.before);
         loop {
             let options = RangeOptions { limit: Some(TRACE_SEARCH_BATCH), reverse: true, snapshot: true };
             let pairs = tx.range(rest.clone(), options).collect().await?;
             let Some((last, _)) = pairs.last() else { return Ok(None) };
             rest.end = last.clone();
             for (key, _) in &pairs {
-                let id = match self.hashes.is_empty() {
-                    true => keys::message_in_steps(self.log, key)?,
-                    false => keys::message_in_term(self.log, key)?,
-                };
+                let id = self.log.message_in(term, key)?;
                 self.left = self.left.saturating_sub(1);
                 let is_known = self.found.last() == Some(&id);
                 if !is_known && self.search.matches_time(id) && self.has_other_terms(tx, id).await? {
@@ -130,7 +119,7 @@ impl Page<'_> {
     async fn has_other_terms(&mut self, tx: &mut Transaction, id: QueueId) -> Result<bool> {
         for hash in self.hashes.iter().skip(1) {
             self.left = self.left.saturating_sub(1);
-            if tx.get_snapshot(&keys::term(self.log, *hash, id)).await?.is_none() {
+            if tx.get_snapshot(&self.log.term(*hash, id)).await?.is_none() {
                 return Ok(false);
             }
         }

@@ -50,7 +50,7 @@ pub struct TracedSteps {
 
 /// Stored form of some steps of a message.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct StoredSteps<'s> {
+pub(crate) struct StoredSteps<'s> {
     pub(super) steps: Vec<Cow<'s, Step>>,
 }
 

@@ -10,8 +10,10 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Database, RangeOptions, VALUE_OCTETS};
 use sterna_storage_types::{Error, QueueId, Result, Timestamp, boxed};
 
+use super::log::{AUDIT, Log, TRACE, period_of};
 use super::step::{Step, StoredSteps, Term, TracedSteps};
-use super::{feed, keys};
+use super::tables::Period;
+use crate::subscribers::has_subscribers;
 
 /// Maximum search terms of a message in one batch: sender, Message-ID, and the first recipients.
 const TRACE_TERMS: usize = 200;
@@ -23,7 +25,7 @@ pub(super) const TRACE_RECORDS_PER_MESSAGE: usize = 1000;
 #[derive(Clone)]
 pub struct TraceStore {
     pub(super) database: Database,
-    pub(super) log: keys::Log,
+    pub(super) log: &'static Log,
     /// The last result of [`Self::next_id`].
     last_id: Arc<Mutex<Option<QueueId>>>,
 }
@@ -38,13 +40,13 @@ struct Write {
 impl TraceStore {
     /// Creates a store for the message trace in this database.
     pub fn new(database: Database) -> Self {
-        Self { database, log: keys::Log::Trace, last_id: Arc::default() }
+        Self { database, log: &TRACE, last_id: Arc::default() }
     }
 
     /// Creates a store for the audit log in this database. The audit log stores each change as one step, and
     /// gives each change a separate id.
     pub fn audit(database: Database) -> Self {
-        Self { database, log: keys::Log::Audit, last_id: Arc::default() }
+        Self { database, log: &AUDIT, last_id: Arc::default() }
     }
 
     /// Returns an id with the current time. Within one millisecond, the ids of this store and its clones sort
@@ -72,9 +74,9 @@ impl TraceStore {
     pub async fn add(&self, batch: &[TracedSteps]) -> Result<()> {
         let mut entries: Vec<&TracedSteps> = batch.iter().collect();
         entries.sort_by_key(|traced| traced.id);
-        let mut periods: BTreeMap<keys::Period, Vec<Write>> = BTreeMap::new();
+        let mut periods: BTreeMap<Period, Vec<Write>> = BTreeMap::new();
         for message in entries.chunk_by(|one, other| one.id == other.id) {
-            self.encode(message, periods.entry(keys::period_of(message[0].id)).or_default());
+            self.encode(message, periods.entry(period_of(message[0].id)).or_default());
         }
         for writes in periods.values_mut() {
             // A message often has a term twice, because its sender is also its author.
@@ -84,17 +86,14 @@ impl TraceStore {
         // A repeated commit writes the same keys. Only the period's size counter may then be too high, which
         // does no harm.
         let add = self.database.run_idempotent(async |tx| {
-            let now = tx.now().await?.as_millis().max(0).cast_unsigned();
-            if feed::has_subscribers(tx).await? {
-                let fed = periods.values().flatten().filter_map(|write| keys::in_feed(self.log, &write.key));
-                fed.for_each(|key| tx.set(key, Bytes::new()));
+            let now = tx.now().await?;
+            if has_subscribers(tx).await? {
+                let fed = periods.values().flatten().filter_map(|write| self.log.in_feed(&write.key));
+                fed.for_each(|row| row.set(tx, &()));
             }
             for (period, writes) in &periods {
                 let octets: usize = writes.iter().map(|write| write.key.len() + write.value.len()).sum();
-                tx.max(keys::written(self.log, *period), now);
-                for size in [keys::size(self.log, *period), keys::scoped_size(self.log, *period)] {
-                    tx.add(size, i64::try_from(octets).unwrap_or(i64::MAX));
-                }
+                self.log.grow(tx, *period, now, octets);
                 writes.iter().for_each(|write| tx.set(write.key.clone(), write.value.clone()));
             }
             Ok(())
@@ -110,7 +109,7 @@ impl TraceStore {
         let has_steps = !steps.is_empty();
         let value = StoredSteps { steps }.encode();
         if has_steps && value.len() <= VALUE_OCTETS {
-            writes.push(Write { key: keys::steps(self.log, id, at, rand::random()), value });
+            writes.push(Write { key: self.log.steps_of(id).and(at).and(rand::random::<u32>()).key(), value });
         }
         let terms = message.iter().flat_map(|traced| &traced.terms);
         let (mut parties, mut others): (Vec<_>, Vec<_>) =
@@ -123,7 +122,7 @@ impl TraceStore {
         let recipients: HashSet<&String> = recipients.collect();
         parties.retain(|term| !matches!(term, Term::Party(text) if recipients.contains(text)));
         for term in others.into_iter().chain(parties) {
-            writes.push(Write { key: keys::term(self.log, term.hash(), id), value: Bytes::new() });
+            writes.push(Write { key: self.log.term(term.hash(), id), value: Bytes::new() });
         }
     }
 
@@ -134,7 +133,7 @@ impl TraceStore {
             limit: Some(TRACE_RECORDS_PER_MESSAGE),
             ..RangeOptions::default()
         };
-        let pairs = self.database.begin().range(keys::steps_of(self.log, id), options).collect().await?;
+        let pairs = self.database.begin().range(self.log.steps_of(id).range(), options).collect().await?;
         let mut steps = Vec::new();
         for (_, value) in &pairs {
             steps.extend(StoredSteps::decode(value)?.steps.into_iter().map(Cow::into_owned));

@@ -148,7 +148,7 @@ async fn scope_merges_its_terms_and_reads_earlier_periods() {
 
     // An earlier release writes in each period.
     let write = database.run(async |tx| {
-        all.iter().for_each(|one| tx.clear(keys::scoped_size(keys::Log::Trace, keys::period_of(one.id))));
+        all.iter().for_each(|one| tables::TRACE_SCOPED_SIZES.at(log::period_of(one.id)).clear(tx));
         Ok(())
     });
     write.await.expect("written");

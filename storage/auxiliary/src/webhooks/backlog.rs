@@ -9,12 +9,15 @@ use bytes::Bytes;
 use sterna_storage_kv::atomic::number;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::{Shard, ShardSet};
+use sterna_storage_kv::table::Counter;
 use sterna_storage_kv::{RangeOptions, Transaction, VALUE_OCTETS};
 use sterna_storage_types::{Result, Timestamp, boxed};
 
-use super::keys::{self, Counter};
-use super::records::{DeliveryState, EventRecord, WebhookId};
 use super::store::{NEVER, WebhookStore, webhook_in};
+use super::tables::{
+    Counted, DUE_WEBHOOKS, DeliveryState, EventRecord, WEBHOOK_COUNTERS, WEBHOOK_EVENTS, WEBHOOK_STATES,
+};
+use crate::subscribers::{STORED_WEBHOOKS, WebhookId};
 use crate::trace::FeedEntry;
 
 /// Maximum backlog of a webhook of the server, in octets: about 150,000 events. Further events are dropped.
@@ -80,10 +83,10 @@ struct Tally {
 impl Tally {
     /// Returns `None` if the webhook was deleted.
     async fn read(tx: &mut Transaction, id: WebhookId) -> Result<Option<Self>> {
-        if tx.get(&keys::webhook(id)).await?.is_none() {
+        if !STORED_WEBHOOKS.at(id).exists(tx).await? {
             return Ok(None);
         }
-        let used = tx.get_snapshot(&keys::counter(id, Counter::Octets)).await?.as_deref().map_or(0, number);
+        let used = WEBHOOK_COUNTERS.at(id, Counted::Octets).get_snapshot(tx).await?.unwrap_or_default().0;
         let limit = if id.domain().is_some() { DOMAIN_BACKLOG_OCTETS } else { SERVER_BACKLOG_OCTETS };
         Ok(Some(Self { free_octets: limit.saturating_sub(used), ..Self::default() }))
     }
@@ -103,12 +106,12 @@ impl Tally {
 
     fn write(&self, tx: &mut Transaction, id: WebhookId) {
         let changes = [
-            (Counter::Events, self.events),
-            (Counter::Octets, self.octets),
-            (Counter::Dropped, self.dropped),
+            (Counted::Events, self.events),
+            (Counted::Octets, self.octets),
+            (Counted::Dropped, self.dropped),
         ];
-        for (counter, delta) in changes.into_iter().filter(|(_, delta)| *delta != 0) {
-            tx.add(keys::counter(id, counter), delta);
+        for (counted, delta) in changes.into_iter().filter(|(_, delta)| *delta != 0) {
+            WEBHOOK_COUNTERS.at(id, counted).add(tx, delta);
         }
     }
 }
@@ -125,7 +128,7 @@ impl WebhookStore {
     /// failed. Also returns how many webhooks of these shards are in their backoff or past it.
     pub async fn due(&self, shards: ShardSet) -> Result<(Vec<(WebhookId, bool)>, usize)> {
         let mut tx = self.database.begin();
-        let pairs = tx.range(keys::all_due(), RangeOptions::SNAPSHOT).collect().await?;
+        let pairs = tx.range(DUE_WEBHOOKS.all(), RangeOptions::SNAPSHOT).collect().await?;
         let now = tx.now().await?.as_millis().max(0).cast_unsigned();
         let mut due = Vec::new();
         let mut failing = 0;
@@ -133,7 +136,7 @@ impl WebhookStore {
             let is_failing = (1..NEVER).contains(&number(value));
             failing += usize::from(is_failing);
             if number(value) <= now {
-                due.push((keys::read_due(key)?, is_failing));
+                due.push((DUE_WEBHOOKS.parse(key)?, is_failing));
             }
         }
         Ok((due, failing))
@@ -143,7 +146,7 @@ impl WebhookStore {
     pub async fn first_events(&self, id: WebhookId, limit: usize) -> Result<Vec<WaitingEvent>> {
         let mut tx = self.database.begin();
         let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };
-        let pairs = tx.range(keys::events(id), options).collect().await?;
+        let pairs = tx.range(WEBHOOK_EVENTS.of(id).range(), options).collect().await?;
         let now = tx.now().await?;
         let read = |(key, value): (Bytes, Bytes)| {
             let EventRecord { id, created, body } = EventRecord::decode(&value)?;
@@ -159,11 +162,11 @@ impl WebhookStore {
 
     /// Deletes all that is left of a deleted webhook.
     pub async fn purge(&self, id: WebhookId) -> Result<()> {
-        self.database.clear_range_in_batches(keys::events(id)).await?;
+        self.database.clear_range_in_batches(WEBHOOK_EVENTS.of(id).range()).await?;
         let forget = self.database.run_idempotent(async |tx| {
-            tx.clear_range(keys::counters(id));
-            tx.clear(keys::state(id));
-            tx.clear(keys::due(id));
+            tx.clear_range(WEBHOOK_COUNTERS.of(id).range());
+            WEBHOOK_STATES.at(id).clear(tx);
+            DUE_WEBHOOKS.at(id).clear(tx);
             Ok(())
         });
         forget.await
@@ -192,7 +195,7 @@ async fn add_events(tx: &mut Transaction, batch: &[EventsOfEntry]) -> Result<u64
             let value = EventRecord { id: event.id, created, body: event.body.clone() }.encode();
             if tally.as_mut().is_some_and(|tally| tally.admit(value.len())) {
                 position += 1;
-                tx.set(keys::event(event.webhook, created, position, &event.id), value);
+                tx.set(WEBHOOK_EVENTS.key(event.webhook, created, position, event.id), value);
             }
         }
     }
@@ -201,7 +204,7 @@ async fn add_events(tx: &mut Transaction, batch: &[EventsOfEntry]) -> Result<u64
         let Some(tally) = tally else { continue };
         tally.write(tx, id);
         // This creates the key, but keeps a backoff or a pause.
-        tx.max(keys::due(id), 0);
+        tx.max(DUE_WEBHOOKS.key(id), 0);
         dropped += tally.dropped.cast_unsigned();
     }
     Ok(dropped)
@@ -225,19 +228,19 @@ async fn finish_attempt(tx: &mut Transaction, id: WebhookId, attempt: &Attempt) 
     for event in &attempt.failed {
         let Some(value) = values.next().flatten() else { continue };
         tx.clear(event.key.clone());
-        tx.set(keys::event(id, now, u32::MAX, &event.id), value);
+        tx.set(WEBHOOK_EVENTS.key(id, now, u32::MAX, event.id), value);
     }
     tally.write(tx, id);
     if let Some(state) = &attempt.state {
-        tx.set(keys::state(id), state.encode());
+        WEBHOOK_STATES.at(id).set(tx, state);
     }
     let first = RangeOptions { limit: Some(1), ..RangeOptions::default() };
-    if tx.range(keys::events(id), first).collect().await?.is_empty() {
-        tx.clear(keys::due(id));
+    if tx.range(WEBHOOK_EVENTS.of(id).range(), first).collect().await?.is_empty() {
+        DUE_WEBHOOKS.at(id).clear(tx);
         return Ok(false);
     }
     let due = due_time(webhook.is_paused, now, attempt.backoff);
-    tx.set(keys::due(id), due.to_le_bytes().to_vec());
+    DUE_WEBHOOKS.at(id).set(tx, &Counter(due));
     Ok(due == 0)
 }
 

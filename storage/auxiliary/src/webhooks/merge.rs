@@ -1,31 +1,18 @@
 //! Webhooks in the merge of a former primary region: a URL that no longer got events there gets none here.
 
 use async_trait::async_trait;
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::merge::ComparedRange;
 use sterna_storage_kv::merge::compare::{Change, Merger};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::table::facts::Facts;
 use sterna_storage_types::Result;
 
-use super::records::Webhook;
 use super::store::WebhookStore;
+use crate::subscribers::{TABLES, Webhook};
 
-/// The records of webhooks, as a merge compares them.
+/// The keys of the webhooks.
 pub const WEBHOOK_RANGE: ComparedRange =
-    ComparedRange { role: DatabaseRole::Mail, prefix: &[subspace::WEBHOOK, b'h'], read: facts };
-
-fn facts(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
-    let webhook = Webhook::decode(value)?;
-    let facts = Facts::existing()
-        .with("URL", &webhook.url)
-        .with("description", &webhook.description)
-        .with("paused", webhook.is_paused)
-        .with("owner", webhook.owner)
-        .with_each("events", &webhook.events);
-    Ok(Some(facts))
-}
+    ComparedRange { role: DatabaseRole::Mail, prefix: b"Oh", read: |key, value| TABLES.facts(key, value) };
 
 #[async_trait]
 impl Merger for WebhookStore {

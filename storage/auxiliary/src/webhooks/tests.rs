@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use sterna_storage_kv::key::subspace;
+use sterna_storage_kv::reseal::reseal;
 use sterna_storage_kv::shards::ShardSet;
 use sterna_storage_kv::{Database, KeyRange, MemoryEngine, RangeOptions};
 use sterna_storage_types::{ClusterKey, DomainId, QueueId, Timestamp};
@@ -95,4 +96,18 @@ async fn full_backlog_drops_and_deletion_purges() {
     assert_eq!(fixture.store.due(ShardSet::ALL).await.expect("reads").0, [(id, false)]);
     fixture.store.purge(id).await.expect("purged");
     assert_eq!(fixture.stored_keys().await, 1, "only the counter of creations stays");
+}
+
+#[tokio::test]
+async fn rotation_reseals_secrets() {
+    let database = Database::new(MemoryEngine::new());
+    let old_key = ClusterKey::random();
+    let new_key = old_key.rotated().expect("rotates");
+    let [old, new] = [&old_key, &new_key].map(|key| WebhookStore::new(database.clone(), key.clone()));
+    let webhook = Webhook::new(None, "https://a.example/".into(), String::new(), Vec::new());
+    let secret = old.create(&webhook).await.expect("created");
+    assert_eq!(reseal(&database, &new_key, &crate::TABLES).await.expect("commits"), 1);
+    let stored = new.webhook(webhook.id).await.expect("reads").expect("exists");
+    assert_eq!(new.secret(&stored).expect("decrypts").expose(), secret.expose());
+    assert!(old.secret(&stored).is_err());
 }

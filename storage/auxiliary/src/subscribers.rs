@@ -1,15 +1,26 @@
-//! What is stored about a webhook.
+//! The stored webhooks. The trace writes its feed only while there is one, so both stores import this module.
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_directory::{Revised, Tenure, revision_of};
-#[cfg(any(test, fuzzing, feature = "testing"))]
-use sterna_storage_kv::fuzzing::{Check, record};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, DomainId, Timestamp};
+use sterna_storage_kv::table::Sealed;
+use sterna_storage_kv::table::facts::Facts;
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction, key_part, tables};
+use sterna_storage_types::{AccountId, DomainId, Result, Timestamp, boxed};
 
-/// Fuzz checks of the stored forms. The order is part of the fuzz corpus, so only append.
-#[cfg(any(test, fuzzing, feature = "testing"))]
-pub const CHECKS: &[Check] = &[record::<Webhook>, record::<DeliveryState>, record::<EventRecord>];
+key_part!(WebhookId([u8; 16]), Domain);
+
+tables! {
+    /// A webhook of a domain, or of the whole server. It sends nothing once its owner has lost the right.
+    pub(crate) STORED_WEBHOOKS: Webhook {
+        key: [b"Oh", id: WebhookId],
+        database: Mail, stripe: Kind, owner: Domain,
+        backup: Copied, migration: Copied, restore: Unaffected, merge: Applied(facts),
+        deletion: By("WebhookStore::delete_domain"), undelete: Kept, rename: Kept,
+        export: Dropped("it is of no use without its secret"), rotation: Resealed(reseal_secret),
+    }
+}
 
 /// Id of a webhook: the id of its domain, or zero for the whole server, then eight random octets.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
@@ -44,7 +55,7 @@ pub struct Webhook {
     /// When it was created, by the wall clock.
     pub created: Timestamp,
     /// The key of the signatures, encrypted with the cluster key.
-    pub(super) sealed_secret: Vec<u8>,
+    pub(crate) sealed_secret: Vec<u8>,
     /// The administrator whose role allows its events to be sent; `None` for the admin token.
     #[serde(default)]
     pub owner: Option<AccountId>,
@@ -102,30 +113,39 @@ impl Record for Webhook {
     const VERSION: u8 = 1;
 }
 
-/// The results of the latest requests to a webhook. Times are by the wall clock.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DeliveryState {
-    /// Failed attempts since the last success.
-    pub failures: u32,
-    /// When the receiver last accepted an event.
-    pub last_success: Option<Timestamp>,
-    /// When and why a request last failed.
-    pub last_error: Option<(Timestamp, String)>,
+/// Returns the keys of the webhooks of one domain, or of those of the whole server.
+pub(crate) fn webhooks_of(domain: Option<DomainId>) -> KeyRange {
+    STORED_WEBHOOKS
+        .schema()
+        .owned_range(domain.map_or(0, |domain| domain.0))
+        .expect("an id begins with its domain")
 }
 
-impl Record for DeliveryState {
-    const VERSION: u8 = 1;
+/// Returns whether any webhook exists.
+pub(crate) async fn has_subscribers(tx: &mut Transaction) -> Result<bool> {
+    let first = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
+    Ok(!tx.range(STORED_WEBHOOKS.all(), first).collect().await?.is_empty())
 }
 
-/// An event that waits for a webhook.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct EventRecord {
-    pub(super) id: [u8; 16],
-    /// When it joined the backlog, by the store clock.
-    pub(super) created: Timestamp,
-    pub(super) body: String,
+/// Returns the associated data for the encryption of a webhook's secret.
+pub(crate) fn secret_context(id: WebhookId) -> Vec<u8> {
+    [&b"webhook"[..], &id.0].concat()
 }
 
-impl Record for EventRecord {
-    const VERSION: u8 = 1;
+fn facts(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
+    let webhook = Webhook::decode(value)?;
+    let facts = Facts::existing()
+        .with("URL", &webhook.url)
+        .with("description", &webhook.description)
+        .with("paused", webhook.is_paused)
+        .with("owner", webhook.owner)
+        .with_each("events", &webhook.events);
+    Ok(Some(facts))
+}
+
+#[boxed]
+async fn reseal_secret(sealed: Sealed<'_>) -> Result<Option<Bytes>> {
+    let mut webhook = Webhook::decode(sealed.value)?;
+    let is_changed = sealed.cluster_key.reseal(&secret_context(webhook.id), &mut webhook.sealed_secret);
+    Ok(is_changed.then(|| webhook.encode()))
 }

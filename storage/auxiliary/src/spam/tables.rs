@@ -1,0 +1,136 @@
+//! The tables of the spam filter. A value of the type `Bytes` is encrypted, and bound to its key (`sealing`).
+
+use bytes::Bytes;
+use sterna_storage_kv::mark::Token;
+use sterna_storage_kv::table::facts::whole_value;
+use sterna_storage_kv::table::{Fates, Prefix, presets};
+use sterna_storage_kv::{KeyRange, fates, key_part, tables};
+use sterna_storage_types::{AccountId, DomainId};
+
+use super::records::{Contributors, ExampleClass, KeysRecord, Mark, MovesRecord, Owner, TaskKind};
+
+/// An account that moves to another domain keeps its records, and the keys of its former domain stay for them.
+const LEARNED: Fates = fates! {
+    backup: Copied, migration: Copied, restore: Dropped("it is bound to the old id"), merge: Reported(whole_value),
+    deletion: Cleared, undelete: Kept, rename: Kept, export: Internal, rotation: Derived("SPAM_KEYS"),
+};
+const EXAMPLES: Fates =
+    fates! { merge: Dropped("`sterna spam learn` takes examples from the merged mail"), ..LEARNED };
+const TRAINED_FOR_ACCOUNT: Fates = fates! { restore: Derived("SPAM_EXAMPLES"), ..LEARNED };
+const TRAINED_FOR_DOMAIN: Fates = fates! { restore: Unaffected, ..LEARNED };
+
+key_part!(Mark([u8; 8]));
+key_part!(ExampleClass { Good, Junk, Sent });
+key_part!(TaskKind { Moves, Account, Domain });
+
+tables! {
+    /// The encryption keys of a domain.
+    pub(crate) SPAM_KEYS: KeysRecord {
+        key: [b"dSk", domain: DomainId],
+        database: Config, stripe: Subspace, owner: Domain,
+        deletion: By("SpamStore::delete"), rotation: By("SpamStore::renew_keys"),
+        ..TRAINED_FOR_DOMAIN
+    }
+    /// A part of an account's contacts, as a `ContactsRecord`.
+    pub(crate) SPAM_CONTACTS: Bytes {
+        key: [b"dSa", account: AccountId, b"c", number: u8],
+        database: Config, stripe: Subspace, owner: Account,
+        ..LEARNED
+    }
+    /// The `SenderLists` of an account.
+    pub(crate) SENDER_LISTS: Bytes {
+        key: [b"dSa", account: AccountId, b"l\0"],
+        database: Config, stripe: Subspace, owner: Account,
+        deletion: By("SpamStore::delete"), export: Dropped("neither form of export has the lists"),
+        ..LEARNED
+    }
+    /// The model of an account.
+    pub(crate) ACCOUNT_MODELS: Bytes {
+        key: [b"dSa", account: AccountId, b"m", number: u8],
+        database: Config, stripe: Subspace, owner: Account,
+        ..TRAINED_FOR_ACCOUNT
+    }
+    /// The `Reputation` of senders for an account.
+    pub(crate) ACCOUNT_REPUTATIONS: Bytes {
+        key: [b"dSa", account: AccountId, b"r\0"],
+        database: Config, stripe: Subspace, owner: Account,
+        ..TRAINED_FOR_ACCOUNT
+    }
+    /// The models of a domain.
+    pub(crate) DOMAIN_MODELS: Bytes {
+        key: [b"dSd", domain: DomainId, b"m", number: u8],
+        database: Config, stripe: Subspace, owner: Domain,
+        ..TRAINED_FOR_DOMAIN
+    }
+    /// The `Reputation` of senders for a domain.
+    pub(crate) DOMAIN_REPUTATIONS: Bytes {
+        key: [b"dSd", domain: DomainId, b"r\0"],
+        database: Config, stripe: Subspace, owner: Domain,
+        ..TRAINED_FOR_DOMAIN
+    }
+    /// An account's examples of one class, as an `IndexRecord`. Their deletion makes the domain unlearn them.
+    pub(crate) SPAM_EXAMPLES: Bytes {
+        key: [b"na", account: AccountId, b"i", class: ExampleClass],
+        database: Mail, stripe: Part("account"), owner: Account,
+        deletion: By("SpamStore::delete_examples"),
+        ..EXAMPLES
+    }
+    /// The features of an example.
+    pub(crate) SPAM_FEATURES: Bytes {
+        key: [b"na", account: AccountId, b"x", id: Mark],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..EXAMPLES
+    }
+    /// The moves that an account has not learned yet.
+    pub(crate) SPAM_MOVES: MovesRecord {
+        key: [b"na", account: AccountId, b"m"],
+        database: Mail, stripe: Part("account"), owner: Account,
+        restore: Dropped("restored messages have other UIDs"), rotation: Plain,
+        ..EXAMPLES
+    }
+    /// The accounts from which a domain has learned.
+    pub(crate) SPAM_CONTRIBUTORS: Contributors {
+        key: [b"nd", domain: DomainId, b"c"],
+        database: Mail, stripe: Kind, owner: Domain,
+        deletion: Cleared,
+        ..presets::INTERNAL
+    }
+    /// The learning that an account has caused. Each task is a key of its own, so accounts never write the same key.
+    pub(crate) SPAM_TASKS: Token {
+        key: [b"nt", kind: TaskKind, domain: DomainId, account: AccountId],
+        database: Mail, stripe: Kind, owner: Account,
+        ..presets::TASK
+    }
+}
+
+/// Begins the keys of an owner's models.
+pub(super) fn models_of(owner: Owner) -> Prefix<(u8,), Bytes> {
+    match owner {
+        Owner::Account(account) => ACCOUNT_MODELS.of(account),
+        Owner::Domain(domain) => DOMAIN_MODELS.of(domain),
+    }
+}
+
+/// Returns the key of an owner's reputation of senders.
+pub(super) fn reputation_of(owner: Owner) -> Bytes {
+    match owner {
+        Owner::Account(account) => ACCOUNT_REPUTATIONS.key(account),
+        Owner::Domain(domain) => DOMAIN_REPUTATIONS.key(domain),
+    }
+}
+
+/// Returns the keys of all that an owner has in the directory's database, except for a domain's encryption keys.
+pub(super) fn knowledge_of(owner: Owner) -> KeyRange {
+    match owner {
+        Owner::Account(account) => ACCOUNT_MODELS.prefix().sharing(account),
+        Owner::Domain(domain) => DOMAIN_MODELS.prefix().sharing(domain),
+    }
+}
+
+/// Returns the keys of an account's examples and moves, or of a domain's contributors.
+pub(super) fn examples_of(owner: Owner) -> KeyRange {
+    match owner {
+        Owner::Account(account) => SPAM_EXAMPLES.prefix().sharing(account),
+        Owner::Domain(domain) => SPAM_CONTRIBUTORS.prefix().sharing(domain),
+    }
+}
