@@ -4,6 +4,7 @@ use std::fs;
 
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::programs::{run, run_with};
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
@@ -12,6 +13,7 @@ use tempfile::TempDir;
 use crate::support::incoming::{json, send};
 use crate::support::mail;
 use crate::support::many_accounts::QUICK_LOGINS;
+use crate::support::spam::{OFFERS, OFFICE, fill_enough};
 
 const NEW_PASSWORD: &str = "a newer and longer password";
 
@@ -159,6 +161,46 @@ fn restored_account_regains_nothing_it_lost() {
     }
     let session = ApiCaller::log_in(&server, &address("purged-same"));
     assert_ne!(session.call("GET", &format!("/accounts/{}", address("bob")), &Value::Null).0, 200);
+}
+
+#[test]
+fn restored_account_regains_sender_lists_and_model() {
+    let (server, _folder) = start(&["purged", "moved", "stays"]);
+    let api = ApiCaller::token(&server);
+    for name in ["purged", "moved", "stays"] {
+        server.cli(&["spam", "allow", &address(name), "kept.test", "gone.test"]);
+        server.cli(&["spam", "block", &address(name), "bore.test"]);
+    }
+    let [purged, stays] = ["purged", "stays"].map(address);
+    // The lists of this account stay encrypted with the key of its former domain.
+    let moved = "moved@far.test";
+    server.cli(&["domain", "add", "far.test"]);
+    server.cli(&["account", "rename", &address("moved"), moved]);
+    fill_enough(&server, "purged", OFFICE, OFFERS);
+    server.cli(&["spam", "learn", &purged]);
+    let learning = || api.get(&format!("/accounts/{purged}/spam"));
+    let learned = learning();
+    assert_eq!(learned["classifying"], true);
+    server.cli(&["backup", "run"]);
+
+    for own in [purged.as_str(), moved, stays.as_str()] {
+        server.cli(&["spam", "unlist", own, "gone.test"]);
+    }
+    server.cli(&["spam", "block", moved, "later.test"]);
+    server.cli(&["spam", "unlist", &stays, "bore.test"]);
+    server.cli(&["account", "delete", moved, "--yes"]);
+    delete(&server, "purged");
+    wait_for("the purge", || server.log().contains("removing the mail of a deleted account").then_some(()));
+    for (own, blocked) in [
+        (purged.as_str(), json!(["bore.test"])),
+        (moved, json!(["bore.test", "later.test"])),
+        (stays.as_str(), json!([])),
+    ] {
+        server.cli(&["backup", "restore", "--account", own]);
+        let lists = api.get(&format!("/accounts/{own}/senders"));
+        assert_eq!(lists, json!({ "allowed": ["kept.test"], "blocked": blocked }), "{own}");
+    }
+    wait_for("the model", || (learning() == learned).then_some(()));
 }
 
 #[test]

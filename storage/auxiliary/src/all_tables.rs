@@ -61,6 +61,7 @@ mod tests {
             (SPAM_MOVES.key(ANN), b"naaccount1m"),
             (SPAM_CONTRIBUTORS.key(HOME), b"nddomain_1c"),
             (SPAM_TASKS.key(TaskKind::Domain, HOME, ANN), b"nt\x02domain_1account1"),
+            (LAST_ALLOWED_SENDERS.key(ANN), b"nlaccount1"),
         ]
     }
 

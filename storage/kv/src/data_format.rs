@@ -89,6 +89,8 @@ impl DataFormat {
     pub const SHARED_EMAIL_INDEX: Self = Self(12);
     /// Conversions of old data have markers, which a node clears if it writes the old form.
     pub const CONVERSION_MARKERS: Self = Self(12);
+    /// The purge of an account records which senders it allowed, so that a restore allows no others.
+    pub const LAST_ALLOWED_SENDERS: Self = Self(12);
     /// Highest format that this release reads.
     pub const CURRENT: Self = Self::SHARED_EMAIL_INDEX;
 

@@ -7,6 +7,7 @@ use sterna_gateway_delivery::deliver::journal::is_archive_copy;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{BackupSection, Config};
 use sterna_storage_kv::in_background;
+use sterna_storage_transfer::ALL_TABLES;
 use sterna_storage_transfer::backup::{
     AccountRestore, BackupLease, BackupProgress, BackupRequest, BackupRun, BackupSource, BackupState,
     BackupSummary, BackupTarget, BackupVerification, RestoreSelection, RestoreTotals,
@@ -188,12 +189,16 @@ impl BackupService {
         // Two concurrent restores could each add the same message.
         let _restoring = self.0.restoring.lock().await;
         let backup = self.target().await?.open(at).await?;
-        let Stores { directory, mail, bodies, .. } = &self.0.stores;
+        let Stores { directory, mail, bodies, spam, mail_db, directory_db, .. } = &self.0.stores;
+        let databases = InstallationDatabases { mail: mail_db.clone(), config: directory_db.clone() };
         let restore = AccountRestore {
             backup: &backup,
             directory,
             mail,
             bodies,
+            spam,
+            databases: &databases,
+            tables: &ALL_TABLES,
             is_archived: is_archive_copy,
             progress,
         };

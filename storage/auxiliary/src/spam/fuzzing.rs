@@ -3,13 +3,13 @@
 use sterna_storage_kv::fuzzing::{Check, record};
 
 use super::records::{
-    ContactsRecord, Contributors, IndexRecord, KeysRecord, MovesRecord, Reputation, SenderLists,
+    AllowedRecord, ContactsRecord, Contributors, IndexRecord, KeysRecord, Reputation, SenderLists,
 };
 
 /// Checks of this module's decoders. The check of the tables does not reach those of encrypted records.
 pub const CHECKS: &[Check] = &[
     record::<IndexRecord>,
-    record::<MovesRecord>,
+    record::<AllowedRecord>,
     record::<Contributors>,
     record::<Reputation>,
     record::<ContactsRecord>,

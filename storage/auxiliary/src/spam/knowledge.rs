@@ -16,7 +16,7 @@ pub const SENDER_LIST_ENTRIES: usize = 1000;
 /// Maximum size of these lists, in octets.
 const SENDER_LIST_OCTETS: usize = 64 * 1024;
 /// Number of records over which an account's contacts are spread, so that a sent message rewrites little.
-const CONTACT_RECORDS: u8 = 16;
+pub(super) const CONTACT_RECORDS: u8 = 16;
 /// Maximum marks in one of these records. The one that was used longest ago is dropped.
 const RECORD_CONTACTS: usize = 512;
 
@@ -33,6 +33,12 @@ pub struct Knowledge {
     pub lists: SenderLists,
     /// Whether a record is left out because it cannot be read.
     pub is_damaged: bool,
+}
+
+impl SenderLists {
+    pub(super) fn is_within_limits(&self) -> bool {
+        self.senders.len() <= SENDER_LIST_ENTRIES && self.encode().len() <= SENDER_LIST_OCTETS
+    }
 }
 
 impl Knowledge {
@@ -142,7 +148,7 @@ impl SpamStore {
                     None => lists.senders.remove(sender),
                 };
             }
-            if lists.senders.len() > SENDER_LIST_ENTRIES || lists.encode().len() > SENDER_LIST_OCTETS {
+            if !lists.is_within_limits() {
                 let limit = format!(
                     "lists of senders: at most {SENDER_LIST_ENTRIES} entries and {SENDER_LIST_OCTETS} octets"
                 );
@@ -166,15 +172,5 @@ impl SpamStore {
             Ok(())
         };
         self.config.run_idempotent(forget).await
-    }
-
-    /// Deletes all records of a deleted account or domain, and the keys of a domain.
-    pub async fn delete(&self, owner: Owner) -> Result<()> {
-        self.delete_examples(owner).await?;
-        self.config.clear_range_in_batches(knowledge_of(owner)).await?;
-        match owner {
-            Owner::Account(_) => Ok(()),
-            Owner::Domain(domain) => self.sealer.erase(domain).await,
-        }
     }
 }

@@ -3,12 +3,13 @@
 //! Examples and tasks are in the mail database. What is needed to judge a message is in the directory's database,
 //! of which a backup region has a replica. Everything that is derived from mail is encrypted.
 //!
-//! Reading order: `records`, `tables`, `sealing`, `store`, then `examples`, `tasks` and `knowledge`.
+//! Reading order: `records`, `tables`, `sealing`, `store`, then `examples`, `tasks`, `knowledge` and `lifecycle`.
 
 mod examples;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 mod knowledge;
+mod lifecycle;
 mod records;
 mod sealing;
 mod store;

@@ -136,6 +136,12 @@ pub struct SenderLists {
     pub senders: BTreeMap<String, bool>,
 }
 
+/// The senders that an account allowed when it was purged.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct AllowedRecord {
+    pub(super) marks: Vec<Mark>,
+}
+
 /// The keys of a domain.
 #[derive(Serialize, Deserialize)]
 pub(crate) struct KeysRecord {
@@ -152,4 +158,13 @@ macro_rules! first_version {
         })*
     };
 }
-first_version!(IndexRecord, MovesRecord, Contributors, Reputation, ContactsRecord, SenderLists, KeysRecord);
+first_version!(
+    IndexRecord,
+    MovesRecord,
+    Contributors,
+    Reputation,
+    ContactsRecord,
+    SenderLists,
+    AllowedRecord,
+    KeysRecord
+);

@@ -11,11 +11,12 @@ use super::records::{Contributors, ExampleClass, KeysRecord, Mark, MovesRecord, 
 
 /// An account that moves to another domain keeps its records, and the keys of its former domain stay for them.
 const LEARNED: Fates = fates! {
-    backup: Copied, migration: Copied, restore: Dropped("it is bound to the old id"), merge: Reported(whole_value),
+    backup: Copied, migration: Copied, restore: By("SpamStore::restore"), merge: Reported(whole_value),
     deletion: Cleared, undelete: Kept, rename: Kept, export: Internal, rotation: Derived("SPAM_KEYS"),
 };
 const EXAMPLES: Fates =
     fates! { merge: Dropped("`sterna spam learn` takes examples from the merged mail"), ..LEARNED };
+/// A restore adds the examples, from which these are trained anew.
 const TRAINED_FOR_ACCOUNT: Fates = fates! { restore: Derived("SPAM_EXAMPLES"), ..LEARNED };
 const TRAINED_FOR_DOMAIN: Fates = fates! { restore: Unaffected, ..LEARNED };
 
@@ -100,6 +101,14 @@ tables! {
         key: [b"nt", kind: TaskKind, domain: DomainId, account: AccountId],
         database: Mail, stripe: Kind, owner: Account,
         ..presets::TASK
+    }
+    /// The senders that a purged account allowed last, as an `AllowedRecord`.
+    pub(crate) LAST_ALLOWED_SENDERS: Bytes {
+        key: [b"nl", account: AccountId],
+        database: Mail, stripe: Kind, owner: Account,
+        restore: Dropped("only a purged account has one"), merge: Dropped("without it, a restore allows no sender"),
+        deletion: Kept("it restricts a restore from any backup, and has only encrypted digests"),
+        ..LEARNED
     }
 }
 

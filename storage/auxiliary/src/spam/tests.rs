@@ -90,7 +90,9 @@ async fn records_are_encrypted_and_deleted_with_owner() {
     assert_eq!(tasks.iter().map(|task| task.kind).collect::<Vec<_>>(), [TaskKind::Domain]);
     store.finish(&tasks).await.unwrap();
     store.delete(Owner::Domain(ANN.domain)).await.unwrap();
-    assert_eq!(pairs(&store).await, []);
+    let [(key, value)] = &pairs(&store).await[..] else { panic!("only the allowed senders' digests stay") };
+    assert_eq!(*key, tables::LAST_ALLOWED_SENDERS.key(ANN.account));
+    assert!(store.sealer.open(&store.config, key, value).await.unwrap().is_none(), "their key is erased");
 }
 
 #[tokio::test]
@@ -139,4 +141,61 @@ async fn lists_and_contacts_are_bounded() {
     let contacts = store.knowledge(OWNER).await.unwrap().contacts;
     assert_eq!(contacts.len(), 8192);
     assert!(contacts.contains(&marks[9999]) && !contacts.contains(&marks[0]));
+}
+
+/// The account that a restore has created, in another domain.
+const RESTORED: Learner = Learner { account: AccountId(4), domain: DomainId(3) };
+
+async fn change_lists(store: &SpamStore, learner: Learner, changes: &[(&str, Option<bool>)]) {
+    let changes: Vec<_> = changes.iter().map(|(sender, change)| ((*sender).to_owned(), *change)).collect();
+    store.change_sender_lists(learner, &changes).await.unwrap();
+}
+
+#[tokio::test]
+async fn repeated_restore_keeps_what_is_newer() {
+    let [backup, store] = [(); 2].map(|()| new_store(&ClusterKey::random()));
+    fill(&backup).await;
+    let found: Vec<_> = (2..=250).map(|number| example(Good, number, false)).collect();
+    backup.add_examples(ANN, &found, [999; 3]).await.unwrap();
+    store.restore(&backup, ANN.account, RESTORED, None).await.unwrap();
+    assert_eq!(store.index(RESTORED.account).await.unwrap(), backup.index(ANN.account).await.unwrap());
+    let features = store.features(&[(RESTORED.account, Mark([1; 8]))]).await.unwrap();
+    assert_eq!(features[0].as_ref().unwrap().expose(), SECRET);
+    let knowledge = store.knowledge(Owner::Account(RESTORED.account)).await.unwrap();
+    assert_eq!(knowledge.lists, backup.sender_lists(ANN.account).await.unwrap());
+    assert_eq!(knowledge.contacts, [Mark(*b"derived ")]);
+    let tasks = store.tasks(None).await.unwrap();
+    assert!(tasks.iter().any(|task| task.kind == TaskKind::Account && task.learner == RESTORED));
+
+    change_lists(&store, RESTORED, &[("derived from mail", None)]).await;
+    store.add_examples(RESTORED, &[example(Good, 1, true)], [999; 3]).await.unwrap();
+    store.restore(&backup, ANN.account, RESTORED, None).await.unwrap();
+    assert_eq!(store.sender_lists(RESTORED.account).await.unwrap(), SenderLists::default());
+    let index = store.index(RESTORED.account).await.unwrap();
+    assert_eq!([index.of(Good).len(), index.of(Junk).len()], [250, 0]);
+}
+
+#[tokio::test]
+async fn restore_allows_only_senders_allowed_at_deletion() {
+    let cases: [(bool, &[(&str, bool)]); 2] = [
+        (false, &[("bore", false), ("kept", true), ("turned", false)]),
+        (true, &[("bore", false), ("kept", true)]),
+    ];
+    for (is_purged, expected) in cases {
+        let [backup, store] = [(); 2].map(|()| new_store(&ClusterKey::random()));
+        let allow = Some(true);
+        let block = Some(false);
+        change_lists(&backup, ANN, &[("bore", block), ("gone", allow), ("kept", allow), ("turned", allow)])
+            .await;
+        change_lists(&store, ANN, &[("kept", allow), ("later", allow), ("turned", block)]).await;
+        if is_purged {
+            store.delete(OWNER).await.unwrap();
+            store.delete(OWNER).await.unwrap();
+        }
+        store.restore(&backup, ANN.account, RESTORED, Some(ANN.account)).await.unwrap();
+        let senders = store.sender_lists(RESTORED.account).await.unwrap().senders;
+        let found: Vec<_> =
+            senders.iter().map(|(sender, is_allowed)| (sender.as_str(), *is_allowed)).collect();
+        assert_eq!(found, expected);
+    }
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::Value;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Result, boxed};
 
@@ -61,6 +62,7 @@ impl Directory {
         account.is_forward_paused = old.is_forward_paused;
         account.second_factor = old.second_factor;
         account.identity.clone_from(&old.identity);
+        let deleted_id = predecessor.last.as_ref().map_or_else(Bytes::new, |last| last.account.0.to_value());
         self.change(async |tx| {
             let mut account = account.clone();
             Box::pin(predecessor.pass_on(tx, &mut account)).await?;
@@ -68,11 +70,18 @@ impl Directory {
             if let Some(factor) = &predecessor.factor {
                 self.shared.put_factor(tx, account.id, factor)?;
             }
-            UNFINISHED_RESTORES.at(account.id).set(tx, &());
+            UNFINISHED_RESTORES.at(account.id).set(tx, &deleted_id);
             change_log::append(tx, vec![address, record, CacheKey::Members(account.domain)]).await
         })
         .await?;
         self.account(account.id).await?.ok_or_else(|| missing(&account.address))
+    }
+
+    /// Returns the deleted account whose place an account takes, while its restore is unfinished. After several
+    /// restores, that is not the one in the backup. Returns `None` if this installation does not know it.
+    pub async fn predecessor_of(&self, id: AccountId) -> Result<Option<AccountId>> {
+        let value = UNFINISHED_RESTORES.at(id).get_snapshot(&mut self.shared.database.begin()).await?;
+        Ok(value.and_then(|value| u64::from_value(&value).ok()).map(AccountId))
     }
 
     /// Returns what an account of a backup could do when it was last deleted, if that is known.

@@ -43,8 +43,9 @@ tables! {
         deletion: Cleared, undelete: Cleared("the old address stays as an ordinary alias"), rename: By("move_address"),
         ..presets::INTERNAL
     }
-    /// The accounts that a restore has created, until their scripts and aliases are restored too.
-    pub(crate) UNFINISHED_RESTORES: () {
+    /// The accounts that a restore has created, until their scripts and aliases are restored too. The value is the id
+    /// of the deleted account whose place it takes, or empty if this installation does not know that one.
+    pub(crate) UNFINISHED_RESTORES: Bytes {
         key: [b"dB", account: AccountId],
         database: Config, stripe: Subspace, owner: Account,
         deletion: Cleared,

@@ -1,5 +1,6 @@
 //! Opens a backup so that the stores can read it as they read a running installation.
 
+use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::{DataFormat, Database};
@@ -27,6 +28,8 @@ pub struct BackupContents {
     pub bodies: BodyStore,
     /// Domains, accounts, aliases.
     pub directory: Directory,
+    /// What the spam filter has learned.
+    pub spam: SpamStore,
     pub(super) target: BackupTarget,
     /// Id of the object list, which names the objects that hold message bodies.
     pub(super) objects: BlobId,
@@ -69,6 +72,7 @@ impl BackupTarget {
             summary: manifest.summary,
             mail: MailStore::new(mail.clone(), bodies.clone(), settings),
             directory: Directory::open(config.clone()).await?.with_cluster_key(self.cluster_key.clone()),
+            spam: SpamStore::new(mail.clone(), config.clone(), self.cluster_key.clone()),
             databases: InstallationDatabases { mail, config },
             bodies,
             target: self.clone(),

@@ -7,11 +7,12 @@
 //! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `target`
 //! (layout of the bucket or folder), `metadata_reader` and `inventory` (the source), `run` (one backup) with
 //! `metadata_copier`, `recorded_copier`, `copied_objects`, `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a
-//! backup like a database), `foreign_message`, `missing` and `restore` (accounts), `restore_objects` (a whole
-//! installation); `state`, `lease` and `request` (shared by the nodes).
+//! backup like a database), `foreign_message`, `missing`, `copied_tables` and `restore` (accounts),
+//! `restore_objects` (a whole installation); `state`, `lease` and `request` (shared by the nodes).
 
 mod contents;
 mod copied_objects;
+mod copied_tables;
 mod engine;
 mod expiry;
 pub(crate) mod foreign_message;

@@ -5,8 +5,10 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use futures::TryStreamExt;
+use sterna_storage_auxiliary::spam::{Learner, SpamStore};
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_directory::{Account, Alias, DIRECTORY_PAGE_ITEMS, Directory, FilterScript, LastAccess};
+use sterna_storage_kv::table::Tables;
 use sterna_storage_mail::mailstore::{
     BodyRef, CopyFilter, DeliveredBody, MailStore, Mailbox, MailboxName, MessageMetadata, NewMessage, Quota,
     SpecialUse,
@@ -16,8 +18,10 @@ use sterna_storage_types::{
 };
 
 use super::contents::BackupContents;
+use super::copied_tables::copy_account;
 use super::foreign_message::{self, CopiedBody, MessageBatch, ensure_mailbox, has_text, hash, is_damage};
 use super::missing::{CopiesByText, MessageCopy, match_bodies};
+use crate::migrate::InstallationDatabases;
 
 /// Number of octets from the start of a message that a filter receives. These octets contain the header, or
 /// the first part of a very long header.
@@ -83,6 +87,12 @@ pub struct AccountRestore<'a> {
     pub mail: &'a MailStore,
     /// The installation's message bodies.
     pub bodies: &'a BodyStore,
+    /// The installation's spam filter.
+    pub spam: &'a SpamStore,
+    /// The databases of these stores.
+    pub databases: &'a InstallationDatabases,
+    /// All tables. Their fates say which of them are copied.
+    pub tables: &'a Tables,
     /// See [`CopyFilter::is_archived`].
     pub is_archived: fn(&[u8]) -> bool,
     /// Progress callback. Receives the number of messages that were compared or restored.
@@ -139,6 +149,8 @@ impl AccountRestore<'_> {
         }
         // A backup that was made after the interruption has only the incomplete account.
         if !is_same_account(&old, &account) && self.directory.is_restore_unfinished(account.id).await? {
+            self.restore_spam_filter(old.id, &account).await?;
+            copy_account(self.tables, &self.backup.databases, old.id, self.databases, account.id).await?;
             let last = self.directory.last_access(&old).await?;
             totals.is_script_inactive = self.restore_scripts(old.id, account.id, last.as_ref()).await?;
             self.restore_identities(old.id, account.id).await?;
@@ -227,6 +239,20 @@ impl AccountRestore<'_> {
         let account = self.directory.recreate_account(old, factor.as_ref(), init_mailboxes).await?;
         tracing::info!(account = %account.address, "deleted account created again from a backup");
         Ok(account)
+    }
+
+    /// Adds the lists of senders, and what the spam filter has learned. Damage to them must not keep mail from
+    /// returning.
+    async fn restore_spam_filter(&self, old: AccountId, account: &Account) -> Result<()> {
+        let learner = Learner { account: account.id, domain: account.domain };
+        let predecessor = self.directory.predecessor_of(account.id).await?;
+        match self.spam.restore(&self.backup.spam, old, learner, predecessor).await {
+            Err(error) if is_damage(&error) => {
+                tracing::error!(account = %account.address, %error, "spam filter cannot be read in the backup");
+                Ok(())
+            }
+            restored => restored,
+        }
     }
 
     /// Adds the scripts that the account lacks. Keeps the scripts that the user has written or activated

@@ -7,6 +7,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use rand::{Rng, SeedableRng};
+use sterna_storage_auxiliary::spam::{Learner, Owner, SpamStore};
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket};
 use sterna_storage_directory::{
     Alias, Directory, Domain, FilterScript, NewAccount, NewDomain, PersonalAlias,
@@ -36,6 +37,7 @@ struct Installation {
     bucket: Bucket,
     mail: MailStore,
     directory: Directory,
+    spam: SpamStore,
     target: BackupTarget,
     folder: TempDir,
 }
@@ -71,7 +73,8 @@ impl Installation {
         let directory = Directory::open(db.clone()).await.expect("opens");
         directory.create_domain(NewDomain::named("a.example".parse().expect("a name"))).await.expect("made");
         let target = BackupTarget::folder(&folder.path().join("backup"), Secret::new(KEY)).await;
-        Self { db, bodies, bucket, mail, directory, target: target.expect("opens"), folder }
+        let spam = SpamStore::new(db.clone(), db.clone(), Secret::new(KEY).into());
+        Self { db, bodies, bucket, mail, directory, spam, target: target.expect("opens"), folder }
     }
 
     async fn account(&self, at: &str) -> (AccountId, DomainId) {
@@ -145,6 +148,9 @@ impl Installation {
             directory,
             mail,
             bodies,
+            spam: &self.spam,
+            databases: &InstallationDatabases { mail: self.db.clone(), config: self.db.clone() },
+            tables: &crate::ALL_TABLES,
             is_archived: |_| false,
             progress: &|_| {},
         };
@@ -319,6 +325,36 @@ async fn repeated_restore_completes_scripts_and_aliases() {
     directory.delete_script(ann, "spare").await.expect("deleted");
     home.restore(backup.at, selection("ann@a.example")).await;
     assert_eq!(directory.script(ann, "spare").await.expect("reads"), None);
+}
+
+#[tokio::test]
+async fn repeated_restore_knows_what_earlier_heir_unlisted() {
+    let home = Installation::new().await;
+    let (mut account, domain) = home.account("ann@a.example").await;
+    let list = async |account: AccountId, sender: &str, change: Option<bool>| {
+        let changes = [(sender.to_owned(), change)];
+        home.spam.change_sender_lists(Learner { account, domain }, &changes).await.expect("changed");
+    };
+    for sender in ["first.example", "second.example", "third.example"] {
+        list(account, sender, Some(true)).await;
+    }
+    let old = home.directory.account(account).await.expect("reads").expect("exists");
+    let backup = home.back_up().await;
+    let rounds: [(&str, &[&str]); 2] =
+        [("first.example", &["second.example", "third.example"]), ("second.example", &["third.example"])];
+    for (unlisted, left) in rounds {
+        list(account, unlisted, None).await;
+        home.directory.delete_account(account).await.expect("deleted");
+        home.spam.delete(Owner::Account(account)).await.expect("deleted");
+        home.directory.forget_deleted_account(account).await.expect("forgotten");
+        // The restore is interrupted after it has created the account.
+        let created =
+            home.directory.recreate_account(&old, None, |id, domain| home.mail.init_account(id, domain));
+        account = created.await.expect("created").id;
+        home.restore(backup.at, selection("ann@a.example")).await;
+        let senders = home.spam.sender_lists(account).await.expect("reads").senders;
+        assert_eq!(senders.keys().map(String::as_str).collect::<Vec<_>>(), left);
+    }
 }
 
 #[tokio::test]
