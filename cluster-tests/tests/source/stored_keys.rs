@@ -3,13 +3,8 @@
 use super::source_rules::{offenders, sources};
 
 /// Files and folders that may start a `KeyWriter` or `KeyReader`. A `Part` of a key only continues one.
-const RAW_KEYS: &[&str] = &[
-    "storage/kv/src/lsm/fuzzing.rs",
-    "storage/kv/src/table/",
-    "storage/kv/src/testing/tables.rs",
-    // Its keys are not declared yet.
-    "storage/mail/",
-];
+const RAW_KEYS: &[&str] =
+    &["storage/kv/src/lsm/fuzzing.rs", "storage/kv/src/table/", "storage/kv/src/testing/tables.rs"];
 
 #[test]
 fn keys_come_from_declared_tables() {

@@ -13,7 +13,6 @@ use sterna_storage_auxiliary::observations::ObservationStore;
 use sterna_storage_auxiliary::policy_cache::PolicyCache;
 use sterna_storage_auxiliary::reports::ReportStore;
 use sterna_storage_auxiliary::spam::Owner;
-use sterna_storage_auxiliary::statistics::StatisticsStore;
 use sterna_storage_auxiliary::trace::{PERIOD_HOURS, Retention, TraceStore};
 use sterna_storage_auxiliary::webhooks::WebhookStore;
 use sterna_storage_kv::shards::{Duty, Outcome, Shard, Shards, Worker};
@@ -176,10 +175,10 @@ async fn remove_domains(stores: &Stores, now: Timestamp) -> Result<()> {
     for (domain, _) in deleted {
         if !stores.directory.is_key_used_elsewhere(domain, &expired).await? {
             stores.spam.delete(Owner::Domain(domain)).await?;
-            StatisticsStore::new(stores.mail_db.clone()).delete(domain).await?;
             WebhookStore::new(stores.mail_db.clone(), stores.cluster_key.clone())
                 .delete_domain(domain)
                 .await?;
+            stores.mail.purge_domain(domain).await?;
             stores.mail.account_index().forget_domain(domain).await?;
             stores.bodies.erase_domain_key(domain).await?;
             stores.directory.forget_deleted_domain(domain).await?;

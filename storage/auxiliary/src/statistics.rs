@@ -230,11 +230,6 @@ impl StatisticsStore {
         }
         Ok(rows)
     }
-
-    /// Deletes the statistics of a domain.
-    pub async fn delete(&self, domain: DomainId) -> Result<()> {
-        self.database.clear_range_in_batches(DOMAIN_STATISTICS.of(domain).range()).await
-    }
 }
 
 /// Begins the keys of a subject's series.
@@ -283,7 +278,8 @@ mod tests {
         assert_eq!(last(&store, &[ONE], Resolution::Hour, at).await.value(Measure::Sent), Some(6));
         assert_eq!(last(&store, &[ONE], Resolution::Day, at).await.value(Measure::Sent), Some(12));
         assert_eq!(last(&store, &[ONE, TWO], Resolution::Day, at).await.value(Measure::Sent), Some(18));
-        store.delete(DomainId(1)).await.expect("deleted");
+        let of_one = DOMAIN_STATISTICS.schema().owned_range(1).expect("begins with the domain");
+        store.database.clear_range_in_batches(of_one).await.expect("deleted");
         assert_eq!(last(&store, &[ONE, TWO], Resolution::Day, at).await.value(Measure::Sent), Some(6));
     }
 

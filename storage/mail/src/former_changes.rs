@@ -113,6 +113,7 @@ mod tests {
     use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
     use sterna_storage_directory::{Account, NewAccount, NewDomain, NewGroup};
     use sterna_storage_kv::merge::note_promotion;
+    use sterna_storage_kv::table::Merge;
     use sterna_storage_kv::{KeyRange, MemoryEngine, RangeOptions, record_data_loss};
     use sterna_storage_types::{AccountId, Address, ClusterKey, Secret, Timestamp};
 
@@ -212,6 +213,16 @@ mod tests {
         async fn state(&self, id: AccountId) -> (String, bool) {
             let account = self.directory.account(id).await.expect("reads").expect("exists");
             (account.password_hash.as_ref().expect("a password").expose().clone(), account.enabled)
+        }
+    }
+
+    #[test]
+    fn tables_with_facts_are_compared() {
+        for table in crate::TABLES.to_vec() {
+            let has_facts = matches!(table.fates.merge, Merge::Applied(_) | Merge::Reported(_));
+            let is_read =
+                [ACCOUNT_RANGE, ACL_RANGE].iter().any(|range| table.prefix.starts_with(range.prefix));
+            assert!(is_read || !has_facts, "{}", table.name);
         }
     }
 

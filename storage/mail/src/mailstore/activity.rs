@@ -3,11 +3,24 @@
 use bytes::Bytes;
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, Transaction};
+use sterna_storage_kv::table::Counter;
+use sterna_storage_kv::{Database, Transaction, tables};
 use sterna_storage_types::{AccountId, Result, Timestamp, boxed};
 
+use super::commands::logins::LOGIN_HISTORIES;
+use super::fates::OF_SESSIONS;
+use super::quota::{ACTIVITY_MARKS, USED_OCTETS};
 use super::records::mailbox::read_account;
-use super::{LoginHistory, MailStore, keys};
+use super::{LoginHistory, MailStore};
+
+tables! {
+    /// The time of the last login in a browser, in milliseconds.
+    pub(super) BROWSER_LOGINS: Counter {
+        key: [b"A", account: AccountId, b"\x0c"],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..OF_SESSIONS
+    }
+}
 
 /// The storage and the last login of an account.
 #[derive(Debug, Clone, Copy)]
@@ -21,7 +34,7 @@ impl Activity {
     /// Reads the activity of these accounts, without read conflicts.
     pub(crate) async fn read_all(tx: &mut Transaction, accounts: &[AccountId]) -> Result<Vec<Self>> {
         let of_account =
-            |id: &AccountId| [keys::usage_octets(*id), keys::browser_login(*id), keys::logins(*id)];
+            |id: &AccountId| [USED_OCTETS.key(*id), BROWSER_LOGINS.key(*id), LOGIN_HISTORIES.key(*id)];
         let keys: Vec<_> = accounts.iter().flat_map(of_account).collect();
         let read = |values: &[Option<Bytes>]| {
             let number = |at: usize| Some(i64::from_le_bytes(*values[at].as_ref()?.first_chunk()?));
@@ -40,8 +53,8 @@ impl MailStore {
     pub async fn record_browser_login(&self, account: AccountId, at: Timestamp) -> Result<()> {
         let record = self.inner.db.run_idempotent(async |tx| {
             read_account(tx, account).await?;
-            tx.max(keys::browser_login(account), at.as_millis().max(0) as u64);
-            tx.set(keys::activity_mark(account), Bytes::new());
+            tx.max(BROWSER_LOGINS.key(account), at.as_millis().max(0) as u64);
+            ACTIVITY_MARKS.at(account).set(tx, &());
             Ok(())
         });
         record.await

@@ -16,8 +16,10 @@ use std::ops::RangeInclusive;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{ModSeq, Result};
+use sterna_storage_kv::tables;
+use sterna_storage_types::{MailboxKey, ModSeq, Result};
 
+use super::fates::COMPUTED;
 use super::varint::{self, Reader};
 use crate::mailstore::records::keywords::KeywordTable;
 use crate::mailstore::records::message::{put_flags, take_flags};
@@ -25,6 +27,27 @@ use crate::mailstore::snapshots::chunk::Columns;
 use crate::mailstore::snapshots::flag_sets::{FlagSetId, FlagSetTable};
 use crate::mailstore::snapshots::run::Run;
 use crate::mailstore::snapshots::snapshot::Snapshot;
+
+tables! {
+    /// The header of a checkpoint.
+    pub(in crate::mailstore) CHECKPOINT_HEADERS: CheckpointHeader {
+        key: [b"g", mailbox: MailboxKey, b"\0"],
+        database: Mail, stripe: Offset(8), owner: Account,
+        ..COMPUTED
+    }
+    /// A block of a checkpoint.
+    pub(in crate::mailstore) CHECKPOINT_PARTS: Bytes {
+        key: [b"g", mailbox: MailboxKey, b"\x01", part: u32],
+        database: Mail, stripe: Offset(8), owner: Account,
+        ..COMPUTED
+    }
+    /// A random value that identifies the current writer while a checkpoint is rewritten in several transactions.
+    pub(in crate::mailstore) CHECKPOINT_WRITERS: Bytes {
+        key: [b"g", mailbox: MailboxKey, b"\x02"],
+        database: Mail, stripe: Offset(8), owner: Account,
+        ..COMPUTED
+    }
+}
 
 /// UIDs per part of a checkpoint; a change rewrites one part. A part takes about 20 octets if its messages
 /// never changed, and 16 KiB if each message has its own flags and MODSEQ. Smaller in unit tests, so that
@@ -38,7 +61,7 @@ const VERSION: u8 = 1;
 const COLUMNS: u8 = 0;
 const RECORDS: u8 = 1;
 
-/// `g acct mailbox 0`: header of a checkpoint.
+/// Header of a checkpoint.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct CheckpointHeader {
     /// Every block includes all commits up to and including this MODSEQ. Some blocks may include later

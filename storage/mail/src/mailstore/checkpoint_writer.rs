@@ -8,10 +8,9 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{Error, MailboxKey, Result};
 
-use super::checkpoint::{self, CheckpointHeader};
-use super::keys;
+use super::checkpoint::{self, CHECKPOINT_HEADERS, CHECKPOINT_PARTS, CHECKPOINT_WRITERS, CheckpointHeader};
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
+use crate::mailstore::records::mailbox::{MAILBOXES, read_account};
 use crate::mailstore::views::load::{load, read_counters};
 use crate::mailstore::write::mailbox_edit::CHECKPOINT_MESSAGES;
 use crate::mailstore::{Counters, MailStore};
@@ -34,7 +33,7 @@ impl MailStore {
         mailbox: MailboxKey,
     ) -> Result<bool> {
         let mut tx = self.inner.db.begin();
-        let known = tx.get_snapshot(&keys::checkpoint_head(mailbox)).await?;
+        let known = tx.get_snapshot(&CHECKPOINT_HEADERS.key(mailbox)).await?;
         let counters = read_counters(&mut tx, mailbox).await;
         drop(tx);
         let renewed = match counters {
@@ -68,16 +67,16 @@ impl MailStore {
         let mut writes = Vec::new();
         for (part, value) in checkpoint::encode_blocks(&snapshot) {
             if stored.remove(&part).as_ref() != Some(&value) {
-                writes.push((keys::checkpoint_part(mailbox, part), Some(value)));
+                writes.push((CHECKPOINT_PARTS.key(mailbox, part), Some(value)));
             }
             // Yield, because processing a mailbox with millions of messages would otherwise block the thread.
             tokio::task::coop::consume_budget().await;
         }
         // Blocks are written in ascending order, so that a partly written checkpoint can lack only the newest
         // messages. A reader adds those messages by replaying the change log.
-        writes.extend(stored.into_keys().map(|part| (keys::checkpoint_part(mailbox, part), None)));
+        writes.extend(stored.into_keys().map(|part| (CHECKPOINT_PARTS.key(mailbox, part), None)));
         let head = CheckpointHeader { modseq: snapshot.highest_modseq }.encode();
-        let writer = keys::checkpoint_writer(mailbox);
+        let writer = CHECKPOINT_WRITERS.key(mailbox);
         let mark = Bytes::copy_from_slice(&rand::random::<[u8; 8]>());
         let mut steps = writes.chunks(self.inner.db.batch_limit(CHECKPOINT_STEP_PARTS)).peekable();
         let mut is_first = true;
@@ -100,7 +99,7 @@ impl MailStore {
                     }
                 }
                 if let Some(head) = head {
-                    tx.set(keys::checkpoint_head(mailbox), head.clone());
+                    tx.set(CHECKPOINT_HEADERS.key(mailbox), head.clone());
                 }
                 Ok(())
             };
@@ -115,8 +114,8 @@ impl MailStore {
     async fn stored_parts(&self, mailbox: MailboxKey) -> Result<Vec<(u32, Bytes)>> {
         let mut tx = self.inner.db.begin();
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-        let pairs = tx.range(keys::checkpoint_parts(mailbox), options).collect().await?;
-        pairs.into_iter().map(|(key, value)| Ok((keys::checkpoint_part_of(&key)?, value))).collect()
+        let pairs = tx.range(CHECKPOINT_PARTS.of(mailbox).range(), options).collect().await?;
+        pairs.into_iter().map(|(key, value)| Ok((CHECKPOINT_PARTS.parse(&key)?.1, value))).collect()
     }
 }
 
@@ -135,12 +134,10 @@ fn is_due(head: Option<&[u8]>, counters: Counters) -> bool {
 // ranges, so that the result stays valid until the commit.
 async fn check_still_current(tx: &mut Transaction, mailbox: MailboxKey, known: Option<&Bytes>) -> Result<()> {
     read_account(tx, mailbox.account).await?;
-    let record = tx.get(&keys::mailbox(mailbox)).await?;
-    let record = MailboxRecord::decode(&record.ok_or(Error::NotFound("mailbox".into()))?)?;
-    if record.deleted.is_some() {
+    if MAILBOXES.at(mailbox).get(tx).await?.is_none_or(|record| record.deleted.is_some()) {
         return Err(Error::NotFound("mailbox".into()));
     }
-    if tx.get(&keys::checkpoint_head(mailbox)).await?.as_ref() != known {
+    if tx.get(&CHECKPOINT_HEADERS.key(mailbox)).await?.as_ref() != known {
         return Err(taken());
     }
     Ok(())

@@ -5,18 +5,22 @@ use bytes::Bytes;
 use sterna_storage_kv::fuzzing::{Check, assert_round_trip, record};
 use sterna_storage_types::Result;
 
+use super::Counters;
 use super::checkpoint::{self, CheckpointHeader};
 use super::commands::logins::LoginHistory;
 use super::commands::push::PushSubscriptions;
-use super::email_index::log::LogRecord;
-use super::email_records::records::{Cursor, EmailRecord, FurtherCopy, Head, SeenChange, ThreadRecord};
+use super::email_records::records::{
+    Cursor, EmailRecord, FurtherCopy, Head, LogRecord, SeenChange, ThreadRecord,
+};
 use super::records::change_log;
 use super::records::deferred_task::DeferredTask;
 use super::records::flag_ranges::FlagRanges;
 use super::records::hold::LegalHold;
 use super::records::import::ImportRecord;
 use super::records::keywords::KeywordTable;
-use super::records::mailbox::{CountersRecord, MailAccountRecord, MailboxRecord, UidReservation};
+use super::records::mailbox::{
+    CountersRecord, MailAccountRecord, MailboxRecord, SUBSCRIPTIONS, UidReservation,
+};
 use super::records::message::{self, ExpungedMessage, StoredMessage};
 use super::records::metadata::MetadataRecord;
 use super::records::own_seen::{OwnSeenState, SeenBlock};
@@ -27,7 +31,6 @@ use super::snapshots::chunk::Columns;
 use super::snapshots::flag_sets::FlagSetTable;
 use super::word_tables::pattern::SearchPattern;
 use super::word_tables::word_table::WordTable;
-use super::{Counters, keys};
 
 /// Checks of this module's decoders.
 pub const CHECKS: &[Check] = &[
@@ -134,7 +137,7 @@ fn work(octets: &Bytes) -> Result<()> {
 
 fn names(octets: &Bytes) -> Result<()> {
     let account = sterna_storage_types::AccountId(7);
-    assert_round_trip(octets, |octets| Ok(keys::subscription(account, &keys::subscription_name(octets)?)))
+    assert_round_trip(octets, |octets| Ok(SUBSCRIPTIONS.key(account, &SUBSCRIPTIONS.parse(octets)?.1)))
 }
 
 /// Checks a checkpoint block. The first input octet is the block's number, and the rest is its value.
@@ -158,16 +161,14 @@ fn checkpoint_block(octets: &Bytes) -> Result<()> {
 
 #[cfg(test)]
 mod tests {
-    use sterna_storage_kv::KeyWriter;
     use sterna_storage_kv::fuzzing::check;
-    use sterna_storage_kv::key::subspace;
 
     use super::*;
     use crate::mailstore::records::keywords::KEYWORDS_PER_MAILBOX;
 
     #[test]
     fn invalid_stored_names_and_keywords_are_corrupt() {
-        let name = KeyWriter::new(subspace::MAILBOX_NAME).u64(7).u8(1).text("a//b").finish();
+        let name = Bytes::from_static(b"f\0\0\0\0\0\0\0\x07\x01a//b\0");
         check(names, &name);
         let too_many: String = (0..=KEYWORDS_PER_MAILBOX).map(|number| format!("k{number} ")).collect();
         check(keywords, &[&[1], too_many.as_bytes()].concat().into());

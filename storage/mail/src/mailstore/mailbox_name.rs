@@ -5,7 +5,11 @@ use std::str::FromStr;
 
 use icu_normalizer::{ComposingNormalizerBorrowed, DecomposingNormalizerBorrowed};
 use serde::{Deserialize, Serialize};
+use sterna_storage_kv::table::Part;
+use sterna_storage_kv::{KeyReader, KeyWriter};
 use sterna_storage_types::{Error, Result};
+
+use super::varint;
 
 /// Longest mailbox name, in octets. Far below the limit of a key, and short enough for a LIST line.
 pub const MAILBOX_NAME_OCTETS: usize = 1_000;
@@ -23,6 +27,20 @@ pub struct MailboxName(Box<str>);
 sterna_storage_types::string_schema!(MailboxName {
     "pattern": r"^[^#/\x00-\x1f\x7f-\x9f\u2028\u2029\ufeff][^/\x00-\x1f\x7f-\x9f\u2028\u2029\ufeff]*(/[^/\x00-\x1f\x7f-\x9f\u2028\u2029\ufeff]+){0,31}$"
 });
+
+impl Part for MailboxName {
+    type Given<'a> = &'a Self;
+    type Parsed = Self;
+    const OCTETS: Option<usize> = None;
+
+    fn write(key: KeyWriter, name: &Self) -> KeyWriter {
+        key.text(name.as_str())
+    }
+
+    fn read(key: &mut KeyReader<'_>) -> Result<Self> {
+        key.text()?.parse().map_err(|_| varint::corrupt())
+    }
+}
 
 impl MailboxName {
     /// The hierarchy separator.

@@ -2,30 +2,27 @@
 
 use async_trait::async_trait;
 use sterna_storage_directory::DirectoryMerger;
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::merge::ComparedRange;
 use sterna_storage_kv::merge::compare::{Change, Merger};
 use sterna_storage_kv::moving::DatabaseRole;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::facts::Facts;
-use sterna_storage_kv::{Database, KeyReader, Transaction};
+use sterna_storage_kv::{Database, Transaction};
 use sterna_storage_types::{AccountId, MailboxKey, Result};
 
-use super::commands::push::PushSubscriptions;
-use super::records::hold::LegalHold;
-use super::records::mailbox::{MailboxRecord, read_account};
-use super::sharing::acl::{Acl, AclChange, AclEntry, AclRecord, Grantee, RightsChange};
+use super::commands::push::{PUSH_SUBSCRIPTIONS, PushSubscriptions, SUBSCRIPTION};
+use super::records::hold::{LEGAL_HOLDS, LegalHold};
+use super::records::mailbox::{MAILBOXES, WHOLE_ACCOUNT, read_account};
+use super::sharing::acl::{Acl, AclChange, AclRecord, RightsChange};
 use super::sharing::acl_edit::{effective_acl, own_acl, write_acl};
 use super::sharing::rights::Rights;
-use super::{MailStore, MailboxName, keys};
+use super::sharing::tables::{ACLS, RIGHTS, rights_in};
+use super::{MailStore, MailboxName, TABLES};
 
 pub(crate) const ACCOUNT_RANGE: ComparedRange =
-    ComparedRange { role: DatabaseRole::Mail, prefix: &[subspace::ACCOUNT], read: facts };
+    ComparedRange { role: DatabaseRole::Mail, prefix: LEGAL_HOLDS.schema().prefix, read: facts };
 pub(crate) const ACL_RANGE: ComparedRange =
-    ComparedRange { role: DatabaseRole::Mail, prefix: &[subspace::ACL], read: facts };
-
-const RIGHTS: &str = "rights";
-const SUBSCRIPTION: &str = "subscription";
+    ComparedRange { role: DatabaseRole::Mail, prefix: ACLS.schema().prefix, read: facts };
 
 /// The records that a merge compares.
 enum Kind {
@@ -34,29 +31,11 @@ enum Kind {
     Acl(MailboxKey),
 }
 
-fn kind_of(key: &[u8]) -> Result<Option<Kind>> {
-    let account = AccountId(KeyReader::new(key, key.first().copied().unwrap_or_default())?.u64()?);
-    Ok(if keys::hold(account) == key {
-        Some(Kind::Hold(account))
-    } else if keys::push_subscriptions(account) == key {
-        Some(Kind::Push(account))
-    } else if keys::acls(account).contains(key) {
-        Some(Kind::Acl(MailboxKey { account, mailbox: keys::acl_mailbox(key)? }))
-    } else {
-        None
-    })
-}
-
-/// One right of an entry: its grantee, whether the entry is negative, and the right's bit.
-type Right = (Grantee, bool, u16);
-
-fn rights_in(acl: &Acl) -> Vec<Right> {
-    let split = |entry: &AclEntry| {
-        let AclEntry { grantee, is_negative, rights } = *entry;
-        let bits = (0..u16::BITS).map(|bit| 1_u16 << bit).filter(move |bit| rights.bits() & bit != 0);
-        bits.map(move |bit| (grantee, is_negative, bit))
-    };
-    acl.entries().iter().flat_map(split).collect()
+fn kind_of(key: &[u8]) -> Option<Kind> {
+    let hold = LEGAL_HOLDS.parse(key).map(Kind::Hold);
+    hold.or_else(|_| PUSH_SUBSCRIPTIONS.parse(key).map(Kind::Push))
+        .or_else(|_| ACLS.parse(key).map(|(account, mailbox)| Kind::Acl(MailboxKey { account, mailbox })))
+        .ok()
 }
 
 fn decode_acl(value: &[u8]) -> Result<Acl> {
@@ -64,21 +43,12 @@ fn decode_acl(value: &[u8]) -> Result<Acl> {
 }
 
 fn facts(key: &[u8], value: &[u8]) -> Result<Option<Facts>> {
-    Ok(match kind_of(key)? {
-        Some(Kind::Hold(_)) => Some(Facts::existing().with("reason", LegalHold::decode(value)?.reason)),
-        Some(Kind::Push(_)) => {
-            let ids = PushSubscriptions::decode(value)?.list.into_iter().map(|subscription| subscription.id);
-            Some(Facts::existing().with_each(SUBSCRIPTION, ids).unreported())
-        }
-        Some(Kind::Acl(_)) => Some(Facts::existing().with_each(RIGHTS, rights_in(&decode_acl(value)?))),
-        None => None,
-    })
+    TABLES.facts(key, value)
 }
 
 /// Returns `None` for the whole account, and for a deleted mailbox.
 async fn name_of(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Option<MailboxName>> {
-    let record =
-        tx.get(&keys::mailbox(mailbox)).await?.map(|value| MailboxRecord::decode(&value)).transpose()?;
+    let record = MAILBOXES.at(mailbox).get(tx).await?;
     Ok(record.filter(|record| record.deleted.is_none()).map(|record| record.name))
 }
 
@@ -88,9 +58,7 @@ async fn inherited(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Acl> {
     let Some(name) = name_of(tx, mailbox).await? else { return Ok(Acl::default()) };
     match name.parent() {
         Some(parent) => Ok(effective_acl(tx, account, &parent).await?.acl),
-        None => {
-            Ok(own_acl(tx, MailboxKey { account, mailbox: keys::WHOLE_ACCOUNT }).await?.unwrap_or_default())
-        }
+        None => Ok(own_acl(tx, MailboxKey { account, mailbox: WHOLE_ACCOUNT }).await?.unwrap_or_default()),
     }
 }
 
@@ -139,7 +107,7 @@ impl RightsMerger<'_> {
                     acl.change(AclChange { grantee, is_negative, rights })?;
                 }
             }
-            if mailbox.mailbox != keys::WHOLE_ACCOUNT && name_of(tx, mailbox).await?.is_none() {
+            if mailbox.mailbox != WHOLE_ACCOUNT && name_of(tx, mailbox).await?.is_none() {
                 return Ok(());
             }
             for &(grantee, is_negative, bit) in &former {
@@ -164,7 +132,7 @@ impl RightsMerger<'_> {
 #[async_trait]
 impl Merger for RightsMerger<'_> {
     async fn apply(&self, change: &Change) -> Result<()> {
-        match kind_of(&change.key)? {
+        match kind_of(&change.key) {
             Some(Kind::Hold(account)) => self.begin_hold(account, change).await,
             Some(Kind::Push(account)) if change.here.is_some() => {
                 let remove = |subscriptions: &mut PushSubscriptions| {
@@ -178,7 +146,7 @@ impl Merger for RightsMerger<'_> {
     }
 
     async fn describe(&self, change: &Change) -> Result<Option<String>> {
-        Ok(match kind_of(&change.key)? {
+        Ok(match kind_of(&change.key) {
             Some(Kind::Hold(account)) => {
                 Some(format!("legal hold of {}", self.directory.owner(account).await?))
             }

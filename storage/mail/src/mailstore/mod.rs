@@ -5,7 +5,7 @@
 //! Reading order:
 //! - names, counters, flags, messages and quota as callers see them
 //! - snapshots: the message list of a mailbox in memory
-//! - stored records: keys, message records, change log, checkpoints
+//! - stored records, each with its tables: messages, change log, checkpoints; `all_tables` lists them
 //! - sharing: rights of users and access control lists
 //! - `MailboxEdit`, which every commit uses; mailbox locks; bulk inserts; reading of UID sets
 //! - views: current snapshots of the open mailboxes
@@ -18,6 +18,7 @@
 //! - deferred tasks, recovery after data loss, and the merge of a former primary region
 
 mod activity;
+mod all_tables;
 mod checkpoint;
 mod checkpoint_writer;
 mod commands;
@@ -25,9 +26,9 @@ mod deferred;
 mod delivery_batches;
 mod email_index;
 mod email_records;
+mod fates;
 mod former;
 mod imported_message;
-mod keys;
 mod locks;
 mod mailbox_name;
 mod merge;
@@ -51,6 +52,7 @@ pub mod fuzzing;
 mod tests;
 
 pub(crate) use activity::Activity;
+pub(crate) use all_tables::TABLES;
 pub use commands::acl::MailboxAcl;
 pub use commands::append::AppendUid;
 pub use commands::changes::ChangedRange;
@@ -70,24 +72,24 @@ pub use commands::read_message::MessageReader;
 pub use commands::replace::Replacement;
 pub use commands::shared_mailboxes::SharedMailbox;
 pub use commands::store_flags::{FlagChange, StoreFlags, StoreFlagsResult};
-pub use email_index::log::EmailChange;
+
 pub use email_index::reader::{EmailIndex, IndexPositions, ListedEmail};
 pub use email_index::view::{EmailView, IndexedEmail, MessageCopy, SharedView};
 pub use email_records::keys::{EmailKey, EmailList};
-pub use email_records::records::{DescribeEmail, EmailCounts, EmailFacts};
+pub use email_records::records::{DescribeEmail, EmailChange, EmailCounts, EmailFacts};
 pub use former::add::MergedCopy;
 pub use former::left::LeftChanges;
 pub use former::origin::{CopyOrigin, Separation};
 pub use former::read::{RetainedCopy, RetainedMailbox};
 pub use former::withheld::OpenRecalls;
 pub use imported_message::{ImportOutcome, ImportedMessage};
-pub(crate) use keys::{ACTIVITY_MARKS, TABLES};
 pub use mailbox_name::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS};
 pub use mailbox_name::{MailboxName, SpecialUse};
 pub(crate) use merge::{ACCOUNT_RANGE, ACL_RANGE, RightsMerger};
 pub use message::{Arrival, Quarantine};
 pub use message::{BodyRef, BodySource, Delivered, Delivery, MailboxTarget, MessageMetadata, NewMessage};
 pub use message::{KEYWORDS_PER_MESSAGE, SUMMARY_OCTETS};
+pub(crate) use quota::ACTIVITY_MARKS;
 pub use quota::{Quota, Usage};
 pub use records::counters::Counters;
 pub use records::hold::LegalHold;

@@ -1,10 +1,43 @@
 //! Storage usage and quota of accounts and domains. Every transaction keeps the usage exact.
 
 use sterna_storage_directory::{Account, Directory};
-use sterna_storage_kv::{RangeOptions, Read, Transaction};
+use sterna_storage_kv::table::{Counter, presets};
+use sterna_storage_kv::{RangeOptions, Read, Transaction, tables};
 use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 
-use super::keys;
+use super::fates::beside;
+
+tables! {
+    /// The octets of the messages of an account, without expunged ones.
+    pub(in crate::mailstore) USED_OCTETS: Counter {
+        key: [b"A", account: AccountId, b"\x01"],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..beside("MESSAGES")
+    }
+    /// The number of those messages.
+    pub(in crate::mailstore) USED_MESSAGES: Counter {
+        key: [b"A", account: AccountId, b"\x02"],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..beside("MESSAGES")
+    }
+    /// The octets of the open accounts of a domain, in shards. One shard may be negative.
+    pub(in crate::mailstore) DOMAIN_USAGES: Counter {
+        key: [b"v", domain: DomainId, shard: u8],
+        database: Mail, stripe: Part("shard"), owner: Domain,
+        undelete: By("move_domain_usage"), rename: By("move_domain_usage"),
+        ..beside("USED_OCTETS")
+    }
+    /// The accounts whose storage or logins have changed, until the index of accounts has seen that.
+    pub(crate) ACTIVITY_MARKS: () {
+        key: [b"zd", account: AccountId],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..presets::TASK
+    }
+}
+
+/// Number of shards of a domain's usage counter. The counter is sharded because many accounts update it at
+/// once.
+const USAGE_SHARDS: u8 = 16;
 
 /// Storage that an account uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -17,9 +50,9 @@ pub struct Usage {
 
 impl Usage {
     pub(super) async fn read(tx: &mut Transaction, account: AccountId) -> Result<Self> {
-        tx.read_ahead(|| [keys::usage_messages(account)]);
-        let octets = read_number(tx, &keys::usage_octets(account)).await?;
-        let messages = read_number(tx, &keys::usage_messages(account)).await?;
+        tx.read_ahead(|| [USED_MESSAGES.key(account)]);
+        let octets = read_number(tx, &USED_OCTETS.key(account)).await?;
+        let messages = read_number(tx, &USED_MESSAGES.key(account)).await?;
         Ok(Self { octets, messages })
     }
 }
@@ -66,10 +99,10 @@ impl QuotaHeadroom {
         domain: DomainId,
         limits: Quota,
     ) -> Result<Self> {
-        tx.read_ahead(|| limits.domain_octets.map(|_| Read::range(keys::domain_usages(domain))));
+        tx.read_ahead(|| limits.domain_octets.map(|_| Read::range(DOMAIN_USAGES.of(domain).range())));
         let mut room = Self { account_octets: None, domain_octets: None };
         if let Some(limit) = limits.account_octets {
-            let used = read_number(tx, &keys::usage_octets(account)).await?;
+            let used = read_number(tx, &USED_OCTETS.key(account)).await?;
             room.account_octets = Some(limit.saturating_sub(used));
         }
         if let Some(limit) = limits.domain_octets {
@@ -101,7 +134,7 @@ impl QuotaHeadroom {
 /// Reads how many octets all accounts of the domain use.
 pub(super) async fn domain_octets(tx: &mut Transaction, domain: DomainId) -> Result<u64> {
     let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-    let shards = tx.range(keys::domain_usages(domain), options).collect().await?;
+    let shards = tx.range(DOMAIN_USAGES.of(domain).range(), options).collect().await?;
     // The usage counter is split into shards. One shard may be negative, so only the sum is clamped at zero.
     let sum = shards.iter().map(|(_, value)| number(value)).fold(0i64, i64::wrapping_add);
     Ok(sum.max(0) as u64)
@@ -124,12 +157,12 @@ pub(in crate::mailstore) fn add_usage(
     messages: i64,
 ) {
     if octets != 0 {
-        tx.add(keys::usage_octets(account), octets);
-        tx.set(keys::activity_mark(account), bytes::Bytes::new());
+        tx.add(USED_OCTETS.key(account), octets);
+        ACTIVITY_MARKS.at(account).set(tx, &());
         add_domain_usage(tx, account, domain, octets);
     }
     if messages != 0 {
-        tx.add(keys::usage_messages(account), messages);
+        tx.add(USED_MESSAGES.key(account), messages);
     }
 }
 
@@ -142,7 +175,7 @@ pub(in crate::mailstore) async fn move_domain_usage(
 ) -> Result<()> {
     // This read adds a conflict range. Otherwise the octets of a concurrent delivery could remain in the
     // usage of `from`.
-    let octets = tx.get(&keys::usage_octets(account)).await?.map_or(0, |value| number(&value));
+    let octets = tx.get(&USED_OCTETS.key(account)).await?.map_or(0, |value| number(&value));
     for (domain, octets) in [(from, -octets), (to, octets)] {
         if let Some(domain) = domain.filter(|_| octets != 0) {
             add_domain_usage(tx, account, domain, octets);
@@ -158,6 +191,6 @@ pub(in crate::mailstore) fn add_domain_usage(
     domain: DomainId,
     octets: i64,
 ) {
-    let shard = (account.0 % u64::from(keys::USAGE_SHARDS)) as u8;
-    tx.add(keys::domain_usage(domain, shard), octets);
+    let shard = (account.0 % u64::from(USAGE_SHARDS)) as u8;
+    tx.add(DOMAIN_USAGES.key(domain, shard), octets);
 }

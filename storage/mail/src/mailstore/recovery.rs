@@ -4,18 +4,19 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::data_loss::{self, IdAllocator, PendingSkip};
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
+use sterna_storage_kv::{Page, PageOptions, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Timestamp, Uid, boxed};
 
 use super::commands::mailboxes::pass_over_mailboxes;
-use super::records::at_loss::{self, MailboxAtLoss};
-use super::records::deferred_task::DeferredTask;
+use super::records::at_loss::{self, KNOWN_RECALLS, LOSS_TIMES, MailboxAtLoss};
+use super::records::deferred_task::BULK_INSERT_TASKS;
 use super::records::loss_epoch::{SKIPPED_MODSEQ_BITS, loss_epoch};
-use super::records::mailbox::{CountersRecord, MailAccountRecord, UidReservation};
+use super::records::mailbox::{
+    CountersRecord, MAIL_ACCOUNTS, MAILBOX_COUNTERS, MAILBOXES, MailAccountRecord,
+};
 use super::withheld::listing::WithheldKind;
-use super::{Counters, MailStore, keys};
+use super::{Counters, MailStore};
 use crate::account_objects::IDENTITY_REVISIONS;
 
 /// UIDs (of 2^32) that a mailbox skips after a data loss. The lost commits cannot have assigned this many
@@ -49,10 +50,10 @@ impl MailStore {
     /// called before any client is served.
     pub async fn record_state_at_loss(&self) -> Result<()> {
         let record_time = async |tx: &mut Transaction| {
-            let key = at_loss::time(data_loss::count(tx).await?);
+            let loss = data_loss::count(tx).await?;
             let now = tx.now().await?;
-            if tx.get(&key).await?.is_none() {
-                tx.set(key, now.as_millis().to_be_bytes().to_vec());
+            if !LOSS_TIMES.at(loss).exists(tx).await? {
+                LOSS_TIMES.at(loss).set(tx, &now.as_millis().cast_unsigned());
             }
             Ok(now)
         };
@@ -61,7 +62,7 @@ impl MailStore {
         for some in recalls.chunks(SKIPPED_STEP_RECORDS) {
             let record = async |tx: &mut Transaction| {
                 for recall in some {
-                    tx.set(at_loss::recall(recall.domain, recall.id, recall.record.since), Bytes::new());
+                    KNOWN_RECALLS.at(recall.domain, recall.id, recall.record.since).set(tx, &());
                 }
                 Ok(())
             };
@@ -73,9 +74,8 @@ impl MailStore {
     /// Returns the time of data loss number `loss` by the store clock, unless an earlier release has recovered
     /// from it.
     pub async fn time_of_loss(&self, loss: u64) -> Result<Option<Timestamp>> {
-        let value = self.inner.db.begin().get_snapshot(&at_loss::time(loss)).await?;
-        let millis = value.and_then(|value| value.first_chunk().copied()).map(i64::from_be_bytes);
-        Ok(millis.map(Timestamp::from_millis))
+        let millis = LOSS_TIMES.at(loss).get_snapshot(&mut self.inner.db.begin()).await?;
+        Ok(millis.map(|millis| Timestamp::from_millis(millis.cast_signed())))
     }
 
     /// Returns whether the account existed after data loss number `loss`.
@@ -87,17 +87,10 @@ impl MailStore {
     /// call continues the work. Must be called before any client is served.
     pub async fn skip_lost_ids(&self) -> Result<()> {
         // Roll back unfinished bulk inserts first, because their unpublished messages occupy the next UIDs.
-        let inserts = self
-            .inner
-            .db
-            .begin()
-            .range(DeferredTask::bulk_inserts(), RangeOptions::default())
-            .collect()
-            .await?;
-        for (key, value) in inserts {
-            if let DeferredTask::BulkInsert { mailbox } = DeferredTask::decode(&key)? {
-                self.roll_back_bulk_insert(mailbox, UidReservation::decode(&value)?).await?;
-            }
+        let inserts =
+            self.inner.db.begin().range(BULK_INSERT_TASKS.all(), RangeOptions::default()).collect().await?;
+        for (mailbox, reservation) in BULK_INSERT_TASKS.entries(&inserts)? {
+            self.roll_back_bulk_insert(mailbox, reservation).await?;
         }
         while self.inner.db.run_idempotent(async |tx| pass_over_some(tx).await).await? {}
         Ok(())
@@ -117,8 +110,7 @@ impl MailStore {
 
     /// Returns the mail store's state for an account that the directory lists.
     pub async fn remains_of(&self, account: AccountId) -> Result<AccountAfterLoss> {
-        let value = self.inner.db.begin().get_snapshot(&keys::account(account)).await?;
-        Ok(match value.map(|value| MailAccountRecord::decode(&value)).transpose()? {
+        Ok(match MAIL_ACCOUNTS.at(account).get_snapshot(&mut self.inner.db.begin()).await? {
             None => AccountAfterLoss::Missing,
             Some(MailAccountRecord { deleted: true, .. }) => AccountAfterLoss::Deleted,
             Some(_) => AccountAfterLoss::Intact,
@@ -129,7 +121,7 @@ impl MailStore {
 // Skips the lost ids in the next batch of accounts or mailboxes. Returns whether there is more to do.
 async fn pass_over_some(tx: &mut Transaction) -> Result<bool> {
     let Some(pending) = PendingSkip::of(tx, IdAllocator::Mail).await? else { return Ok(false) };
-    let spaces = [subspace::ACCOUNT, subspace::COUNTERS].map(|space| KeyRange::prefix(&[space]));
+    let spaces = [MAIL_ACCOUNTS.all(), MAILBOX_COUNTERS.all()];
     let rest = spaces.into_iter().find(|space| pending.next < space.end);
     let Some(mut rest) = rest else {
         at_loss::finish(tx, pending.loss());
@@ -137,26 +129,20 @@ async fn pass_over_some(tx: &mut Transaction) -> Result<bool> {
         return Ok(false);
     };
     rest.begin = rest.begin.max(Bytes::copy_from_slice(&pending.next));
-    let options =
-        RangeOptions { limit: Some(SKIPPED_STEP_RECORDS), snapshot: true, ..RangeOptions::default() };
-    let pairs = tx.range(rest.clone(), options).collect().await?;
+    let Page { pairs, rest } = tx.page(&rest, PageOptions::pairs(SKIPPED_STEP_RECORDS)).await?;
     record_for_merge(tx, pending.loss(), &pairs).await?;
     for (key, value) in &pairs {
-        if keys::counters_of(key).is_some() {
+        if MAILBOX_COUNTERS.has(key) {
             let mut record = CountersRecord::decode(value)?;
             record.counters.pass_over_lost();
             tx.set(key.clone(), record.encode());
-        } else if keys::is_account(key) {
+        } else if MAIL_ACCOUNTS.has(key) {
             let mut record = MailAccountRecord::decode(value)?;
             pass_over_mailboxes(&mut record);
             tx.set(key.clone(), record.encode());
         }
     }
-    let next = match pairs.last() {
-        Some((last, _)) if pairs.len() == SKIPPED_STEP_RECORDS => KeyRange::key(last).end,
-        _ => rest.end,
-    };
-    pending.save_progress(tx, Some(next.to_vec()));
+    pending.save_progress(tx, Some(rest.begin.to_vec()));
     Ok(true)
 }
 
@@ -165,13 +151,13 @@ async fn record_for_merge(tx: &mut Transaction, loss: u64, pairs: &[(Bytes, Byte
     let mut mailboxes = Vec::new();
     let mut accounts = Vec::new();
     for (key, value) in pairs {
-        if let Some(mailbox) = keys::counters_of(key) {
+        if let Ok(mailbox) = MAILBOX_COUNTERS.parse(key) {
             mailboxes.push((mailbox, CountersRecord::decode(value)?.counters));
-        } else if keys::is_account(key) {
-            accounts.push(AccountId(KeyReader::new(key, subspace::ACCOUNT)?.u64()?));
+        } else if let Ok(account) = MAIL_ACCOUNTS.parse(key) {
+            accounts.push(account);
         }
     }
-    let mut wanted: Vec<_> = mailboxes.iter().map(|(mailbox, _)| keys::mailbox(*mailbox)).collect();
+    let mut wanted: Vec<_> = mailboxes.iter().map(|(mailbox, _)| MAILBOXES.key(*mailbox)).collect();
     wanted.extend(accounts.iter().map(|account| IDENTITY_REVISIONS.key(*account)));
     let mut values = tx.get_many(&wanted, true).await?.into_iter();
     for (mailbox, Counters { uid_next, highest_modseq, .. }) in mailboxes {

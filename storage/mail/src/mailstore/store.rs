@@ -12,13 +12,13 @@ use sterna_storage_types::{AccountId, Cache, DomainId, Error, MailboxId, Mailbox
 use super::delivery_batches::DeliveryBatches;
 use super::email_records::records::DescribeEmail;
 use super::locks::MailboxLocks;
-use super::quota::{QuotaHeadroom, domain_octets};
+use super::quota::{DOMAIN_USAGES, QuotaHeadroom, USED_OCTETS, domain_octets};
 use super::records::mailbox::read_account;
 use super::views::cache::ViewCache;
 use super::views::load;
 use super::views::view::View;
 use super::word_tables::word_table_cache::WordTableCache;
-use super::{Counters, Quota, Usage, keys};
+use super::{Counters, Quota, Usage};
 use crate::submissions::SubmissionStore;
 
 /// The mail store's settings.
@@ -175,11 +175,11 @@ impl MailStore {
     /// Returns `OverQuota` if adding `octets` would exceed a limit. Used for the check at RCPT.
     pub async fn check_quota(&self, account: AccountId, octets: u64, limits: Quota) -> Result<()> {
         let mut tx = self.inner.db.begin();
-        tx.read_ahead(|| limits.account_octets.map(|_| keys::usage_octets(account)));
+        tx.read_ahead(|| limits.account_octets.map(|_| USED_OCTETS.key(account)));
         let domain = match self.inner.domains.get(&account) {
             Some(known) if limits.domain_octets.is_none() => known,
             known => {
-                tx.read_ahead(|| known.map(|domain| Read::range(keys::domain_usages(domain))));
+                tx.read_ahead(|| known.map(|domain| Read::range(DOMAIN_USAGES.of(domain).range())));
                 self.domain(&mut tx, account).await?
             }
         };

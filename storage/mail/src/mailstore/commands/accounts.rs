@@ -1,18 +1,18 @@
 //! Creates the mailboxes of a new account, and deletes all mail of an account.
 
 use bytes::Bytes;
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, OperationId, Result, boxed};
+use sterna_storage_types::{AccountId, DomainId, Error, OperationId, Result, boxed};
 
 use super::mailboxes::insert_mailbox;
 use super::push::set_indexed;
 use crate::mailstore::email_records::schedule;
-use crate::mailstore::quota::move_domain_usage;
+use crate::mailstore::quota::{USED_OCTETS, move_domain_usage};
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::mailbox::{MailAccountRecord, read_account};
-use crate::mailstore::{MailStore, MailboxName, SpecialUse, keys};
+use crate::mailstore::records::mailbox::{
+    MAIL_ACCOUNTS, MAILBOX_COUNTERS, MAILBOX_NAMES, MAILBOXES, MailAccountRecord, SUBSCRIPTIONS, read_account,
+};
+use crate::mailstore::{MailStore, MailboxName, SpecialUse};
 
 #[boxed]
 impl MailStore {
@@ -29,10 +29,10 @@ impl MailStore {
         let standard = SpecialUse::STANDARD.into_iter().map(|(name, special)| (name, Some(special)));
         for (name, special_use) in [("INBOX", None)].into_iter().chain(standard) {
             let name: MailboxName = name.parse().expect("a standard name is valid");
-            tx.set(keys::subscription(account, &name), Bytes::new());
+            SUBSCRIPTIONS.at(account, &name).set(tx, &());
             insert_mailbox(tx, account, &mut record, name, special_use);
         }
-        tx.set(keys::account(account), record.encode());
+        MAIL_ACCOUNTS.at(account).set(tx, &record);
         schedule::create(tx, account);
     }
 
@@ -47,7 +47,7 @@ impl MailStore {
     pub async fn add_accounts(&self, accounts: &[(AccountId, DomainId)]) -> Result<()> {
         let add = async |tx: &mut Transaction| {
             for (account, domain) in accounts {
-                if tx.get(&keys::account(*account)).await?.is_some() {
+                if tx.get(&MAIL_ACCOUNTS.key(*account)).await?.is_some() {
                     return Err(Error::Exists("account".into()));
                 }
                 self.init_account_in(tx, *account, *domain);
@@ -63,25 +63,23 @@ impl MailStore {
         let delete = async |tx: &mut Transaction| {
             let mut record = read_account(tx, account).await?;
             record.deleted = true;
-            let mailboxes = tx.range(keys::mailboxes(account), RangeOptions::default()).collect().await?;
-            tx.set(keys::account(account), record.encode());
-            move_domain_usage(tx, account, record.open_domain(), None).await?;
-            tx.clear(keys::usage_octets(account));
             let mailboxes =
-                mailboxes.iter().map(|(key, _)| keys::mailbox_of(key)).collect::<Result<Vec<_>>>()?;
+                tx.range(MAILBOXES.prefix().starting(account), RangeOptions::default()).collect().await?;
+            MAIL_ACCOUNTS.at(account).set(tx, &record);
+            move_domain_usage(tx, account, record.open_domain(), None).await?;
+            tx.clear(USED_OCTETS.key(account));
+            let mailboxes = MAILBOXES.keys(&mailboxes)?;
             // The subspace can have more keys than one transaction may clear. The task clears the others.
             for &mailbox in &mailboxes {
-                tx.clear(keys::counters(MailboxKey { account, mailbox }));
+                tx.clear(MAILBOX_COUNTERS.key(mailbox));
             }
-            tx.clear_range(keys::all_of_account(subspace::MAILBOX_NAME, account));
+            tx.clear_range(MAILBOX_NAMES.prefix().sharing(account));
             set_indexed(tx, account, false).await?;
             tx.set(DeferredTask::Erase { account }.key(), Bytes::new());
             Ok(mailboxes)
         };
         let mailboxes = self.run_exactly_once(delete).await?;
-        mailboxes
-            .into_iter()
-            .for_each(|mailbox| self.inner.views.invalidate(MailboxKey { account, mailbox }));
+        mailboxes.into_iter().for_each(|mailbox| self.inner.views.invalidate(mailbox));
         Ok(())
     }
 }

@@ -3,16 +3,18 @@
 use std::collections::{BTreeSet, HashSet};
 
 use sterna_storage_directory::Directory;
-use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Read, Transaction, Watch};
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result, boxed};
 
-use crate::mailstore::records::mailbox::{MailboxRecord, all_mailboxes, find, find_id, read_account};
+use crate::mailstore::records::mailbox::{
+    MAIL_ACCOUNTS, MAILBOX_NAMES, MAILBOXES, WHOLE_ACCOUNT, all_mailboxes, find, find_id, read_account,
+};
 use crate::mailstore::sharing::acl::{Acl, AclChange, Grantee, User};
 use crate::mailstore::sharing::acl_edit::{effective_acl, own_acl, write_acl};
 use crate::mailstore::sharing::grantees::group_grants_to;
 use crate::mailstore::sharing::rights::Rights;
-use crate::mailstore::{MailStore, MailboxName, keys};
+use crate::mailstore::sharing::tables::{ACL_REVISIONS, ACLS, GROUP_GRANTS};
+use crate::mailstore::{MailStore, MailboxName};
 
 /// An access control list and what it applies to: one mailbox or the whole account.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -41,7 +43,7 @@ impl MailStore {
             return Ok(Rights::ALL);
         }
         let mut tx = self.inner.db.begin();
-        tx.read_ahead(|| [keys::name(account, name)]);
+        tx.read_ahead(|| [MAILBOX_NAMES.key(account, name)]);
         let user = match self.user(&mut tx, user, account).await {
             Err(Error::NotFound(_)) => return Ok(Rights::NONE),
             user => user?,
@@ -52,8 +54,7 @@ impl MailStore {
     /// Returns the user's rights on a mailbox, whatever its name is now. Returns no rights if the mailbox was
     /// deleted.
     pub async fn rights_on(&self, user: AccountId, mailbox: MailboxKey) -> Result<Rights> {
-        let record = self.inner.db.begin().get_snapshot(&keys::mailbox(mailbox)).await?;
-        let record = record.map(|value| MailboxRecord::decode(&value)).transpose()?;
+        let record = MAILBOXES.at(mailbox).get_snapshot(&mut self.inner.db.begin()).await?;
         match record.filter(|record| record.deleted.is_none()) {
             Some(record) => self.rights(user, mailbox.account, &record.name).await,
             None => Ok(Rights::NONE),
@@ -76,13 +77,12 @@ impl MailStore {
     /// Returns a number that changes whenever an access control list of the account changes. Unlike
     /// [`Self::acl_revision`], it is the same on all nodes.
     pub async fn lists_revision(&self, account: AccountId) -> Result<u64> {
-        let value = self.inner.db.begin().get_snapshot(&keys::acl_revision(account)).await?;
-        Ok(value.and_then(|value| value.first_chunk().copied()).map_or(0, u64::from_le_bytes))
+        Ok(ACL_REVISIONS.at(account).get_snapshot(&mut self.inner.db.begin()).await?.unwrap_or_default().0)
     }
 
     /// Returns a watch that completes once an access control list of the account may have changed.
     pub async fn watch_acls(&self, account: AccountId) -> Result<Watch> {
-        self.inner.db.begin().watch(&keys::acl_revision(account)).await
+        self.inner.db.begin().watch(&ACL_REVISIONS.key(account)).await
     }
 
     /// Returns the access control list that applies to the named mailbox. If `name` is `None`, returns the
@@ -95,7 +95,7 @@ impl MailStore {
                 Ok(effective_acl(&mut tx, account, name).await?.acl)
             }
             None => {
-                let whole = MailboxKey { account, mailbox: keys::WHOLE_ACCOUNT };
+                let whole = MailboxKey { account, mailbox: WHOLE_ACCOUNT };
                 Ok(own_acl(&mut tx, whole).await?.unwrap_or_default())
             }
         }
@@ -138,15 +138,15 @@ impl MailStore {
     /// Changes an entry in the list of the whole account and in the lists of all its mailboxes. May fail like
     /// [`Self::change_acl`]. The call can be repeated after an error.
     pub async fn change_all_acls(&self, account: AccountId, change: AclChange) -> Result<()> {
-        let mut lists = vec![keys::WHOLE_ACCOUNT];
+        let mut lists = vec![WHOLE_ACCOUNT];
         let others = self.acl_mailboxes(account).await?;
-        lists.extend(others.into_iter().filter(|mailbox| *mailbox != keys::WHOLE_ACCOUNT));
+        lists.extend(others.into_iter().filter(|mailbox| *mailbox != WHOLE_ACCOUNT));
         for mailbox in lists {
             let mailbox = MailboxKey { account, mailbox };
             let change = async |tx: &mut Transaction| {
                 let domain = read_account(tx, account).await?.domain;
                 let known = own_acl(tx, mailbox).await?;
-                if known.is_none() && mailbox.mailbox != keys::WHOLE_ACCOUNT {
+                if known.is_none() && mailbox.mailbox != WHOLE_ACCOUNT {
                     // The mailbox was deleted meanwhile.
                     return Ok(());
                 }
@@ -155,7 +155,7 @@ impl MailStore {
                 self.change_entry(tx, domain, &mut acl, change).await?;
                 // INBOX stands for the mailboxes that have the list of the whole account.
                 let named = match find(tx, account, &MailboxName::inbox()).await? {
-                    Some((inbox, _)) if mailbox.mailbox == keys::WHOLE_ACCOUNT => {
+                    Some((inbox, _)) if mailbox.mailbox == WHOLE_ACCOUNT => {
                         own_acl(tx, inbox).await?.is_none().then_some(inbox)
                     }
                     _ => Some(mailbox),
@@ -216,7 +216,7 @@ impl MailStore {
         let mut tx = self.inner.db.begin();
         read_account(&mut tx, account).await?;
         let mut lists = Vec::new();
-        if let Some(acl) = own_acl(&mut tx, MailboxKey { account, mailbox: keys::WHOLE_ACCOUNT }).await? {
+        if let Some(acl) = own_acl(&mut tx, MailboxKey { account, mailbox: WHOLE_ACCOUNT }).await? {
             lists.push(MailboxAcl { mailbox: None, acl });
         }
         let mut mailboxes = all_mailboxes(&mut tx, account).await?;
@@ -254,10 +254,10 @@ impl MailStore {
     /// Returns the mailboxes that have a list of their own. The list of the whole account has the id 0.
     pub async fn acl_mailboxes(&self, account: AccountId) -> Result<Vec<MailboxId>> {
         let mut tx = self.inner.db.begin();
-        let mut lists = tx.range(keys::acls(account), RangeOptions::SNAPSHOT);
+        let mut lists = tx.range(ACLS.of(account).range(), RangeOptions::SNAPSHOT);
         let mut mailboxes = Vec::new();
         while let Some((key, _)) = lists.next().await? {
-            mailboxes.push(keys::acl_mailbox(&key)?);
+            mailboxes.push(ACLS.parse(&key)?.1);
         }
         Ok(mailboxes)
     }
@@ -269,14 +269,14 @@ impl MailStore {
         user: AccountId,
         account: AccountId,
     ) -> Result<User> {
-        tx.read_ahead(|| [keys::account(user)]);
+        tx.read_ahead(|| [MAIL_ACCOUNTS.key(user)]);
         let likely = self.inner.domains.get(&account);
-        tx.read_ahead(|| likely.map(|domain| Read::range(keys::group_grants(domain, Some(account)))));
+        tx.read_ahead(|| likely.map(|domain| Read::range(GROUP_GRANTS.of(domain).starting(account))));
         let domain = self.domain(tx, account).await?;
         let is_in_domain = self.domain(tx, user).await? == domain;
         let mut groups = BTreeSet::new();
         if is_in_domain {
-            let range = keys::group_grants(domain, Some(account));
+            let range = GROUP_GRANTS.of(domain).starting(account);
             let grants = group_grants_to(tx, self.inner.directory.get(), user, range).await?;
             groups.extend(grants.into_iter().map(|(_, group)| group));
         }

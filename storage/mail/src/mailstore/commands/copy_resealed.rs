@@ -8,14 +8,14 @@ use sterna_storage_types::{BodyId, DomainId, Error, MailboxKey, Result, Timestam
 use super::copy_move::{BATCH_OCTETS, CopyTarget, CopyUid, TRANSFER_STEP_MESSAGES};
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::flag_ranges::FlagRanges;
-use crate::mailstore::records::message::decode_summary;
+use crate::mailstore::records::message::{MESSAGES, decode_summary};
 use crate::mailstore::search_index::origins::CopiedMessage;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::write::expunged::{ExpungeInfo, schedule_purge};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_batch::MessageBatch;
 use crate::mailstore::write::message_cursor::MessageCursor;
-use crate::mailstore::{MailStore, NewMessage, keys};
+use crate::mailstore::{MailStore, NewMessage};
 
 /// Memory for the bodies of one COPY to an account of another domain, in octets. Such a COPY encrypts the
 /// bodies again. Bodies longer than `bodies.staging_octets` do not count towards this limit.
@@ -110,10 +110,10 @@ impl MailStore {
         let mut moved = CopyUid::default();
         let now = Timestamp::now();
         let gone = ExpungeInfo { at: tx.now().await?, moved: false };
-        tx.read_ahead(|| batch.iter().map(|one| keys::message(from, one.uid.get())));
+        tx.read_ahead(|| batch.iter().map(|one| MESSAGES.key(from, one.uid.get())));
         let ranges = FlagRanges::read(tx, from, false).await?;
         for one in batch {
-            let Some(old) = tx.get(&keys::message(from, one.uid.get())).await? else { continue };
+            let Some(old) = tx.get(&MESSAGES.key(from, one.uid.get())).await? else { continue };
             let old = ranges.message(one.uid, &old)?;
             if old.body != one.old_body {
                 continue;

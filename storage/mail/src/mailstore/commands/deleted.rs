@@ -4,9 +4,7 @@
 use std::collections::BTreeMap;
 
 use futures::{Stream, TryStreamExt as _, stream};
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::record::Record as _;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{PageOptions, Pager, RangeOptions, Transaction};
 use sterna_storage_types::{
     AccountId, CompactSort, Error, MailboxId, MailboxKey, Result, SystemFlag, SystemFlags, Timestamp, Uid,
     UidSet, boxed,
@@ -17,13 +15,13 @@ use super::list_messages::LISTING_STEP_RECORDS;
 use crate::mailstore::commands::copy_move::SharedCopy;
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
-use crate::mailstore::records::message::ExpungedMessage;
+use crate::mailstore::records::mailbox::{MAILBOXES, MailboxRecord, read_account};
+use crate::mailstore::records::message::{EXPUNGED_MESSAGES, ExpungedMessage, uid_of};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::views::load::read_keywords;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_cursor::read_summaries;
-use crate::mailstore::{MailStore, MailboxName, MessageMetadata, Quota, keys};
+use crate::mailstore::{MailStore, MailboxName, MessageMetadata, Quota};
 
 /// A mailbox from which messages were deleted.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -66,18 +64,16 @@ impl MailStore {
     pub async fn deleted_mail(&self, account: AccountId) -> Result<Vec<DeletedMail>> {
         read_account(&mut self.inner.db.begin(), account).await?;
         let mut counts = BTreeMap::<MailboxId, (u64, u64, Timestamp)>::new();
-        let mut left = keys::all_of_account(subspace::EXPUNGED, account);
-        loop {
-            let page = self.inner.db.begin().range(left.clone(), page_options(false)).collect().await?;
-            let Some((last, _)) = page.last() else { break };
-            left.begin = KeyRange::key(last).end;
+        let expunged = EXPUNGED_MESSAGES.prefix().starting(account);
+        let mut pager = Pager::new(expunged, PageOptions::pairs(LISTING_STEP_RECORDS));
+        while let Some(page) = pager.next(&self.inner.db).await? {
             for (key, value) in &page {
                 let ExpungedMessage { at, moved, withheld: mark, .. } = ExpungedMessage::decode(value)?;
                 if moved && mark.is_none() {
                     continue;
                 }
                 let (messages, withheld, last) =
-                    counts.entry(keys::read_mailbox_id(key, subspace::EXPUNGED)?).or_insert((0, 0, at));
+                    counts.entry(EXPUNGED_MESSAGES.parse(key)?.0.mailbox).or_insert((0, 0, at));
                 if moved {
                     *withheld += 1;
                 } else {
@@ -137,14 +133,14 @@ impl MailStore {
         is_wanted: fn(&ExpungedMessage) -> bool,
     ) -> impl Stream<Item = Result<DeletedMessage>> + Send + 'static {
         let pages = stream::try_unfold((self.clone(), after), move |(store, after)| async move {
-            let mut left = keys::all_of_mailbox(subspace::EXPUNGED, mailbox);
-            match after.map(|uid| keys::expunged(mailbox, uid.get())) {
-                Some(key) if is_descending => left.end = key,
-                Some(key) => left.begin = KeyRange::key(&key).end,
-                None => {}
-            }
+            let left = match after.map(Uid::get) {
+                Some(uid) if is_descending => EXPUNGED_MESSAGES.of(mailbox).before(uid),
+                after => EXPUNGED_MESSAGES.of(mailbox).after(after),
+            };
+            let options =
+                RangeOptions { limit: Some(LISTING_STEP_RECORDS), reverse: is_descending, snapshot: true };
             let mut tx = store.inner.db.begin();
-            let page = tx.range(left, page_options(is_descending)).collect().await?;
+            let page = tx.range(left, options).collect().await?;
             let Some((last, _)) = page.last() else { return Ok(None) };
             let keywords = read_keywords(&mut tx, mailbox).await?;
             let mut found = Vec::new();
@@ -153,12 +149,12 @@ impl MailStore {
                 if is_wanted(&expunged) {
                     let ExpungedMessage { at, message, .. } = expunged;
                     let flags = keywords.decode_flags(&message.flags);
-                    let record = message.metadata(mailbox, keys::uid_of(key)?, flags);
+                    let record = message.metadata(mailbox, uid_of(key)?, flags);
                     found.push(Ok(DeletedMessage { at, record }));
                 }
             }
             drop(tx);
-            Ok::<_, Error>(Some((stream::iter(found), (store, Some(keys::uid_of(last)?)))))
+            Ok::<_, Error>(Some((stream::iter(found), (store, Some(uid_of(last)?)))))
         });
         pages.try_flatten()
     }
@@ -212,7 +208,7 @@ impl MailStore {
         let domain = self.domain(tx, to.account).await?;
         let mut edit = MailboxEdit::begin(tx, to).await?;
         // These reads add conflict ranges, so that no purge can drop the bodies before the commit.
-        let wanted: Vec<_> = uids.iter().map(|uid| keys::expunged(from, uid.get())).collect();
+        let wanted: Vec<_> = uids.iter().map(|uid| EXPUNGED_MESSAGES.key(from, uid.get())).collect();
         let mut found = Vec::new();
         for (uid, value) in uids.iter().zip(tx.get_many(&wanted, false).await?) {
             let expunged = value.map(|value| ExpungedMessage::decode(&value)).transpose()?;
@@ -235,18 +231,14 @@ impl MailStore {
             let copy =
                 SharedCopy { message: &expunged.message, summary: &summary, flags: &flags, save_date: now };
             self.copy_one(tx, &mut edit, copy).await?;
-            tx.set(keys::expunged(from, uid.get()), ExpungedMessage { moved: true, ..expunged }.encode());
+            EXPUNGED_MESSAGES.at(from, uid.get()).set(tx, &ExpungedMessage { moved: true, ..expunged });
         }
         Ok(((count, last), edit.finish(tx, domain).into_iter().collect()))
     }
 
     /// Reads the record of a mailbox, even if the mailbox was deleted.
     async fn retained_mailbox(&self, mailbox: MailboxKey) -> Result<MailboxRecord> {
-        let value = self.inner.db.begin().get_snapshot(&keys::mailbox(mailbox)).await?;
-        MailboxRecord::decode(&value.ok_or(Error::NotFound("mailbox".into()))?)
+        let record = MAILBOXES.at(mailbox).get_snapshot(&mut self.inner.db.begin()).await?;
+        record.ok_or(Error::NotFound("mailbox".into()))
     }
-}
-
-fn page_options(reverse: bool) -> RangeOptions {
-    RangeOptions { limit: Some(LISTING_STEP_RECORDS), reverse, snapshot: true }
 }

@@ -2,7 +2,6 @@
 //! access control list.
 
 use sterna_storage_kv::Transaction;
-use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, boxed};
 
 use super::acl::AclEdit;
@@ -10,8 +9,8 @@ use super::mailboxes::{Mailbox, Rename, create_in};
 use super::notifications::names_changed;
 use super::shared_mailboxes::subscribe_to_shared;
 use super::subscriptions::subscribe;
-use crate::mailstore::records::mailbox::{MailboxRecord, all_mailboxes};
-use crate::mailstore::{AclChange, MailStore, MailboxName, SpecialUse, keys};
+use crate::mailstore::records::mailbox::{MAILBOXES, MailboxRecord, all_mailboxes};
+use crate::mailstore::{AclChange, MailStore, MailboxName, SpecialUse};
 
 /// New properties of a mailbox. What is `None` stays as it is.
 #[derive(Debug, Clone, Default)]
@@ -89,7 +88,7 @@ impl MailStore {
             let mut record = read(tx, key).await?;
             if change.special_use.is_some() {
                 record.special_use = None;
-                tx.set(keys::mailbox(key), record.encode());
+                MAILBOXES.at(key).set(tx, &record);
             }
             if change.place.is_some() {
                 let aside = below(record.name.parent().as_ref(), &format!("~{:x}", record.uid_validity))?;
@@ -126,7 +125,7 @@ impl MailStore {
         if change.special_use.is_some() || change.sort_order.is_some() {
             record.special_use = change.special_use.unwrap_or(record.special_use);
             record.sort_order = change.sort_order.unwrap_or(record.sort_order);
-            tx.set(keys::mailbox(key), record.encode());
+            MAILBOXES.at(key).set(tx, &record);
             names_changed(tx, account);
         }
         match change.subscribed {
@@ -143,8 +142,8 @@ impl MailStore {
 }
 
 async fn read(tx: &mut Transaction, mailbox: MailboxKey) -> Result<MailboxRecord> {
-    let record = tx.get(&keys::mailbox(mailbox)).await?.map(|value| MailboxRecord::decode(&value));
-    record.transpose()?.filter(|record| record.deleted.is_none()).ok_or(Error::NotFound("mailbox".into()))
+    let record = MAILBOXES.at(mailbox).get(tx).await?;
+    record.filter(|record| record.deleted.is_none()).ok_or(Error::NotFound("mailbox".into()))
 }
 
 async fn new_name(

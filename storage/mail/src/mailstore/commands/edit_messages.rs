@@ -14,14 +14,16 @@ use super::copy_move::{SINGLE_COMMIT_OCTETS, SharedCopy, TRANSFER_STEP_MESSAGES}
 use crate::mailstore::locks::MailboxLockGuard;
 use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
 use crate::mailstore::quota::QuotaHeadroom;
-use crate::mailstore::records::message::{StoredMessage, decode_summary, encode_summary};
+use crate::mailstore::records::message::{
+    MESSAGES, SUMMARIES, StoredMessage, decode_summary, encode_summary,
+};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::write::expunged::{ExpungeInfo, schedule_purge};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_cursor::{MessageCursor, read_summaries};
 use crate::mailstore::write::own_seen_edit::OwnSeenEdit;
 use crate::mailstore::write::own_seen_transfer;
-use crate::mailstore::{BodyRef, BodySource, MailStore, MessageMetadata, NewMessage, Quota, keys};
+use crate::mailstore::{BodyRef, BodySource, MailStore, MessageMetadata, NewMessage, Quota};
 
 /// The account whose messages change, and the user that changes them.
 #[derive(Debug, Clone, Copy)]
@@ -150,7 +152,7 @@ impl MailStore {
     pub async fn message_for(&self, record: &MessageMetadata, domain: DomainId) -> Result<NewMessage> {
         let mut tx = self.inner.db.begin();
         let mailbox = MailboxKey { account: record.account, mailbox: record.mailbox };
-        let stored = tx.get_snapshot(&keys::summary(mailbox, record.uid.get())).await?;
+        let stored = tx.get_snapshot(&SUMMARIES.key(mailbox, record.uid.get())).await?;
         let (local_header, summary) = decode_summary(&stored.ok_or(Error::NotFound("message".into()))?)?;
         let size = record.size_octets - u64::from(record.local_header_octets);
         let body = match self.domain(&mut tx, record.account).await? == domain {
@@ -376,7 +378,7 @@ impl Edits {
             let edit = self.of(copy.mailbox);
             let stored = edit.encode_flags(tx, flags).await?;
             edit.set_flags(copy.uid, message, stored);
-            tx.set(keys::message(edit.mailbox, copy.uid.get()), message.encode());
+            MESSAGES.at(edit.mailbox, copy.uid.get()).set(tx, message);
         }
         Ok(())
     }

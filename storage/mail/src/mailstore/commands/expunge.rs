@@ -1,14 +1,14 @@
 //! EXPUNGE, and the expiry of old messages: removes messages in batches. Their records and bodies are
 //! retained, so that they can be restored.
 
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{
     AccountId, MailboxId, MailboxKey, Result, SystemFlag, Timestamp, Uid, UidSet, boxed,
 };
 
 use super::copy_move::BATCH_OCTETS;
-use crate::mailstore::records::message::StoredMessage;
+use crate::mailstore::MailStore;
+use crate::mailstore::records::message::{MESSAGES, StoredMessage};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::snapshots::snapshot::Snapshot;
 use crate::mailstore::views::load;
@@ -16,7 +16,6 @@ use crate::mailstore::write::bulk_insert::BATCH_MESSAGES;
 use crate::mailstore::write::expunged::{ExpungeInfo, schedule_purge};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_cursor::MessageCursor;
-use crate::mailstore::{MailStore, keys};
 
 /// Which messages to remove.
 #[derive(Debug, Clone, Copy)]
@@ -34,7 +33,7 @@ impl MailStore {
     pub async fn expire(&self, account: AccountId, mailbox: MailboxId, time: Timestamp) -> Result<usize> {
         let mailbox = MailboxKey { account, mailbox };
         // UID order is also the order of the save dates, so the first message is the oldest.
-        let all = keys::uids(subspace::MESSAGE, mailbox, 1, u32::MAX);
+        let all = MESSAGES.of(mailbox).between(1, u32::MAX);
         let first = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
         let first = self.inner.db.begin().range(all, first).collect().await?;
         let Some((_, oldest)) = first.first() else { return Ok(0) };

@@ -1,12 +1,11 @@
 //! Begins and ends the legal hold of an account. The purge checks for a hold in each of its transactions.
 
-use sterna_storage_kv::record::Record as _;
 use sterna_storage_kv::{DataFormat, Transaction};
 use sterna_storage_types::{AccountId, Error, Result, boxed};
 
-use crate::mailstore::records::hold::{LegalHold, read_hold};
+use crate::mailstore::MailStore;
+use crate::mailstore::records::hold::{LEGAL_HOLDS, LegalHold, read_hold};
 use crate::mailstore::records::mailbox::read_account;
-use crate::mailstore::{MailStore, keys};
 
 /// Maximum length of the reason of a legal hold, in octets.
 const HOLD_REASON_OCTETS: usize = 500;
@@ -36,7 +35,7 @@ impl MailStore {
                 None => tx.now().await?,
             };
             let hold = LegalHold { since, reason: reason.to_owned() };
-            tx.set(keys::hold(account), hold.encode());
+            LEGAL_HOLDS.at(account).set(tx, &hold);
             Ok(hold)
         });
         begin.await
@@ -46,7 +45,7 @@ impl MailStore {
     /// the time for which expunged messages can be restored (`restore_window`).
     pub async fn end_hold(&self, account: AccountId) -> Result<()> {
         let end = self.inner.db.run_idempotent(async |tx: &mut Transaction| {
-            tx.clear(keys::hold(account));
+            tx.clear(LEGAL_HOLDS.key(account));
             Ok(())
         });
         end.await

@@ -2,15 +2,14 @@
 //! import id, so a message that is imported several times is stored only once.
 
 use sterna_storage_kv::Transaction;
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Error, ImportId, MailboxId, MailboxKey, Result, Timestamp, boxed};
 
 use crate::mailstore::quota::QuotaHeadroom;
-use crate::mailstore::records::import::ImportRecord;
+use crate::mailstore::records::import::{IMPORTS, ImportRecord};
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
-use crate::mailstore::{ImportOutcome, ImportedMessage, MailStore, NewMessage, Quota, keys};
+use crate::mailstore::{ImportOutcome, ImportedMessage, MailStore, NewMessage, Quota};
 
 /// Maximum ids of imported messages that one call looks up.
 pub const IMPORT_LOOKUPS: usize = 1_000;
@@ -39,9 +38,7 @@ impl MailStore {
         let mut tx = self.inner.db.begin();
         let mut contents = Vec::with_capacity(ids.len());
         for id in ids {
-            let value = tx.get_snapshot(&keys::imported(account, *id)).await?;
-            contents
-                .push(value.map(|value| ImportRecord::decode(&value)).transpose()?.map(|one| one.content));
+            contents.push(IMPORTS.at(account, *id).get_snapshot(&mut tx).await?.map(|one| one.content));
         }
         Ok(contents)
     }
@@ -103,7 +100,7 @@ impl MailStore {
         let ImportBatch { edit, headroom, now } = batch;
         let account = edit.mailbox.account;
         let record = ImportRecord { content: imported.content }.encode();
-        let copy = keys::imported(account, imported.copy);
+        let copy = IMPORTS.key(account, imported.copy);
         let outcome = if tx.get(&copy).await?.is_some() {
             ImportOutcome::Existed
         } else if let Some(message) = &imported.message {
@@ -121,7 +118,7 @@ impl MailStore {
         } else {
             return Ok(Ok(ImportOutcome::TextNeeded));
         };
-        tx.set(keys::imported(account, imported.source), record);
+        tx.set(IMPORTS.key(account, imported.source), record);
         Ok(Ok(outcome))
     }
 
@@ -129,7 +126,7 @@ impl MailStore {
     pub async fn record_imported_folder(&self, account: AccountId, id: ImportId) -> Result<()> {
         let record = self.inner.db.run_idempotent(async |tx| {
             read_account(tx, account).await?;
-            tx.set(keys::imported(account, id), ImportRecord { content: id }.encode());
+            IMPORTS.at(account, id).set(tx, &ImportRecord { content: id });
             Ok(())
         });
         record.await
@@ -138,7 +135,7 @@ impl MailStore {
     /// Forgets which messages the account has imported: the next import stores all of them again.
     pub async fn forget_imports(&self, account: AccountId) -> Result<()> {
         read_account(&mut self.inner.db.begin(), account).await?;
-        self.inner.db.clear_range_in_batches(keys::all_of_account(subspace::IMPORTED, account)).await
+        self.inner.db.clear_range_in_batches(IMPORTS.of(account).range()).await
     }
 }
 

@@ -8,15 +8,16 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use futures::{Stream, TryStreamExt, stream};
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{RangeOptions, Read, Transaction};
+use sterna_storage_kv::{KeyRange, RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, Error, Flags, MailboxId, MailboxKey, Result, Uid, boxed};
 
-use crate::mailstore::records::flag_ranges::FlagRanges;
+use crate::mailstore::records::flag_ranges::{FLAG_RANGES, FlagRanges, KEYWORD_TABLES};
 use crate::mailstore::records::keywords::KeywordTable;
-use crate::mailstore::records::message::{ExpungedMessage, StoredMessage, decode_summary};
+use crate::mailstore::records::message::{
+    EXPUNGED_MESSAGES, ExpungedMessage, MESSAGES, SUMMARIES, StoredMessage, decode_summary, uid_of,
+};
 use crate::mailstore::views::load::{read_counters, read_keywords};
-use crate::mailstore::{MailStore, MessageMetadata, keys};
+use crate::mailstore::{MailStore, MessageMetadata};
 
 /// Maximum records read in one step of a listing. Reading in steps limits memory, and allows a slow reader to
 /// take longer than a transaction's lifetime.
@@ -56,20 +57,20 @@ impl MailStore {
             return Ok(Vec::new());
         }
         let mut tx = self.inner.db.begin();
-        tx.read_ahead(|| [keys::keywords(mailbox), keys::flag_ranges(mailbox)]);
-        let live: Vec<_> = uids.iter().map(|uid| keys::message(mailbox, uid.get())).collect();
+        tx.read_ahead(|| [KEYWORD_TABLES.key(mailbox), FLAG_RANGES.key(mailbox)]);
+        let live: Vec<_> = uids.iter().map(|uid| MESSAGES.key(mailbox, uid.get())).collect();
         let live = tx.get_many(&live, true).await?;
         let ranges = FlagRanges::read(&mut tx, mailbox, true).await?;
         tx.read_ahead(|| {
             let missing = uids.iter().zip(&live).filter(|(_, value)| value.is_none());
-            missing.map(|(uid, _)| keys::expunged(mailbox, uid.get()))
+            missing.map(|(uid, _)| EXPUNGED_MESSAGES.key(mailbox, uid.get()))
         });
         let mut flags = FlagDecoder::new(mailbox);
         let mut records = Vec::with_capacity(uids.len());
         for (uid, value) in uids.iter().zip(live) {
             let message = if let Some(value) = value {
                 ranges.message(*uid, &value)?
-            } else if let Some(value) = tx.get_snapshot(&keys::expunged(mailbox, uid.get())).await? {
+            } else if let Some(value) = tx.get_snapshot(&EXPUNGED_MESSAGES.key(mailbox, uid.get())).await? {
                 ExpungedMessage::decode(&value)?.message
             } else {
                 records.push(None);
@@ -89,7 +90,7 @@ impl MailStore {
         mut take: impl FnMut(usize, Bytes) -> bool,
     ) -> Result<()> {
         let mut tx = self.inner.db.begin();
-        tx.read_ahead(|| uids.iter().map(|uid| keys::summary(mailbox, uid.get())));
+        tx.read_ahead(|| uids.iter().map(|uid| SUMMARIES.key(mailbox, uid.get())));
         for (at, uid) in uids.iter().enumerate() {
             if !take(at, read_summary(&mut tx, mailbox, *uid).await?.unwrap_or_default()) {
                 break;
@@ -122,8 +123,8 @@ impl MailStore {
         last: u32,
     ) -> Result<ListPage<MessageMetadata>> {
         let mut tx = self.inner.db.begin();
-        tx.read_ahead(|| [keys::keywords(mailbox), keys::flag_ranges(mailbox)]);
-        let (pairs, next) = read_step(&mut tx, subspace::MESSAGE, mailbox, (first, last)).await?;
+        tx.read_ahead(|| [KEYWORD_TABLES.key(mailbox), FLAG_RANGES.key(mailbox)]);
+        let (pairs, next) = read_step(&mut tx, mailbox, MESSAGES.of(mailbox).between(first, last)).await?;
         let mut flags = FlagDecoder::new(mailbox);
         let ranges = FlagRanges::read(&mut tx, mailbox, true).await?;
         let mut records = Vec::with_capacity(pairs.len());
@@ -152,7 +153,7 @@ impl MailStore {
 
     async fn summaries_step(&self, mailbox: MailboxKey, first: u32, last: u32) -> Result<ListPage<Bytes>> {
         let mut tx = self.inner.db.begin();
-        let (pairs, next) = read_step(&mut tx, subspace::SUMMARY, mailbox, (first, last)).await?;
+        let (pairs, next) = read_step(&mut tx, mailbox, SUMMARIES.of(mailbox).between(first, last)).await?;
         let summary = |(uid, value): (Uid, Bytes)| Ok((uid, decode_summary(&value)?.1));
         Ok((pairs.into_iter().map(summary).collect::<Result<_>>()?, next))
     }
@@ -162,7 +163,7 @@ impl MailStore {
     pub async fn summary(&self, account: AccountId, mailbox: MailboxId, uid: Uid) -> Result<Option<Bytes>> {
         let mailbox = MailboxKey { account, mailbox };
         let mut tx = self.inner.db.begin();
-        tx.read_ahead(|| [keys::summary(mailbox, uid.get())]);
+        tx.read_ahead(|| [SUMMARIES.key(mailbox, uid.get())]);
         match read_live(&mut tx, mailbox, uid).await? {
             Some(_) => read_summary(&mut tx, mailbox, uid).await,
             None => Ok(None),
@@ -184,11 +185,11 @@ impl MailStore {
 /// UIDNEXT, which are not published yet.
 async fn read_live(tx: &mut Transaction, mailbox: MailboxKey, uid: Uid) -> Result<Option<Bytes>> {
     tx.read_ahead(|| {
-        [keys::message(mailbox, uid.get()), keys::keywords(mailbox), keys::flag_ranges(mailbox)]
+        [MESSAGES.key(mailbox, uid.get()), KEYWORD_TABLES.key(mailbox), FLAG_RANGES.key(mailbox)]
     });
     match read_counters(tx, mailbox).await {
         Ok(counters) if uid.get() < counters.uid_next => {
-            tx.get_snapshot(&keys::message(mailbox, uid.get())).await
+            tx.get_snapshot(&MESSAGES.key(mailbox, uid.get())).await
         }
         Ok(_) | Err(Error::NotFound(_)) => Ok(None),
         Err(error) => Err(error),
@@ -224,7 +225,7 @@ impl FlagDecoder {
 }
 
 async fn read_summary(tx: &mut Transaction, mailbox: MailboxKey, uid: Uid) -> Result<Option<Bytes>> {
-    let value = tx.get_snapshot(&keys::summary(mailbox, uid.get())).await?;
+    let value = tx.get_snapshot(&SUMMARIES.key(mailbox, uid.get())).await?;
     let summary = value.map(|value| decode_summary(&value)).transpose()?.map(|(_, summary)| summary);
     Ok(summary.filter(|summary| !summary.is_empty()))
 }
@@ -251,15 +252,13 @@ where
     .try_flatten()
 }
 
-/// Reads one page of values from a subspace, for a range of UIDs. Ignores records at or above UIDNEXT,
+/// Reads one page of a range of the mailbox's messages or summaries. Ignores records at or above UIDNEXT,
 /// because they are not published yet.
 pub(in crate::mailstore) async fn read_step(
     tx: &mut Transaction,
-    space: u8,
     mailbox: MailboxKey,
-    (first, last): (u32, u32),
+    range: KeyRange,
 ) -> Result<ListPage<Bytes>> {
-    let range = keys::uids(space, mailbox, first, last);
     tx.read_ahead(|| [Read::range(range.clone())]);
     let uid_next = read_counters(tx, mailbox).await?.uid_next;
     let limit = Some(LISTING_STEP_RECORDS);
@@ -269,7 +268,7 @@ pub(in crate::mailstore) async fn read_step(
     while octets < LISTING_STEP_OCTETS
         && let Some((key, value)) = pairs.next().await?
     {
-        let uid = keys::uid_of(&key)?;
+        let uid = uid_of(&key)?;
         if uid.get() >= uid_next {
             break;
         }

@@ -6,13 +6,23 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions, Transaction};
+use sterna_storage_kv::{Page, PageOptions, Transaction, tables};
 use sterna_storage_types::{AccountId, CompactSort, Credential, Error, Result, Timestamp, boxed};
 
+use crate::mailstore::MailStore;
+use crate::mailstore::fates::OF_SESSIONS;
+use crate::mailstore::quota::ACTIVITY_MARKS;
 use crate::mailstore::records::mailbox::read_account;
-use crate::mailstore::{MailStore, keys};
+
+tables! {
+    /// The recent logins of an account.
+    pub(in crate::mailstore) LOGIN_HISTORIES: LoginHistory {
+        key: [b"A", account: AccountId, b"\x06"],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..OF_SESSIONS
+    }
+}
 
 /// Maximum entries in an account's list of recent logins by mail programs. One login is kept for each
 /// combination of protocol, address and credential.
@@ -84,8 +94,8 @@ impl MailStore {
                 let old = read_history(tx, *account).await?;
                 let logins = RecentLogin::newest([old.logins, new.logins.clone()].concat(), now);
                 let password_hint = new.password_hint.or(old.password_hint);
-                tx.set(keys::logins(*account), LoginHistory { logins, password_hint }.encode());
-                tx.set(keys::activity_mark(*account), Bytes::new());
+                LOGIN_HISTORIES.at(*account).set(tx, &LoginHistory { logins, password_hint });
+                ACTIVITY_MARKS.at(*account).set(tx, &());
             }
             Ok(())
         };
@@ -96,16 +106,14 @@ impl MailStore {
     /// number of removed hints, and `after` for the next batch, or `None` at the end. A batch without hints
     /// writes nothing.
     pub async fn remove_password_hints(&self, after: Option<&Bytes>) -> Result<(usize, Option<Bytes>)> {
-        let mut range = KeyRange::prefix(&[subspace::ACCOUNT]);
-        if let Some(after) = after {
-            range.begin = KeyRange::key(after).end;
-        }
-        let options = RangeOptions { limit: Some(HINT_BATCH_KEYS), ..RangeOptions::SNAPSHOT };
-        let batch = self.inner.db.begin().range(range, options).collect().await?;
+        let range = LOGIN_HISTORIES.all().after(after.map(|key| &key[..]));
+        let Page { pairs, rest } =
+            self.inner.db.begin().page(&range, PageOptions::pairs(HINT_BATCH_KEYS)).await?;
         let mut accounts = Vec::new();
-        for (key, value) in &batch {
-            let account = AccountId(KeyReader::new(key, subspace::ACCOUNT)?.u64()?);
-            if *key == keys::logins(account) && LoginHistory::decode(value)?.password_hint.is_some() {
+        for (key, value) in &pairs {
+            if let Ok(account) = LOGIN_HISTORIES.parse(key)
+                && LoginHistory::decode(value)?.password_hint.is_some()
+            {
                 accounts.push(account);
             }
         }
@@ -113,7 +121,7 @@ impl MailStore {
             for account in &accounts {
                 let mut history = read_history(tx, *account).await?;
                 if history.password_hint.take().is_some() {
-                    tx.set(keys::logins(*account), history.encode());
+                    LOGIN_HISTORIES.at(*account).set(tx, &history);
                 }
             }
             Ok(())
@@ -121,7 +129,7 @@ impl MailStore {
         if !accounts.is_empty() {
             self.inner.db.run_idempotent(remove).await?;
         }
-        let next = batch.last().filter(|_| batch.len() == HINT_BATCH_KEYS).map(|(key, _)| key.clone());
+        let next = pairs.last().filter(|_| !rest.is_empty()).map(|(key, _)| key.clone());
         Ok((accounts.len(), next))
     }
 
@@ -132,6 +140,5 @@ impl MailStore {
 }
 
 async fn read_history(tx: &mut Transaction, account: AccountId) -> Result<LoginHistory> {
-    let Some(value) = tx.get(&keys::logins(account)).await? else { return Ok(LoginHistory::default()) };
-    LoginHistory::decode(&value)
+    Ok(LOGIN_HISTORIES.at(account).get(tx).await?.unwrap_or_default())
 }

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::Counter;
 use sterna_storage_kv::{RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, ModSeq, Result, Timestamp, boxed};
 
@@ -13,9 +14,11 @@ use super::notifications::names_changed;
 use super::subscriptions::read_subscriptions;
 use crate::mailstore::locks::MailboxLockGuard;
 use crate::mailstore::quota::add_usage;
+use crate::mailstore::records::change_log::TRIMMED_THROUGH;
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::mailbox::{
-    CountersRecord, MailAccountRecord, MailboxRecord, NameAllowance, all_mailboxes, check_key_count, find,
+    CountersRecord, MAIL_ACCOUNTS, MAILBOX_COUNTERS, MAILBOX_NAMES, MAILBOXES, MailAccountRecord,
+    MailboxRecord, NameAllowance, SUBSCRIPTIONS, WHOLE_ACCOUNT, all_mailboxes, check_key_count, find,
     find_id, mailboxes_within, read_account, subtree,
 };
 use crate::mailstore::sharing::account_rights::AccountRights;
@@ -23,7 +26,7 @@ use crate::mailstore::sharing::acl::User;
 use crate::mailstore::sharing::acl_edit::{own_acl, write_acl};
 use crate::mailstore::sharing::inheritance::{keep_rights_in_deletion, keep_rights_in_rename};
 use crate::mailstore::sharing::rights::Rights;
-use crate::mailstore::{Counters, MailStore, MailboxName, SpecialUse, keys};
+use crate::mailstore::{Counters, MailStore, MailboxName, SpecialUse};
 
 /// Maximum mailboxes of an account. One transaction can rename all of them.
 pub(crate) const MAILBOXES_PER_ACCOUNT: usize = 5_000;
@@ -88,7 +91,7 @@ impl MailStore {
     /// Returns all mailboxes, sorted by name. Fails with `NotFound` if there is no such account.
     pub async fn mailboxes(&self, account: AccountId) -> Result<Vec<Mailbox>> {
         let mut tx = self.inner.db.begin();
-        tx.read_ahead(|| [Read::range(keys::mailboxes(account))]);
+        tx.read_ahead(|| [Read::range(MAILBOXES.prefix().starting(account))]);
         let subscribed: HashSet<_> = read_subscriptions(&mut tx, account).await?.into_iter().collect();
         let records = all_mailboxes(&mut tx, account).await?;
         if records.is_empty() {
@@ -111,7 +114,7 @@ impl MailStore {
         octets: usize,
     ) -> Result<Option<(Vec<Mailbox>, Vec<MailboxName>)>> {
         let mut tx = self.inner.db.begin();
-        tx.read_ahead(|| [Read::range(keys::subscriptions(account))]);
+        tx.read_ahead(|| [Read::range(SUBSCRIPTIONS.of(account).range())]);
         let mut allowance = NameAllowance(octets);
         let Some(records) = mailboxes_within(&mut tx, account, &mut allowance).await? else {
             return Ok(None);
@@ -120,9 +123,9 @@ impl MailStore {
             read_account(&mut tx, account).await?;
         }
         let mut subscribed = HashSet::new();
-        let mut pairs = tx.range(keys::subscriptions(account), RangeOptions::SNAPSHOT);
+        let mut pairs = tx.range(SUBSCRIPTIONS.of(account).range(), RangeOptions::SNAPSHOT);
         while let Some((key, _)) = pairs.next().await? {
-            let name = keys::subscription_name(&key)?;
+            let name = SUBSCRIPTIONS.parse(&key)?.1;
             let Some(()) = allowance.take(&name) else { return Ok(None) };
             subscribed.insert(name);
         }
@@ -137,9 +140,9 @@ impl MailStore {
     /// Returns the mailbox with that name. Fails with `NotFound` if there is none.
     pub async fn mailbox(&self, account: AccountId, name: &MailboxName) -> Result<Mailbox> {
         let mut tx = self.inner.db.begin();
-        tx.read_ahead(|| [keys::subscription(account, name)]);
+        tx.read_ahead(|| [SUBSCRIPTIONS.key(account, name)]);
         let (key, record) = find(&mut tx, account, name).await?.ok_or_else(not_found)?;
-        let subscribed = tx.get_snapshot(&keys::subscription(account, &record.name)).await?.is_some();
+        let subscribed = tx.get_snapshot(&SUBSCRIPTIONS.key(account, &record.name)).await?.is_some();
         Ok(record.listed(key.mailbox, subscribed))
     }
 
@@ -219,24 +222,24 @@ impl MailStore {
         }
         keep_rights_in_rename(tx, record.domain, moved, from, to).await?;
         // Clear all old names first, because a new name may equal the old name of another mailbox.
-        moving.iter().for_each(|(_, mailbox)| tx.clear(keys::name(account, &mailbox.name)));
+        moving.iter().for_each(|(_, mailbox)| tx.clear(MAILBOX_NAMES.key(account, &mailbox.name)));
         create_superiors(tx, account, &mut record, to).await?;
         for (id, mut mailbox) in moving {
             let name = mailbox.name.renamed(from, to)?;
-            if tx.get(&keys::name(account, &name)).await?.is_some() {
+            if tx.get(&MAILBOX_NAMES.key(account, &name)).await?.is_some() {
                 return Err(exists());
             }
-            tx.set(keys::name(account, &name), id.0.to_be_bytes().to_vec());
+            MAILBOX_NAMES.at(account, &name).set(tx, &id.0);
             // The mailbox keeps its UIDVALIDITY (RFC 9051 §6.3.6). This is safe because each value is
             // unique within the account: no earlier mailbox with the new name can have had the same
             // UIDVALIDITY.
             mailbox.name = name;
-            tx.set(keys::mailbox(MailboxKey { account, mailbox: id }), mailbox.encode());
+            MAILBOXES.at(MailboxKey { account, mailbox: id }).set(tx, &mailbox);
         }
         move_subscriptions(tx, account, from, to).await?;
         names_changed(tx, account);
         check_count(tx, account).await?;
-        tx.set(keys::account(account), record.encode());
+        MAIL_ACCOUNTS.at(account).set(tx, &record);
         Ok(())
     }
 
@@ -299,7 +302,7 @@ impl MailStore {
         let delete = async |tx: &mut Transaction| {
             let domain = self.domain(tx, account).await?;
             let (mailbox, mut record) = find(tx, account, name).await?.ok_or_else(not_found)?;
-            let key = keys::counters(mailbox);
+            let key = MAILBOX_COUNTERS.key(mailbox);
             let counters = CountersRecord::decode(&tx.get(&key).await?.ok_or_else(not_found)?)?;
             if !may_delete(&counters) {
                 return Ok((mailbox, false));
@@ -307,8 +310,8 @@ impl MailStore {
             let counters = counters.counters;
             keep_rights_in_deletion(tx, domain, mailbox, &record.name).await?;
             record.deleted = Some(tx.now().await?);
-            tx.set(keys::mailbox(mailbox), record.encode());
-            tx.clear(keys::name(account, &record.name));
+            MAILBOXES.at(mailbox).set(tx, &record);
+            tx.clear(MAILBOX_NAMES.key(account, &record.name));
             names_changed(tx, account);
             tx.clear(key);
             tx.clear(DeferredTask::BulkInsert { mailbox }.key());
@@ -329,7 +332,7 @@ impl MailStore {
     /// Waits for this node's other renames and deletions in the account. Each holds all the account's names
     /// in memory, and only one of them could commit. Must be called before a mailbox is locked.
     pub(super) async fn lock_hierarchy(&self, account: AccountId) -> MailboxLockGuard {
-        self.inner.locks.lock(MailboxKey { account, mailbox: keys::WHOLE_ACCOUNT }).await
+        self.inner.locks.lock(MailboxKey { account, mailbox: WHOLE_ACCOUNT }).await
     }
 
     // Invalidates the view of the mailbox that a commit renamed or deleted. If the outcome of the commit is
@@ -365,9 +368,9 @@ pub(super) async fn create_in(
     create_superiors(tx, account, &mut record, name).await?;
     let mut mailbox = insert_mailbox(tx, account, &mut record, name.clone(), special_use);
     // A name can be subscribed before the mailbox exists.
-    mailbox.subscribed = tx.get_snapshot(&keys::subscription(account, name)).await?.is_some();
+    mailbox.subscribed = tx.get_snapshot(&SUBSCRIPTIONS.key(account, name)).await?.is_some();
     check_count(tx, account).await?;
-    tx.set(keys::account(account), record.encode());
+    MAIL_ACCOUNTS.at(account).set(tx, &record);
     Ok(mailbox)
 }
 
@@ -384,12 +387,12 @@ pub(in crate::mailstore) fn insert_mailbox(
     let uid_validity = next_uid_validity(record);
     record.next_mailbox += 1;
     record.last_uid_validity = uid_validity;
-    tx.set(keys::name(account, &name), key.mailbox.0.to_be_bytes().to_vec());
+    MAILBOX_NAMES.at(account, &name).set(tx, &key.mailbox.0);
     let mailbox = MailboxRecord { name, special_use, uid_validity, deleted: None, sort_order: 0 };
-    tx.set(keys::mailbox(key), mailbox.encode());
+    MAILBOXES.at(key).set(tx, &mailbox);
     names_changed(tx, account);
     let counters = CountersRecord { counters: Counters::new(uid_validity), reservation: None };
-    tx.set(keys::counters(key), counters.encode());
+    MAILBOX_COUNTERS.at(key).set(tx, &counters);
     mailbox.listed(key.mailbox, false)
 }
 
@@ -408,13 +411,13 @@ pub(in crate::mailstore) async fn replace_mailbox(
 ) -> Result<(MailboxKey, MailboxKey)> {
     let mut record = read_account(tx, account).await?;
     let (from, mut renamed) = find(tx, account, name).await?.ok_or_else(not_found)?;
-    if tx.get(&keys::name(account, to)).await?.is_some() {
+    if tx.get(&MAILBOX_NAMES.key(account, to)).await?.is_some() {
         return Err(exists());
     }
     create_superiors(tx, account, &mut record, to).await?;
     let acl = own_acl(tx, from).await?;
     keep_rights_in_rename(tx, record.domain, from, name, to).await?;
-    let key = keys::counters(from);
+    let key = MAILBOX_COUNTERS.key(from);
     let mut moved = CountersRecord::decode(&tx.get(&key).await?.ok_or_else(not_found)?)?;
     let created = insert_mailbox(tx, account, &mut record, renamed.name.clone(), renamed.special_use.take());
     let new = MailboxKey { account, mailbox: created.id };
@@ -422,12 +425,12 @@ pub(in crate::mailstore) async fn replace_mailbox(
         let mut fresh = Counters::new(moved.counters.uid_validity);
         fresh.uid_next = moved.counters.uid_next;
         fresh.highest_modseq = ModSeq(moved.counters.highest_modseq.0 + 1);
-        tx.set(keys::counters(new), CountersRecord { counters: fresh, reservation: None }.encode());
+        MAILBOX_COUNTERS.at(new).set(tx, &CountersRecord { counters: fresh, reservation: None });
         // The change log of the new mailbox starts here.
-        tx.set(keys::trimmed_through(new), fresh.highest_modseq.0.to_le_bytes().to_vec());
+        TRIMMED_THROUGH.at(new).set(tx, &Counter(fresh.highest_modseq.0));
         let Mailbox { name, special_use, uid_validity, .. } = created;
         let record_of_new = MailboxRecord { name, special_use, ..renamed.clone() };
-        tx.set(keys::mailbox(new), record_of_new.encode());
+        MAILBOXES.at(new).set(tx, &record_of_new);
         (moved.counters.uid_validity, renamed.uid_validity) = (uid_validity, uid_validity);
         tx.set(key, moved.encode());
     }
@@ -438,9 +441,9 @@ pub(in crate::mailstore) async fn replace_mailbox(
     // RFC 5464 §4.1: the annotations are copied, so that both mailboxes have them.
     copy_metadata(tx, from, new).await?;
     renamed.name = to.clone();
-    tx.set(keys::mailbox(from), renamed.encode());
-    tx.set(keys::name(account, to), from.mailbox.0.to_be_bytes().to_vec());
-    tx.set(keys::account(account), record.encode());
+    MAILBOXES.at(from).set(tx, &renamed);
+    MAILBOX_NAMES.at(account, to).set(tx, &from.mailbox.0);
+    MAIL_ACCOUNTS.at(account).set(tx, &record);
     Ok((from, new))
 }
 
@@ -477,15 +480,15 @@ async fn move_subscriptions(
 ) -> Result<()> {
     for name in read_subscriptions(tx, account).await? {
         if name == *from || name.is_inferior_to(from) {
-            tx.clear(keys::subscription(account, &name));
-            tx.set(keys::subscription(account, &name.renamed(from, to)?), Bytes::new());
+            tx.clear(SUBSCRIPTIONS.key(account, &name));
+            SUBSCRIPTIONS.at(account, &name.renamed(from, to)?).set(tx, &());
         }
     }
     Ok(())
 }
 
 async fn check_count(tx: &mut Transaction, account: AccountId) -> Result<()> {
-    check_key_count(tx, keys::names(account), MAILBOXES_PER_ACCOUNT, "mailboxes").await?;
+    check_key_count(tx, MAILBOX_NAMES.of(account).range(), MAILBOXES_PER_ACCOUNT, "mailboxes").await?;
     let retained = "mailboxes, including recently deleted ones";
-    check_key_count(tx, keys::mailboxes(account), MAILBOXES_RETAINED, retained).await
+    check_key_count(tx, MAILBOXES.prefix().starting(account), MAILBOXES_RETAINED, retained).await
 }

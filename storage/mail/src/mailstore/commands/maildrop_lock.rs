@@ -3,12 +3,23 @@
 //! lock itself needs no renewal. Restoring a backup or migrating to another database invalidates all locks,
 //! because heartbeats are not copied.
 
-use sterna_storage_kv::Transaction;
+use bytes::Bytes;
+use sterna_storage_kv::{Transaction, tables};
 use sterna_storage_types::{AccountId, Result, boxed};
 
+use crate::mailstore::MailStore;
+use crate::mailstore::fates::OF_SESSIONS;
 use crate::mailstore::records::mailbox::read_account;
-use crate::mailstore::{MailStore, keys};
 use crate::queue::{HEARTBEATS, Incarnation};
+
+tables! {
+    /// The `Incarnation` of the process that has locked the maildrop of an account.
+    pub(in crate::mailstore) MAILDROP_LOCKS: Bytes {
+        key: [b"A", account: AccountId, b"\x08"],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..OF_SESSIONS
+    }
+}
 
 #[boxed]
 impl MailStore {
@@ -27,7 +38,7 @@ impl MailStore {
             {
                 return Ok(false);
             }
-            tx.set(keys::maildrop_lock(account), holder.0.to_vec());
+            tx.set(MAILDROP_LOCKS.key(account), holder.0.to_vec());
             Ok(true)
         };
         self.inner.db.run_idempotent(lock).await
@@ -42,7 +53,7 @@ impl MailStore {
             // Clear the key even if there is no lock, so that a commit of `lock_maildrop` that is still in
             // flight fails with a conflict.
             if other_holder(tx, account, holder).await?.is_none() {
-                tx.clear(keys::maildrop_lock(account));
+                tx.clear(MAILDROP_LOCKS.key(account));
             }
             Ok(())
         };
@@ -55,7 +66,7 @@ async fn other_holder(
     account: AccountId,
     own: Incarnation,
 ) -> Result<Option<Incarnation>> {
-    let value = tx.get(&keys::maildrop_lock(account)).await?;
+    let value = tx.get(&MAILDROP_LOCKS.key(account)).await?;
     let holder = value.and_then(|value| value.first_chunk().copied()).map(Incarnation);
     Ok(holder.filter(|holder| *holder != own))
 }

@@ -5,9 +5,9 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, boxed};
 
 use super::notifications::names_changed;
-use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
-use crate::mailstore::records::metadata::{self, MetadataRecord};
-use crate::mailstore::{MailStore, keys};
+use crate::mailstore::MailStore;
+use crate::mailstore::records::mailbox::{MAILBOXES, WHOLE_ACCOUNT, read_account};
+use crate::mailstore::records::metadata::{self, ANNOTATIONS, MetadataRecord};
 
 /// Maximum annotations of one mailbox, counted separately for each user and for the shared annotations.
 /// RFC 5464 §4.1 requires at least ten.
@@ -69,17 +69,16 @@ impl MailStore {
         let change = async |tx: &mut Transaction| {
             read_account(tx, account).await?;
             if mailbox.is_some() {
-                let record = tx.get(&keys::mailbox(key)).await?;
-                let record = record.map(|value| MailboxRecord::decode(&value)).transpose()?;
+                let record = MAILBOXES.at(key).get(tx).await?;
                 if record.is_none_or(|record| record.deleted.is_some()) {
                     return Err(Error::NotFound("mailbox".into()));
                 }
             }
             for MetadataChange { user, name, value } in changes {
-                let at = metadata::entry(key, *user, name);
+                let row = metadata::entries(key, *user).and(name).row();
                 match value {
-                    Some(value) => tx.set(at, MetadataRecord { value: value.clone() }.encode()),
-                    None => tx.clear(at),
+                    Some(value) => row.set(tx, &MetadataRecord { value: value.clone() }),
+                    None => row.clear(tx),
                 }
             }
             names_changed(tx, account);
@@ -100,7 +99,7 @@ impl MailStore {
 }
 
 fn annotated(account: AccountId, mailbox: Option<MailboxId>) -> MailboxKey {
-    MailboxKey { account, mailbox: mailbox.unwrap_or(keys::WHOLE_ACCOUNT) }
+    MailboxKey { account, mailbox: mailbox.unwrap_or(WHOLE_ACCOUNT) }
 }
 
 async fn read(
@@ -108,10 +107,10 @@ async fn read(
     mailbox: MailboxKey,
     user: Option<AccountId>,
 ) -> Result<Vec<MetadataEntry>> {
-    let pairs = tx.range(metadata::entries(mailbox, user), RangeOptions::default()).collect().await?;
+    let pairs = tx.range(metadata::entries(mailbox, user).range(), RangeOptions::default()).collect().await?;
     let entry = |(key, value): &(bytes::Bytes, bytes::Bytes)| {
         let MetadataRecord { value } = MetadataRecord::decode(value)?;
-        Ok(MetadataEntry { user, name: metadata::name_of(key)?, value })
+        Ok(MetadataEntry { user, name: ANNOTATIONS.parse(key)?.2, value })
     };
     pairs.iter().map(entry).collect()
 }
@@ -124,7 +123,7 @@ pub(in crate::mailstore) async fn copy_metadata(
 ) -> Result<()> {
     for user in [None, Some(from.account)] {
         for MetadataEntry { name, value, .. } in read(tx, from, user).await? {
-            tx.set(metadata::entry(to, user, &name), MetadataRecord { value }.encode());
+            metadata::entries(to, user).and(&name).row().set(tx, &MetadataRecord { value });
         }
     }
     Ok(())

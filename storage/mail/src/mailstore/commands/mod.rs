@@ -19,7 +19,7 @@ pub(crate) mod known_states;
 pub(in crate::mailstore) mod list_messages;
 pub(crate) mod logins;
 pub(crate) mod mailboxes;
-mod maildrop_lock;
+pub(in crate::mailstore) mod maildrop_lock;
 pub(crate) mod metadata;
 pub(in crate::mailstore) mod notifications;
 pub(in crate::mailstore) mod own_seen;

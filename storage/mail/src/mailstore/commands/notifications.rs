@@ -6,7 +6,10 @@ use sterna_storage_kv::{DataFormat, Transaction, Watch};
 use sterna_storage_types::{AccountId, DomainId, MailboxKey, Result, boxed};
 
 use crate::account_objects::{ACCOUNT_REVISIONS, account_changed};
-use crate::mailstore::{MailStore, keys};
+use crate::mailstore::MailStore;
+use crate::mailstore::quota::USED_MESSAGES;
+use crate::mailstore::records::mailbox::{MAILBOX_COUNTERS, NAMES_REVISIONS};
+use crate::mailstore::sharing::tables::GRANTS_REVISIONS;
 
 #[boxed]
 impl MailStore {
@@ -20,38 +23,38 @@ impl MailStore {
         if tx.may_write(DataFormat::ACCOUNT_REVISION) {
             return Ok(revision);
         }
-        let messages = tx.watch(&keys::usage_messages(account)).await?;
-        let names = tx.watch(&keys::names_revision(account)).await?;
+        let messages = tx.watch(&USED_MESSAGES.key(account)).await?;
+        let names = tx.watch(&NAMES_REVISIONS.key(account)).await?;
         Ok(Box::pin(async move { select_all([revision, messages, names]).await.0 }))
     }
 
     /// Returns a future that completes when messages or flags of the mailbox change. It may complete
     /// spuriously.
     pub async fn watch_mailbox(&self, mailbox: MailboxKey) -> Result<Watch> {
-        self.inner.db.begin().watch(&keys::counters(mailbox)).await
+        self.inner.db.begin().watch(&MAILBOX_COUNTERS.key(mailbox)).await
     }
 
     /// Returns a future that completes when names, subscriptions or annotations of the account's mailboxes
     /// change, or when another account's list begins to name it. It may complete spuriously.
     pub async fn watch_names(&self, account: AccountId) -> Result<Watch> {
-        self.inner.db.begin().watch(&keys::names_revision(account)).await
+        self.inner.db.begin().watch(&NAMES_REVISIONS.key(account)).await
     }
 
     /// Returns the value that [`Self::watch_names`] watches.
     pub async fn names_revision(&self, account: AccountId) -> Result<Option<Bytes>> {
-        self.inner.db.begin().get_snapshot(&keys::names_revision(account)).await
+        self.inner.db.begin().get_snapshot(&NAMES_REVISIONS.key(account)).await
     }
 
     /// Returns a future that completes when a mailbox is newly shared with the whole domain or with one of
     /// its groups. It may complete spuriously.
     pub async fn watch_grants(&self, domain: DomainId) -> Result<Watch> {
-        self.inner.db.begin().watch(&keys::grants_revision(domain)).await
+        self.inner.db.begin().watch(&GRANTS_REVISIONS.key(domain)).await
     }
 }
 
 /// Triggers the watches of [`MailStore::watch_names`]. Every transaction that changes names, subscriptions or
 /// annotations of the account's mailboxes must call this.
 pub(in crate::mailstore) fn names_changed(tx: &mut Transaction, account: AccountId) {
-    tx.add(keys::names_revision(account), 1);
+    tx.add(NAMES_REVISIONS.key(account), 1);
     account_changed(tx, account);
 }

@@ -4,13 +4,14 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, MailboxKey, ModSeq, Result, SystemFlag, Uid, boxed};
 
-use crate::mailstore::records::mailbox::CountersRecord;
-use crate::mailstore::records::own_seen::{self, OwnSeenState};
+use crate::mailstore::records::mailbox::{CountersRecord, MAILBOX_COUNTERS};
+use crate::mailstore::records::own_seen::{OWN_SEEN_STATES, OwnSeenState};
+use crate::mailstore::sharing::tables::ACL_REVISIONS;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::snapshots::snapshot::Snapshot;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::own_seen_edit::OwnSeenEdit;
-use crate::mailstore::{MailStore, Rights, UserView, keys};
+use crate::mailstore::{MailStore, Rights, UserView};
 
 /// Maximum number of attempts to copy the `\Seen` flags of a mailbox that keeps changing.
 const ATTEMPTS: usize = 5;
@@ -54,10 +55,12 @@ impl MailStore {
         rights: Rights,
     ) -> Result<Option<ModSeq>> {
         let has_right = rights.contains(Rights::SEEN);
+        // The user's state precedes its blocks.
+        let own = OWN_SEEN_STATES.of(mailbox).sharing(user);
         let options = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
-        let first = self.inner.db.begin().range(own_seen::all_of(mailbox, user), options).next().await?;
+        let first = self.inner.db.begin().range(own, options).next().await?;
         match first {
-            Some((key, value)) if key == own_seen::state(mailbox, user) => {
+            Some((key, value)) if key == OWN_SEEN_STATES.key(mailbox, user) => {
                 let state = OwnSeenState::decode(&value)?;
                 match state.is_suspended == has_right {
                     true => Box::pin(self.switch_seen(mailbox, user)).await.map(Some),
@@ -79,10 +82,10 @@ impl MailStore {
         let switch = async |tx: &mut Transaction| {
             // Rights and flags are read outside the transaction. These two reads make it conflict if either
             // changes afterwards.
-            tx.get(&keys::acl_revision(mailbox.account)).await?;
+            tx.get(&ACL_REVISIONS.key(mailbox.account)).await?;
             let mut edit = MailboxEdit::begin(tx, mailbox).await?;
             let is_suspended = !self.rights_on(user, mailbox).await?.contains(Rights::SEEN);
-            let key = own_seen::state(mailbox, user);
+            let key = OWN_SEEN_STATES.key(mailbox, user);
             let mut state =
                 OwnSeenState::decode(&tx.get(&key).await?.ok_or(Error::NotFound("mailbox".into()))?)?;
             if state.is_suspended == is_suspended {
@@ -112,7 +115,7 @@ impl MailStore {
     /// Returns the number of messages that the user has not seen, or `None` if the user has no `\Seen` flags
     /// of its own in the mailbox.
     pub async fn unseen_by(&self, mailbox: MailboxKey, user: AccountId) -> Result<Option<u32>> {
-        if self.inner.db.begin().get_snapshot(&own_seen::state(mailbox, user)).await?.is_none() {
+        if self.inner.db.begin().get_snapshot(&OWN_SEEN_STATES.key(mailbox, user)).await?.is_none() {
             return Ok(None);
         }
         let view = self.open(mailbox.account, mailbox.mailbox).await?;
@@ -129,13 +132,13 @@ impl MailStore {
         must_be_newest: bool,
     ) -> Result<bool> {
         let begin = self.inner.db.run_idempotent(async |tx: &mut Transaction| {
-            let key = own_seen::state(mailbox, user);
+            let key = OWN_SEEN_STATES.key(mailbox, user);
             if tx.get(&key).await?.is_some() {
                 return Ok(true);
             }
             // This read adds a conflict range, so that nothing is written into a deleted mailbox.
             let counters =
-                tx.get(&keys::counters(mailbox)).await?.ok_or(Error::NotFound("mailbox".into()))?;
+                tx.get(&MAILBOX_COUNTERS.key(mailbox)).await?.ok_or(Error::NotFound("mailbox".into()))?;
             let newest = CountersRecord::decode(&counters)?.counters.highest_modseq;
             if must_be_newest && newest != common.highest_modseq {
                 return Ok(false);

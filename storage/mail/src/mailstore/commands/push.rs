@@ -3,18 +3,47 @@
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::lease::Lease;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction, Watch};
+use sterna_storage_kv::table::facts::Facts;
+use sterna_storage_kv::table::{Counter, presets};
+use sterna_storage_kv::{RangeOptions, Transaction, Watch, tables};
 use sterna_storage_types::{AccountId, Credential, Result, Timestamp, boxed};
 
+use crate::mailstore::MailStore;
 use crate::mailstore::records::mailbox::read_account;
-use crate::mailstore::{MailStore, keys};
 
-const LEASE: u8 = 0;
-const REVISION: u8 = 1;
-const INDEX: u8 = 2;
+tables! {
+    /// The subscriptions of an account.
+    pub(in crate::mailstore) PUSH_SUBSCRIPTIONS: PushSubscriptions {
+        key: [b"A", account: AccountId, b"\x07"],
+        database: Mail, stripe: Part("account"), owner: Account,
+        restore: Dropped("the client subscribes again"), merge: Applied(facts), deletion: Cleared,
+        undelete: Dropped("the client subscribes again"), export: Dropped("the client subscribes again"),
+        ..presets::INTERNAL
+    }
+    /// The lease under which earlier releases send notifications.
+    pub(in crate::mailstore) FORMER_PUSH_LEASE: Bytes {
+        key: [b"P\0"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::INTERNAL
+    }
+    /// A number that changes with [`PUSH_ACCOUNTS`].
+    pub(in crate::mailstore) PUSH_ACCOUNTS_REVISION: Counter {
+        key: [b"P\x01"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::INTERNAL
+    }
+    /// The accounts that have subscriptions.
+    pub(in crate::mailstore) PUSH_ACCOUNTS: () {
+        key: [b"P\x02", account: AccountId],
+        database: Mail, stripe: Subspace, owner: Account,
+        ..presets::follows("PUSH_SUBSCRIPTIONS")
+    }
+}
+
+/// Name of the fact that an account has a subscription.
+pub(in crate::mailstore) const SUBSCRIPTION: &str = "subscription";
 
 /// A URL that is notified of changes in an account. This struct is stored inside a record, so fields must not
 /// be added, removed or reordered.
@@ -57,12 +86,9 @@ impl Record for PushSubscriptions {
     const VERSION: u8 = 1;
 }
 
-fn key(kind: u8) -> KeyWriter {
-    KeyWriter::new(subspace::PUSH).u8(kind)
-}
-
-fn index_key(account: AccountId) -> Bytes {
-    key(INDEX).u64(account.0).finish()
+fn facts(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
+    let ids = PushSubscriptions::decode(value)?.list.into_iter().map(|subscription| subscription.id);
+    Ok(Some(Facts::existing().with_each(SUBSCRIPTION, ids).unreported()))
 }
 
 #[boxed]
@@ -85,7 +111,7 @@ impl MailStore {
             let mut after = before.clone();
             let result = change(&mut after);
             if after != before {
-                tx.set(keys::push_subscriptions(account), after.encode());
+                PUSH_SUBSCRIPTIONS.at(account).set(tx, &after);
                 set_indexed(tx, account, !after.list.is_empty()).await?;
             }
             Ok(result)
@@ -102,53 +128,43 @@ impl MailStore {
     /// Returns up to `limit` accounts with subscriptions, in ascending order starting after the account
     /// `after`.
     pub async fn push_accounts(&self, after: Option<AccountId>, limit: usize) -> Result<Vec<AccountId>> {
-        let mut range = KeyRange::prefix(&key(INDEX).finish());
-        if let Some(after) = after {
-            range.begin = KeyRange::key(&index_key(after)).end;
-        }
         let options = RangeOptions { limit: Some(limit), ..RangeOptions::SNAPSHOT };
-        let pairs = self.inner.db.begin().range(range, options).collect().await?;
-        let read = |(key, _): &(Bytes, Bytes)| {
-            let mut reader = KeyReader::new(key, subspace::PUSH)?;
-            reader.u8()?;
-            reader.u64().map(AccountId)
-        };
-        pairs.iter().map(read).collect()
+        let pairs = self.inner.db.begin().range(PUSH_ACCOUNTS.after(after), options).collect().await?;
+        PUSH_ACCOUNTS.keys(&pairs)
     }
 
     /// Returns a value that changes whenever the result of [`Self::push_accounts`] changes, and a watch on
     /// that value.
     pub async fn watch_push_accounts(&self) -> Result<(Option<Bytes>, Watch)> {
         let mut tx = self.inner.db.begin();
-        let key = key(REVISION).finish();
+        let key = PUSH_ACCOUNTS_REVISION.key();
         Ok((tx.get_snapshot(&key).await?, tx.watch(&key).await?))
     }
 
     /// Returns a future that completes when the account's subscriptions change. It may complete spuriously.
     pub async fn watch_push_subscriptions(&self, account: AccountId) -> Result<Watch> {
-        self.inner.db.begin().watch(&keys::push_subscriptions(account)).await
+        self.inner.db.begin().watch(&PUSH_SUBSCRIPTIONS.key(account)).await
     }
 
     /// Returns the lease under which earlier releases send notifications.
     pub fn former_push_lease(&self) -> Lease {
-        Lease::new(self.inner.db.clone(), key(LEASE).finish(), None, self.inner.config.single_node)
+        Lease::new(self.inner.db.clone(), FORMER_PUSH_LEASE.key(), None, self.inner.config.single_node)
     }
 }
 
 async fn read_subscriptions(tx: &mut Transaction, account: AccountId) -> Result<PushSubscriptions> {
     read_account(tx, account).await?;
-    let value = tx.get(&keys::push_subscriptions(account)).await?;
-    value.map_or_else(|| Ok(PushSubscriptions::default()), |value| PushSubscriptions::decode(&value))
+    Ok(PUSH_SUBSCRIPTIONS.at(account).get(tx).await?.unwrap_or_default())
 }
 
 /// Adds an account to the index, or removes it.
 pub(super) async fn set_indexed(tx: &mut Transaction, account: AccountId, is_indexed: bool) -> Result<()> {
-    if tx.get(&index_key(account)).await?.is_some() != is_indexed {
+    if tx.get(&PUSH_ACCOUNTS.key(account)).await?.is_some() != is_indexed {
         match is_indexed {
-            true => tx.set(index_key(account), Bytes::new()),
-            false => tx.clear(index_key(account)),
+            true => PUSH_ACCOUNTS.at(account).set(tx, &()),
+            false => tx.clear(PUSH_ACCOUNTS.key(account)),
         }
-        tx.add(key(REVISION).finish(), 1);
+        tx.add(PUSH_ACCOUNTS_REVISION.key(), 1);
     }
     Ok(())
 }

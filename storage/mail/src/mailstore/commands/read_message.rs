@@ -8,12 +8,11 @@ use futures::{Stream, StreamExt, TryStreamExt};
 use sterna_storage_bodies::BODY_READ_AHEAD_OCTETS;
 use sterna_storage_bodies::{BodyReader, concat};
 use sterna_storage_kv::Transaction;
-use sterna_storage_kv::key::subspace;
 use sterna_storage_types::{Error, MailboxKey, Result, Uid, boxed};
 
 use super::list_messages::read_step;
-use crate::mailstore::records::message::decode_summary;
-use crate::mailstore::{MailStore, MessageMetadata, keys};
+use crate::mailstore::records::message::{SUMMARIES, decode_summary};
+use crate::mailstore::{MailStore, MessageMetadata};
 
 /// Number of local headers that a reader of many messages fetches at once. Each header has at most
 /// `PREFIX_OCTETS`.
@@ -71,8 +70,8 @@ impl MailStore {
         if let (Some(first), Some(last)) = (wanted.next(), wanted.next_back())
             && (first.uid.get().abs_diff(last.uid.get()) as usize) < 2 * places.len()
         {
-            let range = (first.uid.get(), last.uid.get());
-            let read = read_step(&mut tx, subspace::SUMMARY, first.mailbox, range).await;
+            let range = SUMMARIES.of(first.mailbox).between(first.uid.get(), last.uid.get());
+            let read = read_step(&mut tx, first.mailbox, range).await;
             // An error is ignored here, because the reads of single headers below will report it.
             found = read.map(|(values, _)| values).unwrap_or_default();
         }
@@ -113,7 +112,7 @@ impl LocalHeaderKey {
     }
 
     fn key(&self) -> Bytes {
-        keys::summary(self.mailbox, self.uid.get())
+        SUMMARIES.key(self.mailbox, self.uid.get())
     }
 
     async fn read(self, tx: &mut Transaction) -> Result<Bytes> {

@@ -5,8 +5,11 @@ use sterna_storage_bodies::Owner;
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{DomainId, Error, MailboxKey, QueueId, Result, Uid, UidSet, boxed};
 
+use crate::mailstore::MailStore;
 use crate::mailstore::records::mailbox::read_account;
-use crate::mailstore::records::message::{ExpungedMessage, WithheldMark, decode_summary};
+use crate::mailstore::records::message::{
+    EXPUNGED_MESSAGES, ExpungedMessage, SUMMARIES, WithheldMark, decode_summary,
+};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::withheld::arrival::DeliveredBody;
 use crate::mailstore::withheld::copies::{CopyBatch, CopyCounts, CopyFilter};
@@ -14,7 +17,6 @@ use crate::mailstore::withheld::listing::{WithheldKind, WithheldMessage};
 use crate::mailstore::write::expunged::schedule_purge;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_cursor::MessageCursor;
-use crate::mailstore::{MailStore, keys};
 
 /// Maximum passes over the copies of a body. A copy that a user moves during one pass is found by the next.
 const RECALL_PASSES: usize = 5;
@@ -118,7 +120,7 @@ impl MailStore {
                 if !expunged.moved && !unarchived(tx, batch.mailbox, &[uid], is_archived).await?.is_empty() {
                     let withheld = Some(WithheldMark::RecalledAfterDeletion);
                     let marked = ExpungedMessage { moved: true, withheld, ..expunged };
-                    tx.set(keys::expunged(batch.mailbox, uid.get()), marked.encode());
+                    EXPUNGED_MESSAGES.at(batch.mailbox, uid.get()).set(tx, &marked);
                 }
             }
             Ok(())
@@ -134,7 +136,7 @@ async fn unarchived(
     uids: &[Uid],
     is_archived: fn(&[u8]) -> bool,
 ) -> Result<Vec<Uid>> {
-    let wanted: Vec<_> = uids.iter().map(|uid| keys::summary(mailbox, uid.get())).collect();
+    let wanted: Vec<_> = uids.iter().map(|uid| SUMMARIES.key(mailbox, uid.get())).collect();
     let mut kept = Vec::with_capacity(uids.len());
     for (uid, value) in uids.iter().zip(tx.get_many(&wanted, true).await?) {
         let local_header = value.map(|value| decode_summary(&value)).transpose()?.unwrap_or_default().0;

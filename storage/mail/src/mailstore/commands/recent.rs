@@ -1,18 +1,28 @@
 //! `\Recent` (RFC 3501 §2.3.2): each mailbox stores a mark, which is the first UID that has not yet been
 //! reported as recent to any session. The mark advances only when new messages are reported to a session.
 
-use sterna_storage_kv::Transaction;
-use sterna_storage_kv::record::Record;
+use bytes::Bytes;
+use sterna_storage_kv::{Transaction, tables};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, boxed};
 
-use crate::mailstore::records::mailbox::MailboxRecord;
-use crate::mailstore::{MailStore, keys, varint};
+use crate::mailstore::fates::OF_SESSIONS;
+use crate::mailstore::records::mailbox::MAILBOXES;
+use crate::mailstore::{MailStore, varint};
+
+tables! {
+    /// The mark of a mailbox, as a big-endian `u32`.
+    pub(in crate::mailstore) FIRST_RECENT_UIDS: Bytes {
+        key: [b"G", mailbox: MailboxKey, b"\x02"],
+        database: Mail, stripe: Offset(8), owner: Account,
+        ..OF_SESSIONS
+    }
+}
 
 #[boxed]
 impl MailStore {
     /// Returns the first UID that was not reported as recent to any session.
     pub async fn first_recent(&self, account: AccountId, mailbox: MailboxId) -> Result<u32> {
-        let key = keys::first_recent(MailboxKey { account, mailbox });
+        let key = FIRST_RECENT_UIDS.key(MailboxKey { account, mailbox });
         decode(self.inner.db.begin().get_snapshot(&key).await?.as_deref())
     }
 
@@ -26,14 +36,13 @@ impl MailStore {
         }
         let mailbox = MailboxKey { account, mailbox };
         let claim = async |tx: &mut Transaction| {
-            tx.read_ahead(|| [keys::first_recent(mailbox)]);
+            tx.read_ahead(|| [FIRST_RECENT_UIDS.key(mailbox)]);
             // This read adds a conflict range, so that no mark is written into a deleted mailbox.
-            let record = tx.get(&keys::mailbox(mailbox)).await?;
-            let record = record.map(|value| MailboxRecord::decode(&value)).transpose()?;
+            let record = MAILBOXES.at(mailbox).get(tx).await?;
             if record.is_none_or(|record| record.deleted.is_some()) {
                 return Err(Error::NotFound("mailbox".into()));
             }
-            let key = keys::first_recent(mailbox);
+            let key = FIRST_RECENT_UIDS.key(mailbox);
             let first = decode(tx.get(&key).await?.as_deref())?;
             if first < uid_next {
                 tx.set(key, uid_next.to_be_bytes().to_vec());

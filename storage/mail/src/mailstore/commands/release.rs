@@ -10,7 +10,9 @@ use sterna_storage_types::{Error, MailboxKey, Result, Timestamp, Uid, boxed};
 use super::copy_move::SharedCopy;
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::mailbox::read_account;
-use crate::mailstore::records::message::{ExpungedMessage, WithheldMark, decode_summary, encode_summary};
+use crate::mailstore::records::message::{
+    EXPUNGED_MESSAGES, ExpungedMessage, SUMMARIES, WithheldMark, decode_summary, encode_summary,
+};
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::views::load::read_keywords;
 use crate::mailstore::withheld::arrival::DeliveredBody;
@@ -18,7 +20,7 @@ use crate::mailstore::withheld::copies::{CopyBatch, CopyCounts, CopyFilter};
 use crate::mailstore::withheld::listing::WithheldKind;
 use crate::mailstore::withheld::releaser::{QuarantinedCopy, Releaser};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
-use crate::mailstore::{BodyRef, MailStore, MailboxName, Quota, keys};
+use crate::mailstore::{BodyRef, MailStore, MailboxName, Quota};
 
 /// The release of some copies.
 #[derive(Clone, Copy)]
@@ -110,7 +112,7 @@ impl MailStore {
         let Release { batch, kind, limits, releaser } = release;
         let from = batch.mailbox;
         MailboxEdit::read_ahead(tx, to);
-        tx.read_ahead(|| batch.uids.iter().map(|uid| keys::summary(from, uid.get())));
+        tx.read_ahead(|| batch.uids.iter().map(|uid| SUMMARIES.key(from, uid.get())));
         let found = batch.expunged(tx).await?;
         let account = read_account(tx, to.account).await?;
         // A recall reaches a closed account, and so does its end. A release from quarantine is a delivery.
@@ -132,7 +134,7 @@ impl MailStore {
             if moved {
                 let message = &expunged.message;
                 room.reserve(message.size_octets)?;
-                let summary = tx.get_snapshot(&keys::summary(from, uid.get())).await?;
+                let summary = tx.get_snapshot(&SUMMARIES.key(from, uid.get())).await?;
                 let summary = summary.unwrap_or_else(|| encode_summary(&[], &[]));
                 let size = message.size_octets.saturating_sub(u64::from(message.prefix_octets));
                 let copy = QuarantinedCopy {
@@ -152,10 +154,9 @@ impl MailStore {
                     released.added += 1;
                 }
             }
-            tx.set(
-                keys::expunged(from, uid.get()),
-                ExpungedMessage { moved, withheld: None, ..expunged }.encode(),
-            );
+            EXPUNGED_MESSAGES
+                .at(from, uid.get())
+                .set(tx, &ExpungedMessage { moved, withheld: None, ..expunged });
         }
         Ok((released, edit.finish_in(tx, &account).into_iter().collect()))
     }

@@ -5,10 +5,11 @@ use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Time
 
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::flag_ranges::FlagRanges;
+use crate::mailstore::records::message::MESSAGES;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::write::expunged::{ExpungeInfo, schedule_purge};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
-use crate::mailstore::{AppendUid, MailStore, NewMessage, Quota, keys};
+use crate::mailstore::{AppendUid, MailStore, NewMessage, Quota};
 
 /// A message that is replaced, and the message that takes its place.
 pub struct Replacement {
@@ -58,7 +59,7 @@ impl MailStore {
         let domain = self.domain(tx, from.account).await?;
         let mut source = MailboxEdit::begin(tx, from).await?;
         let mut target = if from == to { None } else { Some(MailboxEdit::begin(tx, to).await?) };
-        let old = tx.get(&keys::message(from, uid.get())).await?;
+        let old = tx.get(&MESSAGES.key(from, uid.get())).await?;
         let old = old.ok_or(Error::NotFound("message".into()))?;
         let old = FlagRanges::read(tx, from, false).await?.message(uid, &old)?;
         let growth = message.size_octets().saturating_sub(old.size_octets);

@@ -4,14 +4,27 @@
 
 use std::time::Duration;
 
+use bytes::Bytes;
 use sterna_storage_bodies::Owner;
-use sterna_storage_kv::Transaction;
+use sterna_storage_kv::{Transaction, tables};
 use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
 
-use crate::mailstore::records::message::{ExpungedMessage, StoredMessage, encode_summary};
+use crate::mailstore::fates::OF_SESSIONS;
+use crate::mailstore::records::message::{
+    EXPUNGED_MESSAGES, ExpungedMessage, SUMMARIES, StoredMessage, encode_summary,
+};
 use crate::mailstore::write::expunged::schedule_purge;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
-use crate::mailstore::{MailStore, NewMessage, keys};
+use crate::mailstore::{MailStore, NewMessage};
+
+tables! {
+    /// A day (`u32`) and the octets that an account has uploaded on that day (`u64`). Both are little-endian.
+    pub(in crate::mailstore) DAILY_UPLOADS: Bytes {
+        key: [b"A", account: AccountId, b"\x05"],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..OF_SESSIONS
+    }
+}
 
 /// Octets that an account may upload in a day, for attachments and the like. An upload counts towards the
 /// quota only once a message contains it.
@@ -42,9 +55,9 @@ impl MailStore {
             // Mark the upload as moved, so that a restore does not put it into the mailbox.
             let stored = StoredMessage::from_new(&message, now);
             let kept = ExpungedMessage { at, moved: true, withheld: None, message: stored };
-            tx.set(keys::expunged(mailbox, uid.get()), kept.encode());
+            EXPUNGED_MESSAGES.at(mailbox, uid.get()).set(tx, &kept);
             tx.set(
-                keys::summary(mailbox, uid.get()),
+                SUMMARIES.key(mailbox, uid.get()),
                 encode_summary(&message.local_header, &message.summary),
             );
             schedule_purge(tx, mailbox, at);
@@ -57,7 +70,7 @@ impl MailStore {
 
 /// Adds to the octets that the account has uploaded today.
 async fn count_upload(tx: &mut Transaction, account: AccountId, octets: u64) -> Result<()> {
-    let key = keys::uploaded(account);
+    let key = DAILY_UPLOADS.key(account);
     let today = tx.now().await?.day().to_le_bytes();
     let stored = tx.get(&key).await?;
     let before = stored.as_deref().and_then(|value| value.strip_prefix(&today)?.first_chunk().copied());

@@ -1,16 +1,17 @@
 //! Applies the directory's state of an account to its mail: closes it after a deletion, reopens it, or moves it
 //! to another domain.
 
+use bytes::Bytes;
 use sterna_storage_directory::{Account, Directory};
-use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{DataFormat, KeyRange, Page, PageOptions, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 
-use super::push::set_indexed;
+use super::push::{PUSH_SUBSCRIPTIONS, set_indexed};
+use crate::mailstore::MailStore;
 use crate::mailstore::quota::move_domain_usage;
-use crate::mailstore::records::mailbox::{MailAccountRecord, read_account};
+use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, read_account};
 use crate::mailstore::sharing::acl_edit::{own_acl, write_acl};
-use crate::mailstore::{MailStore, keys};
+use crate::mailstore::sharing::tables::{ACCOUNT_GRANTS, ACL_REVISIONS, DOMAIN_GRANTS, GROUP_GRANTS};
 
 /// Shares of each kind that one transaction ends. The list of each can have a thousand entries.
 const ACLS_PER_STEP: usize = 20;
@@ -43,10 +44,9 @@ impl MailStore {
 
     /// Removes the rights that other accounts have granted to a deleted account, so that they do not return with it.
     async fn end_received_shares(&self, directory: &Directory, account: AccountId) -> Result<()> {
-        let mut rest = Some(keys::account_grants(account));
-        while let Some(range) = rest {
-            let step =
-                async |tx: &mut Transaction| end_some_shares(tx, directory, account, range.clone()).await;
+        let mut rest = ACCOUNT_GRANTS.of(account).range();
+        while !rest.is_empty() {
+            let step = async |tx: &mut Transaction| end_some_shares(tx, directory, account, &rest).await;
             rest = self.inner.db.run_idempotent(step).await?;
         }
         Ok(())
@@ -86,7 +86,7 @@ async fn settle(tx: &mut Transaction, directory: &Directory, account: AccountId)
     match domain {
         None if !tx.may_write(DataFormat::ACCOUNT_MOVES) => return Ok(Progress::AfterUpgrade),
         None => {
-            tx.clear(keys::push_subscriptions(account));
+            tx.clear(PUSH_SUBSCRIPTIONS.key(account));
             set_indexed(tx, account, false).await?;
         }
         Some(domain) => {
@@ -98,51 +98,52 @@ async fn settle(tx: &mut Transaction, directory: &Directory, account: AccountId)
     if domain != record.open_domain() {
         move_domain_usage(tx, account, record.open_domain(), domain).await?;
         // Sessions of other users then check their rights again.
-        tx.add(keys::acl_revision(account), 1);
+        tx.add(ACL_REVISIONS.key(account), 1);
     }
     record.is_closed = domain.is_none();
     record.domain = domain.unwrap_or(record.domain);
-    tx.set(keys::account(account), record.encode());
+    MAIL_ACCOUNTS.at(account).set(tx, &record);
     Ok(Progress::Settled)
 }
 
-/// Ends the first shares in a range of [`keys::account_grants`], if the account is deleted or has yet to be reopened.
+/// Ends the first shares in a range of [`ACCOUNT_GRANTS`], if the account is deleted or has yet to be reopened.
 /// Returns the rest of the range.
 async fn end_some_shares(
     tx: &mut Transaction,
     directory: &Directory,
     account: AccountId,
-    range: KeyRange,
-) -> Result<Option<KeyRange>> {
-    let Some(record) = tx.get(&keys::account(account)).await? else { return Ok(None) };
-    if !MailAccountRecord::decode(&record)?.is_closed && directory.current_domain_of(account).await?.is_some()
-    {
-        return Ok(None);
+    range: &KeyRange,
+) -> Result<KeyRange> {
+    let nothing = KeyRange::new(Bytes::new(), Bytes::new());
+    let Some(record) = MAIL_ACCOUNTS.at(account).get(tx).await? else { return Ok(nothing) };
+    if !record.is_closed && directory.current_domain_of(account).await?.is_some() {
+        return Ok(nothing);
     }
-    let options = RangeOptions { limit: Some(ACLS_PER_STEP), ..RangeOptions::default() };
-    let grants = tx.range(range.clone(), options).collect().await?;
-    for (key, _) in &grants {
-        let mailbox = keys::granted_mailbox(key)?;
+    let Page { pairs, rest } = tx.page(range, PageOptions::pairs(ACLS_PER_STEP).conflicting()).await?;
+    for (_, mailbox) in ACCOUNT_GRANTS.keys(&pairs)? {
         if let Some(mut acl) = own_acl(tx, mailbox).await?
             && !acl.granted_to(account).is_empty()
-            && let Some(owner) = tx.get(&keys::account(mailbox.account)).await?
+            && let Some(owner) = MAIL_ACCOUNTS.at(mailbox.account).get(tx).await?
         {
             acl.end_grant(account);
-            write_acl(tx, MailAccountRecord::decode(&owner)?.domain, mailbox, Some(&acl)).await?;
+            write_acl(tx, owner.domain, mailbox, Some(&acl)).await?;
         }
     }
-    let last = grants.last().filter(|_| grants.len() == ACLS_PER_STEP);
-    Ok(last.map(|(key, _)| KeyRange::new(KeyRange::key(key).end, range.end)))
+    Ok(rest)
 }
 
 /// Removes some of the account's shares with everyone in `domain`, which would otherwise open its mail to the
 /// new domain, and with the groups of `domain`. Returns true once none is left.
 async fn end_domain_shares(tx: &mut Transaction, domain: DomainId, account: AccountId) -> Result<bool> {
     let options = RangeOptions { limit: Some(ACLS_PER_STEP), ..RangeOptions::default() };
-    let mut grants = tx.range(keys::domain_grants_of(domain, account), options).collect().await?;
-    grants.extend(tx.range(keys::group_grants(domain, Some(account)), options).collect().await?);
-    for (key, _) in &grants {
-        let mailbox = keys::granted_mailbox(key)?;
+    let mut grants = Vec::new();
+    for (key, _) in tx.range(DOMAIN_GRANTS.of(domain).starting(account), options).collect().await? {
+        grants.push((DOMAIN_GRANTS.parse(&key)?.1, key));
+    }
+    for (key, _) in tx.range(GROUP_GRANTS.of(domain).starting(account), options).collect().await? {
+        grants.push((GROUP_GRANTS.parse(&key)?.1, key));
+    }
+    for &(mailbox, ref key) in &grants {
         if let Some(mut acl) = own_acl(tx, mailbox).await? {
             acl.forget_domain();
             write_acl(tx, domain, mailbox, Some(&acl)).await?;

@@ -1,14 +1,17 @@
 //! Writes, lists and removes the notifications about changes of a user's rights.
 
-use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::Counter;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, MailboxKey, Result, Timestamp, boxed};
 
 use super::notifications::names_changed;
-use crate::mailstore::records::mailbox::MailboxRecord;
+use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, MAILBOXES};
 use crate::mailstore::sharing::notifications::ShareNotification;
-use crate::mailstore::{Acl, Grantee, MailStore, Rights, keys};
+use crate::mailstore::sharing::tables::{LAST_SHARE_NOTIFICATIONS, SHARE_NOTIFICATION_LOG};
+use crate::mailstore::{Acl, Grantee, MailStore, Rights};
 
+/// Number of its newest notifications that a user keeps.
+const SHARE_NOTIFICATIONS: u64 = 100;
 /// Maximum users that one change of a list notifies. Each takes a few reads.
 const NOTIFIED_USERS: usize = 100;
 
@@ -17,18 +20,16 @@ impl MailStore {
     /// Returns the user's notifications with their numbers, oldest first. A number is never used again.
     pub async fn share_notifications(&self, user: AccountId) -> Result<Vec<(u64, ShareNotification)>> {
         let mut tx = self.inner.db.begin();
-        let pairs = tx.range(keys::share_notifications(user), RangeOptions::SNAPSHOT).collect().await?;
-        let mut list = Vec::with_capacity(pairs.len());
-        for (key, value) in &pairs {
-            list.push((keys::share_notification_number(key)?, ShareNotification::decode(value)?));
-        }
-        Ok(list)
+        let pairs =
+            tx.range(SHARE_NOTIFICATION_LOG.of(user).range(), RangeOptions::SNAPSHOT).collect().await?;
+        let entries = SHARE_NOTIFICATION_LOG.entries(&pairs)?;
+        Ok(entries.into_iter().map(|((_, number), notification)| (number, notification)).collect())
     }
 
     /// Removes those of the notifications that exist.
     pub async fn remove_share_notifications(&self, user: AccountId, numbers: &[u64]) -> Result<()> {
         let remove = async |tx: &mut Transaction| {
-            numbers.iter().for_each(|number| tx.clear(keys::share_notification(user, *number)));
+            numbers.iter().for_each(|number| tx.clear(SHARE_NOTIFICATION_LOG.key(user, *number)));
             names_changed(tx, user);
             Ok(())
         };
@@ -56,10 +57,9 @@ impl MailStore {
             }
         }
         users.truncate(NOTIFIED_USERS);
-        let Some(record) = tx.get(&keys::mailbox(mailbox)).await? else { return Ok(()) };
-        let record = MailboxRecord::decode(&record)?;
+        let Some(record) = MAILBOXES.at(mailbox).get(tx).await? else { return Ok(()) };
         for id in &users {
-            tx.read_ahead(|| [keys::account(*id), keys::last_share_notification(*id)]);
+            tx.read_ahead(|| [MAIL_ACCOUNTS.key(*id), LAST_SHARE_NOTIFICATIONS.key(*id)]);
         }
         for id in users {
             let user = match self.user(tx, id, mailbox.account).await {
@@ -81,9 +81,21 @@ impl MailStore {
                 old_rights,
                 new_rights,
             };
-            notification.add(tx, id).await?;
+            add(tx, id, &notification).await?;
             names_changed(tx, id);
         }
         Ok(())
     }
+}
+
+/// Stores a notification under the user's next number, and removes the oldest one beyond the limit.
+async fn add(tx: &mut Transaction, user: AccountId, notification: &ShareNotification) -> Result<()> {
+    let last = LAST_SHARE_NOTIFICATIONS.at(user);
+    let number = last.get(tx).await?.unwrap_or_default().0 + 1;
+    last.set(tx, &Counter(number));
+    SHARE_NOTIFICATION_LOG.at(user, number).set(tx, notification);
+    if let Some(oldest) = number.checked_sub(SHARE_NOTIFICATIONS) {
+        tx.clear(SHARE_NOTIFICATION_LOG.key(user, oldest));
+    }
+    Ok(())
 }

@@ -4,17 +4,22 @@
 use std::collections::{BTreeSet, HashSet};
 
 use bytes::Bytes;
-use sterna_storage_kv::{KeyRange, RangeOptions, Read, Transaction};
+use sterna_storage_kv::{RangeOptions, Read, Transaction};
 use sterna_storage_types::{AccountId, Error, MailboxKey, Result, boxed};
 
 use super::mailboxes::Mailbox;
 use super::notifications::names_changed;
 use super::subscriptions::SUBSCRIPTIONS_PER_ACCOUNT;
-use crate::mailstore::records::mailbox::{NameAllowance, check_key_count, mailboxes_within};
+use crate::mailstore::MailStore;
+use crate::mailstore::records::mailbox::{
+    MAILBOXES, NAMES_REVISIONS, NameAllowance, check_key_count, mailboxes_within,
+};
 use crate::mailstore::sharing::account_rights::AccountRights;
 use crate::mailstore::sharing::grantees::group_grants_to;
 use crate::mailstore::sharing::rights::Rights;
-use crate::mailstore::{MailStore, keys};
+use crate::mailstore::sharing::tables::{
+    ACCOUNT_GRANTS, ACL_REVISIONS, ACLS, DOMAIN_GRANTS, GROUP_GRANTS, UNSUBSCRIBED,
+};
 
 /// A mailbox of another account.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -31,18 +36,19 @@ impl MailStore {
     /// user directly, to one of its groups, or to everyone in the user's domain.
     pub async fn accounts_shared_with(&self, user: AccountId) -> Result<Vec<AccountId>> {
         let mut tx = self.inner.db.begin();
-        tx.read_ahead(|| [Read::range(keys::account_grants(user))]);
+        tx.read_ahead(|| [Read::range(ACCOUNT_GRANTS.of(user).range())]);
         if let Some(domain) = self.inner.domains.get(&user) {
             tx.read_ahead(|| {
-                [keys::domain_grants(domain), keys::group_grants(domain, None)].map(Read::range)
+                [DOMAIN_GRANTS.of(domain).range(), GROUP_GRANTS.of(domain).range()].map(Read::range)
             });
         }
         let domain = self.domain(&mut tx, user).await?;
         let mut accounts = BTreeSet::new();
-        for grants in [keys::account_grants(user), keys::domain_grants(domain)] {
-            accounts.extend(granted(&mut tx, grants).await?.into_iter().map(|mailbox| mailbox.account));
-        }
-        let range = keys::group_grants(domain, None);
+        let pairs = tx.range(ACCOUNT_GRANTS.of(user).range(), RangeOptions::SNAPSHOT).collect().await?;
+        accounts.extend(ACCOUNT_GRANTS.keys(&pairs)?.iter().map(|(_, mailbox)| mailbox.account));
+        let pairs = tx.range(DOMAIN_GRANTS.of(domain).range(), RangeOptions::SNAPSHOT).collect().await?;
+        accounts.extend(DOMAIN_GRANTS.keys(&pairs)?.iter().map(|(_, mailbox)| mailbox.account));
+        let range = GROUP_GRANTS.of(domain).range();
         let grants = group_grants_to(&mut tx, self.inner.directory.get(), user, range).await?;
         accounts.extend(grants.into_iter().map(|(owner, _)| owner));
         accounts.remove(&user);
@@ -53,13 +59,14 @@ impl MailStore {
     /// user: with their names, their access control lists, and the user's groups and subscriptions.
     pub async fn sharing_revisions(&self, user: AccountId, owners: &[AccountId]) -> Result<Vec<u64>> {
         let mut tx = self.inner.db.begin();
-        tx.read_ahead(|| [Read::range(keys::all_unsubscribed(user))]);
-        let revisions = |owner: &AccountId| [keys::acl_revision(*owner), keys::names_revision(*owner)];
+        tx.read_ahead(|| [Read::range(UNSUBSCRIBED.of(user).range())]);
+        let revisions = |owner: &AccountId| [ACL_REVISIONS.key(*owner), NAMES_REVISIONS.key(*owner)];
         let counters: Vec<_> = owners.iter().flat_map(revisions).collect();
         let values = tx.get_many(&counters, true).await?;
-        let range = keys::group_grants(self.domain(&mut tx, user).await?, None);
+        let domain = self.domain(&mut tx, user).await?;
+        let range = GROUP_GRANTS.of(domain).range();
         let groups = group_grants_to(&mut tx, self.inner.directory.get(), user, range).await?;
-        let hidden = granted(&mut tx, keys::all_unsubscribed(user)).await?;
+        let hidden = unsubscribed(&mut tx, user).await?;
         let revision = |(owner, values): (&AccountId, &[Option<Bytes>])| {
             let mut hasher = blake3::Hasher::new();
             for value in values {
@@ -86,7 +93,8 @@ impl MailStore {
     ) -> Result<Option<Vec<SharedMailbox>>> {
         let mut tx = self.inner.db.begin();
         tx.read_ahead(|| {
-            [keys::mailboxes(account), keys::acls(account), keys::all_unsubscribed(user)].map(Read::range)
+            [MAILBOXES.prefix().starting(account), ACLS.of(account).range(), UNSUBSCRIBED.of(user).range()]
+                .map(Read::range)
         });
         let relation = match self.user(&mut tx, user, account).await {
             Err(Error::NotFound(_)) => return Ok(Some(Vec::new())),
@@ -98,7 +106,7 @@ impl MailStore {
         };
         let names = mailboxes.iter().map(|(id, record)| (*id, &record.name));
         let rights = AccountRights::read(&mut tx, relation, account, names).await?;
-        let hidden: HashSet<_> = granted(&mut tx, keys::all_unsubscribed(user)).await?.into_iter().collect();
+        let hidden: HashSet<_> = unsubscribed(&mut tx, user).await?.into_iter().collect();
         mailboxes.sort_unstable_by(|(_, one), (_, other)| one.name.cmp(&other.name));
         let shared = mailboxes.into_iter().filter_map(|(mailbox, record)| {
             let rights = rights.on(&record.name);
@@ -122,9 +130,9 @@ impl MailStore {
     }
 }
 
-async fn granted(tx: &mut Transaction, grants: KeyRange) -> Result<Vec<MailboxKey>> {
-    let grants = tx.range(grants, RangeOptions::SNAPSHOT).collect().await?;
-    grants.iter().map(|(key, _)| keys::granted_mailbox(key)).collect()
+async fn unsubscribed(tx: &mut Transaction, user: AccountId) -> Result<Vec<MailboxKey>> {
+    let pairs = tx.range(UNSUBSCRIBED.of(user).range(), RangeOptions::SNAPSHOT).collect().await?;
+    pairs.iter().map(|(key, _)| Ok(UNSUBSCRIBED.parse(key)?.1)).collect()
 }
 
 pub(super) async fn subscribe_to_shared(
@@ -134,12 +142,12 @@ pub(super) async fn subscribe_to_shared(
     subscribed: bool,
 ) -> Result<()> {
     names_changed(tx, user);
-    let key = keys::unsubscribed(user, mailbox);
+    let key = UNSUBSCRIBED.key(user, mailbox);
     if subscribed {
         tx.clear(key);
         return Ok(());
     }
     tx.set(key, Bytes::new());
-    let all = keys::all_unsubscribed(user);
+    let all = UNSUBSCRIBED.of(user).range();
     check_key_count(tx, all, SUBSCRIPTIONS_PER_ACCOUNT, "unsubscribed mailboxes of others").await
 }

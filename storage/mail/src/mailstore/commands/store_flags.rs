@@ -5,16 +5,16 @@ use sterna_storage_types::{
     AccountId, Error, FlagMask, Flags, MailboxId, MailboxKey, ModSeq, Result, SystemFlag, Uid, UidSet, boxed,
 };
 
+use crate::mailstore::MailStore;
 use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
-use crate::mailstore::records::flag_ranges::{FlagRange, FlagRanges};
+use crate::mailstore::records::flag_ranges::{FLAG_RANGES, FlagRange, FlagRanges};
 use crate::mailstore::records::keywords::StoredFlags;
-use crate::mailstore::records::message::StoredMessage;
+use crate::mailstore::records::message::{MESSAGES, StoredMessage};
 use crate::mailstore::snapshots::own_seen::with_seen;
 use crate::mailstore::write::bulk_insert::BATCH_MESSAGES;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_cursor::MessageCursor;
 use crate::mailstore::write::own_seen_edit::OwnSeenEdit;
-use crate::mailstore::{MailStore, keys};
 
 /// At least this many neighbours with the same new flags are stored as a range.
 const RANGE_MESSAGES: usize = if cfg!(test) { 2 } else { 128 };
@@ -244,12 +244,11 @@ async fn write_changed(
                     continue;
                 }
             }
-            run.iter()
-                .for_each(|(uid, message)| tx.set(keys::message(edit.mailbox, uid.get()), message.encode()));
+            run.iter().for_each(|(uid, message)| MESSAGES.at(edit.mailbox, uid.get()).set(tx, message));
         }
     }
     if let Some(ranges) = ranges {
-        tx.set(keys::flag_ranges(edit.mailbox), ranges.encode());
+        FLAG_RANGES.at(edit.mailbox).set(tx, &ranges);
     }
     Ok(())
 }

@@ -5,8 +5,8 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Result, boxed};
 
 use super::notifications::names_changed;
-use crate::mailstore::records::mailbox::{check_key_count, read_account};
-use crate::mailstore::{MailStore, MailboxName, keys};
+use crate::mailstore::records::mailbox::{SUBSCRIPTIONS, check_key_count, read_account};
+use crate::mailstore::{MailStore, MailboxName};
 
 /// Maximum subscriptions of an account, including names without a mailbox.
 pub(crate) const SUBSCRIPTIONS_PER_ACCOUNT: usize = 10_000;
@@ -34,8 +34,8 @@ pub(in crate::mailstore) async fn read_subscriptions(
     tx: &mut Transaction,
     account: AccountId,
 ) -> Result<Vec<MailboxName>> {
-    let pairs = tx.range(keys::subscriptions(account), RangeOptions::SNAPSHOT).collect().await?;
-    pairs.iter().map(|(key, _)| keys::subscription_name(key)).collect()
+    let pairs = tx.range(SUBSCRIPTIONS.of(account).range(), RangeOptions::SNAPSHOT).collect().await?;
+    pairs.iter().map(|(key, _)| Ok(SUBSCRIPTIONS.parse(key)?.1)).collect()
 }
 
 pub(super) async fn subscribe(
@@ -45,7 +45,7 @@ pub(super) async fn subscribe(
     subscribed: bool,
 ) -> Result<()> {
     read_account(tx, account).await?;
-    let key = keys::subscription(account, name);
+    let key = SUBSCRIPTIONS.key(account, name);
     if tx.get(&key).await?.is_some() == subscribed {
         return Ok(());
     }
@@ -55,5 +55,5 @@ pub(super) async fn subscribe(
         return Ok(());
     }
     tx.set(key, Bytes::new());
-    check_key_count(tx, keys::subscriptions(account), SUBSCRIPTIONS_PER_ACCOUNT, "subscriptions").await
+    check_key_count(tx, SUBSCRIPTIONS.of(account).range(), SUBSCRIPTIONS_PER_ACCOUNT, "subscriptions").await
 }

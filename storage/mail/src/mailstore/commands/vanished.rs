@@ -3,10 +3,10 @@
 use sterna_storage_kv::RangeOptions;
 use sterna_storage_types::{AccountId, MailboxId, MailboxKey, ModSeq, Result, Uid, UidSet, boxed};
 
+use crate::mailstore::MailStore;
 use crate::mailstore::records::change_log;
 use crate::mailstore::records::loss_epoch::reliable_since;
 use crate::mailstore::views::load::{read_counters, read_low_water};
-use crate::mailstore::{MailStore, keys};
 
 #[boxed]
 impl MailStore {
@@ -24,7 +24,7 @@ impl MailStore {
         let counters = read_counters(&mut tx, mailbox).await?;
         let complete = reliable_since(since, counters.highest_modseq) == since
             && read_low_water(&mut tx, mailbox).await? <= since;
-        let range = keys::changes(mailbox, since, counters.highest_modseq);
+        let range = change_log::range(mailbox, since, counters.highest_modseq);
         let mut entries = tx.range(range, RangeOptions { snapshot: true, ..RangeOptions::default() });
         let mut vanished = UidSet::new();
         while let Some((_, value)) = entries.next().await? {

@@ -2,19 +2,19 @@
 //! there. Clients see a different UIDVALIDITY, and read the mailbox again (RFC 9051 §2.3.1.1).
 
 use sterna_storage_kv::Transaction;
-use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::Counter;
 use sterna_storage_types::{Error, MailboxId, MailboxKey, Result, UidSet};
 
 use crate::mailstore::commands::mailboxes::replace_mailbox;
-use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::mailbox::{CountersRecord, MailboxRecord};
-use crate::mailstore::{MailStore, MailboxName, keys};
+use crate::mailstore::records::deferred_task::{DeferredTask, RENUMBER_TASKS};
+use crate::mailstore::records::mailbox::{CountersRecord, MAILBOXES};
+use crate::mailstore::{MailStore, MailboxName};
 
 impl MailStore {
     /// Works on [`DeferredTask::Renumber`]. New mail arrives in the new mailbox from the start. Until all
     /// messages have moved, the old mailbox is visible under a temporary name.
     pub(in crate::mailstore) async fn renumber(&self, work: DeferredTask, old: MailboxKey) -> Result<bool> {
-        let Some(new) = self.new_mailbox(work, old).await? else { return self.clear_task(work).await };
+        let Some(new) = self.new_mailbox(old).await? else { return self.clear_task(work).await };
         loop {
             let moved = self.move_messages(old.account, old.mailbox, new, &UidSet::all()).await;
             let name = name_of(&mut self.inner.db.begin(), old).await?;
@@ -41,18 +41,17 @@ impl MailStore {
 
     /// Returns the mailbox that replaces `old`, and creates it if needed. Returns `None` if there is nothing
     /// to do.
-    async fn new_mailbox(&self, work: DeferredTask, old: MailboxKey) -> Result<Option<MailboxId>> {
+    async fn new_mailbox(&self, old: MailboxKey) -> Result<Option<MailboxId>> {
         let _turn = self.inner.locks.lock(old).await;
         let replace = async |tx: &mut Transaction| {
-            let state = tx.get(&work.key()).await?;
-            let known = state.and_then(|state| state.first_chunk().copied()).map_or(0, u64::from_le_bytes);
+            let Counter(known) = RENUMBER_TASKS.at(old).get(tx).await?.unwrap_or_default();
             if known > 0 {
                 return Ok(Some((MailboxId(known), false)));
             }
             let Some(name) = name_of(tx, old).await? else { return Ok(None) };
             let aside: MailboxName = format!("Renumbering {}", old.mailbox.0).parse()?;
             let (_, new) = replace_mailbox(tx, old.account, &name, &aside).await?;
-            tx.set(work.key(), new.mailbox.0.to_le_bytes().to_vec());
+            RENUMBER_TASKS.at(old).set(tx, &Counter(new.mailbox.0));
             Ok(Some((new.mailbox, true)))
         };
         let new = match self.run_exactly_once(replace).await {
@@ -78,8 +77,7 @@ impl MailStore {
 
 /// Returns the name of a mailbox, or `None` if it was deleted.
 async fn name_of(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Option<MailboxName>> {
-    let record =
-        tx.get(&keys::mailbox(mailbox)).await?.map(|value| MailboxRecord::decode(&value)).transpose()?;
+    let record = MAILBOXES.at(mailbox).get(tx).await?;
     Ok(record.filter(|record| record.deleted.is_none()).map(|record| record.name))
 }
 

@@ -5,15 +5,15 @@
 use std::collections::BTreeMap;
 
 use futures::{StreamExt as _, stream};
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::shards::{Conversion, Duty, FailureLog, Outcome, Shards, Worker};
-use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{MailboxKey, ModSeq, Result, Timestamp, boxed};
+use sterna_storage_kv::{DataFormat, KeyRange, PageOptions, Pager, RangeOptions, Transaction};
+use sterna_storage_types::{MailboxKey, Result, Timestamp, boxed};
 
 use super::purge::step;
-use crate::mailstore::records::deferred_task::DeferredTask;
+use crate::mailstore::MailStore;
+use crate::mailstore::records::change_log::{CHANGE_LOG, TRIMMED_THROUGH};
+use crate::mailstore::records::deferred_task::{DeferredTask, OUTBOX, PURGE_TASKS};
 use crate::mailstore::views::load::CHANGE_LOG_COMMITS;
-use crate::mailstore::{MailStore, keys};
 
 /// Maximum accounts in which a node purges expunged messages at the same time. All purges of one day become
 /// due at the same midnight.
@@ -56,7 +56,7 @@ impl MailStore {
         let database = self.inner.db.clone();
         Conversion::new("outbox_removal", DataFormat::FIRST, database.clone(), database, |database, _| {
             Box::pin(async move {
-                database.clear_range_in_batches(KeyRange::prefix(&[subspace::OUTBOX])).await?;
+                database.clear_range_in_batches(OUTBOX.all()).await?;
                 Ok(None)
             })
         })
@@ -82,7 +82,7 @@ impl MailStore {
     async fn run_due_purges(&self, now: Timestamp, shards: &Shards) -> Result<TaskCounts> {
         // Purge only days that ended before the cutoff, so that one run can delete all messages expunged on
         // such a day and need not read them again.
-        let due = DeferredTask::due_purges(self.cutoff(now).day().saturating_sub(1));
+        let due = PURGE_TASKS.prefix().through(self.cutoff(now).day().saturating_sub(1));
         self.work_through(due, now, shards, PURGES_CONCURRENCY).await
     }
 
@@ -99,14 +99,14 @@ impl MailStore {
 
     async fn work_through(
         &self,
-        mut range: KeyRange,
+        range: KeyRange,
         now: Timestamp,
         shards: &Shards,
         concurrency: usize,
     ) -> Result<TaskCounts> {
         let mut counts = TaskCounts::default();
-        loop {
-            let items = self.inner.db.begin().range(range.clone(), step(DEFERRED_ITEMS)).collect().await?;
+        let mut pager = Pager::new(range, PageOptions::pairs(DEFERRED_ITEMS));
+        while let Some(items) = pager.next(&self.inner.db).await? {
             let mut by_account: BTreeMap<_, Vec<_>> = BTreeMap::new();
             for (key, _) in &items {
                 match DeferredTask::decode(key) {
@@ -128,11 +128,8 @@ impl MailStore {
                 counts.done += of_account.done;
                 counts.failed += of_account.failed;
             }
-            match items.last().filter(|_| items.len() == DEFERRED_ITEMS) {
-                Some((last, _)) => range.begin = KeyRange::key(last).end,
-                None => return Ok(counts),
-            }
         }
+        Ok(counts)
     }
 
     /// Runs tasks, except those that another node has completed in the meantime.
@@ -169,11 +166,11 @@ impl MailStore {
         }
     }
 
-    // Trims a change log to its newest entries. Raises `keys::trimmed_through` before deleting the older
+    // Trims a change log to its newest entries. Raises `TRIMMED_THROUGH` before deleting the older
     // entries, so that a concurrent reader can detect the gap and never misses a change. A reader that
     // detects a gap gets, at worst, more changes than it needs.
     async fn trim_changes(&self, work: DeferredTask, mailbox: MailboxKey) -> Result<bool> {
-        let log = keys::all_of_mailbox(subspace::CHANGE, mailbox);
+        let log = CHANGE_LOG.of(mailbox).range();
         let shorten = async |tx: &mut Transaction| {
             let options = RangeOptions { reverse: true, ..step(CHANGE_LOG_COMMITS) };
             let mut oldest = None;
@@ -185,17 +182,16 @@ impl MailStore {
             }
             drop(entries);
             let Some(oldest) = oldest.filter(|_| count == CHANGE_LOG_COMMITS) else { return Ok(None) };
-            let low_water = keys::modseq_of(&oldest)?;
-            // Use `max`, because another worker may have trimmed further and `trimmed_through` must never
+            let low_water = CHANGE_LOG.parse(&oldest)?.1;
+            // Use `max`, because another worker may have trimmed further and the value must never
             // decrease.
-            tx.max(keys::trimmed_through(mailbox), low_water.0);
+            tx.max(TRIMMED_THROUGH.key(mailbox), low_water.0);
             Ok(Some(low_water))
         };
         if let Some(low_water) = self.inner.db.run(shorten).await? {
             // An entry may have several parts. Delete all parts of the entry at `low_water`, and all earlier
             // entries.
-            let after = keys::change(mailbox, ModSeq(low_water.0 + 1), 0);
-            self.inner.db.clear_range_in_batches(KeyRange::new(log.begin.clone(), after)).await?;
+            self.inner.db.clear_range_in_batches(CHANGE_LOG.of(mailbox).through(low_water)).await?;
         }
         let done = async |tx: &mut Transaction| {
             tx.clear(work.key());

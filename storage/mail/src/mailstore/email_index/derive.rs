@@ -2,16 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use bytes::Bytes;
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{Flags, MailboxId, Result, SystemFlag};
 
 use super::edit::{EditedEmail, IndexEdit};
-use super::log::{self, EmailChange};
+use super::log;
 use super::survey::IndexState;
 use crate::mailstore::email_records::keys::{self, EmailKey, EmailList, IndexId};
-use crate::mailstore::email_records::records::{EmailRecord, ThreadCount, ThreadRecord, is_unread, union};
+use crate::mailstore::email_records::records::{
+    EmailChange, EmailRecord, ThreadCount, ThreadRecord, is_unread, union,
+};
+use crate::mailstore::email_records::tables::{
+    EMAIL_IDS, EMAILS, FURTHER_MEMBERS, THREAD_HASHES, THREADS, listed,
+};
 
 /// Maximum members in the record of a Thread. Further ones have keys of their own.
 const LISTED_MEMBERS: usize = if cfg!(test) { 2 } else { 32 };
@@ -55,7 +59,7 @@ pub(super) async fn save(tx: &mut Transaction, mut edit: IndexEdit, index: &mut 
     for (key, email) in edit.emails {
         by_thread.entry(email.now.thread).or_default().push((key, email));
     }
-    let stored: Vec<_> = by_thread.keys().map(|thread| keys::thread(index_id, *thread)).collect();
+    let stored: Vec<_> = by_thread.keys().map(|thread| THREADS.key(index_id, *thread)).collect();
     let values = tx.get_many(&stored, true).await?;
     let mut changes = Vec::new();
     for ((id, emails), value) in by_thread.into_iter().zip(values) {
@@ -116,9 +120,9 @@ impl ThreadEdit<'_> {
         }
         let old_lists = before.lists();
         let new_lists = after.lists();
-        old_lists.difference(&new_lists).for_each(|list| tx.clear(keys::listed(self.index_id, *list, key)));
+        old_lists.difference(&new_lists).for_each(|list| listed(self.index_id, *list, key).clear(tx));
         for list in new_lists.difference(&old_lists) {
-            tx.set(keys::listed(self.index_id, *list, key), keys::number_value(self.id));
+            listed(self.index_id, *list, key).set(tx, &self.id);
         }
         self.count_email(&before, -1, index);
         let others = self.record.counts.iter().map(|count| count.mailbox);
@@ -131,26 +135,26 @@ impl ThreadEdit<'_> {
         let index_id = self.index_id;
         let thread = &mut self.record;
         if email.now.groups.is_empty() {
-            tx.clear(keys::email(index_id, key));
-            tx.clear(keys::id(index_id, &email.now.id));
+            tx.clear(EMAILS.key(index_id, key));
+            tx.clear(EMAIL_IDS.key(index_id, keys::hash(&email.now.id)));
             thread.thread_hashes.extend(&email.now.thread_hashes);
             if let Some(at) = thread.members.iter().position(|member| *member == key) {
                 thread.members.remove(at);
             } else {
-                tx.clear(keys::further_member(index_id, self.id, key));
+                tx.clear(FURTHER_MEMBERS.key(index_id, self.id, key));
                 thread.further_members = thread.further_members.saturating_sub(1);
             }
             return;
         }
         if email.before.as_ref() != Some(&email.now) {
-            tx.set(keys::email(index_id, key), email.now.encode());
+            EMAILS.at(index_id, key).set(tx, &email.now);
         }
         if email.before.is_none() {
-            tx.set(keys::id(index_id, &email.now.id), key.encode());
+            EMAIL_IDS.at(index_id, keys::hash(&email.now.id)).set(tx, &key);
             if thread.members.len() < LISTED_MEMBERS {
                 thread.members.push(key);
             } else {
-                tx.set(keys::further_member(index_id, self.id, key), Bytes::new());
+                FURTHER_MEMBERS.at(index_id, self.id, key).set(tx, &());
                 thread.further_members += 1;
             }
         }
@@ -185,15 +189,15 @@ impl ThreadEdit<'_> {
         self.record
             .thread_hashes
             .drain(..dropped)
-            .for_each(|hash| tx.clear(keys::thread_hash(self.index_id, hash)));
+            .for_each(|hash| tx.clear(THREAD_HASHES.key(self.index_id, hash)));
         if self.record == *before {
             return;
         }
         count_thread(before, -1, index);
         count_thread(&self.record, 1, index);
         match is_empty {
-            true => tx.clear(keys::thread(self.index_id, self.id)),
-            false => tx.set(keys::thread(self.index_id, self.id), self.record.encode()),
+            true => tx.clear(THREADS.key(self.index_id, self.id)),
+            false => THREADS.at(self.index_id, self.id).set(tx, &self.record),
         }
     }
 }

@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::Value;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Flags, MailboxId, Result, Uid};
 
 use crate::mailstore::MessageMetadata;
-use crate::mailstore::email_records::keys::{self, EmailKey, IndexId};
+use crate::mailstore::email_records::keys::{EmailKey, IndexId};
 use crate::mailstore::email_records::records::{EmailFacts, EmailRecord, FurtherCopy};
+use crate::mailstore::email_records::tables::{EMAIL_COPIES, EMAILS, FURTHER_COPIES, THREAD_HASHES};
 
 /// An Email that a transaction has read or created.
 pub(super) struct EditedEmail {
@@ -40,7 +42,7 @@ impl IndexEdit {
         wanted.retain(|key| !self.emails.contains_key(key));
         wanted.sort_unstable();
         wanted.dedup();
-        let stored: Vec<_> = wanted.iter().map(|key| keys::email(self.index_id, *key)).collect();
+        let stored: Vec<_> = wanted.iter().map(|key| EMAILS.key(self.index_id, *key)).collect();
         for (key, value) in wanted.into_iter().zip(tx.get_many(&stored, true).await?) {
             if let Some(value) = value {
                 let now = EmailRecord::decode(&value)?;
@@ -87,7 +89,7 @@ impl IndexEdit {
                 self.insert(key, None, record);
                 created.push(message.mailbox);
             }
-            tx.set(keys::copy(self.index_id, message.mailbox, message.uid.get()), key.encode());
+            EMAIL_COPIES.at(self.index_id, message.mailbox, message.uid.get()).set(tx, &key);
             self.add_copy(tx, key, (message.mailbox, message.uid), message.flags.clone());
         }
         Ok(created)
@@ -122,9 +124,9 @@ impl IndexEdit {
         thread_hashes.sort_unstable();
         thread_hashes.dedup();
         let stored: Vec<_> =
-            thread_hashes.iter().map(|hash| keys::thread_hash(self.index_id, *hash)).collect();
+            thread_hashes.iter().map(|hash| THREAD_HASHES.key(self.index_id, *hash)).collect();
         for (hash, value) in thread_hashes.into_iter().zip(tx.get_many(&stored, true).await?) {
-            self.thread_hashes.insert(hash, value.map(|value| keys::number_at_end(&value)).transpose()?);
+            self.thread_hashes.insert(hash, value.as_ref().map(u64::from_value).transpose()?);
         }
         Ok(())
     }
@@ -148,9 +150,7 @@ impl IndexEdit {
             known.get_or_insert(thread);
             is_new
         });
-        thread_hashes
-            .iter()
-            .for_each(|hash| tx.set(keys::thread_hash(self.index_id, *hash), keys::number_value(thread)));
+        thread_hashes.iter().for_each(|hash| THREAD_HASHES.at(self.index_id, *hash).set(tx, &thread));
         let size_octets = message.size_octets;
         EmailRecord {
             id,
@@ -167,7 +167,7 @@ impl IndexEdit {
     fn add_copy(&mut self, tx: &mut Transaction, key: EmailKey, place: (MailboxId, Uid), flags: Flags) {
         let Some(email) = self.emails.get_mut(&key) else { return };
         if !email.now.add_copy(place, &flags) {
-            tx.set(keys::further_copy(self.index_id, key, place.0, place.1), FurtherCopy { flags }.encode());
+            FURTHER_COPIES.at(self.index_id, key, place.0, place.1).set(tx, &FurtherCopy { flags });
             email.now.further_copies += 1;
         }
     }
@@ -181,14 +181,14 @@ impl IndexEdit {
         flags: Option<Flags>,
     ) {
         if flags.is_none() {
-            tx.clear(keys::copy(self.index_id, place.0, place.1.get()));
+            tx.clear(EMAIL_COPIES.key(self.index_id, place.0, place.1.get()));
         }
         let Some(EditedEmail { now: record, .. }) = self.emails.get_mut(&key) else { return };
         if flags.is_some() && record.flags_of(place) == flags.as_ref() {
             return;
         }
         if !record.remove_copy(place) {
-            tx.clear(keys::further_copy(self.index_id, key, place.0, place.1));
+            tx.clear(FURTHER_COPIES.key(self.index_id, key, place.0, place.1));
             record.further_copies = record.further_copies.saturating_sub(1);
         }
         if let Some(flags) = flags {
@@ -200,9 +200,11 @@ impl IndexEdit {
     pub(super) async fn fill_records(&mut self, tx: &mut Transaction) -> Result<()> {
         for (key, email) in self.emails.iter_mut().filter(|(_, email)| email.now.further_copies > 0) {
             let mut moved = Vec::new();
-            let mut pairs = tx.range(keys::further_copies(self.index_id, *key), RangeOptions::SNAPSHOT);
+            let mut pairs =
+                tx.range(FURTHER_COPIES.of(self.index_id).and(*key).range(), RangeOptions::SNAPSHOT);
             while let Some((stored, value)) = pairs.next().await? {
-                if !email.now.add_copy(keys::further_copy_of(&stored)?, &FurtherCopy::decode(&value)?.flags) {
+                let (_, _, mailbox, uid) = FURTHER_COPIES.parse(&stored)?;
+                if !email.now.add_copy((mailbox, uid), &FurtherCopy::decode(&value)?.flags) {
                     break;
                 }
                 moved.push(stored);

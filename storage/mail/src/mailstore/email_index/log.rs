@@ -1,12 +1,12 @@
 //! The log of an account's changed Emails. Each change has a position; a stored value holds several.
 
-use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, MailboxId, Result};
+use sterna_storage_types::Result;
 
-use crate::mailstore::email_records::keys::{self, EmailKey, IndexId};
-use crate::mailstore::email_records::records::Head;
+use crate::mailstore::email_records::keys::IndexId;
+use crate::mailstore::email_records::records::{EmailChange, Head, LogRecord};
+use crate::mailstore::email_records::tables::EMAIL_LOG;
 
 /// Days for which changes are kept. RFC 8620 §5.2 asks for 30.
 const EMAIL_LOG_DAYS: u32 = 31;
@@ -16,39 +16,6 @@ const EMAIL_LOG_CHANGES: u64 = if cfg!(test) { 5_000 } else { 2_000_000 };
 const VALUE_MAILBOXES: usize = 256;
 /// Maximum values that one transaction deletes. It writes far fewer.
 const TRIMMED_VALUES: usize = 256;
-
-/// A change of an Email: of its mailboxes, or of the flags in one of them. Copies with `\Deleted` do not count.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct EmailChange {
-    /// The id of the Email.
-    pub id: [u8; 24],
-    /// Its key in the index.
-    pub key: EmailKey,
-    /// Its Thread.
-    pub thread: u64,
-    /// Its mailboxes before the change, in ascending order.
-    pub before: Vec<MailboxId>,
-    /// Its mailboxes after the change, in ascending order.
-    pub after: Vec<MailboxId>,
-    /// The mailboxes with other Emails of the Thread. Empty if `before` and `after` are equal.
-    pub others: Vec<MailboxId>,
-    /// Whether one of its mailboxes has got a new UIDVALIDITY.
-    pub is_renamed: bool,
-    /// Set if only the `\Seen` flag of this user has changed.
-    pub only_for: Option<AccountId>,
-}
-
-/// Changes with consecutive positions.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(in crate::mailstore) struct LogRecord {
-    /// Days since 1970, by the store clock.
-    day: u32,
-    pub(super) changes: Vec<EmailChange>,
-}
-
-impl Record for LogRecord {
-    const VERSION: u8 = 1;
-}
 
 /// Appends changes to the log, and deletes those that are too old or too many.
 pub(super) async fn append(
@@ -75,7 +42,7 @@ pub(super) async fn append(
             }
             record.changes.push(change);
         }
-        tx.set(keys::log(index_id, head.position), record.encode());
+        EMAIL_LOG.at(index_id, head.position).set(tx, &record);
     }
     Ok(())
 }
@@ -87,13 +54,13 @@ fn is_outdated(head: &Head, today: u32) -> bool {
 async fn trim(tx: &mut Transaction, index_id: IndexId, head: &mut Head, today: u32) -> Result<()> {
     let mut outdated = Vec::new();
     let options = RangeOptions { limit: Some(TRIMMED_VALUES), ..RangeOptions::SNAPSHOT };
-    let mut values = tx.range(keys::log_from(index_id, head.first_position), options);
+    let mut values = tx.range(EMAIL_LOG.of(index_id).after(Some(head.first_position)), options);
     while let Some((key, value)) = values.next().await? {
         head.first_day = LogRecord::decode(&value)?.day;
         if !is_outdated(head, today) {
             break;
         }
-        head.first_position = keys::number_at_end(&key)?;
+        head.first_position = EMAIL_LOG.parse(&key)?.1;
         outdated.push(key);
     }
     drop(values);

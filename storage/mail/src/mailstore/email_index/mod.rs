@@ -12,7 +12,7 @@
 
 mod derive;
 mod edit;
-pub(in crate::mailstore) mod log;
+mod log;
 pub(in crate::mailstore) mod reader;
 mod step;
 mod survey;

@@ -7,19 +7,26 @@ use std::time::{Duration, Instant};
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::Value;
 use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction, data_loss};
 use sterna_storage_types::{
     Error, Flags, MailboxId, MailboxKey, Result, SystemFlag, SystemFlags, Uid, UidSet, boxed,
 };
 
-use super::log::{EmailChange, LogRecord};
 use super::survey::{IndexState, Survey, exists, fingerprint};
 use super::view::{EmailView, IndexedEmail, MessageCopy};
 use crate::mailstore::MailStore;
 use crate::mailstore::email_records::keys::{self, EmailKey, EmailList, IndexId};
-use crate::mailstore::email_records::records::{EmailCounts, EmailRecord, Head, ThreadRecord};
+use crate::mailstore::email_records::records::{
+    EmailChange, EmailCounts, EmailRecord, LogRecord, ThreadRecord,
+};
 use crate::mailstore::email_records::schedule::schedule;
-use crate::mailstore::records::own_seen::{self, BLOCK_UIDS, OwnSeenState, SeenBlock};
+use crate::mailstore::email_records::tables::{
+    EMAIL_COPIES, EMAIL_IDS, EMAIL_LOG, EMAILS, FURTHER_MEMBERS, INDEX_HEADS, THREADS, listed,
+};
+use crate::mailstore::records::own_seen::{
+    BLOCK_UIDS, OWN_SEEN_BLOCKS, OWN_SEEN_STATES, OwnSeenState, SeenBlock,
+};
 
 /// How long a reader applies missing changes before it leaves the rest to the worker.
 const EMAIL_INDEX_WAIT: Duration = Duration::from_secs(20);
@@ -217,7 +224,7 @@ impl EmailIndex {
 
     /// Returns the keys of the Emails with these ids. The user may be unable to read these Emails.
     pub async fn keys_of_ids(&mut self, ids: &[[u8; 24]]) -> Result<Vec<Option<EmailKey>>> {
-        let stored: Vec<_> = ids.iter().map(|id| keys::id(self.id, id)).collect();
+        let stored: Vec<_> = ids.iter().map(|id| EMAIL_IDS.key(self.id, keys::hash(id))).collect();
         self.email_keys(&stored).await
     }
 
@@ -227,7 +234,7 @@ impl EmailIndex {
         mailbox: MailboxId,
         uids: &[Uid],
     ) -> Result<Vec<Option<EmailKey>>> {
-        let stored: Vec<_> = uids.iter().map(|uid| keys::copy(self.id, mailbox, uid.get())).collect();
+        let stored: Vec<_> = uids.iter().map(|uid| EMAIL_COPIES.key(self.id, mailbox, uid.get())).collect();
         self.email_keys(&stored).await
     }
 
@@ -237,7 +244,7 @@ impl EmailIndex {
     }
 
     async fn records(&mut self, emails: &[EmailKey]) -> Result<Vec<Option<EmailRecord>>> {
-        let stored: Vec<_> = emails.iter().map(|key| keys::email(self.id, *key)).collect();
+        let stored: Vec<_> = emails.iter().map(|key| EMAILS.key(self.id, *key)).collect();
         self.decoded(&stored).await
     }
 
@@ -277,9 +284,10 @@ impl EmailIndex {
             .collect();
         let account = self.view.account;
         let key = |mailbox: &MailboxId| MailboxKey { account, mailbox: *mailbox };
-        let states: Vec<_> = wanted.iter().map(|(mailbox, _)| own_seen::state(key(mailbox), user)).collect();
+        let states: Vec<_> =
+            wanted.iter().map(|(mailbox, _)| OWN_SEEN_STATES.key(key(mailbox), user)).collect();
         let blocks: Vec<_> =
-            wanted.iter().map(|(mailbox, at)| own_seen::block(key(mailbox), user, *at)).collect();
+            wanted.iter().map(|(mailbox, at)| OWN_SEEN_BLOCKS.key(key(mailbox), user, *at)).collect();
         let states = self.decoded::<OwnSeenState>(&states).await?;
         let blocks = self.decoded::<SeenBlock>(&blocks).await?;
         for ((place, state), block) in wanted.into_iter().zip(states).zip(blocks) {
@@ -298,16 +306,13 @@ impl EmailIndex {
         limit: usize,
     ) -> Result<(Vec<ListedEmail>, Range<EmailKey>)> {
         let id = self.id;
-        let stored = |key| list.map_or_else(|| keys::email(id, key), |list| keys::listed(id, list, key));
+        let stored = |key| list.map_or_else(|| EMAILS.key(id, key), |list| listed(id, list, key).key());
         let options = RangeOptions { limit: Some(limit), reverse: is_descending, snapshot: true };
         let mut page = Vec::new();
         for (key, value) in self.range(KeyRange::new(stored(range.start), stored(range.end)), options).await?
         {
-            let thread = if list.is_some() {
-                keys::number_at_end(&value)?
-            } else {
-                EmailRecord::decode(&value)?.thread
-            };
+            let thread =
+                if list.is_some() { u64::from_value(&value)? } else { EmailRecord::decode(&value)?.thread };
             page.push(ListedEmail { key: EmailKey::at_end(&key)?, thread });
         }
         let rest = match page.last() {
@@ -323,12 +328,12 @@ impl EmailIndex {
         let mut all = Vec::with_capacity(threads.len());
         for (id, record) in threads.iter().zip(self.threads(threads).await?) {
             let ThreadRecord { mut members, further_members, .. } = record.unwrap_or_default();
-            let mut range = keys::further_members(self.id, *id);
+            let mut range = FURTHER_MEMBERS.of(self.id).and(*id).range();
             while further_members > 0
                 && let pairs = self.range(range.clone(), RangeOptions::SNAPSHOT).await?
                 && let Some((last, _)) = pairs.last()
             {
-                range.begin = KeyRange::key(last).end;
+                range = range.after(Some(&last[..]));
                 for (key, _) in &pairs {
                     members.push(EmailKey::at_end(key)?);
                 }
@@ -356,7 +361,7 @@ impl EmailIndex {
     }
 
     async fn threads(&mut self, threads: &[u64]) -> Result<Vec<Option<ThreadRecord>>> {
-        let stored: Vec<_> = threads.iter().map(|id| keys::thread(self.id, *id)).collect();
+        let stored: Vec<_> = threads.iter().map(|id| THREADS.key(self.id, *id)).collect();
         self.decoded(&stored).await
     }
 
@@ -391,9 +396,9 @@ impl EmailIndex {
         }
         let options = RangeOptions { limit: Some(64), ..RangeOptions::SNAPSHOT };
         let mut changes = Vec::new();
-        for (key, value) in self.range(keys::log_from(self.id, position), options).await? {
+        for (key, value) in self.range(EMAIL_LOG.of(self.id).after(Some(position)), options).await? {
             let mut stored = LogRecord::decode(&value)?.changes;
-            let wanted = keys::number_at_end(&key)? - position - changes.len() as u64;
+            let wanted = EMAIL_LOG.parse(&key)?.1 - position - changes.len() as u64;
             let skipped = (stored.len() as u64).checked_sub(wanted).ok_or_else(gone)?;
             changes.extend(stored.drain(skipped as usize..));
         }
@@ -424,8 +429,7 @@ impl EmailIndex {
     /// Continues at a new version.
     async fn renewed(&mut self) -> Result<&mut Transaction> {
         self.tx = self.store.inner.db.begin();
-        let head = self.tx.get_snapshot(&keys::head(self.id)).await?;
-        let position = head.map(|head| Head::decode(&head)).transpose()?.map(|head| head.position);
+        let position = INDEX_HEADS.at(self.id).get_snapshot(&mut self.tx).await?.map(|head| head.position);
         self.is_mixed |= position != Some(self.state.head.position);
         Ok(&mut self.tx)
     }

@@ -14,12 +14,14 @@ use sterna_storage_types::{Error, Flags, MailboxId, MailboxKey, ModSeq, Result, 
 use super::derive;
 use super::edit::IndexEdit;
 use super::survey::{IndexState, Survey, fingerprint, follows};
-use crate::mailstore::email_records::keys::{self, EmailKey, IndexId};
+use crate::mailstore::email_records::keys::{EmailKey, IndexId};
 use crate::mailstore::email_records::records::{Cursor, EmailFacts, SeenChange};
-use crate::mailstore::records::message::decode_summary;
+use crate::mailstore::email_records::tables::{EMAIL_COPIES, INDEX_CURSORS, INDEX_HEADS};
+use crate::mailstore::records::flag_ranges::KEYWORD_TABLES;
+use crate::mailstore::records::message::{decode_summary, uid_of};
 use crate::mailstore::views::load::{CHANGE_LOG_COMMITS, read_changes, read_keywords};
 use crate::mailstore::write::message_cursor::{MessageCursor, read_summaries};
-use crate::mailstore::{Counters, MailStore, MessageMetadata, keys as mail_keys};
+use crate::mailstore::{Counters, MailStore, MessageMetadata};
 
 /// Maximum messages in one transaction.
 const STEP_MESSAGES: usize = if cfg!(test) { 5 } else { 512 };
@@ -98,12 +100,12 @@ fn save_state(
     stored: &BTreeMap<MailboxId, Cursor>,
     index: &IndexState,
 ) {
-    tx.set(keys::head(index_id), index.head.encode());
+    INDEX_HEADS.at(index_id).set(tx, &index.head);
     for (mailbox, cursor) in index.cursors.iter().filter(|(id, cursor)| stored.get(id) != Some(cursor)) {
-        tx.set(keys::cursor(index_id, *mailbox), cursor.encode());
+        INDEX_CURSORS.at(index_id, *mailbox).set(tx, cursor);
     }
     for mailbox in stored.keys().filter(|id| !index.cursors.contains_key(id)) {
-        tx.clear(keys::cursor(index_id, *mailbox));
+        tx.clear(INDEX_CURSORS.key(index_id, *mailbox));
     }
 }
 
@@ -192,7 +194,7 @@ impl Step<'_> {
         let mut new = UidSet::new();
         new.insert_range(first..=Uid::MAX);
         let cursor = MessageCursor::new(key, &new, counters.uid_next - 1);
-        tx.read_ahead(|| [mail_keys::keywords(key)]);
+        tx.read_ahead(|| [KEYWORD_TABLES.key(key)]);
         let (messages, rest) = cursor.read(tx, self.messages_left, true).await?;
         let keywords = read_keywords(tx, key).await?;
         let uids = messages.iter().map(|(uid, _)| *uid).collect();
@@ -272,8 +274,11 @@ impl Step<'_> {
             }
             let mut change = SeenChange::decode(value)?;
             let rest = change.uids.split_off(change.uids.len().min(self.messages_left));
-            let copies: Vec<_> =
-                change.uids.iter().map(|uid| keys::copy(self.edit.index_id, change.mailbox, *uid)).collect();
+            let copies: Vec<_> = change
+                .uids
+                .iter()
+                .map(|uid| EMAIL_COPIES.key(self.edit.index_id, change.mailbox, *uid))
+                .collect();
             self.messages_left -= copies.len();
             let values = tx.get_many(&copies, true).await?;
             let emails =
@@ -307,17 +312,19 @@ async fn read_copies(
     let mut covered = 0;
     for ranges in ranges[..ranges.len().min(limit)].chunks(ANNOUNCED_RANGES) {
         let singles = ranges.iter().filter(|(first, last)| first == last);
-        tx.read_ahead(|| singles.map(|(uid, _)| Read::Key(keys::copy(index_id, mailbox, *uid))));
+        tx.read_ahead(|| singles.map(|(uid, _)| Read::Key(EMAIL_COPIES.key(index_id, mailbox, *uid))));
         for (first, last) in ranges.iter().copied() {
             let pairs = if first == last {
-                let key = keys::copy(index_id, mailbox, first);
+                let key = EMAIL_COPIES.key(index_id, mailbox, first);
                 tx.get_snapshot(&key).await?.map(|value| (key, value)).into_iter().collect()
             } else {
                 let options = RangeOptions { limit: Some(limit - copies.len()), ..RangeOptions::SNAPSHOT };
-                tx.range(keys::copies(index_id, mailbox, first, last), options).collect().await?
+                tx.range(EMAIL_COPIES.of(index_id).and(mailbox).between(first, last), options)
+                    .collect()
+                    .await?
             };
             for (key, value) in &pairs {
-                copies.push((mail_keys::uid_of(key)?, EmailKey::at_end(value)?));
+                copies.push((uid_of(key)?, EmailKey::at_end(value)?));
             }
             if let Some((uid, _)) = copies.get(limit - 1) {
                 let covered = uid.get();
@@ -333,7 +340,7 @@ async fn read_copies(
 async fn read_flags(tx: &mut Transaction, mailbox: MailboxKey, uids: &UidSet) -> Result<HashMap<Uid, Flags>> {
     let mut cursor = Some(MessageCursor::new(mailbox, uids, u32::MAX));
     let mut messages = Vec::new();
-    tx.read_ahead(|| [mail_keys::keywords(mailbox)]);
+    tx.read_ahead(|| [KEYWORD_TABLES.key(mailbox)]);
     while let Some(next) = cursor {
         let (found, rest) = next.read(tx, STEP_MESSAGES, true).await?;
         messages.extend(found);

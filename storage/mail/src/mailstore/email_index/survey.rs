@@ -9,8 +9,11 @@ use sterna_storage_types::{Error, MailboxId, MailboxKey, Result};
 
 use crate::mailstore::email_records::keys::{self, IndexId};
 use crate::mailstore::email_records::records::{Cursor, Head};
-use crate::mailstore::records::mailbox::{CountersRecord, all_mailboxes, read_account};
-use crate::mailstore::{Counters, SpecialUse, keys as mail_keys};
+use crate::mailstore::email_records::tables::{INDEX_CURSORS, INDEX_HEADS, OWN_SEEN_CHANGES};
+use crate::mailstore::records::mailbox::{
+    CountersRecord, MAIL_ACCOUNTS, MAILBOX_COUNTERS, MAILBOXES, all_mailboxes, read_account,
+};
+use crate::mailstore::{Counters, SpecialUse};
 
 /// Maximum records of changed `\Seen` flags that one transaction applies.
 const SEEN_CHANGES: usize = 16;
@@ -25,12 +28,12 @@ pub(super) struct IndexState {
 impl IndexState {
     /// Reads the state. The transaction then conflicts with any other change of the index.
     pub(super) async fn read(tx: &mut Transaction, index_id: IndexId) -> Result<Self> {
-        tx.read_ahead(|| [Read::range(keys::cursors(index_id))]);
-        let head = tx.get(&keys::head(index_id)).await?.map(|value| Head::decode(&value)).transpose()?;
+        tx.read_ahead(|| [Read::range(INDEX_CURSORS.of(index_id).range())]);
+        let head = INDEX_HEADS.at(index_id).get(tx).await?;
         let mut cursors = BTreeMap::new();
-        let mut pairs = tx.range(keys::cursors(index_id), RangeOptions::SNAPSHOT);
+        let mut pairs = tx.range(INDEX_CURSORS.of(index_id).range(), RangeOptions::SNAPSHOT);
         while let Some((key, value)) = pairs.next().await? {
-            cursors.insert(MailboxId(keys::number_at_end(&key)?), Cursor::decode(&value)?);
+            cursors.insert(INDEX_CURSORS.parse(&key)?.1, Cursor::decode(&value)?);
         }
         Ok(Self { head: head.unwrap_or_default(), cursors })
     }
@@ -53,23 +56,24 @@ impl Survey {
     /// Reads the survey. Fails with `NotFound` if the account is deleted or closed.
     pub(super) async fn read(tx: &mut Transaction, index_id: IndexId) -> Result<Self> {
         let account = index_id.account;
+        let seen = OWN_SEEN_CHANGES.of(IndexId::owners(account)).range();
         tx.read_ahead(|| {
             [
-                Read::range(mail_keys::mailboxes(account)),
-                Read::Key(mail_keys::account(account)),
-                Read::first(keys::seen_changes(account), SEEN_CHANGES),
+                Read::range(MAILBOXES.prefix().starting(account)),
+                Read::Key(MAIL_ACCOUNTS.key(account)),
+                Read::first(seen.clone(), SEEN_CHANGES),
             ]
         });
         let index = IndexState::read(tx, index_id).await?;
         read_account(tx, account).await?.open_domain().ok_or(Error::NotFound("account".into()))?;
         let listed = all_mailboxes(tx, account).await?;
         let options = RangeOptions { limit: Some(SEEN_CHANGES), ..RangeOptions::SNAPSHOT };
-        let mut seen_changes = tx.range(keys::seen_changes(account), options).collect().await?;
+        let mut seen_changes = tx.range(seen, options).collect().await?;
         // Only one index can take these records, and they concern only other users.
         if !seen_changes.is_empty() && !index_id.is_shared && exists(tx, IndexId::shared(account)).await? {
             seen_changes.clear();
         }
-        let key = |mailbox: MailboxId| mail_keys::counters(MailboxKey { account, mailbox });
+        let key = |mailbox: MailboxId| MAILBOX_COUNTERS.key(MailboxKey { account, mailbox });
         let counters: Vec<_> = listed.iter().map(|(id, _)| key(*id)).collect();
         let mut mailboxes = BTreeMap::new();
         for ((id, _), value) in listed.iter().zip(tx.get_many(&counters, true).await?) {
@@ -103,7 +107,7 @@ impl Survey {
 
 /// Returns whether an index was begun.
 pub(super) async fn exists(tx: &mut Transaction, index_id: IndexId) -> Result<bool> {
-    Ok(tx.get_snapshot(&keys::head(index_id)).await?.is_some())
+    Ok(tx.get_snapshot(&INDEX_HEADS.key(index_id)).await?.is_some())
 }
 
 /// Returns whether the cursors are at the ends of exactly these mailboxes.

@@ -5,9 +5,8 @@ use std::sync::Arc;
 
 use sterna_storage_types::{AccountId, Flags, MailboxId, Uid};
 
-use super::log::EmailChange;
 use crate::mailstore::email_records::keys::EmailKey;
-use crate::mailstore::email_records::records::{is_unread, union};
+use crate::mailstore::email_records::records::{EmailChange, is_unread, union};
 
 /// Whose Emails are read, and which of them.
 #[derive(Debug, Clone, PartialEq, Eq)]

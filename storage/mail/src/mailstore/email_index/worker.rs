@@ -4,20 +4,21 @@
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::shards::{Conversion, Duty, FailureLog, Outcome, Shards, Worker};
-use sterna_storage_kv::{DataFormat, KeyRange, KeyReader, RangeOptions, Transaction};
+use sterna_storage_kv::{DataFormat, KeyRange, Page, PageOptions, Pager, Transaction};
 use sterna_storage_types::{AccountId, Error, Result};
 
 use super::survey::{Survey, exists};
-use crate::mailstore::email_records::keys::{self, IndexId};
+use crate::mailstore::MailStore;
+use crate::mailstore::email_records::keys::IndexId;
 use crate::mailstore::email_records::schedule::{schedule, unschedule};
-use crate::mailstore::{MailStore, keys as mail_keys};
+use crate::mailstore::email_records::tables::{DUE_EMAIL_INDEXES, EMAIL_INDEX_PROGRESS};
+use crate::mailstore::records::mailbox::MAIL_ACCOUNTS;
 
 /// Time after which the worker turns to the next account.
 const TIME_SLICE: Duration = Duration::from_secs(2);
 /// Maximum keys that the worker reads at once.
-const LISTED_KEYS: RangeOptions = RangeOptions { limit: Some(512), ..RangeOptions::SNAPSHOT };
+const LISTED_KEYS: PageOptions = PageOptions::pairs(512);
 
 impl MailStore {
     /// Returns the worker, unless this store keeps no index.
@@ -45,15 +46,11 @@ impl MailStore {
 
     /// Works on each account that is due for one time slice.
     pub(in crate::mailstore) async fn index_due_accounts(&self, shards: &Shards) -> Result<Outcome> {
-        let mut range = keys::all_due();
+        let mut pager = Pager::new(DUE_EMAIL_INDEXES.all(), LISTED_KEYS);
         let mut has_more = false;
         let mut has_failed = false;
-        loop {
-            let due = self.inner.db.begin().range(range.clone(), LISTED_KEYS).collect().await?;
-            let Some((last, _)) = due.last() else { break };
-            range.begin = KeyRange::key(last).end;
-            for (key, _) in &due {
-                let account = AccountId(keys::number_at_end(key)?);
+        while let Some(due) = pager.next(&self.inner.db).await? {
+            for account in DUE_EMAIL_INDEXES.keys(&due)? {
                 if shards.owned().has_account(account) {
                     match self.index_account(account).await {
                         Ok(is_current) => has_more |= !is_current,
@@ -81,7 +78,7 @@ impl MailStore {
         }
         let finish = async |tx: &mut Transaction| {
             // This read conflicts with a commit that lists the account again.
-            tx.get(&keys::due(account)).await?;
+            tx.get(&DUE_EMAIL_INDEXES.key(account)).await?;
             for index_id in indexes_of(tx, account).await? {
                 match Survey::read(tx, index_id).await {
                     Ok(survey) if !survey.is_current() => return Ok(true),
@@ -97,18 +94,18 @@ impl MailStore {
 
     /// Lists a batch of accounts as due. The cursor has a key of its own, which earlier releases use too.
     async fn schedule_earlier_accounts(&self) -> Result<Option<Bytes>> {
-        let accounts = KeyRange::prefix(&[subspace::ACCOUNT]);
+        let accounts = MAIL_ACCOUNTS.all();
         let step = async |tx: &mut Transaction| {
-            let next = tx.get(&keys::scheduled()).await?.unwrap_or_else(|| accounts.begin.clone());
+            let next = tx.get(&EMAIL_INDEX_PROGRESS.key()).await?.unwrap_or_else(|| accounts.begin.clone());
             if next >= accounts.end {
                 return Ok(true);
             }
-            let pairs = tx.range(KeyRange::new(next, accounts.end.clone()), LISTED_KEYS).collect().await?;
-            for (key, _) in pairs.iter().filter(|(key, _)| mail_keys::is_account(key)) {
-                schedule(tx, AccountId(KeyReader::new(key, subspace::ACCOUNT)?.u64()?));
+            let Page { pairs, rest } =
+                tx.page(&KeyRange::new(next, accounts.end.clone()), LISTED_KEYS).await?;
+            for account in pairs.iter().filter_map(|(key, _)| MAIL_ACCOUNTS.parse(key).ok()) {
+                schedule(tx, account);
             }
-            let next: Bytes = pairs.last().map_or(accounts.end.clone(), |(key, _)| KeyRange::key(key).end);
-            tx.set(keys::scheduled(), next);
+            tx.set(EMAIL_INDEX_PROGRESS.key(), rest.begin);
             Ok(false)
         };
         let is_done = self.inner.db.run_idempotent(step).await?;

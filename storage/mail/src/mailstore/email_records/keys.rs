@@ -1,38 +1,18 @@
-//! Keys of the index. All begin with `j`, the account and a kind.
-//!
-//! | kind | rest of the key | value |
-//! | --- | --- | --- |
-//! | 0 | | [`super::records::Head`] |
-//! | 1 | mailbox | [`super::records::Cursor`] |
-//! | 2 | Email key | [`super::records::EmailRecord`] |
-//! | 3 | tag of an Email id | Email key |
-//! | 4 | mailbox, UID | Email key |
-//! | 5 | Email key, mailbox, UID | flags of a copy that does not fit into the Email's record |
-//! | 6 | mailbox, Email key | Thread |
-//! | 7 | hash of a keyword, Email key | Thread |
-//! | 8 | Email key of an Email without `\Seen` | Thread |
-//! | 9 | Thread | [`super::records::ThreadRecord`] |
-//! | 10 | Thread, Email key | empty: a member that does not fit into the Thread's record |
-//! | 11 | thread hash | Thread |
-//! | 12 | position after the last change | `LogRecord` of `email_index` |
-//! | 13 | mailbox, MODSEQ, user, first UID | [`super::records::SeenChange`] |
-//! | 14 | one of the kinds 0 to 12, and its key | the same in the index for other users |
-//!
-//! Account 0 does not exist. Its keys list the accounts that are due for indexing.
+//! The parts of the index's keys.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{KeyRange, KeyWriter};
-use sterna_storage_types::{AccountId, Flags, MailboxId, MailboxKey, Result, SystemFlag, Timestamp, Uid};
+use sterna_storage_kv::table::{Part, PartRole, Value};
+use sterna_storage_kv::{KeyReader, KeyWriter, key_part};
+use sterna_storage_types::{AccountId, Flags, MailboxId, Result, SystemFlag, Timestamp};
 
 use crate::mailstore::varint::corrupt;
 
 /// The system flags that have a list of their Emails. Most Emails have `\Seen`, so the others are listed instead.
 const LISTED_FLAGS: [SystemFlag; 3] = [SystemFlag::Answered, SystemFlag::Draft, SystemFlag::Flagged];
 
-/// Stands for account 0.
-const NO_ACCOUNT: IndexId = IndexId::owners(AccountId(0));
+/// Follows the account in the keys of the index for other users. No table has this octet there.
+const SHARED: u8 = 14;
 
 /// Identifies one of the two indexes of an account. They differ in their Threads.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -54,9 +34,38 @@ impl IndexId {
     }
 }
 
+impl Part for IndexId {
+    type Given<'a> = Self;
+    type Parsed = Self;
+    const OCTETS: Option<usize> = None;
+    const ROLE: PartRole = PartRole::Account;
+
+    fn write(key: KeyWriter, index: Self) -> KeyWriter {
+        let key = key.u64(index.account.0);
+        if index.is_shared { key.u8(SHARED) } else { key }
+    }
+
+    fn read(key: &mut KeyReader<'_>) -> Result<Self> {
+        let account = AccountId(key.u64()?);
+        Ok(Self { account, is_shared: key.expect(&[SHARED]).is_ok() })
+    }
+}
+
 /// Identifies an Email in the index. Keys are ordered by the time of arrival.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct EmailKey([u8; 16]);
+
+key_part!(EmailKey([u8; 16]));
+
+impl Value for EmailKey {
+    fn to_value(&self) -> Bytes {
+        Bytes::copy_from_slice(&self.0)
+    }
+
+    fn from_value(value: &Bytes) -> Result<Self> {
+        Self::at_end(value)
+    }
+}
 
 impl EmailKey {
     /// Lower than the key of any Email.
@@ -91,10 +100,6 @@ impl EmailKey {
         Self(number.to_be_bytes())
     }
 
-    pub(in crate::mailstore) fn encode(self) -> Bytes {
-        Bytes::copy_from_slice(&self.0)
-    }
-
     /// Reads the key at the end of a stored key or value.
     pub(in crate::mailstore) fn at_end(octets: &[u8]) -> Result<Self> {
         octets.last_chunk().copied().map(Self).ok_or_else(corrupt)
@@ -123,137 +128,6 @@ impl EmailList {
 
 pub(in crate::mailstore) fn hash(octets: &[u8]) -> u64 {
     u64::from_be_bytes(*blake3::hash(octets).as_bytes().first_chunk().expect("the hash has 32 octets"))
-}
-
-/// Reads the number at the end of a stored key or value.
-pub(in crate::mailstore) fn number_at_end(octets: &[u8]) -> Result<u64> {
-    octets.last_chunk().copied().map(u64::from_be_bytes).ok_or_else(corrupt)
-}
-
-pub(in crate::mailstore) fn number_value(number: u64) -> Bytes {
-    Bytes::copy_from_slice(&number.to_be_bytes())
-}
-
-fn of(index: IndexId, kind: u8) -> KeyWriter {
-    let account = KeyWriter::new(subspace::EMAIL_INDEX).u64(index.account.0);
-    if index.is_shared { account.u8(14).u8(kind) } else { account.u8(kind) }
-}
-
-fn all(prefix: KeyWriter) -> KeyRange {
-    KeyRange::prefix(&prefix.finish())
-}
-
-pub(in crate::mailstore) fn head(index: IndexId) -> Bytes {
-    of(index, 0).finish()
-}
-
-pub(in crate::mailstore) fn cursor(index: IndexId, mailbox: MailboxId) -> Bytes {
-    of(index, 1).u64(mailbox.0).finish()
-}
-
-pub(in crate::mailstore) fn cursors(index: IndexId) -> KeyRange {
-    all(of(index, 1))
-}
-
-pub(in crate::mailstore) fn email(index: IndexId, key: EmailKey) -> Bytes {
-    of(index, 2).fixed(&key.0).finish()
-}
-
-pub(in crate::mailstore) fn id(index: IndexId, id: &[u8; 24]) -> Bytes {
-    of(index, 3).u64(hash(id)).finish()
-}
-
-pub(in crate::mailstore) fn copy(index: IndexId, mailbox: MailboxId, uid: u32) -> Bytes {
-    of(index, 4).u64(mailbox.0).u32(uid).finish()
-}
-
-/// Returns the keys of the copies with the UIDs `first` to `last`, both included.
-pub(in crate::mailstore) fn copies(index: IndexId, mailbox: MailboxId, first: u32, last: u32) -> KeyRange {
-    KeyRange::new(copy(index, mailbox, first), KeyRange::key(&copy(index, mailbox, last)).end)
-}
-
-pub(in crate::mailstore) fn further_copy(
-    index: IndexId,
-    key: EmailKey,
-    mailbox: MailboxId,
-    uid: Uid,
-) -> Bytes {
-    of(index, 5).fixed(&key.0).u64(mailbox.0).u32(uid.get()).finish()
-}
-
-pub(in crate::mailstore) fn further_copies(index: IndexId, key: EmailKey) -> KeyRange {
-    all(of(index, 5).fixed(&key.0))
-}
-
-/// Reads the mailbox and the UID from a key of [`further_copies`].
-pub(in crate::mailstore) fn further_copy_of(key: &[u8]) -> Result<(MailboxId, Uid)> {
-    let mailbox = number_at_end(&key[..key.len().saturating_sub(4)])?;
-    Ok((MailboxId(mailbox), crate::mailstore::keys::uid_of(key)?))
-}
-
-pub(in crate::mailstore) fn listed(index: IndexId, list: EmailList, key: EmailKey) -> Bytes {
-    let prefix = match list {
-        EmailList::Mailbox(mailbox) => of(index, 6).u64(mailbox.0),
-        EmailList::Flag(flag) => of(index, 7).u64(flag),
-        EmailList::Unseen => of(index, 8),
-    };
-    prefix.fixed(&key.0).finish()
-}
-
-pub(in crate::mailstore) fn thread(index: IndexId, thread: u64) -> Bytes {
-    of(index, 9).u64(thread).finish()
-}
-
-pub(in crate::mailstore) fn further_member(index: IndexId, thread: u64, key: EmailKey) -> Bytes {
-    of(index, 10).u64(thread).fixed(&key.0).finish()
-}
-
-pub(in crate::mailstore) fn further_members(index: IndexId, thread: u64) -> KeyRange {
-    all(of(index, 10).u64(thread))
-}
-
-pub(in crate::mailstore) fn thread_hash(index: IndexId, thread_hash: u64) -> Bytes {
-    of(index, 11).u64(thread_hash).finish()
-}
-
-pub(in crate::mailstore) fn log(index: IndexId, end: u64) -> Bytes {
-    of(index, 12).u64(end).finish()
-}
-
-/// Returns the keys of the changes from `position` on.
-pub(in crate::mailstore) fn log_from(index: IndexId, position: u64) -> KeyRange {
-    KeyRange::new(log(index, position.saturating_add(1)), all(of(index, 12)).end)
-}
-
-pub(in crate::mailstore) fn seen_change(
-    mailbox: MailboxKey,
-    modseq: u64,
-    user: AccountId,
-    first_uid: u32,
-) -> Bytes {
-    of(IndexId::owners(mailbox.account), 13)
-        .u64(mailbox.mailbox.0)
-        .u64(modseq)
-        .u64(user.0)
-        .u32(first_uid)
-        .finish()
-}
-
-pub(in crate::mailstore) fn seen_changes(account: AccountId) -> KeyRange {
-    all(of(IndexId::owners(account), 13))
-}
-
-/// Holds the progress of scheduling the accounts that earlier releases have created.
-pub(in crate::mailstore) fn scheduled() -> Bytes {
-    of(NO_ACCOUNT, 0).finish()
-}
-
-pub(in crate::mailstore) fn due(account: AccountId) -> Bytes {
-    of(NO_ACCOUNT, 1).u64(account.0).finish()
-}
-
-pub(in crate::mailstore) fn all_due() -> KeyRange {
-    all(of(NO_ACCOUNT, 1))
 }
 
 #[cfg(test)]

@@ -4,3 +4,4 @@
 pub(in crate::mailstore) mod keys;
 pub(in crate::mailstore) mod records;
 pub(in crate::mailstore) mod schedule;
+pub(in crate::mailstore) mod tables;

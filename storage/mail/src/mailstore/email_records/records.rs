@@ -245,6 +245,39 @@ impl Record for SeenChange {
     const VERSION: u8 = 1;
 }
 
+/// A change of an Email: of its mailboxes, or of the flags in one of them. Copies with `\Deleted` do not count.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct EmailChange {
+    /// The id of the Email.
+    pub id: [u8; 24],
+    /// Its key in the index.
+    pub key: EmailKey,
+    /// Its Thread.
+    pub thread: u64,
+    /// Its mailboxes before the change, in ascending order.
+    pub before: Vec<MailboxId>,
+    /// Its mailboxes after the change, in ascending order.
+    pub after: Vec<MailboxId>,
+    /// The mailboxes with other Emails of the Thread. Empty if `before` and `after` are equal.
+    pub others: Vec<MailboxId>,
+    /// Whether one of its mailboxes has got a new UIDVALIDITY.
+    pub is_renamed: bool,
+    /// Set if only the `\Seen` flag of this user has changed.
+    pub only_for: Option<AccountId>,
+}
+
+/// Changes with consecutive positions.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::mailstore) struct LogRecord {
+    /// Days since 1970, by the store clock.
+    pub(in crate::mailstore) day: u32,
+    pub(in crate::mailstore) changes: Vec<EmailChange>,
+}
+
+impl Record for LogRecord {
+    const VERSION: u8 = 1;
+}
+
 /// Returns whether an Email with these flags counts as unread (RFC 8621 §2).
 pub(in crate::mailstore) fn is_unread(flags: &Flags) -> bool {
     !flags.contains(SystemFlag::Seen) && !flags.contains(SystemFlag::Draft)

@@ -1,12 +1,11 @@
 //! What transactions of the mail store write for the index.
 
-use bytes::Bytes;
-use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, Transaction};
 use sterna_storage_types::{AccountId, MailboxKey, ModSeq};
 
-use super::keys::{self, IndexId};
+use super::keys::IndexId;
 use super::records::{Head, SeenChange};
+use super::tables::{DUE_EMAIL_INDEXES, INDEX_HEADS, OWN_SEEN_CHANGES};
 
 /// Number of commits or changed messages of a mailbox that make its account due for indexing. A reader applies
 /// this many changes in some milliseconds.
@@ -16,20 +15,20 @@ pub(in crate::mailstore) const EMAIL_INDEX_DUE_CHANGES: u32 = 256;
 pub(in crate::mailstore) fn schedule(tx: &mut Transaction, account: AccountId) {
     // An earlier release would leave the key behind when it deletes the account.
     if tx.may_write(DataFormat::EMAIL_INDEX) {
-        tx.set(keys::due(account), Bytes::new());
+        DUE_EMAIL_INDEXES.at(account).set(tx, &());
     }
 }
 
 /// Removes the account from the list of due accounts.
 pub(in crate::mailstore) fn unschedule(tx: &mut Transaction, account: AccountId) {
-    tx.clear(keys::due(account));
+    tx.clear(DUE_EMAIL_INDEXES.key(account));
 }
 
 /// Creates the index of a new account, unless an earlier release can still report ids of its Threads.
 pub(in crate::mailstore) fn create(tx: &mut Transaction, account: AccountId) {
     if tx.may_write(DataFormat::EMAIL_INDEX) {
         let head = Head { is_built: true, joins_threads: true, ..Head::default() };
-        tx.set(keys::head(IndexId::owners(account)), head.encode());
+        INDEX_HEADS.at(IndexId::owners(account)).set(tx, &head);
     }
 }
 
@@ -46,5 +45,6 @@ pub(in crate::mailstore) fn seen_changed(
         schedule(tx, mailbox.account);
     }
     let change = SeenChange { mailbox: mailbox.mailbox, user, uids };
-    tx.set(keys::seen_change(mailbox, modseq.0, user, first), change.encode());
+    let changes = OWN_SEEN_CHANGES.of(IndexId::owners(mailbox.account)).and(mailbox.mailbox);
+    changes.and(modseq).and(user).and(first).row().set(tx, &change);
 }

@@ -6,14 +6,14 @@ use sterna_storage_types::{
     AccountId, BodyId, DomainId, Error, ImportId, MailboxKey, QueueId, Result, Timestamp, boxed,
 };
 
-use crate::mailstore::records::import::ImportRecord;
+use crate::mailstore::records::import::{IMPORTS, ImportRecord};
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::withheld::arrival::record_new_body;
 use crate::mailstore::withheld::hidden::Hidden;
 use crate::mailstore::withheld::listing::{WithheldKind, WithheldMessage};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
-use crate::mailstore::{ImportOutcome, MailStore, NewMessage, keys};
+use crate::mailstore::{ImportOutcome, MailStore, NewMessage};
 
 /// A copy of the former primary region, ready to be stored.
 #[derive(Debug, Clone)]
@@ -78,7 +78,7 @@ impl MailStore {
         copy: &MergedCopy,
     ) -> Result<Result<ImportOutcome>> {
         let MergedCopy { id, former_body, message, hidden, quarantine } = copy;
-        let key = keys::imported(edit.mailbox.account, *id);
+        let key = IMPORTS.key(edit.mailbox.account, *id);
         if tx.get(&key).await?.is_some() {
             return Ok(Ok(ImportOutcome::Existed));
         }
@@ -106,7 +106,7 @@ impl MailStore {
         let mark = async |tx: &mut Transaction| {
             read_account(tx, account).await?;
             for id in ids {
-                tx.set(keys::imported(account, *id), ImportRecord { content: *id }.encode());
+                IMPORTS.at(account, *id).set(tx, &ImportRecord { content: *id });
             }
             Ok(())
         };

@@ -9,13 +9,13 @@ use sterna_storage_kv::record::Record as _;
 use sterna_storage_types::{AccountId, MailboxId, MailboxKey, ModSeq, Result, Uid, UidSet, boxed};
 
 use super::origin::MERGED_BODY_OWNERS;
+use crate::mailstore::MailStore;
 use crate::mailstore::records::at_loss::{self, MailboxAtLoss};
 use crate::mailstore::records::flag_ranges::FlagRanges;
-use crate::mailstore::records::mailbox::{MailboxRecord, all_mailboxes};
-use crate::mailstore::records::message::ExpungedMessage;
+use crate::mailstore::records::mailbox::{MAILBOXES, MailboxRecord, all_mailboxes};
+use crate::mailstore::records::message::{EXPUNGED_MESSAGES, ExpungedMessage, MESSAGES};
 use crate::mailstore::views::load::{CHANGE_LOG_COMMITS, read_changes, read_counters, read_keywords};
 use crate::mailstore::write::message_cursor::MessageCursor;
-use crate::mailstore::{MailStore, keys};
 
 /// Messages that are compared at once.
 const COMPARED_MESSAGES: usize = 512;
@@ -56,9 +56,9 @@ impl MailStore {
     /// commits that this installation had then. Reads only the messages that its change logs name, unless these
     /// are trimmed.
     pub async fn changes_left_in(&self, former: &Self, loss: u64, account: AccountId) -> Result<LeftChanges> {
-        let listed = keys::mailboxes(account);
+        let listed = MAILBOXES.prefix().starting(account);
         let pairs = former.inner.db.begin().range(listed, RangeOptions::SNAPSHOT).collect().await?;
-        let ids = pairs.iter().map(|(key, _)| keys::mailbox_of(key)).collect::<Result<Vec<_>>>()?;
+        let ids = Vec::from_iter(MAILBOXES.keys(&pairs)?.into_iter().map(|key| key.mailbox));
         let at_loss = at_loss::mailboxes(&mut self.inner.db.begin(), loss, account, &ids).await?;
         let here = all_mailboxes(&mut self.inner.db.begin(), account).await?;
         let here: HashMap<_, _> = here.into_iter().collect();
@@ -146,14 +146,13 @@ impl AccountComparison<'_> {
         let keywords = read_keywords(&mut former, mailbox).await?;
         let ranges = FlagRanges::read(&mut former, mailbox, true).await?;
         for (uid, own) in messages {
-            if let Some(value) = former.get_snapshot(&keys::message(mailbox, uid.get())).await? {
+            if let Some(value) = former.get_snapshot(&MESSAGES.key(mailbox, uid.get())).await? {
                 let there = ranges.message(uid, &value)?;
                 let differs = keywords.decode_flags(&there.flags) != own_keywords.decode_flags(&own.flags);
                 self.left.flagged += u64::from(differs && there.modseq > since.0);
                 continue;
             }
-            let value = former.get_snapshot(&keys::expunged(mailbox, uid.get())).await?;
-            match value.map(|value| ExpungedMessage::decode(&value)).transpose()? {
+            match EXPUNGED_MESSAGES.at(mailbox, uid.get()).get_snapshot(&mut former).await? {
                 // The merge repeats a recall.
                 Some(ExpungedMessage { withheld: Some(_), .. }) => {}
                 Some(ExpungedMessage { moved: true, .. }) => self.left.moved += 1,

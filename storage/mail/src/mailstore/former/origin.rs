@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_types::{AccountId, BodyId, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
 
-use crate::mailstore::records::message::ExpungedMessage;
-use crate::mailstore::{MailStore, MessageMetadata, keys};
+use crate::mailstore::records::message::{EXPUNGED_MESSAGES, ExpungedMessage};
+use crate::mailstore::{MailStore, MessageMetadata};
 
 /// Maximum references of each kind that are read to find an account's copies of a body.
 pub(super) const MERGED_BODY_OWNERS: usize = 100;
@@ -109,7 +109,9 @@ impl MailStore {
             if mailbox.account != account {
                 break;
             }
-            let Some(value) = tx.get_snapshot(&keys::expunged(mailbox, uid.get())).await? else { continue };
+            let Some(value) = tx.get_snapshot(&EXPUNGED_MESSAGES.key(mailbox, uid.get())).await? else {
+                continue;
+            };
             let expunged = ExpungedMessage::decode(&value)?;
             if expunged.message.modseq != 0 {
                 copies.push(OwnedCopy { mailbox, uid, expunged: Some(expunged) });

@@ -4,23 +4,24 @@ use std::collections::HashSet;
 
 use futures::stream::{self, BoxStream};
 use futures::{StreamExt as _, TryStreamExt as _};
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record as _;
-use sterna_storage_kv::{KeyRange, KeyReader, RangeOptions};
+use sterna_storage_kv::{PageOptions, Pager, RangeOptions};
 use sterna_storage_types::{
     AccountId, CompactSort, DomainId, Error, MailboxKey, Result, Timestamp, Uid, boxed,
 };
 
 use crate::mailstore::commands::subscriptions::read_subscriptions;
 use crate::mailstore::records::flag_ranges::FlagRanges;
-use crate::mailstore::records::mailbox::{MailAccountRecord, MailboxRecord, read_account};
-use crate::mailstore::records::message::ExpungedMessage;
+use crate::mailstore::records::mailbox::{
+    MAIL_ACCOUNTS, MAILBOXES, MailAccountRecord, MailboxRecord, read_account,
+};
+use crate::mailstore::records::message::{EXPUNGED_MESSAGES, ExpungedMessage, MESSAGES, uid_of};
 use crate::mailstore::views::load::read_keywords;
 use crate::mailstore::withheld::hidden::Hidden;
-use crate::mailstore::{MailStore, Mailbox, MessageMetadata, keys};
+use crate::mailstore::{MailStore, Mailbox, MessageMetadata};
 
 /// The options with which one transaction reads.
-const PAGE: RangeOptions = RangeOptions { limit: Some(512), ..RangeOptions::SNAPSHOT };
+const PAGE: PageOptions = PageOptions::pairs(512);
 
 /// A mailbox that exists, or whose deleted messages are retained.
 #[derive(Debug, Clone)]
@@ -54,19 +55,16 @@ impl MailStore {
     /// Returns all accounts that have mail, closed ones too, each with its domain.
     pub async fn retained_accounts(&self) -> Result<Vec<(AccountId, DomainId)>> {
         let mut accounts = Vec::new();
-        let mut left = KeyRange::prefix(&[subspace::ACCOUNT]);
-        loop {
-            let pairs = self.inner.db.begin().range(left.clone(), PAGE).collect().await?;
-            let Some((last, _)) = pairs.last() else { return Ok(accounts) };
-            left.begin = KeyRange::key(last).end;
+        let mut pager = Pager::new(MAIL_ACCOUNTS.all(), PAGE);
+        while let Some(pairs) = pager.next(&self.inner.db).await? {
             for (key, value) in &pairs {
-                let account = AccountId(KeyReader::new(key, subspace::ACCOUNT)?.u64()?);
-                if *key == keys::account(account) {
+                if let Ok(account) = MAIL_ACCOUNTS.parse(key) {
                     let record = MailAccountRecord::decode(value)?;
                     accounts.extend((!record.deleted).then_some((account, record.domain)));
                 }
             }
         }
+        Ok(accounts)
     }
 
     /// Returns the domain of an open or closed account; `None` if there is no such account.
@@ -81,13 +79,13 @@ impl MailStore {
     pub async fn retained_mailboxes(&self, account: AccountId) -> Result<Vec<RetainedMailbox>> {
         let mut tx = self.inner.db.begin();
         let subscribed: HashSet<_> = read_subscriptions(&mut tx, account).await?.into_iter().collect();
-        let pairs = tx.range(keys::mailboxes(account), RangeOptions::SNAPSHOT).collect().await?;
+        let pairs = tx.range(MAILBOXES.prefix().starting(account), RangeOptions::SNAPSHOT).collect().await?;
         let mut found = Vec::with_capacity(pairs.len());
         for (key, value) in &pairs {
             let record = MailboxRecord::decode(value)?;
             let deleted = record.deleted;
             let is_subscribed = subscribed.contains(&record.name);
-            let mailbox = record.listed(keys::mailbox_of(key)?, is_subscribed);
+            let mailbox = record.listed(MAILBOXES.parse(key)?.mailbox, is_subscribed);
             found.push(RetainedMailbox { account, mailbox, deleted });
         }
         found.compact_sort_by(|one, other| one.mailbox.name.cmp(&other.mailbox.name));
@@ -125,30 +123,31 @@ impl MailStore {
         first: Uid,
         deleted: Option<Timestamp>,
     ) -> BoxStream<'static, Result<RetainedCopy>> {
-        let space = if deleted.is_some() { subspace::MESSAGE } else { subspace::EXPUNGED };
-        let all = keys::uids(space, mailbox, first.get(), u32::MAX);
-        let pages = stream::try_unfold((self.clone(), all), move |(store, mut left)| async move {
-            let page = store.hidden_page(mailbox, &mut left, deleted).await?;
-            Ok::<_, Error>(page.map(|page| (stream::iter(page).map(Ok::<_, Error>), (store, left))))
-        });
+        let all = match deleted {
+            Some(_) => MESSAGES.of(mailbox).since(first.get()),
+            None => EXPUNGED_MESSAGES.of(mailbox).since(first.get()),
+        };
+        let pages =
+            stream::try_unfold((self.clone(), Pager::new(all, PAGE)), move |(store, mut pager)| async move {
+                let page = store.hidden_page(mailbox, &mut pager, deleted).await?;
+                Ok::<_, Error>(page.map(|page| (stream::iter(page).map(Ok::<_, Error>), (store, pager))))
+            });
         pages.try_flatten().boxed()
     }
 
     async fn hidden_page(
         &self,
         mailbox: MailboxKey,
-        left: &mut KeyRange,
+        pager: &mut Pager,
         deleted: Option<Timestamp>,
     ) -> Result<Option<Vec<RetainedCopy>>> {
         let mut tx = self.inner.db.begin();
-        let pairs = tx.range(left.clone(), PAGE).collect().await?;
-        let Some((last, _)) = pairs.last() else { return Ok(None) };
-        left.begin = KeyRange::key(last).end;
+        let Some(pairs) = pager.next_in(&mut tx).await? else { return Ok(None) };
         let keywords = read_keywords(&mut tx, mailbox).await?;
         let ranges = FlagRanges::read(&mut tx, mailbox, true).await?;
         let mut found = Vec::new();
         for (key, value) in &pairs {
-            let uid = keys::uid_of(key)?;
+            let uid = uid_of(key)?;
             let ExpungedMessage { at, moved, withheld, message } = match deleted {
                 Some(at) => {
                     ExpungedMessage { at, moved: false, withheld: None, message: ranges.message(uid, value)? }

@@ -7,14 +7,14 @@ use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{AccountId, BodyId, DomainId, MailboxKey, QueueId, Result, Timestamp, Uid, boxed};
 
-use crate::mailstore::records::at_loss;
-use crate::mailstore::records::message::ExpungedMessage;
+use crate::mailstore::records::at_loss::KNOWN_RECALLS;
+use crate::mailstore::records::message::{EXPUNGED_MESSAGES, ExpungedMessage};
 use crate::mailstore::withheld::arrival::DeliveredBody;
 use crate::mailstore::withheld::copies::{CopyCounts, CopyFilter};
 use crate::mailstore::withheld::listing::WithheldKind::{Quarantined, Recalled};
 use crate::mailstore::withheld::listing::{ListedMessage, WithheldMessage};
 use crate::mailstore::withheld::releaser::{QuarantinedCopy, Releaser};
-use crate::mailstore::{MailStore, Quota, keys};
+use crate::mailstore::{MailStore, Quota};
 
 /// Number of references to a body that are read at once.
 const OWNERS_PAGE: usize = 500;
@@ -65,7 +65,7 @@ impl MailStore {
     /// its store clock. Each recall is taken over once, so a message that was restored here stays restored.
     pub async fn merge_recalls(&self, former: &Self, former_now: Timestamp) -> Result<()> {
         for ListedMessage { domain, id, record } in former.all_withheld(Recalled, former_now).await? {
-            let known = at_loss::recall(domain, id, record.since);
+            let known = KNOWN_RECALLS.key(domain, id, record.since);
             if self.inner.db.begin().get_snapshot(&known).await?.is_none() {
                 self.begin_recall(domain, id, &record.reason).await?;
                 let mark = async |tx: &mut Transaction| {
@@ -111,7 +111,7 @@ impl MailStore {
     async fn is_restored_in(&self, former: &Self, body: DeliveredBody) -> Result<bool> {
         let copies = self.withheld_copies(body, Recalled, OWNERS_PAGE).await?;
         let wanted: Vec<_> =
-            copies.iter().map(|(mailbox, uid)| keys::expunged(*mailbox, uid.get())).collect();
+            copies.iter().map(|(mailbox, uid)| EXPUNGED_MESSAGES.key(*mailbox, uid.get())).collect();
         let here = self.inner.db.begin().get_many(&wanted, true).await?;
         let there = former.inner.db.begin().get_many(&wanted, true).await?;
         for (own, other) in here.into_iter().zip(there) {

@@ -3,14 +3,6 @@
 //! `sterna_storage_transfer::standby::AccountMerge` can later merge them into this store. The other
 //! values tell that merge what else the lost node has changed.
 //!
-//! | key | value |
-//! | --- | --- |
-//! | `l u loss` | empty: all mailboxes are recorded |
-//! | `l u loss account mailbox` | [`MailboxAtLoss`] |
-//! | `l u loss account 0` | the revision of the account's identities, if it has one |
-//! | `l t loss` | the time of the store clock when the recovery began |
-//! | `l r domain queue-id since` | empty: this recall was listed at a loss, or a merge has taken it over |
-//!
 //! The records stay when a mailbox is deleted, so that a merge does not restore that mailbox's old messages.
 //!
 //! If another loss interrupts a recovery, the records of the first loss stay incomplete. For the mailboxes
@@ -20,25 +12,40 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
-use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter, RangeOptions, Transaction};
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{RangeOptions, Transaction, tables};
 use sterna_storage_types::{AccountId, DomainId, MailboxId, MailboxKey, QueueId, Result, Timestamp, Uid};
 
-use crate::mailstore::keys::WHOLE_ACCOUNT;
+use super::mailbox::WHOLE_ACCOUNT;
 
-/// Second octet of these keys. It must differ from the second octet of the keys in
-/// [`sterna_storage_kv::data_loss`], which use the same subspace. In those keys, the second octet identifies
-/// an id allocator.
-const UIDS: u8 = b'u';
-const TIME: u8 = b't';
-const RECALLS: u8 = b'r';
-
-fn of_loss(loss: u64) -> KeyWriter {
-    KeyWriter::new(subspace::DATA_LOSS).u8(UIDS).u64(loss)
-}
-
-fn key(loss: u64, mailbox: MailboxKey) -> Bytes {
-    of_loss(loss).u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()
+tables! {
+    /// The losses for which all mailboxes are recorded.
+    pub(in crate::mailstore) RECORDED_LOSSES: () {
+        key: [b"lu", loss: u64],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::INTERNAL
+    }
+    /// A [`MailboxAtLoss`]. For [`WHOLE_ACCOUNT`], the revision of the account's identities, if it has one.
+    pub(in crate::mailstore) STATES_AT_LOSS: Bytes {
+        key: [b"lu", loss: u64, mailbox: MailboxKey],
+        database: Mail, stripe: Subspace, owner: Account,
+        restore: Dropped("it describes the account with the old id"),
+        deletion: Kept("a later merge needs it, and it has only numbers"),
+        ..presets::INTERNAL
+    }
+    /// The time of the store clock when the recovery from a loss began, in milliseconds.
+    pub(in crate::mailstore) LOSS_TIMES: u64 {
+        key: [b"lt", loss: u64],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::INTERNAL
+    }
+    /// The recalls that were listed at a loss, or that a merge has taken over. No merge repeats them.
+    pub(in crate::mailstore) KNOWN_RECALLS: () {
+        key: [b"lr", domain: DomainId, id: QueueId, since: Timestamp],
+        database: Mail, stripe: Subspace, owner: Domain,
+        merge: By("MailStore::merge_recalls"), deletion: Kept("a later merge needs it, and it has only ids"),
+        ..presets::INTERNAL
+    }
 }
 
 /// The state of a mailbox at a loss, stored as big-endian numbers. Earlier releases write and read only the first;
@@ -75,7 +82,7 @@ pub(in crate::mailstore) fn record(
     let mut value = state.uid_next.to_be_bytes().to_vec();
     value.extend(state.modseq.to_be_bytes());
     value.extend(state.digest.to_be_bytes());
-    tx.set(key(loss, mailbox), value);
+    tx.set(STATES_AT_LOSS.key(loss, mailbox), value);
 }
 
 /// Records the revision of an account's identities.
@@ -85,24 +92,23 @@ pub(in crate::mailstore) fn record_identities(
     account: AccountId,
     revision: Bytes,
 ) {
-    tx.set(key(loss, MailboxKey { account, mailbox: WHOLE_ACCOUNT }), revision);
+    tx.set(STATES_AT_LOSS.key(loss, MailboxKey { account, mailbox: WHOLE_ACCOUNT }), revision);
 }
 
 /// Marks the records of this loss as complete: they cover all mailboxes.
 pub(in crate::mailstore) fn finish(tx: &mut Transaction, loss: u64) {
-    tx.set(of_loss(loss).finish(), Bytes::new());
+    RECORDED_LOSSES.at(loss).set(tx, &());
 }
 
 /// Returns the number of the first loss after `loss` whose recovery has written any key, and whether that
 /// recovery has recorded all mailboxes.
 async fn next_started(tx: &mut Transaction, loss: u64) -> Result<Option<(u64, bool)>> {
-    let all = KeyRange::prefix(&KeyWriter::new(subspace::DATA_LOSS).u8(UIDS).finish());
-    let range = KeyRange::new(of_loss(loss + 1).finish(), all.end);
+    let range = RECORDED_LOSSES.prefix().since(loss + 1);
     let Some((key, _)) = tx.range(range, RangeOptions::SNAPSHOT).next().await? else { return Ok(None) };
-    let mut key = KeyReader::new(&key, subspace::DATA_LOSS)?;
-    key.u8()?;
-    let loss = key.u64()?;
-    Ok(Some((loss, key.rest().is_empty())))
+    match RECORDED_LOSSES.parse(&key) {
+        Ok(loss) => Ok(Some((loss, true))),
+        Err(_) => Ok(Some((STATES_AT_LOSS.parse(&key)?.0, false))),
+    }
 }
 
 /// Returns the number of the first recorded loss after `loss`, or `None` if no recovery from a later loss has
@@ -137,7 +143,8 @@ pub(in crate::mailstore) async fn mailboxes(
     account: AccountId,
     ids: &[MailboxId],
 ) -> Result<HashMap<MailboxId, MailboxAtLoss>> {
-    let stored: Vec<_> = ids.iter().map(|id| key(loss, MailboxKey { account, mailbox: *id })).collect();
+    let stored: Vec<_> =
+        ids.iter().map(|id| STATES_AT_LOSS.key(loss, MailboxKey { account, mailbox: *id })).collect();
     let mut states = HashMap::new();
     for (mailbox, value) in ids.iter().zip(tx.get_many(&stored, true).await?) {
         let value = match value {
@@ -161,11 +168,11 @@ pub(in crate::mailstore) async fn identities(
 async fn read(tx: &mut Transaction, mut loss: u64, mailbox: MailboxKey) -> Result<Option<Bytes>> {
     // Use the mailbox's earliest record. UIDNEXT in later records is too high, because the interrupted
     // recovery has already skipped UIDs.
-    let mut value = tx.get_snapshot(&key(loss, mailbox)).await?;
-    while value.is_none() && tx.get_snapshot(&of_loss(loss).finish()).await?.is_none() {
+    let mut value = tx.get_snapshot(&STATES_AT_LOSS.key(loss, mailbox)).await?;
+    while value.is_none() && tx.get_snapshot(&RECORDED_LOSSES.key(loss)).await?.is_none() {
         let Some((next, _)) = next_started(tx, loss).await? else { break };
         loss = next;
-        value = tx.get_snapshot(&key(loss, mailbox)).await?;
+        value = tx.get_snapshot(&STATES_AT_LOSS.key(loss, mailbox)).await?;
     }
     Ok(value)
 }
@@ -178,25 +185,14 @@ pub(in crate::mailstore) async fn has_account(
 ) -> Result<bool> {
     let first = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
     loop {
-        let mailboxes = KeyRange::prefix(&of_loss(loss).u64(account.0).finish());
+        let mailboxes = STATES_AT_LOSS.of(loss).starting(account);
         if tx.range(mailboxes, first).next().await?.is_some() {
             return Ok(true);
         }
-        let is_complete = tx.get_snapshot(&of_loss(loss).finish()).await?.is_some();
+        let is_complete = tx.get_snapshot(&RECORDED_LOSSES.key(loss)).await?.is_some();
         match next_started(tx, loss).await? {
             Some((next, _)) if !is_complete => loss = next,
             _ => return Ok(false),
         }
     }
-}
-
-/// Returns the key that holds the time of a loss, in milliseconds, big-endian.
-pub(in crate::mailstore) fn time(loss: u64) -> Bytes {
-    KeyWriter::new(subspace::DATA_LOSS).u8(TIME).u64(loss).finish()
-}
-
-/// Returns the key that keeps a merge from repeating a recall that began at `since`.
-pub(in crate::mailstore) fn recall(domain: DomainId, id: QueueId, since: Timestamp) -> Bytes {
-    let key = KeyWriter::new(subspace::DATA_LOSS).u8(RECALLS).u64(domain.0).fixed(&id.0);
-    key.u64(since.as_millis().cast_unsigned()).finish()
 }

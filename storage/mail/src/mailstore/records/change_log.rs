@@ -2,11 +2,34 @@
 //! flags are encoded as one item, so that setting a flag on thousands of messages takes a few octets.
 
 use bytes::Bytes;
-use sterna_storage_types::Result;
+use sterna_storage_kv::table::Counter;
+use sterna_storage_kv::{KeyRange, tables};
+use sterna_storage_types::{MailboxKey, ModSeq, Result};
 
 use super::keywords::StoredFlags;
 use super::message::{put_flags, take_flags};
+use crate::mailstore::fates::beside;
 use crate::mailstore::varint::{self, Reader};
+
+tables! {
+    /// What a commit has changed, in one or more parts; see [`encode`].
+    pub(in crate::mailstore) CHANGE_LOG: Bytes {
+        key: [b"C", mailbox: MailboxKey, modseq: ModSeq, part: u16],
+        database: Mail, stripe: Offset(8), owner: Account,
+        ..beside("MESSAGES")
+    }
+    /// The MODSEQ up to which a change log was trimmed.
+    pub(in crate::mailstore) TRIMMED_THROUGH: Counter {
+        key: [b"G", mailbox: MailboxKey, b"\x01"],
+        database: Mail, stripe: Offset(8), owner: Account,
+        ..beside("CHANGE_LOG")
+    }
+}
+
+/// Returns the keys of the changes after `since` up to and including `until`.
+pub(in crate::mailstore) fn range(mailbox: MailboxKey, since: ModSeq, until: ModSeq) -> KeyRange {
+    CHANGE_LOG.of(mailbox).between(ModSeq(since.0.saturating_add(1)), until)
+}
 
 /// Size at which no more changes are added to one stored value of the change log, in octets. The value stays
 /// below `VALUE_OCTETS` even if its last change has the longest possible flags.

@@ -2,10 +2,63 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::key::subspace;
-use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter};
-use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result};
+use sterna_storage_kv::table::{Counter, Rest, presets};
+use sterna_storage_kv::{KeyRange, tables};
+use sterna_storage_types::{AccountId, MailboxKey, Result};
 
-use crate::mailstore::varint;
+use super::mailbox::UidReservation;
+
+tables! {
+    /// See [`DeferredTask::Purge`].
+    pub(in crate::mailstore) PURGE_TASKS: () {
+        key: [b"Z\x01", day: u32, mailbox: MailboxKey],
+        database: Mail, stripe: Offset(13), owner: Account,
+        ..presets::TASK
+    }
+    /// See [`DeferredTask::Drain`].
+    pub(in crate::mailstore) DRAIN_TASKS: () {
+        key: [b"Z\x02", mailbox: MailboxKey],
+        database: Mail, stripe: Kind, owner: Account,
+        ..presets::TASK
+    }
+    /// See [`DeferredTask::Erase`].
+    pub(in crate::mailstore) ERASE_TASKS: () {
+        key: [b"Z\x03", account: AccountId],
+        database: Mail, stripe: Kind, owner: Account,
+        ..presets::TASK
+    }
+    /// See [`DeferredTask::BulkInsert`].
+    pub(in crate::mailstore) BULK_INSERT_TASKS: UidReservation {
+        key: [b"Z\x04", mailbox: MailboxKey],
+        database: Mail, stripe: Kind, owner: Account,
+        ..presets::TASK
+    }
+    /// See [`DeferredTask::Trim`].
+    pub(in crate::mailstore) TRIM_TASKS: () {
+        key: [b"Z\x05", mailbox: MailboxKey],
+        database: Mail, stripe: Kind, owner: Account,
+        ..presets::TASK
+    }
+    /// See [`DeferredTask::Checkpoint`].
+    pub(in crate::mailstore) CHECKPOINT_TASKS: () {
+        key: [b"Z\x06", mailbox: MailboxKey],
+        database: Mail, stripe: Kind, owner: Account,
+        ..presets::TASK
+    }
+    /// See [`DeferredTask::Renumber`].
+    pub(in crate::mailstore) RENUMBER_TASKS: Counter {
+        key: [b"Z\x07", mailbox: MailboxKey],
+        database: Mail, stripe: Kind, owner: Account,
+        ..presets::TASK
+    }
+    /// The first releases have written a key for each commit. A conversion deletes them.
+    pub(in crate::mailstore) OUTBOX: Bytes {
+        key: [b"X", rest: Rest],
+        database: Mail, stripe: Subspace, owner: Installation,
+        backup: Dropped("nothing reads it"), migration: Dropped("nothing reads it"),
+        ..presets::INTERNAL
+    }
+}
 
 /// A deferred task, which is stored as a key. Only [`Self::BulkInsert`] and [`Self::Renumber`] keep data in the
 /// key's value.
@@ -29,26 +82,16 @@ pub(in crate::mailstore) enum DeferredTask {
     Renumber { mailbox: MailboxKey },
 }
 
-const PURGE: u8 = 1;
-const DRAIN: u8 = 2;
-const ERASE: u8 = 3;
-const BULK_INSERT: u8 = 4;
-const TRIM: u8 = 5;
-const CHECKPOINT: u8 = 6;
-const RENUMBER: u8 = 7;
-
 impl DeferredTask {
     pub(in crate::mailstore) fn key(self) -> Bytes {
-        let key = KeyWriter::new(subspace::WORK);
-        let of = |kind, mailbox: MailboxKey| put_mailbox(KeyWriter::new(subspace::WORK).u8(kind), mailbox);
         match self {
-            Self::Purge { day, mailbox } => put_mailbox(key.u8(PURGE).u32(day), mailbox),
-            Self::Drain { mailbox } => of(DRAIN, mailbox),
-            Self::Erase { account } => key.u8(ERASE).u64(account.0).finish(),
-            Self::BulkInsert { mailbox } => of(BULK_INSERT, mailbox),
-            Self::Trim { mailbox } => of(TRIM, mailbox),
-            Self::Checkpoint { mailbox } => of(CHECKPOINT, mailbox),
-            Self::Renumber { mailbox } => of(RENUMBER, mailbox),
+            Self::Purge { day, mailbox } => PURGE_TASKS.key(day, mailbox),
+            Self::Drain { mailbox } => DRAIN_TASKS.key(mailbox),
+            Self::Erase { account } => ERASE_TASKS.key(account),
+            Self::BulkInsert { mailbox } => BULK_INSERT_TASKS.key(mailbox),
+            Self::Trim { mailbox } => TRIM_TASKS.key(mailbox),
+            Self::Checkpoint { mailbox } => CHECKPOINT_TASKS.key(mailbox),
+            Self::Renumber { mailbox } => RENUMBER_TASKS.key(mailbox),
         }
     }
 
@@ -65,45 +108,19 @@ impl DeferredTask {
         }
     }
 
-    /// Returns the keys of the purge tasks for messages that were expunged on or before `day`.
-    pub(in crate::mailstore) fn due_purges(day: u32) -> KeyRange {
-        let purge = KeyWriter::new(subspace::WORK).u8(PURGE);
-        let after = KeyWriter::new(subspace::WORK).u8(PURGE).u32(day.saturating_add(1)).finish();
-        KeyRange::new(purge.finish(), after)
-    }
-
-    /// Returns the keys of all tasks other than purges. These tasks are always due.
+    /// Returns the keys of all tasks other than purges, also those of later releases. These tasks are always due.
     pub(in crate::mailstore) fn others() -> KeyRange {
-        let others = KeyWriter::new(subspace::WORK).u8(DRAIN).finish();
-        KeyRange::new(others, KeyRange::prefix(&[subspace::WORK]).end)
-    }
-
-    /// Returns the keys of all bulk inserts, abandoned ones included.
-    pub(in crate::mailstore) fn bulk_inserts() -> KeyRange {
-        KeyRange::prefix(&KeyWriter::new(subspace::WORK).u8(BULK_INSERT).finish())
+        KeyRange::new(DRAIN_TASKS.all().begin, KeyRange::prefix(&[subspace::WORK]).end)
     }
 
     pub(in crate::mailstore) fn decode(key: &[u8]) -> Result<Self> {
-        let mut key = KeyReader::new(key, subspace::WORK)?;
-        let kind = key.u8()?;
-        let day = if kind == PURGE { key.u32()? } else { 0 };
-        let account = AccountId(key.u64()?);
-        if kind == ERASE {
-            return Ok(Self::Erase { account });
-        }
-        let mailbox = MailboxKey { account, mailbox: MailboxId(key.u64()?) };
-        match kind {
-            PURGE => Ok(Self::Purge { day, mailbox }),
-            DRAIN => Ok(Self::Drain { mailbox }),
-            BULK_INSERT => Ok(Self::BulkInsert { mailbox }),
-            TRIM => Ok(Self::Trim { mailbox }),
-            CHECKPOINT => Ok(Self::Checkpoint { mailbox }),
-            RENUMBER => Ok(Self::Renumber { mailbox }),
-            _ => Err(varint::corrupt()),
-        }
+        let purge = PURGE_TASKS.parse(key).map(|(day, mailbox)| Self::Purge { day, mailbox });
+        purge
+            .or_else(|_| DRAIN_TASKS.parse(key).map(|mailbox| Self::Drain { mailbox }))
+            .or_else(|_| ERASE_TASKS.parse(key).map(|account| Self::Erase { account }))
+            .or_else(|_| BULK_INSERT_TASKS.parse(key).map(|mailbox| Self::BulkInsert { mailbox }))
+            .or_else(|_| TRIM_TASKS.parse(key).map(|mailbox| Self::Trim { mailbox }))
+            .or_else(|_| CHECKPOINT_TASKS.parse(key).map(|mailbox| Self::Checkpoint { mailbox }))
+            .or_else(|_| RENUMBER_TASKS.parse(key).map(|mailbox| Self::Renumber { mailbox }))
     }
-}
-
-fn put_mailbox(key: KeyWriter, mailbox: MailboxKey) -> Bytes {
-    key.u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()
 }

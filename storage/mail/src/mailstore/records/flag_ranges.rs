@@ -2,13 +2,31 @@
 //! record in it that has a lower MODSEQ, so every reader of flags must decode records through [`FlagRanges`].
 
 use bytes::Bytes;
-use sterna_storage_kv::Transaction;
+use sterna_storage_kv::table::Value;
+use sterna_storage_kv::{Transaction, tables};
 use sterna_storage_types::{MailboxKey, Result, Uid};
 
-use super::keywords::StoredFlags;
+use super::keywords::{KeywordTable, StoredFlags};
 use super::message::{StoredMessage, put_flags, take_flags};
-use crate::mailstore::keys;
+use crate::mailstore::fates::beside;
 use crate::mailstore::varint::{self, Reader};
+
+tables! {
+    /// The keywords of a mailbox.
+    pub(in crate::mailstore) KEYWORD_TABLES: KeywordTable {
+        key: [b"K", mailbox: MailboxKey],
+        database: Mail, stripe: Offset(8), owner: Account,
+        export: Mail,
+        ..beside("MESSAGES")
+    }
+    /// The ranges of a mailbox.
+    pub(in crate::mailstore) FLAG_RANGES: FlagRanges {
+        key: [b"K", mailbox: MailboxKey, b"\0"],
+        database: Mail, stripe: Offset(8), owner: Account,
+        export: Mail,
+        ..beside("MESSAGES")
+    }
+}
 
 const VERSION: u8 = 1;
 /// Maximum ranges of a mailbox. With about 12 octets each, they stay cheap to read for every command.
@@ -23,7 +41,7 @@ pub(in crate::mailstore) struct FlagRange {
     pub(in crate::mailstore) flags: StoredFlags,
 }
 
-/// `K acct mailbox 0`: the ranges of a mailbox. They ascend and do not overlap.
+/// The ranges of a mailbox. They ascend and do not overlap.
 #[derive(Debug, Default)]
 pub(in crate::mailstore) struct FlagRanges(Vec<FlagRange>);
 
@@ -34,7 +52,7 @@ impl FlagRanges {
         mailbox: MailboxKey,
         snapshot: bool,
     ) -> Result<Self> {
-        let key = keys::flag_ranges(mailbox);
+        let key = FLAG_RANGES.key(mailbox);
         let value = if snapshot { tx.get_snapshot(&key).await? } else { tx.get(&key).await? };
         value.map_or_else(|| Ok(Self::default()), |value| Self::decode(&value))
     }
@@ -91,5 +109,15 @@ impl FlagRanges {
             });
         }
         Ok(Self(ranges))
+    }
+}
+
+impl Value for FlagRanges {
+    fn to_value(&self) -> Bytes {
+        self.encode()
+    }
+
+    fn from_value(value: &Bytes) -> Result<Self> {
+        Self::decode(value)
     }
 }

@@ -1,13 +1,24 @@
 //! The legal hold of an account.
 
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::facts::Facts;
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{Transaction, tables};
 use sterna_storage_types::{AccountId, Result, Timestamp};
 
-use crate::mailstore::keys;
+tables! {
+    /// The hold of an account.
+    pub(in crate::mailstore) LEGAL_HOLDS: LegalHold {
+        key: [b"A", account: AccountId, b"\x04"],
+        database: Mail, stripe: Part("account"), owner: Account,
+        restore: Dropped("a hold that has ended must not return"), merge: Applied(facts), deletion: Cleared,
+        export: Dropped("no file format has holds"),
+        ..presets::INTERNAL
+    }
+}
 
-/// `A acct 4`: while this record exists, the purge keeps the account's expunged messages. The records of
+/// While this record exists, the purge keeps the account's expunged messages. The records of
 /// moved or restored messages are still purged, and so are uploads (see `MailStore::retain`).
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct LegalHold {
@@ -27,5 +38,9 @@ pub(in crate::mailstore) async fn read_hold(
     tx: &mut Transaction,
     account: AccountId,
 ) -> Result<Option<LegalHold>> {
-    tx.get(&keys::hold(account)).await?.map(|value| LegalHold::decode(&value)).transpose()
+    LEGAL_HOLDS.at(account).get(tx).await
+}
+
+fn facts(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
+    Ok(Some(Facts::existing().with("reason", LegalHold::decode(value)?.reason)))
 }

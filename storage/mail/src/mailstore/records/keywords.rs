@@ -2,7 +2,9 @@
 
 use std::collections::HashMap;
 
+use bytes::Bytes;
 use smallvec::SmallVec;
+use sterna_storage_kv::table::Value;
 use sterna_storage_types::{Error, Flags, Keyword, Result, SystemFlags};
 
 /// Maximum keywords of a mailbox. The keyword table is stored as a single value.
@@ -95,6 +97,16 @@ impl KeywordTable {
         let keywords =
             stored.keywords.iter().filter_map(|number| self.keywords.get(usize::from(*number)).cloned());
         Flags { system: stored.system, keywords: keywords.collect() }
+    }
+}
+
+impl Value for KeywordTable {
+    fn to_value(&self) -> Bytes {
+        self.encode().into()
+    }
+
+    fn from_value(value: &Bytes) -> Result<Self> {
+        Self::decode(value)
     }
 }
 

@@ -2,12 +2,62 @@
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::table::{Counter, presets};
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction, tables};
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result, Timestamp};
 
-use crate::mailstore::{Counters, MailboxName, SpecialUse, keys};
+use crate::mailstore::fates::beside;
+use crate::mailstore::{Counters, MailboxName, SpecialUse};
 
-/// `A acct 0`: domain and id counters of an account.
+tables! {
+    /// An account. Its subspace has further tables of accounts.
+    pub(in crate::mailstore) MAIL_ACCOUNTS: MailAccountRecord {
+        key: [b"A", account: AccountId, b"\0"],
+        database: Mail, stripe: Part("account"), owner: Account,
+        restore: By("MailStore::init_account"), merge: By("MailStore::settle_accounts"), deletion: Cleared,
+        undelete: By("MailStore::settle_account"), rename: By("MailStore::settle_account"),
+        ..presets::INTERNAL
+    }
+    /// A number that changes with the names, subscriptions and annotations of an account's mailboxes.
+    pub(in crate::mailstore) NAMES_REVISIONS: Counter {
+        key: [b"A", account: AccountId, b"\x03"],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..beside("MAILBOXES")
+    }
+    /// A mailbox. A merge creates it only for new messages, and reports its other changes. A restore leaves out its
+    /// sort order.
+    pub(in crate::mailstore) MAILBOXES: MailboxRecord {
+        key: [b"F", mailbox: MailboxKey],
+        database: Mail, stripe: Offset(8), owner: Account,
+        restore: By("ensure_mailbox"), merge: By("MailStore::changes_left_in"), deletion: Cleared, export: Mail,
+        ..presets::INTERNAL
+    }
+    /// The id of each mailbox that is not deleted.
+    pub(in crate::mailstore) MAILBOX_NAMES: u64 {
+        key: [b"f", account: AccountId, b"\0", name: MailboxName],
+        database: Mail, stripe: Part("account"), owner: Account,
+        ..beside("MAILBOXES")
+    }
+    /// A subscribed name. A restore or a merge subscribes only the mailboxes that it creates.
+    pub(in crate::mailstore) SUBSCRIPTIONS: () {
+        key: [b"f", account: AccountId, b"\x01", name: MailboxName],
+        database: Mail, stripe: Part("account"), owner: Account,
+        restore: By("ensure_folder"), merge: Dropped("the user subscribes again"), deletion: Cleared,
+        export: Mail,
+        ..presets::INTERNAL
+    }
+    /// The counters of each mailbox that is not deleted. Its subspace has further tables of mailboxes.
+    pub(in crate::mailstore) MAILBOX_COUNTERS: CountersRecord {
+        key: [b"G", mailbox: MailboxKey, b"\0"],
+        database: Mail, stripe: Offset(8), owner: Account,
+        ..beside("MESSAGES")
+    }
+}
+
+/// Stands for the account in tables of mailboxes. No mailbox has this id.
+pub(in crate::mailstore) const WHOLE_ACCOUNT: MailboxId = MailboxId(0);
+
+/// Domain and id counters of an account.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(in crate::mailstore) struct MailAccountRecord {
     pub(in crate::mailstore) domain: DomainId,
@@ -38,12 +88,11 @@ pub(in crate::mailstore) async fn read_account(
     tx: &mut Transaction,
     account: AccountId,
 ) -> Result<MailAccountRecord> {
-    let value = tx.get(&keys::account(account)).await?;
-    let record = MailAccountRecord::decode(&value.ok_or(Error::NotFound("account".into()))?)?;
+    let record = MAIL_ACCOUNTS.at(account).get(tx).await?.ok_or(Error::NotFound("account".into()))?;
     if record.deleted { Err(Error::NotFound("account".into())) } else { Ok(record) }
 }
 
-/// `F acct mailbox`: name, special use and UIDVALIDITY of a mailbox.
+/// Name, special use and UIDVALIDITY of a mailbox.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(in crate::mailstore) struct MailboxRecord {
     pub(in crate::mailstore) name: MailboxName,
@@ -75,7 +124,7 @@ impl Record for UidReservation {
     const VERSION: u8 = 1;
 }
 
-/// `G acct mailbox 0`: counters of a mailbox, and its bulk insert in progress.
+/// Counters of a mailbox, and its bulk insert in progress.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(in crate::mailstore) struct CountersRecord {
     pub(in crate::mailstore) counters: Counters,
@@ -94,8 +143,8 @@ pub(in crate::mailstore) async fn find(
 ) -> Result<Option<(MailboxKey, MailboxRecord)>> {
     let Some(mailbox) = find_id(tx, account, name).await? else { return Ok(None) };
     let key = MailboxKey { account, mailbox };
-    let record = tx.get(&keys::mailbox(key)).await?.ok_or_else(crate::mailstore::varint::corrupt)?;
-    Ok(Some((key, MailboxRecord::decode(&record)?)))
+    let record = MAILBOXES.at(key).get(tx).await?.ok_or_else(crate::mailstore::varint::corrupt)?;
+    Ok(Some((key, record)))
 }
 
 /// Returns the id of the mailbox with that name, whether the name is stored in composed or decomposed form.
@@ -104,16 +153,15 @@ pub(in crate::mailstore) async fn find_id(
     account: AccountId,
     name: &MailboxName,
 ) -> Result<Option<MailboxId>> {
-    let mut id = tx.get(&keys::name(account, name)).await?;
+    let mut id = MAILBOX_NAMES.at(account, name).get(tx).await?;
     if id.is_none() && !name.as_str().is_ascii() {
         for other in [name.composed(), name.decomposed()] {
             if id.is_none() && other != *name {
-                id = tx.get(&keys::name(account, &other)).await?;
+                id = MAILBOX_NAMES.at(account, &other).get(tx).await?;
             }
         }
     }
-    let Some(id) = id else { return Ok(None) };
-    Ok(Some(MailboxId(u64::from_be_bytes(*id.first_chunk().ok_or_else(crate::mailstore::varint::corrupt)?))))
+    Ok(id.map(MailboxId))
 }
 
 /// Returns all mailboxes of the account, except deleted ones. If a mailbox is created or renamed before this
@@ -146,12 +194,12 @@ pub(in crate::mailstore) async fn mailboxes_within(
     let mut found = Vec::new();
     // Skips deleted mailboxes while reading, because there may be far more deleted mailboxes than existing
     // ones.
-    let mut records = tx.range(keys::mailboxes(account), RangeOptions::default());
+    let mut records = tx.range(MAILBOXES.prefix().starting(account), RangeOptions::default());
     while let Some((key, value)) = records.next().await? {
         let record = MailboxRecord::decode(&value)?;
         if record.deleted.is_none() {
             let Some(()) = allowance.take(&record.name) else { return Ok(None) };
-            found.push((keys::mailbox_of(&key)?, record));
+            found.push((MAILBOXES.parse(&key)?.mailbox, record));
         }
     }
     Ok(Some(found))

@@ -2,18 +2,53 @@
 
 use bytes::Bytes;
 use smallvec::SmallVec;
-use sterna_storage_kv::Transaction;
+use sterna_storage_kv::table::{Value, presets};
+use sterna_storage_kv::{Transaction, tables};
 use sterna_storage_types::{BodyId, Flags, MailboxKey, ModSeq, Result, SystemFlags, Timestamp, Uid, boxed};
 
 use super::keywords::StoredFlags;
+use crate::mailstore::fates::beside;
 use crate::mailstore::varint::{self, Reader};
-use crate::mailstore::{MessageMetadata, NewMessage, keys};
+use crate::mailstore::{MessageMetadata, NewMessage};
+
+tables! {
+    /// A message. A newer range in `FLAG_RANGES` replaces its flags. A merge adds new messages, and reports the
+    /// changes of older ones.
+    pub(in crate::mailstore) MESSAGES: StoredMessage {
+        key: [b"M", mailbox: MailboxKey, uid: u32],
+        database: Mail, stripe: Offset(8), owner: Account,
+        restore: By("restore_folder"), merge: By("MailStore::add_merged"), deletion: By("erase_batch"),
+        export: Mail,
+        ..presets::INTERNAL
+    }
+    /// An expunged or withheld message, or an upload.
+    pub(in crate::mailstore) EXPUNGED_MESSAGES: ExpungedMessage {
+        key: [b"Y", mailbox: MailboxKey, uid: u32],
+        database: Mail, stripe: Offset(8), owner: Account,
+        restore: Dropped("deleted and withheld mail must not return"), merge: By("MailStore::add_merged"),
+        deletion: By("erase_batch"), export: Mail,
+        ..presets::INTERNAL
+    }
+    /// The local header and the summary of a message, also of an expunged one; see [`encode_summary`].
+    pub(in crate::mailstore) SUMMARIES: Bytes {
+        key: [b"E", mailbox: MailboxKey, uid: u32],
+        database: Mail, stripe: Offset(8), owner: Account,
+        export: Mail,
+        ..beside("MESSAGES")
+    }
+}
+
+/// Reads the UID with which the keys of all three tables end.
+pub(in crate::mailstore) fn uid_of(key: &[u8]) -> Result<Uid> {
+    let octets = key.last_chunk::<4>().map_or(0, |octets| u32::from_be_bytes(*octets));
+    Uid::new(octets).ok_or_else(varint::corrupt)
+}
 
 const MESSAGE_VERSION: u8 = 1;
 const EXPUNGED_VERSION: u8 = 1;
 const SUMMARY_VERSION: u8 = 1;
 
-/// `M acct mailbox uid`: a message.
+/// A message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::mailstore) struct StoredMessage {
     pub(in crate::mailstore) flags: StoredFlags,
@@ -117,14 +152,23 @@ impl StoredMessage {
     }
 }
 
+impl Value for StoredMessage {
+    fn to_value(&self) -> Bytes {
+        self.encode()
+    }
+
+    fn from_value(value: &Bytes) -> Result<Self> {
+        Self::decode(value)
+    }
+}
+
 /// Returns a message's INTERNALDATE, or `None` if there is no such message.
 #[boxed]
 pub async fn internal_date(tx: &mut Transaction, mailbox: MailboxKey, uid: Uid) -> Result<Option<Timestamp>> {
-    let value = tx.get_snapshot(&keys::message(mailbox, uid.get())).await?;
-    value.map(|value| Ok(StoredMessage::decode(&value)?.internal_date)).transpose()
+    Ok(MESSAGES.at(mailbox, uid.get()).get_snapshot(tx).await?.map(|message| message.internal_date))
 }
 
-/// `Y acct mailbox uid`: an expunged message that is retained for restore.
+/// An expunged message that is retained for restore.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::mailstore) struct ExpungedMessage {
     pub(in crate::mailstore) at: Timestamp,
@@ -169,7 +213,17 @@ impl ExpungedMessage {
     }
 }
 
-/// Encodes the value of `E acct mailbox uid`: the local header, then the summary, which is opaque here.
+impl Value for ExpungedMessage {
+    fn to_value(&self) -> Bytes {
+        self.encode()
+    }
+
+    fn from_value(value: &Bytes) -> Result<Self> {
+        Self::decode(value)
+    }
+}
+
+/// Encodes a value of [`SUMMARIES`]: the local header, then the summary, which is opaque here.
 pub(in crate::mailstore) fn encode_summary(prefix: &[u8], summary: &[u8]) -> Bytes {
     let mut out = Vec::with_capacity(4 + prefix.len() + summary.len());
     out.push(SUMMARY_VERSION);
@@ -179,7 +233,7 @@ pub(in crate::mailstore) fn encode_summary(prefix: &[u8], summary: &[u8]) -> Byt
     out.into()
 }
 
-/// Returns local header and summary of an `E` value.
+/// Returns local header and summary of a value of [`SUMMARIES`].
 pub(in crate::mailstore) fn decode_summary(value: &Bytes) -> Result<(Bytes, Bytes)> {
     let mut from = Reader::versioned(value, SUMMARY_VERSION)?;
     let prefix: usize = from.small()?;

@@ -1,4 +1,4 @@
-//! Stored forms: keys, messages, mailboxes, keywords, counters, change log.
+//! Stored forms: messages, mailboxes, keywords, counters, change log.
 
 pub(in crate::mailstore) mod at_loss;
 pub(in crate::mailstore) mod change_log;

@@ -1,13 +1,32 @@
 //! The `\Seen` flags that a user has in another user's mailbox. UIDs are divided into blocks, so that a
 //! change writes only a small amount of data.
 
-use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, KeyWriter};
-use sterna_storage_types::{AccountId, MailboxKey, Result};
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{KeyRange, tables};
+use sterna_storage_types::{AccountId, MailboxKey};
 
-use crate::mailstore::{keys, varint};
+use crate::mailstore::fates::beside;
+
+tables! {
+    /// The users with flags of their own. Those of a deleted user stay until their mailbox is deleted.
+    pub(in crate::mailstore) OWN_SEEN_STATES: OwnSeenState {
+        key: [b"G", mailbox: MailboxKey, b"\x03", user: AccountId],
+        database: Mail, stripe: Offset(8), owner: Account,
+        restore: Dropped("the user starts from the common flags"),
+        merge: Dropped("the user reads the messages again"), deletion: Cleared,
+        export: Dropped("an export has the flags of the owner"),
+        ..presets::INTERNAL
+    }
+    /// A block of a user's flags.
+    pub(in crate::mailstore) OWN_SEEN_BLOCKS: SeenBlock {
+        key: [b"G", mailbox: MailboxKey, b"\x03", user: AccountId, block: u32],
+        database: Mail, stripe: Offset(8), owner: Account,
+        export: Dropped("an export has the flags of the owner"),
+        ..beside("OWN_SEEN_STATES")
+    }
+}
 
 /// UIDs per block.
 pub(in crate::mailstore) const BLOCK_UIDS: u32 = 1024;
@@ -15,7 +34,7 @@ pub(in crate::mailstore) const BLOCK_UIDS: u32 = 1024;
 /// blocks.
 const KEPT_CHANGES: usize = 32;
 
-/// `G account mailbox 3 user`: this record exists if the user has its own `\Seen` flags in this mailbox.
+/// This record exists if the user has its own `\Seen` flags in this mailbox.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct OwnSeenState {
     /// MODSEQ of the last change.
@@ -67,7 +86,7 @@ pub(in crate::mailstore) struct SeenRun {
     pub(in crate::mailstore) modseq: u64,
 }
 
-/// `G account mailbox 3 user block`: runs in ascending order. Before the user has an [`OwnSeenState`], blocks
+/// Runs in ascending order. Before the user has an [`OwnSeenState`], blocks
 /// hold only the flags that messages have brought from other mailboxes.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct SeenBlock {
@@ -106,48 +125,13 @@ impl SeenBlock {
     }
 }
 
-fn of_user(mailbox: MailboxKey, user: AccountId) -> KeyWriter {
-    keys::own_seen(mailbox).u64(user.0)
-}
-
-pub(in crate::mailstore) fn state(mailbox: MailboxKey, user: AccountId) -> Bytes {
-    of_user(mailbox, user).finish()
-}
-
-pub(in crate::mailstore) fn block(mailbox: MailboxKey, user: AccountId, block: u32) -> Bytes {
-    of_user(mailbox, user).u32(block).finish()
-}
-
 /// Returns the keys of the blocks `first` to `last`, both included.
 pub(in crate::mailstore) fn blocks(
     mailbox: MailboxKey,
     user: AccountId,
     (first, last): (u32, u32),
 ) -> KeyRange {
-    let begin = of_user(mailbox, user).u32(first).finish();
-    KeyRange::new(begin, of_user(mailbox, user).u32(last).u8(0).finish())
-}
-
-/// Returns the keys of a user: its state, then its blocks.
-pub(in crate::mailstore) fn all_of(mailbox: MailboxKey, user: AccountId) -> KeyRange {
-    KeyRange::prefix(&state(mailbox, user))
-}
-
-/// Returns the keys of all users.
-pub(in crate::mailstore) fn all(mailbox: MailboxKey) -> KeyRange {
-    KeyRange::prefix(&keys::own_seen(mailbox).finish())
-}
-
-/// Reads the user from a key of [`all`].
-pub(in crate::mailstore) fn user_of(mailbox: MailboxKey, key: &[u8]) -> Result<AccountId> {
-    let rest = key.strip_prefix(&keys::own_seen(mailbox).finish()[..]);
-    let id = rest.and_then(|rest| rest.first_chunk()).ok_or_else(varint::corrupt)?;
-    Ok(AccountId(u64::from_be_bytes(*id)))
-}
-
-/// Reads the block number from a key of [`blocks`].
-pub(in crate::mailstore) fn block_of(key: &[u8]) -> Result<u32> {
-    key.last_chunk::<4>().map(|octets| u32::from_be_bytes(*octets)).ok_or_else(varint::corrupt)
+    OWN_SEEN_BLOCKS.of(mailbox).and(user).between(first, last)
 }
 
 #[cfg(test)]

@@ -8,7 +8,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, BodyId, MailboxId, MailboxKey, Result, Uid};
 
-use super::records::{self, OriginRecord};
+use super::records::{COPY_ORIGINS, OriginRecord};
 use crate::mailstore::records::message::{StoredMessage, decode_summary};
 use crate::mailstore::{MailStore, varint};
 
@@ -57,11 +57,11 @@ impl MailStore {
         if copied.is_empty() || !self.inner.config.has_index || !tx.may_write(DataFormat::SIMPLIFIED_TEXT) {
             return Ok(());
         }
-        let keys: Vec<_> = copied.iter().map(|message| records::origin(from, message.body)).collect();
+        let keys: Vec<_> = copied.iter().map(|message| COPY_ORIGINS.key(from, message.body)).collect();
         for (message, earlier) in copied.iter().zip(tx.get_many(&keys, true).await?) {
             let origin =
                 OriginRecord { account: from.account.0, mailbox: from.mailbox.0, uid: message.uid.get() };
-            tx.set(records::origin(to, message.new_body), earlier.unwrap_or_else(|| origin.encode()));
+            tx.set(COPY_ORIGINS.key(to, message.new_body), earlier.unwrap_or_else(|| origin.encode()));
         }
         Ok(())
     }
@@ -71,10 +71,10 @@ impl MailStore {
 pub(super) async fn read_origins(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Origins> {
     let options = RangeOptions { limit: Some(SEARCHED_ORIGINS), reverse: true, snapshot: true };
     let mut origins = Origins::new();
-    for (key, value) in tx.range(records::origins_of_mailbox(mailbox), options).collect().await? {
+    for (key, value) in tx.range(COPY_ORIGINS.of(mailbox).range(), options).collect().await? {
         let OriginRecord { account, mailbox, uid } = OriginRecord::decode(&value)?;
         let former = MailboxKey { account: AccountId(account), mailbox: MailboxId(mailbox) };
-        let copy = Uid::new(uid).zip(key.last_chunk().copied().map(BodyId)).ok_or_else(varint::corrupt)?;
+        let copy = (Uid::new(uid).ok_or_else(varint::corrupt)?, COPY_ORIGINS.parse(&key)?.1);
         if origins.len() < SEARCHED_ORIGIN_MAILBOXES || origins.contains_key(&former) {
             origins.entry(former).or_default().push(copy);
         }

@@ -1,23 +1,67 @@
-//! Stored records of the search index, and their keys.
+//! Stored records of the search index, and their tables.
 
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_bodies::Owner;
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, KeyReader, KeyWriter};
-use sterna_storage_types::{AccountId, BodyId, MailboxId, MailboxKey, Result, Timestamp, Uid};
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{key_part, tables};
+use sterna_storage_types::{BodyId, MailboxKey, Result, Timestamp, Uid};
 
-use crate::mailstore::varint;
+use crate::mailstore::fates::COMPUTED;
 
-const PART: u8 = b'p';
-const DUE: u8 = b'd';
-const DOCUMENTS: u8 = b'n';
-const SCHEDULED: u8 = b's';
-const ORIGIN: u8 = b'o';
-const LEASE: u8 = b'l';
+tables! {
+    /// A part of the index of a mailbox, by the first UID that it covers.
+    pub(in crate::mailstore) INDEX_PARTS: PartRecord {
+        key: [b"xp", mailbox: MailboxKey, first: Uid],
+        database: Mail, stripe: Offset(9), owner: Account,
+        deletion: By("remove_index"),
+        ..COMPUTED
+    }
+    /// The mailboxes that are due for indexing on a day (days since 1970). Day 0 means immediately.
+    pub(in crate::mailstore) DUE_INDEXES: () {
+        key: [b"xd", day: u32, mailbox: MailboxKey],
+        database: Mail, stripe: Offset(13), owner: Account,
+        ..presets::TASK
+    }
+    /// The mailboxes that may have attached documents that are not indexed. The urgent ones come first.
+    pub(in crate::mailstore) DUE_DOCUMENTS: () {
+        key: [b"xn", urgency: Urgency, mailbox: MailboxKey],
+        database: Mail, stripe: Offset(10), owner: Account,
+        ..presets::TASK
+    }
+    /// The recent copies with documents in a mailbox.
+    pub(in crate::mailstore) COPY_ORIGINS: OriginRecord {
+        key: [b"xo", mailbox: MailboxKey, body: BodyId],
+        database: Mail, stripe: Kind, owner: Account,
+        ..COMPUTED
+    }
+    /// How far existing mail is scheduled for indexing.
+    pub(in crate::mailstore) INDEX_SCHEDULE: ScheduledRecord {
+        key: [b"xs"],
+        database: Mail, stripe: Kind, owner: Installation,
+        ..presets::INTERNAL
+    }
+    /// The lease under which earlier releases write the index.
+    pub(in crate::mailstore) FORMER_INDEX_LEASE: Bytes {
+        key: [b"xl"],
+        database: Mail, stripe: Kind, owner: Installation,
+        ..presets::INTERNAL
+    }
+}
 
-/// `x p account mailbox first-UID`: a part, and the range of UIDs that it covers.
+/// When the documents of a mailbox are indexed. The numbers are stored in keys.
+#[derive(Debug, Clone, Copy)]
+pub(in crate::mailstore) enum Urgency {
+    /// The mailbox's index is being rebuilt, or documents were copied to it.
+    Now = 0,
+    /// The mailbox has new documents.
+    Later = 1,
+}
+
+key_part!(Urgency { Now, Later });
+
+/// A part, and the range of UIDs that it covers.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct PartRecord {
     /// The body with the texts and the word table.
@@ -39,7 +83,7 @@ impl Record for PartRecord {
     const VERSION: u8 = 1;
 }
 
-/// `x s`: the version of the text extraction for which all mailboxes have been scheduled for indexing.
+/// The version of the text extraction for which all mailboxes have been scheduled for indexing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct ScheduledRecord {
     pub(in crate::mailstore) text_version: u8,
@@ -52,7 +96,7 @@ impl Record for ScheduledRecord {
     const VERSION: u8 = 1;
 }
 
-/// `x o account mailbox body`: the message from which this body was copied into the mailbox.
+/// The message from which this body was copied into the mailbox.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::mailstore) struct OriginRecord {
     pub(in crate::mailstore) account: u64,
@@ -113,99 +157,11 @@ impl IndexPart {
     }
 
     pub(in crate::mailstore) fn key(&self) -> Bytes {
-        part(self.mailbox, self.first)
+        INDEX_PARTS.key(self.mailbox, self.first)
     }
 
     pub(in crate::mailstore) fn decode(key: &[u8], value: &[u8]) -> Result<Self> {
-        let mut key = KeyReader::new(key, subspace::SEARCH)?;
-        key.u8()?;
-        let mailbox = MailboxKey { account: AccountId(key.u64()?), mailbox: MailboxId(key.u64()?) };
-        let first = Uid::new(key.u32()?).ok_or_else(varint::corrupt)?;
+        let (mailbox, first) = INDEX_PARTS.parse(key)?;
         Ok(Self { mailbox, first, record: PartRecord::decode(value)? })
     }
-}
-
-fn of_kind(kind: u8) -> KeyWriter {
-    KeyWriter::new(subspace::SEARCH).u8(kind)
-}
-
-pub(in crate::mailstore) fn part(mailbox: MailboxKey, first: Uid) -> Bytes {
-    of_kind(PART).u64(mailbox.account.0).u64(mailbox.mailbox.0).u32(first.get()).finish()
-}
-
-/// Returns the keys of all parts.
-pub(in crate::mailstore) fn all_parts() -> KeyRange {
-    KeyRange::prefix(&of_kind(PART).finish())
-}
-
-pub(in crate::mailstore) fn parts_of_mailbox(mailbox: MailboxKey) -> KeyRange {
-    KeyRange::prefix(&of_kind(PART).u64(mailbox.account.0).u64(mailbox.mailbox.0).finish())
-}
-
-pub(in crate::mailstore) fn parts_of_account(account: AccountId) -> KeyRange {
-    KeyRange::prefix(&of_kind(PART).u64(account.0).finish())
-}
-
-/// `x d day account mailbox`: the mailbox is due for indexing on that day (days since 1970). Day 0 means
-/// immediately.
-pub(in crate::mailstore) fn due(day: u32, mailbox: MailboxKey) -> Bytes {
-    of_kind(DUE).u32(day).u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()
-}
-
-/// Returns the keys of the mailboxes that are due on or before the day.
-pub(in crate::mailstore) fn due_until(day: u32) -> KeyRange {
-    KeyRange::new(of_kind(DUE).finish(), of_kind(DUE).u32(day.saturating_add(1)).finish())
-}
-
-/// `x n is_later account mailbox`: the mailbox may have attached documents that are not indexed. `is_later`
-/// is 0 if the mailbox's index is being rebuilt or documents were copied to it, and 1 if the mailbox has new
-/// documents. The urgent cases therefore sort first, and are processed first.
-pub(in crate::mailstore) fn documents(is_later: bool, mailbox: MailboxKey) -> Bytes {
-    of_kind(DOCUMENTS).u8(u8::from(is_later)).u64(mailbox.account.0).u64(mailbox.mailbox.0).finish()
-}
-
-/// Returns the keys of the mailboxes that may have unindexed documents. Keys with `is_later` set are included
-/// only if `with_later` is true.
-pub(in crate::mailstore) fn all_documents(with_later: bool) -> KeyRange {
-    match with_later {
-        true => KeyRange::prefix(&of_kind(DOCUMENTS).finish()),
-        false => KeyRange::prefix(&of_kind(DOCUMENTS).u8(0).finish()),
-    }
-}
-
-/// Returns the mailbox of a `x n` key.
-pub(in crate::mailstore) fn read_documents(key: &[u8]) -> Result<MailboxKey> {
-    let mut key = KeyReader::new(key, subspace::SEARCH)?;
-    key.u8()?;
-    key.u8()?;
-    Ok(MailboxKey { account: AccountId(key.u64()?), mailbox: MailboxId(key.u64()?) })
-}
-
-/// Returns day and mailbox of a `x d` key.
-pub(in crate::mailstore) fn read_due(key: &[u8]) -> Result<(u32, MailboxKey)> {
-    let mut key = KeyReader::new(key, subspace::SEARCH)?;
-    key.u8()?;
-    let day = key.u32()?;
-    Ok((day, MailboxKey { account: AccountId(key.u64()?), mailbox: MailboxId(key.u64()?) }))
-}
-
-pub(in crate::mailstore) fn origin(mailbox: MailboxKey, body: BodyId) -> Bytes {
-    of_kind(ORIGIN).u64(mailbox.account.0).u64(mailbox.mailbox.0).fixed(&body.0).finish()
-}
-
-pub(in crate::mailstore) fn origins_of_mailbox(mailbox: MailboxKey) -> KeyRange {
-    KeyRange::prefix(&of_kind(ORIGIN).u64(mailbox.account.0).u64(mailbox.mailbox.0).finish())
-}
-
-pub(in crate::mailstore) fn origins_of_account(account: AccountId) -> KeyRange {
-    KeyRange::prefix(&of_kind(ORIGIN).u64(account.0).finish())
-}
-
-pub(in crate::mailstore) fn scheduled() -> Bytes {
-    of_kind(SCHEDULED).finish()
-}
-
-/// `x l`: lease under which earlier releases write the index.
-pub(in crate::mailstore) fn lease() -> Bytes {
-    of_kind(LEASE).finish()
 }

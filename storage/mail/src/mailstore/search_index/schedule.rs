@@ -4,18 +4,21 @@
 //! searched only through the index.
 
 use bytes::Bytes;
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::lease::Lease;
+use sterna_storage_kv::range::key_after;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, boxed};
+use sterna_storage_kv::{KeyRange, Page, PageOptions, RangeOptions, Transaction};
+use sterna_storage_types::{AccountId, MailboxKey, Result, boxed};
 
 use super::merge::INDEX_EXPUNGED_DAYS;
-use super::records::{self, ScheduledRecord};
+use super::records::{
+    COPY_ORIGINS, DUE_DOCUMENTS, DUE_INDEXES, FORMER_INDEX_LEASE, INDEX_PARTS, INDEX_SCHEDULE,
+    ScheduledRecord, Urgency,
+};
 use super::write::{DEFERRED_STEP_MESSAGES, read_parts};
-use crate::mailstore::records::mailbox::CountersRecord;
+use crate::mailstore::MailStore;
+use crate::mailstore::records::mailbox::{CountersRecord, MAILBOX_COUNTERS};
 use crate::mailstore::views::load::read_counters;
-use crate::mailstore::{MailStore, keys};
 
 /// Number of new messages that makes a mailbox due for indexing. Below this number, searching the messages
 /// without the index takes only a few milliseconds.
@@ -56,18 +59,18 @@ pub(in crate::mailstore) fn schedule_after_commit(
     after: u32,
 ) {
     if before / INDEX_DUE_MESSAGES != after / INDEX_DUE_MESSAGES {
-        tx.set(records::due(0, mailbox), Bytes::new());
+        DUE_INDEXES.at(0, mailbox).set(tx, &());
     }
 }
 
 /// Adds the mailbox to the list of mailboxes with new documents. The documents are indexed later.
 pub(in crate::mailstore) fn schedule_documents(tx: &mut Transaction, mailbox: MailboxKey) {
-    tx.set(records::documents(true, mailbox), Bytes::new());
+    DUE_DOCUMENTS.at(Urgency::Later, mailbox).set(tx, &());
 }
 
 /// Lists the mailbox as due at once, because the documents could be found before they were copied to it.
 pub(in crate::mailstore) fn schedule_copied_documents(tx: &mut Transaction, mailbox: MailboxKey) {
-    tx.set(records::documents(false, mailbox), Bytes::new());
+    DUE_DOCUMENTS.at(Urgency::Now, mailbox).set(tx, &());
 }
 
 /// Schedules the removal of purged messages' text from the index: the mailbox becomes due in
@@ -77,9 +80,9 @@ pub(in crate::mailstore) async fn schedule_after_purge(
     mailbox: MailboxKey,
 ) -> Result<()> {
     let options = RangeOptions { limit: Some(1), reverse: false, snapshot: true };
-    if !tx.range(records::parts_of_mailbox(mailbox), options).collect().await?.is_empty() {
+    if !tx.range(INDEX_PARTS.of(mailbox).range(), options).collect().await?.is_empty() {
         let day = tx.now().await?.day() + INDEX_EXPUNGED_DAYS;
-        tx.set(records::due(day, mailbox), Bytes::new());
+        DUE_INDEXES.at(day, mailbox).set(tx, &());
     }
     Ok(())
 }
@@ -88,7 +91,7 @@ pub(in crate::mailstore) async fn schedule_after_purge(
 impl MailStore {
     /// Returns the lease under which earlier releases write the search index.
     pub fn former_index_lease(&self) -> Lease {
-        self.inner.bodies.lease_of(records::lease())
+        self.inner.bodies.lease_of(FORMER_INDEX_LEASE.key())
     }
 
     /// Returns mailboxes that are due for indexing, at most `limit`. If `with_new_documents` is true,
@@ -105,26 +108,25 @@ impl MailStore {
         with_new_documents: bool,
     ) -> Result<Vec<DueMailbox>> {
         // The keys of the second list sort behind those of the first.
-        let rest = |range: KeyRange| match after.map(|after| KeyRange::key(&after.key).end) {
+        let rest = |range: KeyRange| match after.map(|after| key_after(&after.key)) {
             Some(begin) => KeyRange::new(begin.clamp(range.begin, range.end.clone()), range.end),
             None => range,
         };
         let mut tx = self.inner.db.begin();
         let today = tx.now().await?.day();
         let options = RangeOptions { limit: Some(limit), reverse: false, snapshot: true };
-        let pairs = tx.range(rest(records::due_until(today)), options).collect().await?;
+        let pairs = tx.range(rest(DUE_INDEXES.prefix().through(today)), options).collect().await?;
         let due = |(key, _): &(Bytes, Bytes)| {
-            let (day, mailbox) = records::read_due(key)?;
+            let (day, mailbox) = DUE_INDEXES.parse(key)?;
             let reason = if day > 0 { IndexReason::ExpungedText } else { IndexReason::NewMessages };
             Ok(DueMailbox { mailbox, reason, today, key: key.clone() })
         };
         let mut all = pairs.iter().map(due).collect::<Result<Vec<_>>>()?;
         if all.len() < limit {
             let options = RangeOptions { limit: Some(limit - all.len()), ..options };
-            for (key, _) in
-                tx.range(rest(records::all_documents(with_new_documents)), options).collect().await?
-            {
-                let mailbox = records::read_documents(&key)?;
+            let last = if with_new_documents { Urgency::Later } else { Urgency::Now };
+            for (key, _) in tx.range(rest(DUE_DOCUMENTS.prefix().through(last)), options).collect().await? {
+                let mailbox = DUE_DOCUMENTS.parse(&key)?.1;
                 all.push(DueMailbox { mailbox, reason: IndexReason::Documents, today, key });
             }
         }
@@ -150,7 +152,7 @@ impl MailStore {
             if now == uid_next && due.reason != IndexReason::NewMessages {
                 let options =
                     RangeOptions { limit: Some(DEFERRED_STEP_MESSAGES), reverse: false, snapshot: true };
-                let origins = tx.range(records::origins_of_mailbox(due.mailbox), options).collect().await?;
+                let origins = tx.range(COPY_ORIGINS.of(due.mailbox).range(), options).collect().await?;
                 origins.iter().for_each(|(key, _)| tx.clear(key.clone()));
                 if origins.len() == DEFERRED_STEP_MESSAGES {
                     return Ok(false);
@@ -169,7 +171,7 @@ impl MailStore {
         let postpone = self.inner.db.run_idempotent(async |tx| {
             let tomorrow = tx.now().await?.day() + 1;
             tx.clear(due.key.clone());
-            tx.set(records::due(tomorrow, due.mailbox), Bytes::new());
+            DUE_INDEXES.at(tomorrow, due.mailbox).set(tx, &());
             Ok(())
         });
         postpone.await
@@ -184,13 +186,13 @@ impl MailStore {
             return Ok(());
         }
         self.set_scheduled(ScheduledRecord { text_version: done, wanted_version: text_version }).await?;
-        self.schedule_range(KeyRange::prefix(&[subspace::COUNTERS])).await?;
+        self.schedule_range(MAILBOX_COUNTERS.all()).await?;
         self.set_scheduled(ScheduledRecord { text_version, wanted_version: text_version }).await
     }
 
     async fn set_scheduled(&self, record: ScheduledRecord) -> Result<()> {
         let set = self.inner.db.run_idempotent(async |tx| {
-            tx.set(records::scheduled(), record.encode());
+            INDEX_SCHEDULE.at().set(tx, &record);
             Ok(())
         });
         set.await
@@ -201,9 +203,9 @@ impl MailStore {
     pub async fn rebuild_index(&self, account: Option<AccountId>) -> Result<()> {
         let (parts, counters) = match account {
             Some(account) => {
-                (records::parts_of_account(account), keys::all_of_account(subspace::COUNTERS, account))
+                (INDEX_PARTS.prefix().starting(account), MAILBOX_COUNTERS.prefix().starting(account))
             }
-            None => (records::all_parts(), KeyRange::prefix(&[subspace::COUNTERS])),
+            None => (INDEX_PARTS.all(), MAILBOX_COUNTERS.all()),
         };
         if self.may_renew_index() {
             self.mark_index_stale(parts).await?;
@@ -215,50 +217,36 @@ impl MailStore {
 
     /// Schedules indexing for every mailbox with a counters record in `range`.
     async fn schedule_range(&self, mut range: KeyRange) -> Result<()> {
-        loop {
-            let from = range.clone();
+        while !range.is_empty() {
             let schedule = async |tx: &mut Transaction| {
-                let options =
-                    RangeOptions { limit: Some(DEFERRED_STEP_MESSAGES), reverse: false, snapshot: true };
-                let pairs = tx.range(from.clone(), options).collect().await?;
+                let Page { pairs, rest } =
+                    tx.page(&range, PageOptions::pairs(DEFERRED_STEP_MESSAGES)).await?;
                 for (key, value) in &pairs {
-                    let Some(mailbox) = mailbox_of_counters(key) else { continue };
+                    let Ok(mailbox) = MAILBOX_COUNTERS.parse(key) else { continue };
                     let uid_next = CountersRecord::decode(value)?.counters.uid_next;
                     if uid_next > INDEX_DUE_MESSAGES {
-                        tx.set(records::due(0, mailbox), Bytes::new());
+                        DUE_INDEXES.at(0, mailbox).set(tx, &());
                     }
                     if uid_next > 1 {
-                        tx.set(records::documents(false, mailbox), Bytes::new());
+                        DUE_DOCUMENTS.at(Urgency::Now, mailbox).set(tx, &());
                     }
                 }
-                Ok(pairs.last().filter(|_| pairs.len() == DEFERRED_STEP_MESSAGES).map(|(key, _)| key.clone()))
+                Ok(rest)
             };
-            match self.inner.db.run_idempotent(schedule).await? {
-                Some(last) => range.begin = KeyRange::key(&last).end,
-                None => return Ok(()),
-            }
+            range = self.inner.db.run_idempotent(schedule).await?;
         }
+        Ok(())
     }
 }
 
 async fn read_scheduled(tx: &mut Transaction) -> Result<ScheduledRecord> {
-    let value = tx.get(&records::scheduled()).await?;
-    value.map_or(Ok(ScheduledRecord { text_version: 0, wanted_version: 0 }), |value| {
-        ScheduledRecord::decode(&value)
-    })
+    Ok(INDEX_SCHEDULE.at().get(tx).await?.unwrap_or(ScheduledRecord { text_version: 0, wanted_version: 0 }))
 }
 
 /// Returns whether parts remain to be replaced. A rebuild may have begun while the mailbox was being indexed, or
 /// before its indexer has learnt that all nodes are upgraded.
 async fn has_outdated_parts(tx: &mut Transaction, mailbox: MailboxKey) -> Result<bool> {
     let wanted = read_scheduled(tx).await?.wanted_version;
-    let parts = read_parts(tx, records::parts_of_mailbox(mailbox), false).await?;
+    let parts = read_parts(tx, INDEX_PARTS.of(mailbox).range(), false).await?;
     Ok(parts.iter().any(|part| part.is_outdated(wanted)))
-}
-
-/// Returns the mailbox of a counters record, or `None` for the other keys of the subspace.
-fn mailbox_of_counters(key: &[u8]) -> Option<MailboxKey> {
-    let mut key = sterna_storage_kv::KeyReader::new(key, subspace::COUNTERS).ok()?;
-    let mailbox = MailboxKey { account: AccountId(key.u64().ok()?), mailbox: MailboxId(key.u64().ok()?) };
-    (key.rest() == [0]).then_some(mailbox)
 }

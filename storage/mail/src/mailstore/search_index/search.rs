@@ -12,7 +12,7 @@ use sterna_storage_bodies::BodyReader;
 use sterna_storage_types::{BodyId, Error, MailboxKey, Result, Uid, UidSet, boxed, spawn_blocking};
 
 use super::origins::read_origins;
-use super::records::{self, IndexPart};
+use super::records::{INDEX_PARTS, IndexPart};
 use super::write::read_parts;
 use crate::mailstore::MailStore;
 use crate::mailstore::word_tables::doc_set::DocSet;
@@ -65,7 +65,7 @@ impl MailStore {
     ) -> Result<IndexAnswer> {
         // One transaction reads both, because the origins are removed once a part covers their messages.
         let mut tx = self.inner.db.begin();
-        let parts = read_parts(&mut tx, records::parts_of_mailbox(mailbox), true).await?;
+        let parts = read_parts(&mut tx, INDEX_PARTS.of(mailbox).range(), true).await?;
         let origins = read_origins(&mut tx, mailbox).await?;
         drop(tx);
         let mut answer = self.search_parts(parts, text_version, queries, wanted).await;

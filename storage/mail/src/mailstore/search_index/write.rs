@@ -5,13 +5,13 @@ use std::ops::RangeInclusive;
 use futures::TryStreamExt as _;
 use sterna_storage_bodies::{BodyWriter, Owner};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{DataFormat, KeyRange, Page, PageOptions, RangeOptions, Transaction};
 use sterna_storage_types::{Error, MailboxKey, Result, Uid, UidSet, boxed, spawn_blocking};
 
-use super::records::{self, IndexPart, PartRecord};
-use crate::mailstore::records::mailbox::{MailboxRecord, read_account};
+use super::records::{DUE_INDEXES, INDEX_PARTS, IndexPart, PartRecord};
+use crate::mailstore::MailStore;
+use crate::mailstore::records::mailbox::{MAILBOXES, MailboxRecord, read_account};
 use crate::mailstore::word_tables::builder::WordTableBuilder;
-use crate::mailstore::{MailStore, keys};
 
 /// Maximum messages in one part of the search index. A part that is open for searching uses about 300 octets
 /// of memory per message.
@@ -97,7 +97,7 @@ impl IndexPartWriter {
             };
             let part = IndexPart { mailbox, first: *uids.start(), record };
             let mut left = replaced.len();
-            for present in read_parts(tx, records::parts_of_mailbox(mailbox), false).await? {
+            for present in read_parts(tx, INDEX_PARTS.of(mailbox).range(), false).await? {
                 if present.record.body == body.id {
                     // An earlier run of this closure was committed.
                     return Ok(());
@@ -130,8 +130,7 @@ fn changed() -> Error {
 /// commit makes the commit fail too.
 async fn check_mailbox(tx: &mut Transaction, mailbox: MailboxKey) -> Result<()> {
     read_account(tx, mailbox.account).await?;
-    let value = tx.get(&keys::mailbox(mailbox)).await?;
-    match value.map(|value| MailboxRecord::decode(&value)).transpose()? {
+    match MAILBOXES.at(mailbox).get(tx).await? {
         Some(MailboxRecord { deleted: None, .. }) => Ok(()),
         _ => Err(Error::NotFound("mailbox".into())),
     }
@@ -151,7 +150,7 @@ pub(super) async fn read_parts(
 impl MailStore {
     /// Returns the parts of a mailbox's search index, ascending by UID.
     pub async fn index_parts(&self, mailbox: MailboxKey) -> Result<Vec<IndexPart>> {
-        read_parts(&mut self.inner.db.begin(), records::parts_of_mailbox(mailbox), true).await
+        read_parts(&mut self.inner.db.begin(), INDEX_PARTS.of(mailbox).range(), true).await
     }
 
     /// Returns `Unavailable` while any node runs a release that cannot read the index, or while bodies cannot
@@ -193,7 +192,7 @@ impl MailStore {
             let present = tx.get(&part.key()).await?.map(|value| PartRecord::decode(&value)).transpose()?;
             if present.is_some_and(|present| present.body == part.record.body) {
                 self.remove_part(tx, part);
-                tx.set(records::due(0, part.mailbox), bytes::Bytes::new());
+                DUE_INDEXES.at(0, part.mailbox).set(tx, &());
             }
             Ok(())
         });
@@ -213,19 +212,18 @@ impl MailStore {
 
     /// Marks all parts in a range of keys as stale, in batches.
     pub(super) async fn mark_index_stale(&self, mut range: KeyRange) -> Result<()> {
-        loop {
+        while !range.is_empty() {
             let mark = async |tx: &mut Transaction| {
-                let options =
-                    RangeOptions { limit: Some(DEFERRED_STEP_MESSAGES), reverse: false, snapshot: false };
-                let mut pairs = tx.range(range.clone(), options).collect().await?;
+                let options = PageOptions::pairs(DEFERRED_STEP_MESSAGES).conflicting();
+                let Page { pairs, rest } = tx.page(&range, options).await?;
                 for (key, value) in &pairs {
                     tx.set(key.clone(), PartRecord { is_stale: true, ..PartRecord::decode(value)? }.encode());
                 }
-                Ok(pairs.pop())
+                Ok(rest)
             };
-            let Some((last, _)) = self.inner.db.run_idempotent(mark).await? else { return Ok(()) };
-            range.begin = KeyRange::key(&last).end;
+            range = self.inner.db.run_idempotent(mark).await?;
         }
+        Ok(())
     }
 
     fn remove_part(&self, tx: &mut Transaction, part: &IndexPart) {

@@ -8,7 +8,9 @@ use sterna_storage_types::{AccountId, MailboxId, Result};
 
 use super::acl::{Acl, AclRecord, User};
 use super::rights::Rights;
-use crate::mailstore::{MailboxName, keys};
+use super::tables::ACLS;
+use crate::mailstore::MailboxName;
+use crate::mailstore::records::mailbox::WHOLE_ACCOUNT;
 
 pub(in crate::mailstore) struct AccountRights {
     whole_account: Rights,
@@ -25,11 +27,11 @@ impl AccountRights {
     ) -> Result<Self> {
         let mut whole_account = Rights::NONE;
         let mut by_id = HashMap::new();
-        let mut records = tx.range(keys::acls(account), RangeOptions::default());
+        let mut records = tx.range(ACLS.of(account).range(), RangeOptions::default());
         while let Some((key, value)) = records.next().await? {
             let rights = Acl::from(AclRecord::decode(&value)?).rights_of(&user);
-            match keys::acl_mailbox(&key)? {
-                keys::WHOLE_ACCOUNT => whole_account = rights,
+            match ACLS.parse(&key)?.1 {
+                WHOLE_ACCOUNT => whole_account = rights,
                 mailbox => drop(by_id.insert(mailbox, rights)),
             }
         }

@@ -141,7 +141,7 @@ impl Acl {
     }
 }
 
-/// `L acct 0 mailbox`: an access control list.
+/// An access control list.
 #[derive(Debug, Clone, Serialize, Deserialize)]
 pub(in crate::mailstore) struct AclRecord {
     /// For each entry: the grantee, whether the entry is negative, and the bits of its rights.

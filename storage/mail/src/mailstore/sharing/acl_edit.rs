@@ -2,14 +2,16 @@
 //! lists that name that user.
 
 use bytes::Bytes;
-use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result};
 
 use super::acl::{Acl, AclRecord, Grantee};
+use super::tables::{ACCOUNT_GRANTS, ACL_REVISIONS, ACLS, DOMAIN_GRANTS, GRANTS_REVISIONS, GROUP_GRANTS};
 use crate::account_objects::account_changed;
-use crate::mailstore::records::mailbox::{MailAccountRecord, check_key_count, find_id};
-use crate::mailstore::{MailboxName, keys};
+use crate::mailstore::MailboxName;
+use crate::mailstore::records::mailbox::{
+    MAIL_ACCOUNTS, NAMES_REVISIONS, WHOLE_ACCOUNT, check_key_count, find_id,
+};
 
 /// Maximum number of access control lists in which one user or domain can have an entry. LIST reads all of
 /// them.
@@ -17,15 +19,14 @@ pub(crate) const GRANTS_PER_USER: usize = 10_000;
 
 /// The list that applies to a mailbox.
 pub(in crate::mailstore) struct EffectiveAcl {
-    /// The mailbox that the list belongs to. [`keys::WHOLE_ACCOUNT`] if the account-wide list applies.
+    /// The mailbox that the list belongs to. [`WHOLE_ACCOUNT`] if the account-wide list applies.
     pub(in crate::mailstore) source: MailboxId,
     pub(in crate::mailstore) acl: Acl,
 }
 
 /// Returns the mailbox's own list.
 pub(in crate::mailstore) async fn own_acl(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Option<Acl>> {
-    let value = tx.get(&keys::acl(mailbox)).await?;
-    value.map(|value| AclRecord::decode(&value).map(Acl::from)).transpose()
+    Ok(ACLS.at(mailbox.account, mailbox.mailbox).get(tx).await?.map(Acl::from))
 }
 
 /// Returns the list of the mailbox with that name, or of its nearest superior that has a list. The mailbox
@@ -44,7 +45,7 @@ pub(in crate::mailstore) async fn effective_acl(
         }
         next = name.parent();
     }
-    let source = keys::WHOLE_ACCOUNT;
+    let source = WHOLE_ACCOUNT;
     let acl = own_acl(tx, MailboxKey { account, mailbox: source }).await?.unwrap_or_default();
     Ok(EffectiveAcl { source, acl })
 }
@@ -71,25 +72,26 @@ pub(in crate::mailstore) async fn write_acl(
             Grantee::Account(user) => {
                 check_grants(tx, *user, domain).await?;
                 // The user's sessions do not watch this owner yet if the share is its first.
-                tx.add(keys::names_revision(*user), 1);
+                tx.add(NAMES_REVISIONS.key(*user), 1);
                 account_changed(tx, *user);
             }
             Grantee::Domain => {
-                check_key_count(tx, keys::domain_grants(domain), GRANTS_PER_USER, GRANTS).await?;
-                tx.add(keys::grants_revision(domain), 1);
+                check_key_count(tx, DOMAIN_GRANTS.of(domain).range(), GRANTS_PER_USER, GRANTS).await?;
+                tx.add(GRANTS_REVISIONS.key(domain), 1);
             }
             Grantee::Group(_) => adds_group = true,
         }
     }
     if adds_group {
-        check_key_count(tx, keys::group_grants(domain, None), GRANTS_PER_USER, "shares with groups").await?;
-        tx.add(keys::grants_revision(domain), 1);
+        check_key_count(tx, GROUP_GRANTS.of(domain).range(), GRANTS_PER_USER, "shares with groups").await?;
+        tx.add(GRANTS_REVISIONS.key(domain), 1);
     }
+    let row = ACLS.at(mailbox.account, mailbox.mailbox);
     match new {
-        Some(acl) => tx.set(keys::acl(mailbox), AclRecord::from(acl).encode()),
-        None => tx.clear(keys::acl(mailbox)),
+        Some(acl) => row.set(tx, &AclRecord::from(acl)),
+        None => row.clear(tx),
     }
-    tx.add(keys::acl_revision(mailbox.account), 1);
+    tx.add(ACL_REVISIONS.key(mailbox.account), 1);
     account_changed(tx, mailbox.account);
     Ok(())
 }
@@ -100,11 +102,11 @@ const GRANTS: &str = "mailboxes for one user";
 /// of the user's own domain and those of all other domains are counted separately, so that other domains
 /// cannot use up what the user's colleagues need.
 async fn check_grants(tx: &mut Transaction, user: AccountId, domain: DomainId) -> Result<()> {
-    let grants = tx.range(keys::account_grants(user), RangeOptions::SNAPSHOT).collect().await?;
+    let grants = tx.range(ACCOUNT_GRANTS.of(user).range(), RangeOptions::SNAPSHOT).collect().await?;
     if grants.len() <= GRANTS_PER_USER {
         return Ok(());
     }
-    let owners = grants.iter().map(|(key, _)| Ok(keys::granted_mailbox(key)?.account));
+    let owners = grants.iter().map(|(key, _)| Ok(ACCOUNT_GRANTS.parse(key)?.1.account));
     let owners = owners.collect::<Result<Vec<_>>>()?;
     let own_domain = domain_of(tx, user).await?;
     let mut counted = 0;
@@ -121,14 +123,13 @@ async fn check_grants(tx: &mut Transaction, user: AccountId, domain: DomainId) -
 
 /// Returns `None` if the account was deleted.
 async fn domain_of(tx: &mut Transaction, account: AccountId) -> Result<Option<DomainId>> {
-    let record = tx.get_snapshot(&keys::account(account)).await?;
-    record.map(|record| Ok(MailAccountRecord::decode(&record)?.domain)).transpose()
+    Ok(MAIL_ACCOUNTS.at(account).get_snapshot(tx).await?.map(|record| record.domain))
 }
 
 fn grant_key(grantee: Grantee, domain: DomainId, mailbox: MailboxKey) -> Bytes {
     match grantee {
-        Grantee::Account(account) => keys::account_grant(account, mailbox),
-        Grantee::Domain => keys::domain_grant(domain, mailbox),
-        Grantee::Group(group) => keys::group_grant(domain, group, mailbox),
+        Grantee::Account(account) => ACCOUNT_GRANTS.key(account, mailbox),
+        Grantee::Domain => DOMAIN_GRANTS.key(domain, mailbox),
+        Grantee::Group(group) => GROUP_GRANTS.key(domain, mailbox, group),
     }
 }

@@ -8,7 +8,7 @@ use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, Error, Result, boxed};
 
 use super::acl::{ACL_ENTRIES, Grantee};
-use crate::mailstore::keys;
+use super::tables::GROUP_GRANTS;
 
 /// Number of memberships that are read at the same time.
 const MEMBERSHIP_BATCH: usize = 64;
@@ -45,7 +45,7 @@ impl Grantee {
     }
 }
 
-/// Reads a range of [`keys::group_grants`]. Returns owner and group of each grant to a group of the user.
+/// Reads a range of [`GROUP_GRANTS`]. Returns owner and group of each grant to a group of the user.
 pub(in crate::mailstore) async fn group_grants_to(
     tx: &mut Transaction,
     directory: Option<&Directory>,
@@ -54,7 +54,8 @@ pub(in crate::mailstore) async fn group_grants_to(
 ) -> Result<Vec<(AccountId, u64)>> {
     let mut grants = Vec::new();
     for (key, _) in tx.range(range, RangeOptions::SNAPSHOT).collect().await? {
-        grants.push((keys::granted_mailbox(&key)?.account, keys::granted_group(&key)?));
+        let (_, mailbox, group) = GROUP_GRANTS.parse(&key)?;
+        grants.push((mailbox.account, group));
     }
     let Some(directory) = directory.filter(|_| !grants.is_empty()) else { return Ok(Vec::new()) };
     let named: BTreeSet<_> = grants.iter().map(|(_, group)| *group).collect();

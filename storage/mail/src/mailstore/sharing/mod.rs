@@ -2,7 +2,7 @@
 //! grants rights; `acl_edit`, which reads and writes ACLs within a transaction; `inheritance`, which
 //! preserves rights when mailboxes move; `account_rights`, one user's rights on all mailboxes of an account;
 //! `grantees`, which finds groups and aliases in the directory; `notifications`, which tell users about
-//! changes of their rights.
+//! changes of their rights. `tables` declares what is stored.
 
 pub(in crate::mailstore) mod account_rights;
 pub(crate) mod acl;
@@ -11,3 +11,4 @@ pub(in crate::mailstore) mod grantees;
 pub(in crate::mailstore) mod inheritance;
 pub(crate) mod notifications;
 pub(in crate::mailstore) mod rights;
+pub(in crate::mailstore) mod tables;

@@ -1,17 +1,12 @@
 //! The stored notifications that tell a user about changes of its rights (RFC 9670 §3).
 
 use serde::{Deserialize, Serialize};
-use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Result, Timestamp};
+use sterna_storage_types::{AccountId, Timestamp};
 
 use super::rights::Rights;
-use crate::mailstore::keys;
 
-/// Number of its newest notifications that a user keeps.
-pub(crate) const SHARE_NOTIFICATIONS: u64 = 100;
-
-/// `L acct 3 number`: a change of the user's rights on a mailbox.
+/// A change of the user's rights on a mailbox.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct ShareNotification {
     /// Time of the change, by the wall clock.
@@ -32,19 +27,4 @@ pub struct ShareNotification {
 
 impl Record for ShareNotification {
     const VERSION: u8 = 1;
-}
-
-impl ShareNotification {
-    /// Stores the notification under the user's next number, and removes the oldest one beyond the limit.
-    pub(in crate::mailstore) async fn add(&self, tx: &mut Transaction, user: AccountId) -> Result<()> {
-        let key = keys::last_share_notification(user);
-        let last = tx.get(&key).await?.and_then(|value| value.first_chunk().copied());
-        let number = last.map_or(0, u64::from_le_bytes) + 1;
-        tx.set(key, number.to_le_bytes().to_vec());
-        tx.set(keys::share_notification(user, number), self.encode());
-        if let Some(oldest) = number.checked_sub(SHARE_NOTIFICATIONS) {
-            tx.clear(keys::share_notification(user, oldest));
-        }
-        Ok(())
-    }
 }

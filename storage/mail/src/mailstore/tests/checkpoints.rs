@@ -10,8 +10,10 @@ use sterna_storage_kv::Transaction;
 use sterna_storage_types::Error;
 
 use super::*;
+use crate::mailstore::checkpoint::{CHECKPOINT_HEADERS, CHECKPOINT_PARTS};
+use crate::mailstore::records::change_log::{CHANGE_LOG, TRIMMED_THROUGH};
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::message::StoredMessage;
+use crate::mailstore::records::message::{MESSAGES, StoredMessage};
 use crate::mailstore::write::mailbox_edit::{CHECKPOINT_CHECK_MESSAGES, CHECKPOINT_MESSAGES};
 
 impl Fixture {
@@ -48,7 +50,7 @@ async fn large_mailbox_opens_from_checkpoint() {
 
     // Change a record directly, without a mailbox commit. The checkpoint does not include this change, so the
     // result shows whether the record or the checkpoint was read.
-    let key = keys::message(mailbox_key(fixture.inbox), 5);
+    let key = MESSAGES.key(mailbox_key(fixture.inbox), 5);
     let value = fixture.db.begin().get(&key).await.expect("reads").expect("is there");
     let mut message = StoredMessage::decode(&value).expect("decodes");
     message.flags.system = sterna_storage_types::SystemFlags::EMPTY.with(SystemFlag::Flagged);
@@ -69,8 +71,8 @@ async fn corrupt_checkpoint_is_ignored() {
     fixture.append(fixture.inbox, 30, &Flags::default()).await;
     fixture.add_flag(&uids(&[3, 4, 17]), seen()).await;
     let expected = flat(&fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens").snapshot());
-    let head = keys::checkpoint_head(mailbox_key(fixture.inbox));
-    let part = |number| keys::checkpoint_part(mailbox_key(fixture.inbox), number);
+    let head = CHECKPOINT_HEADERS.key(mailbox_key(fixture.inbox));
+    let part = |number| CHECKPOINT_PARTS.key(mailbox_key(fixture.inbox), number);
     let garbage = Some(Bytes::from_static(b"\x01\x00garbage"));
     let none = [(part(1), None), (part(2), garbage.clone()), (head, garbage)];
     for (key, value) in none {
@@ -96,8 +98,8 @@ async fn checkpoint_older_than_change_log_is_ignored() {
     assert!(fixture.read_checkpoint(fixture.inbox).await.is_some());
     let newest = fixture.store.status(ACCOUNT, fixture.inbox).await.expect("exists").highest_modseq;
     let low_water = Bytes::copy_from_slice(&newest.0.to_le_bytes());
-    fixture.write(keys::trimmed_through(mailbox_key(fixture.inbox)), Some(low_water)).await;
-    fixture.write(keys::change(mailbox_key(fixture.inbox), newest, 0), None).await;
+    fixture.write(TRIMMED_THROUGH.key(mailbox_key(fixture.inbox)), Some(low_water)).await;
+    fixture.write(CHANGE_LOG.key(mailbox_key(fixture.inbox), newest, 0), None).await;
     assert!(fixture.read_checkpoint(fixture.inbox).await.is_none());
     fixture.check().await;
 }
@@ -115,7 +117,7 @@ async fn deleted_mailbox_gets_no_checkpoint() {
     fixture.store.run_due_tasks(Timestamp::now()).await.expect("works");
     assert!(fixture.db.begin().get(&work.key()).await.expect("reads").is_none());
     assert!(
-        fixture.db.begin().get(&keys::checkpoint_head(mailbox_key(mailbox))).await.expect("reads").is_none()
+        fixture.db.begin().get(&CHECKPOINT_HEADERS.key(mailbox_key(mailbox))).await.expect("reads").is_none()
     );
 }
 
@@ -168,7 +170,7 @@ async fn read_while_it_changes(fixture: Fixture) {
         let fixture = fixture.clone();
         let stop = stop.clone();
         async move {
-            let head = keys::checkpoint_head(mailbox_key(fixture.inbox));
+            let head = CHECKPOINT_HEADERS.key(mailbox_key(fixture.inbox));
             while !stop.load(Ordering::Acquire) {
                 let known = fixture.db.begin().get(&head).await.expect("reads");
                 // Alternately delete and write the checkpoint, so that the reader sometimes has to load the

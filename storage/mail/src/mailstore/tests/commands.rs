@@ -13,6 +13,7 @@ use tokio::time::Instant;
 use super::*;
 use crate::mailstore::Replacement;
 use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
+use crate::mailstore::records::message::MESSAGES;
 
 #[tokio::test]
 async fn keywords_per_message_are_limited() {
@@ -449,7 +450,7 @@ async fn changes_are_listed_by_commit() {
 async fn store_of_many_messages_rewrites_no_record() {
     let fixture = Fixture::new().await;
     fixture.append(fixture.inbox, 300, &Flags::default()).await;
-    let all = keys::all_of_mailbox(sterna_storage_kv::key::subspace::MESSAGE, mailbox_key(fixture.inbox));
+    let all = MESSAGES.of(mailbox_key(fixture.inbox)).range();
     let records =
         async || fixture.db.begin().range(all.clone(), Default::default()).collect().await.expect("reads");
     let store = async |uids: UidSet, change| {

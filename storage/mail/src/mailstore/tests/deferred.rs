@@ -7,9 +7,12 @@ use sterna_storage_kv::{CLEAR_RANGE_KEYS, KeyRange, RangeOptions};
 use sterna_storage_types::{Error, ModSeq};
 
 use super::*;
-use crate::mailstore::keys;
+use crate::mailstore::records::change_log::{CHANGE_LOG, TRIMMED_THROUGH};
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::mailbox::CountersRecord;
+use crate::mailstore::records::flag_ranges::KEYWORD_TABLES;
+use crate::mailstore::records::mailbox::{CountersRecord, MAILBOX_COUNTERS, MAILBOXES};
+use crate::mailstore::records::message::{EXPUNGED_MESSAGES, MESSAGES, SUMMARIES};
+use crate::mailstore::records::metadata::ANNOTATIONS;
 use crate::mailstore::views::load::CHANGE_LOG_COMMITS;
 
 impl Fixture {
@@ -21,7 +24,7 @@ impl Fixture {
 
     async fn set_next_uid(&self, mailbox: MailboxId, uid_next: u32) {
         let set = async |tx: &mut sterna_storage_kv::Transaction| {
-            let key = keys::counters(mailbox_key(mailbox));
+            let key = MAILBOX_COUNTERS.key(mailbox_key(mailbox));
             let mut record = CountersRecord::decode(&tx.get(&key).await?.expect("exists"))?;
             record.counters.uid_next = uid_next;
             tx.set(key, record.encode());
@@ -118,14 +121,29 @@ async fn deleted_account_leaves_no_keys() {
 }
 
 #[tokio::test]
+async fn purged_domain_leaves_no_counters() {
+    let fixture = Fixture::new().await;
+    fixture.deliver("counted").await;
+    let change =
+        AclChange { grantee: Grantee::Domain, is_negative: false, rights: RightsChange::Add(Rights::LOOKUP) };
+    fixture.store.change_acl(ACCOUNT, &named("INBOX"), change).await.expect("shares");
+    fixture.store.delete_account(ACCOUNT).await.expect("deletes");
+    fixture.store.run_due_tasks(Fixture::in_two_days()).await.expect("works");
+    fixture.store.purge_domain(DomainId(DOMAIN.0 + 1)).await.expect("purges");
+    assert_eq!((fixture.keys_in(b'v').await, fixture.keys_in(b'h').await), (1, 1));
+    fixture.store.purge_domain(DOMAIN).await.expect("purges");
+    assert_eq!((fixture.keys_in(b'v').await, fixture.keys_in(b'h').await), (0, 0));
+}
+
+#[tokio::test]
 async fn damaged_record_does_not_keep_other_deleted_mail() {
     let fixture = Fixture::new().await;
     fixture.append(fixture.inbox, 3, &deleted()).await;
     fixture.append(fixture.archive, 3, &deleted()).await;
     fixture.store.expunge(ACCOUNT, fixture.archive, None).await.expect("expunges");
     let damage = async |tx: &mut sterna_storage_kv::Transaction| {
-        tx.set(keys::message(mailbox_key(fixture.inbox), 2), vec![0xff]);
-        tx.set(keys::expunged(mailbox_key(fixture.archive), 2), vec![0xff]);
+        tx.set(MESSAGES.key(mailbox_key(fixture.inbox), 2), vec![0xff]);
+        tx.set(EXPUNGED_MESSAGES.key(mailbox_key(fixture.archive), 2), vec![0xff]);
         // This damaged key sorts before the other tasks.
         tx.set(DeferredTask::Drain { mailbox: mailbox_key(fixture.inbox) }.key().slice(..2), Bytes::new());
         Ok(())
@@ -149,8 +167,8 @@ async fn deferred_work_of_any_length_completes() {
     let fill = async |tx: &mut sterna_storage_kv::Transaction| {
         for number in 1..=MANY {
             tx.set([&b"X"[..], &number.to_be_bytes()[..]].concat(), vec![1]);
-            tx.set(keys::change(mailbox_key(mailbox), ModSeq(number), 0), vec![1]);
-            tx.set(keys::summary(mailbox_key(fixture.inbox), number as u32), vec![1]);
+            tx.set(CHANGE_LOG.key(mailbox_key(mailbox), ModSeq(number), 0), vec![1]);
+            tx.set(SUMMARIES.key(mailbox_key(fixture.inbox), number as u32), vec![1]);
         }
         Ok(())
     };
@@ -214,8 +232,8 @@ async fn account_with_many_mailboxes_is_deleted() {
     fixture.store.delete_account(ACCOUNT).await.expect("deletes");
     let fill = async |tx: &mut sterna_storage_kv::Transaction| {
         for number in 1..=MANY {
-            tx.set(keys::mailbox(mailbox_key(MailboxId(number))), vec![1]);
-            tx.set(keys::keywords(mailbox_key(MailboxId(number))), vec![1]);
+            tx.set(MAILBOXES.key(mailbox_key(MailboxId(number))), vec![1]);
+            tx.set(KEYWORD_TABLES.key(mailbox_key(MailboxId(number))), vec![1]);
         }
         Ok(())
     };
@@ -233,7 +251,7 @@ async fn long_change_log_is_trimmed() {
     for half in [1..=kept, kept + 1..=kept + MANY] {
         let fill = async |tx: &mut sterna_storage_kv::Transaction| {
             for number in half.clone() {
-                tx.set(keys::change(mailbox_key(mailbox), ModSeq(number), 0), vec![1]);
+                tx.set(CHANGE_LOG.key(mailbox_key(mailbox), ModSeq(number), 0), vec![1]);
             }
             tx.set(DeferredTask::Trim { mailbox: mailbox_key(mailbox) }.key(), Bytes::new());
             Ok(())
@@ -246,8 +264,7 @@ async fn long_change_log_is_trimmed() {
         kept - 1,
         "the change log is trimmed to the newest changes"
     );
-    let low_water =
-        fixture.db.begin().get(&keys::trimmed_through(mailbox_key(mailbox))).await.expect("reads");
+    let low_water = fixture.db.begin().get(&TRIMMED_THROUGH.key(mailbox_key(mailbox))).await.expect("reads");
     assert_eq!(low_water.as_deref(), Some(&(MANY + 1).to_le_bytes()[..]));
     assert_eq!(fixture.keys_in(b'Z').await, 0);
     fixture.db.close().await;
@@ -372,7 +389,7 @@ async fn account_with_very_many_annotations_is_deleted() {
     let fixture = Fixture::on_disk().await;
     let mut tx = fixture.db.begin();
     for mailbox in 0..=sterna_storage_kv::CLEAR_RANGE_KEYS as u64 {
-        tx.set(keys::metadata(mailbox_key(MailboxId(mailbox))).finish(), "");
+        tx.set(ANNOTATIONS.key(mailbox_key(MailboxId(mailbox)), ACCOUNT, "name"), "");
     }
     tx.commit().await.expect("commits");
     fixture.store.delete_account(ACCOUNT).await.expect("deletes");

@@ -6,6 +6,7 @@ use sterna_storage_types::{Credential, Error};
 
 use super::*;
 use crate::mailstore::commands::logins::{RECENT_LOGIN_RETENTION, RECENT_LOGINS};
+use crate::mailstore::commands::push::PUSH_SUBSCRIPTIONS;
 
 fn login(host: u8, seconds: i64) -> RecentLogin {
     let source = Ipv4Addr::new(192, 0, 2, host).into();
@@ -72,7 +73,7 @@ async fn push_index_follows_subscriptions_and_account() {
     assert_eq!(accounts().await, []);
     assert!(matches!(set(1).await, Err(Error::NotFound(_))));
     store.run_due_tasks(Timestamp::now()).await.expect("works");
-    assert_eq!(db.begin().get(&keys::push_subscriptions(ACCOUNT)).await.expect("reads"), None);
+    assert_eq!(db.begin().get(&PUSH_SUBSCRIPTIONS.key(ACCOUNT)).await.expect("reads"), None);
 }
 
 #[tokio::test]

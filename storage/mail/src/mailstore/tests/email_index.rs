@@ -11,6 +11,7 @@ use sterna_storage_kv::{KeyRange, RangeOptions};
 use sterna_storage_types::FlagMask;
 
 use super::*;
+use crate::mailstore::email_records::tables::INDEX_HEADS;
 
 type Id = [u8; 24];
 /// The flags of each visible copy of each Email.
@@ -63,7 +64,7 @@ impl Fixture {
     }
 
     async fn index_keys(&self) -> Vec<Bytes> {
-        let range = keys::all_of_account(subspace::EMAIL_INDEX, ACCOUNT);
+        let range = INDEX_HEADS.schema().owned_range(ACCOUNT.0).expect("begins with the account");
         let pairs = self.db.begin().range(range, RangeOptions::SNAPSHOT).collect().await.expect("reads");
         pairs.into_iter().map(|(key, _)| key).collect()
     }

@@ -6,6 +6,7 @@ use super::*;
 use crate::mailstore::commands::mailboxes::MAILBOXES_PER_ACCOUNT;
 use crate::mailstore::commands::subscriptions::SUBSCRIPTIONS_PER_ACCOUNT;
 use crate::mailstore::mailbox_name::MAILBOX_NAME_LEVELS;
+use crate::mailstore::records::mailbox::SUBSCRIPTIONS;
 
 async fn names(fixture: &Fixture) -> Vec<String> {
     let mailboxes = fixture.store.mailboxes(ACCOUNT).await.expect("lists");
@@ -122,10 +123,7 @@ async fn mailboxes_and_subscriptions_are_limited() {
     let subscribed = fixture.store.subscriptions(ACCOUNT).await.expect("lists").len();
     let fill = async |tx: &mut sterna_storage_kv::Transaction| {
         for number in subscribed..SUBSCRIPTIONS_PER_ACCOUNT {
-            tx.set(
-                crate::mailstore::keys::subscription(ACCOUNT, &named(&format!("news{number}"))),
-                Bytes::new(),
-            );
+            tx.set(SUBSCRIPTIONS.key(ACCOUNT, &named(&format!("news{number}"))), Bytes::new());
         }
         Ok(())
     };

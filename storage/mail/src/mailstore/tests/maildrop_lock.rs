@@ -4,6 +4,7 @@ use sterna_storage_types::Error;
 use tokio::time::Instant;
 
 use super::*;
+use crate::mailstore::commands::maildrop_lock::MAILDROP_LOCKS;
 use crate::queue::{Queue, QueueConfig};
 
 #[tokio::test]
@@ -32,5 +33,5 @@ async fn maildrop_lock_ends_with_heartbeat_or_account() {
     store.delete_account(ACCOUNT).await.expect("deleted");
     store.run_due_tasks(Timestamp::now()).await.expect("works");
     assert!(matches!(lock(&two).await, Err(Error::NotFound(_))));
-    assert_eq!(db.begin().get(&keys::maildrop_lock(ACCOUNT)).await.expect("reads"), None);
+    assert_eq!(db.begin().get(&MAILDROP_LOCKS.key(ACCOUNT)).await.expect("reads"), None);
 }

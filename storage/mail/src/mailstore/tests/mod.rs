@@ -9,6 +9,7 @@ mod deleted;
 mod devices;
 mod email_index;
 mod import;
+mod keys;
 mod mailboxes;
 mod maildrop_lock;
 mod metadata;
@@ -32,9 +33,9 @@ use sterna_storage_types::{
 };
 use tempfile::TempDir;
 
-use super::keys;
 use super::views::load;
 use super::*;
+use crate::mailstore::checkpoint::CHECKPOINT_HEADERS;
 
 pub(super) const ACCOUNT: AccountId = AccountId(7);
 pub(super) const DOMAIN: DomainId = DomainId(3);
@@ -148,7 +149,7 @@ impl Fixture {
 
     /// Writes the checkpoint, whether it is due or not.
     pub(super) async fn write_checkpoint(&self, mailbox: MailboxId) {
-        let head = keys::checkpoint_head(mailbox_key(mailbox));
+        let head = CHECKPOINT_HEADERS.key(mailbox_key(mailbox));
         let known = self.db.begin().get(&head).await.expect("reads");
         self.store.write_checkpoint(mailbox_key(mailbox), known).await.expect("writes");
     }

@@ -6,6 +6,7 @@ use sterna_storage_types::Error;
 use super::*;
 use crate::mailstore::AclChange;
 use crate::mailstore::sharing::acl_edit::GRANTS_PER_USER;
+use crate::mailstore::sharing::tables::ACCOUNT_GRANTS;
 
 const BOB: AccountId = AccountId(8);
 const EVE: AccountId = AccountId(9);
@@ -188,7 +189,7 @@ impl Fixture {
     async fn use_up_grants(&self, user: AccountId, owner: AccountId) {
         let fill = async |tx: &mut sterna_storage_kv::Transaction| {
             for mailbox in (1_000..).take(GRANTS_PER_USER).map(MailboxId) {
-                tx.set(keys::account_grant(user, MailboxKey { account: owner, mailbox }), Bytes::new());
+                tx.set(ACCOUNT_GRANTS.key(user, MailboxKey { account: owner, mailbox }), Bytes::new());
             }
             Ok(())
         };

@@ -3,23 +3,22 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, RangeOptions, Read, Transaction};
 use sterna_storage_types::{Error, MailboxKey, ModSeq, Result};
 
-use crate::mailstore::checkpoint::{self, CheckpointHeader};
-use crate::mailstore::records::change_log;
-use crate::mailstore::records::flag_ranges::FlagRanges;
+use crate::mailstore::Counters;
+use crate::mailstore::checkpoint::{self, CHECKPOINT_HEADERS, CHECKPOINT_PARTS, CheckpointHeader};
+use crate::mailstore::records::change_log::{self, CHANGE_LOG, TRIMMED_THROUGH};
+use crate::mailstore::records::flag_ranges::{FlagRanges, KEYWORD_TABLES};
 use crate::mailstore::records::keywords::KeywordTable;
-use crate::mailstore::records::mailbox::CountersRecord;
-use crate::mailstore::records::message::StoredMessage;
+use crate::mailstore::records::mailbox::MAILBOX_COUNTERS;
+use crate::mailstore::records::message::{MESSAGES, StoredMessage, uid_of};
 use crate::mailstore::snapshots::chunk::RunWriter;
 use crate::mailstore::snapshots::flag_sets::FlagSetTable;
 use crate::mailstore::snapshots::run::Run;
 use crate::mailstore::snapshots::snapshot::Snapshot;
 use crate::mailstore::snapshots::update::{Changes, replay};
-use crate::mailstore::{Counters, keys};
 
 /// Maximum commits in a mailbox's change log. If a client's state is older than the log, QRESYNC returns a
 /// superset of the changes.
@@ -36,7 +35,7 @@ const LOAD_STEP_MESSAGES: usize = if cfg!(test) { 64 } else { 8 * 1024 };
 /// it changes faster than it can be read.
 pub(in crate::mailstore) async fn load(db: &Database, mailbox: MailboxKey) -> Result<Snapshot> {
     let mut tx = db.begin();
-    tx.read_ahead(|| [keys::checkpoint_head(mailbox), keys::keywords(mailbox)]);
+    tx.read_ahead(|| [CHECKPOINT_HEADERS.key(mailbox), KEYWORD_TABLES.key(mailbox)]);
     let counters = read_counters(&mut tx, mailbox).await?;
     match from_checkpoint(&mut tx, mailbox, counters).await {
         Ok(Some(snapshot)) => return Ok(snapshot),
@@ -56,19 +55,19 @@ pub(in crate::mailstore) async fn from_checkpoint(
     mailbox: MailboxKey,
     counters: Counters,
 ) -> Result<Option<Snapshot>> {
-    let Some(head) = tx.get_snapshot(&keys::checkpoint_head(mailbox)).await? else { return Ok(None) };
+    let Some(head) = tx.get_snapshot(&CHECKPOINT_HEADERS.key(mailbox)).await? else { return Ok(None) };
     let CheckpointHeader { modseq } = CheckpointHeader::decode(&head)?;
     let until = counters.highest_modseq;
-    tx.read_ahead(|| [Read::range(keys::checkpoint_parts(mailbox))]);
+    tx.read_ahead(|| [Read::range(CHECKPOINT_PARTS.of(mailbox).range())]);
     let Some(changes) = read_changes(tx, mailbox, modseq, until, VIEW_CATCH_UP_COMMITS).await? else {
         return Ok(None);
     };
     let keywords = read_keywords(tx, mailbox).await?;
     let mut reading = SnapshotLoader::new(mailbox);
     let mut values = Vec::new();
-    let mut parts = tx.range(keys::checkpoint_parts(mailbox), RangeOptions::SNAPSHOT);
+    let mut parts = tx.range(CHECKPOINT_PARTS.of(mailbox).range(), RangeOptions::SNAPSHOT);
     while let Some((key, value)) = parts.next().await? {
-        values.push((keys::checkpoint_part_of(&key)?, value));
+        values.push((CHECKPOINT_PARTS.parse(&key)?.1, value));
     }
     drop(parts);
     for (part, value) in values {
@@ -107,7 +106,7 @@ async fn from_records(
     loop {
         // Read the keyword table again in each step, because new messages may have new keywords.
         let keywords = read_keywords(&mut tx, mailbox).await?;
-        tx.read_ahead(|| [keys::counters(mailbox)]);
+        tx.read_ahead(|| [MAILBOX_COUNTERS.key(mailbox)]);
         let limit = Some(LOAD_STEP_MESSAGES);
         let next = reading.records(&mut tx, first..=last, limit, &keywords).await?;
         let Some(next) = next else {
@@ -152,13 +151,13 @@ impl SnapshotLoader {
     ) -> Result<Option<u32>> {
         let mut count = 0;
         let mut uid = 0;
-        let range = keys::uids(subspace::MESSAGE, self.mailbox, *uids.start(), *uids.end());
+        let range = MESSAGES.of(self.mailbox).between(*uids.start(), *uids.end());
         tx.read_ahead(|| [Read::range(range.clone())]);
         let ranges = FlagRanges::read(tx, self.mailbox, true).await?;
         let mut messages = tx.range(range, RangeOptions { limit, ..RangeOptions::SNAPSHOT });
         while let Some((key, value)) = messages.next().await? {
             let (flags, modseq) = StoredMessage::decode_flags_and_modseq(&value)?;
-            (count, uid) = (count + 1, keys::uid_of(&key)?.get());
+            (count, uid) = (count + 1, uid_of(&key)?.get());
             let (flags, modseq) =
                 ranges.newer(uid, modseq).map_or((&flags, modseq), |range| (&range.flags, range.modseq));
             let flags = self.table.intern(flags, keywords);
@@ -190,7 +189,7 @@ pub(in crate::mailstore) async fn read_changes(
     if known == until {
         return Ok(Some(Changes::new()));
     }
-    let range = keys::changes(mailbox, known, until);
+    let range = change_log::range(mailbox, known, until);
     tx.read_ahead(|| [Read::range(range.clone())]);
     if read_low_water(tx, mailbox).await? > known {
         return Ok(None);
@@ -204,7 +203,7 @@ pub(in crate::mailstore) async fn read_changes(
         if entries > most || octets > VIEW_CATCH_UP_OCTETS {
             return Ok(None);
         }
-        let modseq = keys::modseq_of(&key)?.0;
+        let modseq = CHANGE_LOG.parse(&key)?.1.0;
         changes.extend(change_log::decode(&value)?.into_iter().map(|change| (modseq, change)));
     }
     Ok(Some(changes))
@@ -215,18 +214,15 @@ pub(in crate::mailstore) async fn read_counters(
     tx: &mut Transaction,
     mailbox: MailboxKey,
 ) -> Result<Counters> {
-    let value = tx.get_snapshot(&keys::counters(mailbox)).await?;
-    Ok(CountersRecord::decode(&value.ok_or(Error::NotFound("mailbox".into()))?)?.counters)
+    let record = MAILBOX_COUNTERS.at(mailbox).get_snapshot(tx).await?;
+    Ok(record.ok_or(Error::NotFound("mailbox".into()))?.counters)
 }
 
 pub(in crate::mailstore) async fn read_keywords(
     tx: &mut Transaction,
     mailbox: MailboxKey,
 ) -> Result<KeywordTable> {
-    match tx.get_snapshot(&keys::keywords(mailbox)).await? {
-        Some(value) => KeywordTable::decode(&value),
-        None => Ok(KeywordTable::default()),
-    }
+    Ok(KEYWORD_TABLES.at(mailbox).get_snapshot(tx).await?.unwrap_or_default())
 }
 
 /// Returns the MODSEQ up to which the change log was trimmed.
@@ -234,7 +230,5 @@ pub(in crate::mailstore) async fn read_low_water(
     tx: &mut Transaction,
     mailbox: MailboxKey,
 ) -> Result<ModSeq> {
-    let value = tx.get_snapshot(&keys::trimmed_through(mailbox)).await?;
-    let octets = value.as_deref().and_then(|value| value.first_chunk::<8>());
-    Ok(ModSeq(octets.map_or(0, |octets| u64::from_le_bytes(*octets))))
+    Ok(ModSeq(TRIMMED_THROUGH.at(mailbox).get_snapshot(tx).await?.unwrap_or_default().0))
 }

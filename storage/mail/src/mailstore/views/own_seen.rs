@@ -10,7 +10,7 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxKey, Result};
 use tokio::sync::Mutex;
 
-use crate::mailstore::records::own_seen::{self, OwnSeenState, SeenBlock};
+use crate::mailstore::records::own_seen::{self, OWN_SEEN_BLOCKS, OWN_SEEN_STATES, OwnSeenState, SeenBlock};
 use crate::mailstore::snapshots::own_seen::SeenOverlay;
 use crate::mailstore::snapshots::snapshot::Snapshot;
 
@@ -52,8 +52,7 @@ impl LoadedSeen {
         mailbox: MailboxKey,
         user: AccountId,
     ) -> Result<()> {
-        let Some(state) = tx.get_snapshot(&own_seen::state(mailbox, user)).await? else { return Ok(()) };
-        let state = OwnSeenState::decode(&state)?;
+        let Some(state) = OWN_SEEN_STATES.at(mailbox, user).get_snapshot(tx).await? else { return Ok(()) };
         if self.is_loaded && state == self.state {
             return Ok(());
         }
@@ -61,7 +60,8 @@ impl LoadedSeen {
         let changed = if is_same_kind { state.changed_since(self.state.modseq) } else { (0, u32::MAX) };
         let blocks = own_seen::blocks(mailbox, user, changed);
         let pairs = tx.range(blocks, RangeOptions::SNAPSHOT).collect().await?;
-        let block = |(key, value): &(Bytes, Bytes)| Ok((own_seen::block_of(key)?, SeenBlock::decode(value)?));
+        let block =
+            |(key, value): &(Bytes, Bytes)| Ok((OWN_SEEN_BLOCKS.parse(key)?.2, SeenBlock::decode(value)?));
         self.overlay.replace_blocks(changed, pairs.iter().map(block).collect::<Result<_>>()?);
         self.overlay.is_suspended = state.is_suspended;
         (self.state, self.is_loaded) = (state, true);

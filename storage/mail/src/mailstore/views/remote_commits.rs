@@ -9,7 +9,7 @@ use sterna_storage_types::{Error, Result, spawn_detached};
 use tokio::sync::watch;
 
 use super::view::View;
-use crate::mailstore::keys;
+use crate::mailstore::records::mailbox::MAILBOX_COUNTERS;
 
 /// While sessions wait for changes from other nodes, the store is checked at least this often, in case a
 /// watch does not fire.
@@ -60,7 +60,7 @@ async fn watch_remote_commits(view: Arc<View>) {
 /// Updates the view, then waits until the mailbox may have changed again.
 async fn update_and_wait(view: &View) -> Result<()> {
     let update = async {
-        let watch = view.db.begin().watch(&keys::counters(view.mailbox)).await?;
+        let watch = view.db.begin().watch(&MAILBOX_COUNTERS.key(view.mailbox)).await?;
         view.catch_up().await.map(|()| watch)
     };
     // The future is boxed, because the task spends nearly all its time waiting.

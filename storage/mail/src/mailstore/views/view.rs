@@ -13,7 +13,7 @@ use tokio::sync::watch;
 
 use super::load::{VIEW_CATCH_UP_COMMITS, load, read_changes, read_counters, read_keywords};
 use super::own_seen::OwnSeen;
-use crate::mailstore::keys;
+use crate::mailstore::records::flag_ranges::KEYWORD_TABLES;
 use crate::mailstore::snapshots::commit_delta::CommitDelta;
 use crate::mailstore::snapshots::snapshot::Snapshot;
 use crate::mailstore::snapshots::update::{apply_commit, replay};
@@ -192,7 +192,7 @@ impl View {
             if known >= newest {
                 return Ok(());
             }
-            tx.read_ahead(|| [keys::keywords(mailbox)]);
+            tx.read_ahead(|| [KEYWORD_TABLES.key(mailbox)]);
             let changes = read_changes(&mut tx, mailbox, known, newest, VIEW_CATCH_UP_COMMITS).await?;
             if let Some(changes) = changes {
                 let keywords = Arc::new(read_keywords(&mut tx, self.mailbox).await?);

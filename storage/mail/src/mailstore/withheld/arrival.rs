@@ -5,15 +5,34 @@ use std::time::Duration;
 use bytes::Bytes;
 use sterna_storage_bodies::has_body;
 use sterna_storage_kv::merge::former_pairs::next_missing;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{Page, PageOptions, Pager, Transaction, tables};
 use sterna_storage_types::{BodyId, DomainId, QueueId, Result, Timestamp, Uid, boxed};
 
 use super::hidden::Hidden;
-use super::keys;
-use super::listing::{WithheldKind, WithheldMessage};
+use super::listing::{WITHHELD_MESSAGES, WithheldKind, WithheldMessage};
 use crate::mailstore::records::message::WithheldMark;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::{Delivery, MailStore, NewMessage};
+
+tables! {
+    /// A body that copies of a message have in a domain. The value is empty, or the time of a late arrival. Queue ids
+    /// begin with their time, so old keys form one range.
+    pub(in crate::mailstore) ARRIVALS: Bytes {
+        key: [b"qb", id: QueueId, domain: DomainId, body: BodyId],
+        database: Mail, stripe: Part("id"), owner: Domain,
+        merge: By("MailStore::merge_arrivals"), deletion: Expires("the message is too old for a recall"),
+        ..presets::INTERNAL
+    }
+    /// A user has copied a message to another domain, where it has a new body. Or a merge has added a message that
+    /// has the old body in a former primary region. Body ids begin with their time too.
+    pub(in crate::mailstore) NEW_BODIES: () {
+        key: [b"qc", old: BodyId, domain: DomainId, new: BodyId],
+        database: Mail, stripe: Part("old"), owner: Domain,
+        merge: By("MailStore::merge_arrivals"), deletion: Expires("the message is too old for a recall"),
+        ..presets::INTERNAL
+    }
+}
 
 /// How long after its arrival a message can be recalled.
 pub const RECALL_WINDOW: Duration = Duration::from_secs(30 * 24 * 60 * 60);
@@ -66,7 +85,7 @@ pub(in crate::mailstore) fn read_recall_ahead(
 ) {
     let Some(domain) = domain else { return };
     let queued = deliveries.iter().filter_map(|one| one.arrival.as_ref()).filter(|one| one.is_queued);
-    tx.read_ahead(|| queued.map(|one| keys::message(domain, WithheldKind::Recalled as u8, one.id)));
+    tx.read_ahead(|| queued.map(|one| WITHHELD_MESSAGES.key(domain, WithheldKind::Recalled, one.id)));
 }
 
 /// Why a new copy is withheld, and until when.
@@ -83,7 +102,7 @@ pub(in crate::mailstore) async fn record_arrival(
     delivery: &Delivery,
 ) -> Result<Option<Withholding>> {
     let Some(arrival) = &delivery.arrival else { return Ok(None) };
-    tx.set(keys::body(arrival.id, domain, delivery.message.body.id()), arrival_value(arrival.id));
+    tx.set(ARRIVALS.key(arrival.id, domain, delivery.message.body.id()), arrival_value(arrival.id));
     if let Some(quarantine) = &arrival.quarantine {
         let record = WithheldMessage::new(tx.now().await?, quarantine.retention, &quarantine.reason);
         record.write(tx, domain, WithheldKind::Quarantined, arrival.id);
@@ -104,7 +123,7 @@ pub(in crate::mailstore) fn record_new_body(
     domain: DomainId,
     new: BodyId,
 ) {
-    tx.set(keys::copy(old, domain, new), Bytes::new());
+    NEW_BODIES.at(old, domain, new).set(tx, &());
 }
 
 #[boxed]
@@ -126,7 +145,7 @@ impl MailStore {
     pub async fn record_resealed(&self, bodies: &[(BodyId, BodyId)], domain: DomainId) -> Result<()> {
         let oldest = Timestamp::now().minus(RECALL_WINDOW + FOLLOWED_DELAY);
         let recent = bodies.iter().filter(|(old, _)| old.time() >= oldest);
-        let copies: Vec<Bytes> = recent.map(|(old, new)| keys::copy(*old, domain, *new)).collect();
+        let copies: Vec<Bytes> = recent.map(|(old, new)| NEW_BODIES.key(*old, domain, *new)).collect();
         if copies.is_empty() {
             return Ok(());
         }
@@ -145,8 +164,17 @@ impl MailStore {
 
     /// Like [`Self::delivered_bodies`], with the time at which the last copy of each body has arrived.
     pub async fn arrivals(&self, id: QueueId) -> Result<Vec<(DeliveredBody, Timestamp)>> {
-        let bodies = self.read_bodies(keys::bodies(id), usize::MAX).await?;
-        Ok(bodies.into_iter().map(|(body, late)| (body, late.unwrap_or_else(|| id.time()))).collect())
+        let mut pager = Pager::new(ARRIVALS.of(id).range(), PageOptions::pairs(BODIES_BATCH));
+        let mut bodies = Vec::new();
+        while let Some(pairs) = pager.next(&self.inner.db).await? {
+            for ((_, domain, body), value) in ARRIVALS.entries(&pairs)? {
+                bodies.push((
+                    DeliveredBody { domain, body },
+                    late_arrival(&value).unwrap_or_else(|| id.time()),
+                ));
+            }
+        }
+        Ok(bodies)
     }
 
     /// Records that a message arrives in a domain only now, because it leaves the quarantine.
@@ -156,7 +184,7 @@ impl MailStore {
         let value = arrival_value(id);
         for batch in bodies.chunks(BODIES_BATCH) {
             let record = async |tx: &mut Transaction| {
-                batch.iter().for_each(|one| tx.set(keys::body(id, domain, one.body), value.clone()));
+                batch.iter().for_each(|one| tx.set(ARRIVALS.key(id, domain, one.body), value.clone()));
                 Ok(())
             };
             self.inner.db.run_idempotent(record).await?;
@@ -169,8 +197,8 @@ impl MailStore {
         let limit = bodies.len() + COPIED_BODIES;
         let mut next = 0;
         while next < bodies.len() && bodies.len() < limit {
-            let copied = self.read_bodies(keys::copies(bodies[next].body), limit - bodies.len()).await?;
-            bodies.extend(copied.into_iter().map(|(body, _)| body));
+            let copied = self.new_bodies(bodies[next].body, limit - bodies.len()).await?;
+            bodies.extend(copied);
             next += 1;
         }
         Ok(())
@@ -178,7 +206,7 @@ impl MailStore {
 
     /// Returns a stored body of the domain that has the same text as `old`, a body of a former primary region.
     pub async fn merged_body(&self, old: BodyId, domain: DomainId) -> Result<Option<BodyId>> {
-        for (copy, _) in self.read_bodies(keys::copies(old), BODIES_BATCH).await? {
+        for copy in self.new_bodies(old, BODIES_BATCH).await? {
             if copy.domain == domain && has_body(&mut self.inner.db.begin(), copy.body).await? {
                 return Ok(Some(copy.body));
             }
@@ -189,7 +217,7 @@ impl MailStore {
     /// Copies the records of the bodies that messages have in a former primary region. Together with those of
     /// the merged copies, they lead from a queue id to these copies. Safe to repeat.
     pub async fn merge_arrivals(&self, former: &Self) -> Result<()> {
-        for mut left in keys::all_arrivals() {
+        for mut left in [ARRIVALS.all(), NEW_BODIES.all()] {
             while !left.is_empty() {
                 let pairs = next_missing(&former.inner.db, &self.inner.db, &mut left).await?;
                 let record = async |tx: &mut Transaction| {
@@ -202,46 +230,40 @@ impl MailStore {
         Ok(())
     }
 
-    async fn read_bodies(
-        &self,
-        mut range: KeyRange,
-        limit: usize,
-    ) -> Result<Vec<(DeliveredBody, Option<Timestamp>)>> {
+    /// Reads the new bodies of `old`, page by page until there are at least `limit`.
+    async fn new_bodies(&self, old: BodyId, limit: usize) -> Result<Vec<DeliveredBody>> {
+        let mut pager = Pager::new(NEW_BODIES.of(old).range(), PageOptions::pairs(BODIES_BATCH));
         let mut bodies = Vec::new();
-        loop {
-            let options = RangeOptions { limit: Some(BODIES_BATCH), ..RangeOptions::SNAPSHOT };
-            let pairs = self.inner.db.begin().range(range.clone(), options).collect().await?;
-            for (key, value) in &pairs {
-                let (domain, body) = keys::read_body(key)?;
-                bodies.push((DeliveredBody { domain, body }, late_arrival(value)));
-            }
-            match pairs.last().filter(|_| pairs.len() == BODIES_BATCH && bodies.len() < limit) {
-                Some((last, _)) => range.begin = KeyRange::key(last).end,
-                None => return Ok(bodies),
-            }
+        while bodies.len() < limit
+            && let Some(pairs) = pager.next(&self.inner.db).await?
+        {
+            bodies.extend(
+                NEW_BODIES.keys(&pairs)?.into_iter().map(|(_, domain, body)| DeliveredBody { domain, body }),
+            );
         }
+        Ok(bodies)
     }
 
     /// Deletes the records of old arrivals, and of withheld messages that have expired at `now`.
     pub async fn delete_expired_arrivals(&self, now: Timestamp) -> Result<()> {
         let oldest = now.minus(ARRIVAL_RETENTION);
-        let mut rest = Some(keys::accepted_before(oldest));
-        while let Some(range) = rest {
+        let mut range = ARRIVALS.prefix().before(QueueId::new(oldest));
+        while !range.is_empty() {
             let delete = async |tx: &mut Transaction| {
                 // The commit conflicts with a late arrival in the range.
-                let options = RangeOptions { limit: Some(BODIES_BATCH), ..RangeOptions::default() };
-                let pairs = tx.range(range.clone(), options).collect().await?;
+                let Page { pairs, rest } =
+                    tx.page(&range, PageOptions::pairs(BODIES_BATCH).conflicting()).await?;
                 for (key, value) in &pairs {
                     if late_arrival(value).is_none_or(|at| at < oldest) {
                         tx.clear(key.clone());
                     }
                 }
-                let last = pairs.last().filter(|_| pairs.len() == BODIES_BATCH);
-                Ok(last.map(|(last, _)| KeyRange::new(KeyRange::key(last).end, range.end.clone())))
+                Ok(rest)
             };
-            rest = self.inner.db.run_idempotent(delete).await?;
+            range = self.inner.db.run_idempotent(delete).await?;
         }
-        self.inner.db.clear_range_in_batches(keys::copies_before(oldest.minus(FOLLOWED_DELAY))).await?;
+        let old = NEW_BODIES.prefix().before(BodyId::new(oldest.minus(FOLLOWED_DELAY)));
+        self.inner.db.clear_range_in_batches(old).await?;
         self.delete_expired_withheld(now).await
     }
 }

@@ -11,9 +11,9 @@ use sterna_storage_types::{AccountId, DomainId, Error, MailboxKey, Result, Uid, 
 
 use super::arrival::DeliveredBody;
 use super::listing::WithheldKind;
+use crate::mailstore::MailStore;
 use crate::mailstore::records::mailbox::read_account;
-use crate::mailstore::records::message::ExpungedMessage;
-use crate::mailstore::{MailStore, keys};
+use crate::mailstore::records::message::{EXPUNGED_MESSAGES, ExpungedMessage};
 
 /// Number of references that are read at once.
 const COPIES_PAGE: usize = 500;
@@ -75,7 +75,8 @@ impl CopyBatch {
         &self,
         tx: &mut Transaction,
     ) -> Result<Vec<(Uid, ExpungedMessage)>> {
-        let wanted: Vec<_> = self.uids.iter().map(|uid| keys::expunged(self.mailbox, uid.get())).collect();
+        let wanted: Vec<_> =
+            self.uids.iter().map(|uid| EXPUNGED_MESSAGES.key(self.mailbox, uid.get())).collect();
         let values = tx.get_many(&wanted, false).await?;
         let found = self.uids.iter().zip(values).filter_map(|(uid, value)| Some((*uid, value?)));
         found.map(|(uid, value)| Ok((uid, ExpungedMessage::decode(&value)?))).collect()
@@ -183,7 +184,7 @@ impl MailStore {
         let places: Vec<_> =
             places.flat_map(|one| one.uids.into_iter().map(move |uid| (one.mailbox, uid))).collect();
         let wanted: Vec<_> =
-            places.iter().map(|(mailbox, uid)| keys::expunged(*mailbox, uid.get())).collect();
+            places.iter().map(|(mailbox, uid)| EXPUNGED_MESSAGES.key(*mailbox, uid.get())).collect();
         let mut found = Vec::new();
         for (place, value) in places.into_iter().zip(tx.get_many(&wanted, true).await?) {
             let mark =

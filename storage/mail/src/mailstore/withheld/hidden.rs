@@ -6,10 +6,12 @@ use sterna_storage_bodies::Owner;
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{Result, Timestamp, Uid};
 
-use crate::mailstore::records::message::{ExpungedMessage, StoredMessage, WithheldMark, encode_summary};
+use crate::mailstore::records::message::{
+    EXPUNGED_MESSAGES, ExpungedMessage, SUMMARIES, StoredMessage, WithheldMark, encode_summary,
+};
 use crate::mailstore::write::expunged::schedule_purge;
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
-use crate::mailstore::{MailStore, NewMessage, keys};
+use crate::mailstore::{MailStore, NewMessage};
 
 /// Why no mailbox shows a copy, and since when.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -55,8 +57,8 @@ impl MailStore {
         }
         self.reference_body(tx, &message.body, Owner::Expunged { mailbox, uid }).await?;
         let kept = ExpungedMessage { at, moved: mark.is_some(), withheld: mark, message: stored };
-        tx.set(keys::expunged(mailbox, uid.get()), kept.encode());
-        tx.set(keys::summary(mailbox, uid.get()), encode_summary(&message.local_header, &message.summary));
+        EXPUNGED_MESSAGES.at(mailbox, uid.get()).set(tx, &kept);
+        tx.set(SUMMARIES.key(mailbox, uid.get()), encode_summary(&message.local_header, &message.summary));
         schedule_purge(tx, mailbox, at);
         Ok(uid)
     }

@@ -5,12 +5,29 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::table::{Rest, presets};
+use sterna_storage_kv::{DataFormat, PageOptions, Pager, RangeOptions, Transaction, key_part, tables};
 use sterna_storage_types::{DomainId, QueueId, Result, Timestamp, boxed};
 
-use super::keys;
 use crate::mailstore::MailStore;
 use crate::mailstore::records::message::WithheldMark;
+
+tables! {
+    /// A message that is withheld in a domain.
+    pub(in crate::mailstore) WITHHELD_MESSAGES: WithheldMessage {
+        key: [b"qw", domain: DomainId, kind: WithheldKind, id: QueueId],
+        database: Mail, stripe: Part("domain"), owner: Domain,
+        merge: By("MailStore::merge_recalls"), deletion: Expires("it can no longer be released"),
+        export: Dropped("it expires within weeks"),
+        ..presets::INTERNAL
+    }
+    /// The keys of [`WITHHELD_MESSAGES`] by the day on which they expire.
+    pub(in crate::mailstore) WITHHELD_EXPIRIES: () {
+        key: [b"qe", day: u32, message: Rest],
+        database: Mail, stripe: Kind, owner: Domain,
+        ..presets::follows("WITHHELD_MESSAGES")
+    }
+}
 
 /// Number of expired records that one transaction deletes.
 const WITHHELD_EXPIRY_BATCH: usize = 100;
@@ -26,6 +43,8 @@ pub enum WithheldKind {
     /// It is in quarantine.
     Quarantined = 2,
 }
+
+key_part!(WithheldKind { Recalled, Quarantined });
 
 impl WithheldKind {
     pub(in crate::mailstore) fn of(mark: WithheldMark) -> Self {
@@ -70,8 +89,8 @@ impl WithheldMessage {
         kind: WithheldKind,
         id: QueueId,
     ) {
-        let key = keys::message(domain, kind as u8, id);
-        tx.set(keys::expiry(self.expires.day(), &key), bytes::Bytes::new());
+        let key = WITHHELD_MESSAGES.key(domain, kind, id);
+        WITHHELD_EXPIRIES.at(self.expires.day(), &key).set(tx, &());
         tx.set(key, self.encode());
     }
 
@@ -82,9 +101,9 @@ impl WithheldMessage {
         kind: WithheldKind,
         id: QueueId,
     ) -> Result<Option<Self>> {
-        let Some(value) = tx.get(&keys::message(domain, kind as u8, id)).await? else { return Ok(None) };
+        let Some(record) = WITHHELD_MESSAGES.at(domain, kind, id).get(tx).await? else { return Ok(None) };
         let now = tx.now().await?;
-        Ok(Some(Self::decode(&value)?).filter(|record| record.expires > now))
+        Ok(Some(record).filter(|record| record.expires > now))
     }
 }
 
@@ -114,17 +133,17 @@ impl MailStore {
         before: Option<QueueId>,
         limit: usize,
     ) -> Result<(Vec<(QueueId, WithheldMessage)>, Option<QueueId>)> {
-        let mut range = keys::messages(domain, kind as u8);
-        if let Some(before) = before {
-            range.end = keys::message(domain, kind as u8, before);
-        }
+        let range = match before {
+            Some(before) => WITHHELD_MESSAGES.of(domain).and(kind).before(before),
+            None => WITHHELD_MESSAGES.of(domain).and(kind).range(),
+        };
         let mut tx = self.inner.db.begin();
         let options = RangeOptions { limit: Some(limit), reverse: true, snapshot: true };
         let pairs = tx.range(range, options).collect().await?;
         let now = tx.now().await?;
         let mut found = Vec::with_capacity(pairs.len());
         for (key, value) in &pairs {
-            found.push((keys::read_message(key)?, WithheldMessage::decode(value)?));
+            found.push((WITHHELD_MESSAGES.parse(key)?.2, WithheldMessage::decode(value)?));
         }
         let next = found.last().filter(|_| found.len() == limit).map(|(id, _)| *id);
         found.retain(|(_, record)| record.expires > now);
@@ -137,21 +156,16 @@ impl MailStore {
         kind: WithheldKind,
         now: Timestamp,
     ) -> Result<Vec<ListedMessage>> {
-        let options = RangeOptions { limit: Some(WITHHELD_SCAN_BATCH), ..RangeOptions::SNAPSHOT };
         let mut found = Vec::new();
-        let mut left = keys::all_messages();
-        loop {
-            let pairs = self.inner.db.begin().range(left.clone(), options).collect().await?;
-            let Some((last, _)) = pairs.last() else { return Ok(found) };
-            left.begin = KeyRange::key(last).end;
-            for (key, value) in &pairs {
-                let (domain, stored_kind) = keys::read_list(key)?;
-                let record = WithheldMessage::decode(value)?;
-                if stored_kind == kind as u8 && record.expires > now {
-                    found.push(ListedMessage { domain, id: keys::read_message(key)?, record });
+        let mut pager = Pager::new(WITHHELD_MESSAGES.all(), PageOptions::pairs(WITHHELD_SCAN_BATCH));
+        while let Some(pairs) = pager.next(&self.inner.db).await? {
+            for ((domain, stored_kind, id), record) in WITHHELD_MESSAGES.entries(&pairs)? {
+                if stored_kind == kind && record.expires > now {
+                    found.push(ListedMessage { domain, id, record });
                 }
             }
         }
+        Ok(found)
     }
 
     /// Returns whether a message has a record, even an expired one.
@@ -161,13 +175,13 @@ impl MailStore {
         kind: WithheldKind,
         id: QueueId,
     ) -> Result<bool> {
-        Ok(self.inner.db.begin().get_snapshot(&keys::message(domain, kind as u8, id)).await?.is_some())
+        Ok(self.inner.db.begin().get_snapshot(&WITHHELD_MESSAGES.key(domain, kind, id)).await?.is_some())
     }
 
     /// Removes a message from the list. Copies that are still withheld stay hidden until they are purged.
     pub async fn unlist_withheld(&self, domain: DomainId, kind: WithheldKind, id: QueueId) -> Result<()> {
         let clear = async |tx: &mut Transaction| {
-            tx.clear(keys::message(domain, kind as u8, id));
+            tx.clear(WITHHELD_MESSAGES.key(domain, kind, id));
             Ok(())
         };
         self.inner.db.run_idempotent(clear).await
@@ -178,8 +192,9 @@ impl MailStore {
         loop {
             let delete = async |tx: &mut Transaction| {
                 let options = RangeOptions { limit: Some(WITHHELD_EXPIRY_BATCH), ..RangeOptions::SNAPSHOT };
-                let due = tx.range(keys::expired_before(now.day()), options).collect().await?;
-                let messages: Vec<_> = due.iter().map(|(key, _)| keys::expiring_message(key)).collect();
+                let due = tx.range(WITHHELD_EXPIRIES.prefix().before(now.day()), options).collect().await?;
+                let messages: Vec<_> =
+                    WITHHELD_EXPIRIES.keys(&due)?.into_iter().map(|(_, message)| message).collect();
                 let values = tx.get_many(&messages, false).await?;
                 for (((key, _), message), value) in due.iter().zip(messages).zip(values) {
                     tx.clear(key.clone());

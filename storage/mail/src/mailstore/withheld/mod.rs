@@ -2,14 +2,13 @@
 //! expunged message with a mark, so it counts in no quota, is purged like other expunged messages, and stays
 //! under a legal hold. Copies are found through the references to the message's bodies.
 //!
-//! Reading order: `keys`, `listing` (the withheld messages of a domain), `hidden` (stores a copy), `arrival` (the
+//! Reading order: `listing` (the withheld messages of a domain), `hidden` (stores a copy), `arrival` (the
 //! bodies of a received message), `copies` (visits all copies), `releaser` (the caller's part in a release),
 //! `recalled` (marks that outlast a recall). The operations are `commands::recall` and `commands::release`.
 
 pub(in crate::mailstore) mod arrival;
 pub(in crate::mailstore) mod copies;
 pub(in crate::mailstore) mod hidden;
-mod keys;
 pub(in crate::mailstore) mod listing;
-mod recalled;
+pub(in crate::mailstore) mod recalled;
 pub(in crate::mailstore) mod releaser;

@@ -4,12 +4,22 @@
 use std::collections::HashSet;
 
 use bytes::Bytes;
-use sterna_storage_kv::Transaction;
+use sterna_storage_kv::table::presets;
+use sterna_storage_kv::{Transaction, tables};
 use sterna_storage_types::{BodyId, DomainId, Result, boxed};
 
-use super::keys;
 use super::listing::WithheldKind;
 use crate::mailstore::MailStore;
+
+tables! {
+    /// The bodies that were recalled. These keys never expire.
+    pub(in crate::mailstore) RECALLED_BODIES: () {
+        key: [b"qr", body: BodyId],
+        database: Mail, stripe: Kind, owner: Installation,
+        merge: By("MailStore::repeat_recalls"),
+        ..presets::INTERNAL
+    }
+}
 
 /// Number of listed recalls that are read at once.
 const RECALLS_PAGE: usize = 500;
@@ -20,8 +30,8 @@ impl MailStore {
     pub(in crate::mailstore) async fn mark_recalled(&self, body: BodyId, is_recalled: bool) -> Result<()> {
         let mark = async |tx: &mut Transaction| {
             match is_recalled {
-                true => tx.set(keys::recalled(body), Bytes::new()),
-                false => tx.clear(keys::recalled(body)),
+                true => RECALLED_BODIES.at(body).set(tx, &()),
+                false => tx.clear(RECALLED_BODIES.key(body)),
             }
             Ok(())
         };
@@ -30,7 +40,7 @@ impl MailStore {
 
     /// Returns those of the bodies that were recalled, and not restored by an administrator.
     pub async fn recalled_among(&self, bodies: &[BodyId]) -> Result<HashSet<BodyId>> {
-        let wanted: Vec<Bytes> = bodies.iter().map(|body| keys::recalled(*body)).collect();
+        let wanted: Vec<Bytes> = bodies.iter().map(|body| RECALLED_BODIES.key(*body)).collect();
         let marks = self.inner.db.begin().get_many(&wanted, true).await?;
         Ok(bodies.iter().zip(marks).filter_map(|(body, mark)| mark.map(|_| *body)).collect())
     }

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_bodies::Owner;
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{Error, Flags, MailboxKey, Result, Uid};
@@ -18,12 +17,12 @@ use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::change_log::{self, RangeChange};
 use crate::mailstore::records::deferred_task::DeferredTask;
 use crate::mailstore::records::keywords::StoredFlags;
-use crate::mailstore::records::mailbox::{CountersRecord, UidReservation};
-use crate::mailstore::records::message::StoredMessage;
+use crate::mailstore::records::mailbox::{CountersRecord, MAILBOX_COUNTERS, UidReservation};
+use crate::mailstore::records::message::{MESSAGES, SUMMARIES, StoredMessage, uid_of};
 use crate::mailstore::search_index::schedule::schedule_documents;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
 use crate::mailstore::views::load;
-use crate::mailstore::{Counters, MailStore, Quota, keys};
+use crate::mailstore::{Counters, MailStore, Quota};
 
 /// Maximum messages in one batch of changes; see `BATCH_OCTETS`.
 pub(crate) const BATCH_MESSAGES: usize = 10_000;
@@ -124,8 +123,8 @@ impl BulkInsertBatch {
         summary: Bytes,
     ) {
         message.modseq = self.modseq;
-        tx.set(keys::message(self.mailbox, self.next), message.encode());
-        tx.set(keys::summary(self.mailbox, self.next), summary);
+        MESSAGES.at(self.mailbox, self.next).set(tx, &message);
+        tx.set(SUMMARIES.key(self.mailbox, self.next), summary);
         self.added.push((message.flags, message.size_octets));
         self.next += 1;
     }
@@ -298,7 +297,7 @@ impl MailStore {
         mailbox: MailboxKey,
         reservation: Option<UidReservation>,
     ) -> Result<()> {
-        let key = keys::counters(mailbox);
+        let key = MAILBOX_COUNTERS.key(mailbox);
         // If the mailbox has been deleted meanwhile, there is no reservation to change.
         if let Some(value) = tx.get(&key).await? {
             let record = CountersRecord { reservation, ..CountersRecord::decode(&value)? };
@@ -315,16 +314,16 @@ impl MailStore {
         reservation: UidReservation,
     ) -> Result<bool> {
         let last = reservation.first_uid + reservation.count;
-        let range = keys::uids(subspace::MESSAGE, mailbox, reservation.first_uid, last);
+        let range = MESSAGES.of(mailbox).between(reservation.first_uid, last);
         let limit = tx.batch_limit(BATCH_MESSAGES / 4);
         let options = RangeOptions { limit: Some(limit), snapshot: true, ..RangeOptions::default() };
         let messages = tx.range(range, options).collect().await?;
         for (key, value) in &messages {
-            let uid = keys::uid_of(key)?;
+            let uid = uid_of(key)?;
             let body = StoredMessage::decode(value)?.body;
             self.inner.bodies.drop_reference(tx, body, Owner::Message { mailbox, uid });
             tx.clear(key.clone());
-            tx.clear(keys::summary(mailbox, uid.get()));
+            tx.clear(SUMMARIES.key(mailbox, uid.get()));
         }
         Ok(messages.len() < limit)
     }

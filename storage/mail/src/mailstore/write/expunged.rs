@@ -5,9 +5,8 @@ use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{MailboxKey, Timestamp, Uid};
 
-use crate::mailstore::keys;
 use crate::mailstore::records::deferred_task::DeferredTask;
-use crate::mailstore::records::message::{ExpungedMessage, StoredMessage};
+use crate::mailstore::records::message::{EXPUNGED_MESSAGES, ExpungedMessage, MESSAGES, StoredMessage};
 
 /// Time and cause of an expunge.
 #[derive(Debug, Clone, Copy)]
@@ -24,7 +23,7 @@ impl ExpungeInfo {
     }
 }
 
-/// Moves a message's record from the subspace `M` (messages) to the subspace `Y` (expunged messages). The
+/// Moves a message's record from [`MESSAGES`] to [`EXPUNGED_MESSAGES`]. The
 /// reference to the body moves with the record. The summary stays where it is.
 pub(in crate::mailstore) fn retain_expunged(
     tx: &mut Transaction,
@@ -35,8 +34,8 @@ pub(in crate::mailstore) fn retain_expunged(
 ) {
     let from = Owner::Message { mailbox, uid };
     bodies.move_reference(tx, expunged.message.body, from, Owner::Expunged { mailbox, uid });
-    tx.clear(keys::message(mailbox, uid.get()));
-    tx.set(keys::expunged(mailbox, uid.get()), expunged.encode());
+    tx.clear(MESSAGES.key(mailbox, uid.get()));
+    EXPUNGED_MESSAGES.at(mailbox, uid.get()).set(tx, &expunged);
 }
 
 /// Schedules the purge of the messages that were expunged on the same day as `at`.

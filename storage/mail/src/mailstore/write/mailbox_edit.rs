@@ -6,21 +6,23 @@ use std::sync::Arc;
 use bytes::Bytes;
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_kv::Transaction;
-use sterna_storage_kv::record::Record;
 use sterna_storage_types::{DomainId, Error, Flags, MailboxKey, ModSeq, Result, Uid};
 
 use super::expunged::retain_expunged;
 use crate::account_objects::account_changed;
+use crate::mailstore::Counters;
 use crate::mailstore::email_records::schedule::{EMAIL_INDEX_DUE_CHANGES, schedule};
 use crate::mailstore::quota::{add_domain_usage, add_usage};
-use crate::mailstore::records::change_log::{self, RangeChange};
+use crate::mailstore::records::change_log::{self, CHANGE_LOG, RangeChange};
 use crate::mailstore::records::deferred_task::DeferredTask;
+use crate::mailstore::records::flag_ranges::KEYWORD_TABLES;
 use crate::mailstore::records::keywords::{KeywordTable, StoredFlags};
-use crate::mailstore::records::mailbox::{CountersRecord, MailAccountRecord, UidReservation};
-use crate::mailstore::records::message::{ExpungedMessage, StoredMessage};
+use crate::mailstore::records::mailbox::{
+    CountersRecord, MAIL_ACCOUNTS, MAILBOX_COUNTERS, MailAccountRecord, UidReservation,
+};
+use crate::mailstore::records::message::{ExpungedMessage, MESSAGES, SUMMARIES, StoredMessage};
 use crate::mailstore::search_index::schedule::schedule_after_commit;
 use crate::mailstore::snapshots::commit_delta::CommitDelta;
-use crate::mailstore::{Counters, keys};
 
 /// Number of commits to a mailbox between two checks of whether its change log must be trimmed.
 const CHANGE_LOG_CHECK_COMMITS: u64 = 1024;
@@ -46,10 +48,7 @@ impl KeywordTableEdit {
         mailbox: MailboxKey,
     ) -> Result<&mut Arc<KeywordTable>> {
         if self.table.is_none() {
-            let table = match tx.get(&keys::keywords(mailbox)).await? {
-                Some(value) => KeywordTable::decode(&value)?,
-                None => KeywordTable::default(),
-            };
+            let table = KEYWORD_TABLES.at(mailbox).get(tx).await?.unwrap_or_default();
             self.known = table.keywords().len();
             self.table = Some(Arc::new(table));
         }
@@ -79,7 +78,7 @@ impl KeywordTableEdit {
     ) -> Option<Arc<KeywordTable>> {
         let table = self.table?;
         if table.keywords().len() > self.known {
-            tx.set(keys::keywords(mailbox), table.encode());
+            KEYWORD_TABLES.at(mailbox).set(tx, &*table);
         }
         Some(table)
     }
@@ -103,13 +102,14 @@ pub(in crate::mailstore) struct MailboxEdit {
 impl MailboxEdit {
     /// Announces the reads that most changes of a mailbox begin with.
     pub(in crate::mailstore) fn read_ahead(tx: &mut Transaction, mailbox: MailboxKey) {
-        tx.read_ahead(|| [keys::account(mailbox.account), keys::counters(mailbox), keys::keywords(mailbox)]);
+        tx.read_ahead(|| {
+            [MAIL_ACCOUNTS.key(mailbox.account), MAILBOX_COUNTERS.key(mailbox), KEYWORD_TABLES.key(mailbox)]
+        });
     }
 
     /// Reads the counters. Fails with `NotFound` if there is no such mailbox.
     pub(in crate::mailstore) async fn begin(tx: &mut Transaction, mailbox: MailboxKey) -> Result<Self> {
-        let value = tx.get(&keys::counters(mailbox)).await?;
-        let record = CountersRecord::decode(&value.ok_or(Error::NotFound("mailbox".into()))?)?;
+        let record = MAILBOX_COUNTERS.at(mailbox).get(tx).await?.ok_or(Error::NotFound("mailbox".into()))?;
         let modseq = ModSeq(record.counters.highest_modseq.0 + 1);
         if record.reservation.is_some_and(|reservation| reservation.modseq <= modseq.0) {
             return Err(reserved());
@@ -168,8 +168,8 @@ impl MailboxEdit {
     ) -> Result<Uid> {
         let uid = self.next_uid()?;
         message.modseq = self.modseq.0;
-        tx.set(keys::message(self.mailbox, uid.get()), message.encode());
-        tx.set(keys::summary(self.mailbox, uid.get()), summary);
+        MESSAGES.at(self.mailbox, uid.get()).set(tx, &message);
+        tx.set(SUMMARIES.key(self.mailbox, uid.get()), summary);
         self.counters.uid_next = uid.get() + 1;
         self.counters.add(message.flags.system, message.size_octets);
         self.changes.push((uid.get(), Some(message.flags)));
@@ -258,7 +258,7 @@ impl MailboxEdit {
             // New keywords are not saved if no message got them.
             if self.touched {
                 let record = CountersRecord { counters: self.counters, reservation: self.reservation };
-                tx.set(keys::counters(self.mailbox), record.encode());
+                MAILBOX_COUNTERS.at(self.mailbox).set(tx, &record);
             }
             return None;
         }
@@ -267,7 +267,7 @@ impl MailboxEdit {
         let keywords = self.keywords.save(tx, self.mailbox);
         self.counters.highest_modseq = self.modseq;
         let record = CountersRecord { counters: self.counters, reservation: self.reservation };
-        tx.set(keys::counters(self.mailbox), record.encode());
+        MAILBOX_COUNTERS.at(self.mailbox).set(tx, &record);
         let octets = self.counters.size_octets as i64 - self.before.size_octets as i64;
         let messages = i64::from(self.counters.messages) - i64::from(self.before.messages);
         add_usage(tx, self.mailbox.account, domain, octets, messages);
@@ -277,7 +277,7 @@ impl MailboxEdit {
             change_log::add(&mut changes, uid, flags);
         }
         for (part, value) in (0..).zip(change_log::encode(&changes)) {
-            tx.set(keys::change(self.mailbox, self.modseq, part), value);
+            tx.set(CHANGE_LOG.key(self.mailbox, self.modseq, part), value);
         }
         Some(CommitDelta {
             mailbox: self.mailbox,

@@ -4,13 +4,11 @@ use std::ops::RangeInclusive;
 
 use bytes::Bytes;
 use sterna_storage_kv::engine::CONCURRENT_READS;
-use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::{RangeOptions, Read, Transaction};
 use sterna_storage_types::{MailboxKey, Result, Uid, UidSet};
 
-use crate::mailstore::keys;
-use crate::mailstore::records::flag_ranges::FlagRanges;
-use crate::mailstore::records::message::{StoredMessage, encode_summary};
+use crate::mailstore::records::flag_ranges::{FLAG_RANGES, FlagRanges};
+use crate::mailstore::records::message::{MESSAGES, SUMMARIES, StoredMessage, encode_summary, uid_of};
 
 /// Maximum reads that one transaction makes to fetch messages with scattered UIDs.
 const PICK_READS: usize = 1_000;
@@ -44,10 +42,10 @@ impl<'a> MessageCursor<'a> {
     /// Announces the reads of [`Self::read`].
     pub(in crate::mailstore) fn read_ahead(self, tx: &mut Transaction) {
         let read = |(first, last)| match first == last {
-            true => Read::Key(keys::message(self.mailbox, first)),
-            false => Read::range(keys::uids(subspace::MESSAGE, self.mailbox, first, last)),
+            true => Read::Key(MESSAGES.key(self.mailbox, first)),
+            false => Read::range(MESSAGES.of(self.mailbox).between(first, last)),
         };
-        tx.read_ahead(|| [keys::flag_ranges(self.mailbox)]);
+        tx.read_ahead(|| [FLAG_RANGES.key(self.mailbox)]);
         tx.read_ahead(|| self.ranges().take(PICK_READS).map(read));
     }
 
@@ -89,7 +87,7 @@ impl<'a> MessageCursor<'a> {
                 return Ok((messages, Some(Self { after: first - 1, ..self })));
             }
             if first == last {
-                let key = keys::message(self.mailbox, first);
+                let key = MESSAGES.key(self.mailbox, first);
                 let value = if snapshot { tx.get_snapshot(&key).await? } else { tx.get(&key).await? };
                 messages.extend(Uid::new(first).zip(value));
                 continue;
@@ -110,10 +108,10 @@ impl<'a> MessageCursor<'a> {
         options: RangeOptions,
         messages: &mut Vec<(Uid, Bytes)>,
     ) -> Result<()> {
-        let range = keys::uids(subspace::MESSAGE, self.mailbox, *uids.start(), *uids.end());
+        let range = MESSAGES.of(self.mailbox).between(*uids.start(), *uids.end());
         let mut pairs = tx.range(range, options);
         while let Some((key, value)) = pairs.next().await? {
-            messages.push((keys::uid_of(&key)?, value));
+            messages.push((uid_of(&key)?, value));
         }
         Ok(())
     }
@@ -136,7 +134,7 @@ pub(in crate::mailstore) async fn read_summaries(
             std::iter::from_fn(|| ranges.next_if(is_single)).take(CONCURRENT_READS).collect();
         if !single.is_empty() {
             // Read the summaries concurrently, because each read may be a round trip to another node.
-            let keys: Vec<_> = single.iter().map(|uid| keys::summary(mailbox, uid.start().get())).collect();
+            let keys: Vec<_> = single.iter().map(|uid| SUMMARIES.key(mailbox, uid.start().get())).collect();
             for value in tx.get_many(&keys, true).await? {
                 if octets < most_octets {
                     let value = value.unwrap_or_else(|| encode_summary(&[], &[]));
@@ -150,10 +148,10 @@ pub(in crate::mailstore) async fn read_summaries(
         let mut next = range.start().get();
         let last = range.end().get();
         let options = RangeOptions { snapshot: true, ..RangeOptions::default() };
-        let mut pairs = tx.range(keys::uids(subspace::SUMMARY, mailbox, next, last), options);
+        let mut pairs = tx.range(SUMMARIES.of(mailbox).between(next, last), options);
         while next <= last && octets < most_octets {
             let Some((key, value)) = pairs.next().await? else { break };
-            let uid = keys::uid_of(&key)?.get();
+            let uid = uid_of(&key)?.get();
             // Every message should have a summary. If one is missing, an empty summary takes its
             // place, so that the other summaries still line up with their messages.
             (next..uid).for_each(|_| summaries.push(encode_summary(&[], &[])));

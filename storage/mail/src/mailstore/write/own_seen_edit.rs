@@ -8,7 +8,7 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxKey, ModSeq, Result, Uid};
 
 use crate::mailstore::email_records::schedule::seen_changed;
-use crate::mailstore::records::own_seen::{self, BLOCK_UIDS, OwnSeenState, SeenBlock};
+use crate::mailstore::records::own_seen::{self, BLOCK_UIDS, OWN_SEEN_BLOCKS, OWN_SEEN_STATES, SeenBlock};
 
 /// A user's flags within a transaction.
 pub(in crate::mailstore) struct OwnSeenEdit {
@@ -32,7 +32,7 @@ impl OwnSeenEdit {
             tx.range(own_seen::blocks(mailbox, user, range), RangeOptions::SNAPSHOT).collect().await?;
         let mut blocks = BTreeMap::new();
         for (key, value) in &pairs {
-            blocks.insert(own_seen::block_of(key)?, SeenBlock::decode(value)?);
+            blocks.insert(OWN_SEEN_BLOCKS.parse(key)?.2, SeenBlock::decode(value)?);
         }
         Ok(Self { mailbox, user, blocks, changes: BTreeMap::new() })
     }
@@ -53,11 +53,10 @@ impl OwnSeenEdit {
         let (Some(first), Some(last)) = (self.changes.keys().next(), self.changes.keys().next_back()) else {
             return Ok(false);
         };
-        let key = own_seen::state(self.mailbox, self.user);
-        let state = tx.get_snapshot(&key).await?;
-        let mut state = state.map(|state| OwnSeenState::decode(&state)).transpose()?.unwrap_or_default();
+        let row = OWN_SEEN_STATES.at(self.mailbox, self.user);
+        let mut state = row.get_snapshot(tx).await?.unwrap_or_default();
         state.add(modseq.0, *first, *last);
-        tx.set(key, state.encode());
+        row.set(tx, &state);
         self.save_blocks(tx, modseq);
         Ok(true)
     }
@@ -77,7 +76,7 @@ impl OwnSeenEdit {
             }
             let block = self.blocks.entry(number).or_default();
             block.set(changes.into_iter().map(|(uid, seen)| (uid, seen, modseq.0)));
-            tx.set(own_seen::block(self.mailbox, self.user, number), block.encode());
+            OWN_SEEN_BLOCKS.at(self.mailbox, self.user, number).set(tx, block);
         }
     }
 }
