@@ -9,7 +9,6 @@ use sterna_storage_types::{Cache, ClusterKey, DomainId, Error, Result, Secret, b
 
 use crate::database::Database;
 use crate::key_arrival::wait_for_rotation;
-use crate::pager::Pager;
 use crate::range::{KeyRange, PageOptions};
 use crate::transaction::Transaction;
 
@@ -123,9 +122,12 @@ impl KeyRings {
     /// that have keys.
     pub async fn renew_all(&self) -> Result<Vec<DomainId>> {
         let mut domains = Vec::new();
-        let mut pager = Pager::new(self.format.all(), PageOptions::pairs(RENEWAL_BATCH));
-        while let Some(page) = pager.next(&self.db).await? {
-            for (key, _) in page {
+        let mut rest = self.format.all();
+        while !rest.is_empty() {
+            let page =
+                self.db.run(async |tx| tx.page(&rest, PageOptions::pairs(RENEWAL_BATCH)).await).await?;
+            rest = page.rest;
+            for (key, _) in page.pairs {
                 let id = key.last_chunk::<8>().ok_or_else(|| Error::Corrupt("key of a key ring".into()))?;
                 let domain = DomainId(u64::from_be_bytes(*id));
                 match self.renew(key, domain).await {
