@@ -4,7 +4,7 @@ use bytes::Bytes;
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{BodyId, Result, boxed};
 
-use super::records::body::{BodyLocation, BodyRecord, Owner, SegmentRecord};
+use super::records::body::{BodyLocation, BodyRecord, Owner, SegmentId, SegmentRecord};
 use super::records::object_name::ObjectName;
 use super::records::tables::{
     BODIES, DOMAIN_KEYS, PENDING_OBJECTS, REFERENCES, SEGMENT_BODIES, SEGMENTS, UNREFERENCED_OBJECTS,
@@ -12,14 +12,17 @@ use super::records::tables::{
 
 /// Returns the object that a key-value pair of the metadata refers to, with the object's length if the pair
 /// records it. Returns `None` if the pair refers to no object. Objects that hold a copy of a domain key are
-/// never returned, because the metadata contains those keys too.
+/// never returned, because the metadata contains those keys too. Fails with `Corrupt` if a damaged key may
+/// hide an object.
 pub fn object_named_by(key: &[u8], value: &Bytes) -> Result<Option<(ObjectName, Option<u64>)>> {
-    if SEGMENTS.has(key) {
+    let is_longer = key.len() > SEGMENTS.schema().prefix.len() + size_of::<SegmentId>();
+    // A longer key belongs to one of the bodies in the segment, not to the segment's own record.
+    if key.starts_with(SEGMENTS.schema().prefix) && !is_longer {
         // The key identifies the object even if the record is damaged.
         let octets = SegmentRecord::decode(value).ok().map(|record| record.octets);
         return Ok(Some((ObjectName::Segment(SEGMENTS.parse(key)?), octets)));
     }
-    if BODIES.has(key) && BodyRecord::decode(value)?.place == BodyLocation::Object {
+    if key.starts_with(BODIES.schema().prefix) && BodyRecord::decode(value)?.place == BodyLocation::Object {
         return Ok(Some((ObjectName::Body(BODIES.parse(key)?), None)));
     }
     Ok(None)

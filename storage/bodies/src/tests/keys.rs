@@ -1,5 +1,6 @@
 //! The keys are a stored format.
 
+use bytes::Bytes;
 use sterna_storage_kv::KeyRange;
 use sterna_storage_kv::table::Value;
 use sterna_storage_kv::testing::tables::assert_keys;
@@ -8,7 +9,7 @@ use sterna_storage_types::{AccountId, BodyId, DomainId, MailboxId, MailboxKey, Q
 use crate::records::body::SegmentId;
 use crate::records::staged_record::StagedRecord;
 use crate::records::tables::*;
-use crate::{ObjectName, Owner};
+use crate::{ObjectName, Owner, object_named_by};
 
 // The ids are legible in the expected keys.
 const BODY: BodyId = BodyId(*b"body____________");
@@ -79,4 +80,12 @@ fn object_name_round_trips_in_key() {
     for name in [ObjectName::Body(BODY), ObjectName::Segment(SEGMENT), ObjectName::DomainKey(HOME)] {
         assert_eq!(ObjectName::of_key(&name.key()).expect("decodes"), name);
     }
+}
+
+#[test]
+fn damaged_key_hides_no_object() {
+    let named = |key: &[u8]| object_named_by(key, &Bytes::new());
+    assert_eq!(named(&SEGMENTS.key(SEGMENT)).expect("a segment"), Some((ObjectName::Segment(SEGMENT), None)));
+    assert_eq!(named(&SEGMENT_BODIES.key(SEGMENT, BODY)).expect("one of its bodies"), None);
+    assert!(named(b"Sshort").is_err() && named(b"Bshort").is_err());
 }

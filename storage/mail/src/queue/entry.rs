@@ -243,7 +243,11 @@ pub(super) async fn read_heads(
     while heads.len() < limit
         && let Some((key, value)) = reader.next().await?
     {
-        let Ok(id) = QUEUE_ENTRIES.parse(&key) else { continue };
+        let is_payload = key.len() > QUEUE_ENTRIES.schema().prefix.len() + size_of::<QueueId>();
+        if is_payload {
+            continue;
+        }
+        let id = QUEUE_ENTRIES.parse(&key)?;
         match EntryHeader::decode(&value) {
             Ok(head) => heads.push((id, head)),
             Err(error) => on_unreadable(id, &error),

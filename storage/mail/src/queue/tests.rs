@@ -537,6 +537,16 @@ async fn unreadable_entry_does_not_stop_its_shard() {
 }
 
 #[tokio::test]
+async fn listing_reports_damaged_key() {
+    let fixture = Fixture::new().await;
+    let queue = fixture.queue(true).await;
+    let mut tx = fixture.db.begin();
+    tx.set("Qshort", "");
+    tx.commit().await.expect("commits");
+    assert!(matches!(queue.list(None, 10).await, Err(Error::Corrupt(_))));
+}
+
+#[tokio::test]
 async fn queue_opens_with_unreadable_claimed_entry() {
     let fixture = Fixture::new().await;
     let queue = fixture.queue(true).await;
