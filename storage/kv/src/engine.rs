@@ -25,6 +25,9 @@ pub const READ_BATCH: usize = 512;
 pub const READ_BATCH_OCTETS: usize = 512 * 1024;
 /// Maximum concurrent reads of one transaction, on an engine that sends each read by itself.
 pub const CONCURRENT_READS: usize = 64;
+/// Maximum watched keys of one engine, about 200 octets each. Beyond it watching fails with `Overloaded`, and
+/// the caller polls instead.
+pub const WATCHED_KEYS: usize = 100_000;
 
 /// Position in the commit history. Our own engines give each commit its own version; FoundationDB may give
 /// several commits the same version.

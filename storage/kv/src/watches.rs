@@ -9,11 +9,10 @@ use parking_lot::Mutex;
 use sterna_storage_types::{Error, Result};
 use tokio::sync::Notify;
 
-use super::engine::{Version, Watch};
+use super::engine::{Version, WATCHED_KEYS, Watch};
 use super::lsm::store::LsmStore;
 use super::lsm::write_batch::{WriteBatch, WriteOp};
 use super::range::KeyRange;
-use crate::foundationdb::shared_watch::WATCHED_KEYS;
 
 /// The watches of an engine, by key.
 #[derive(Default)]

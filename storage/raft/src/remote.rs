@@ -7,9 +7,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_kv::engine::{
-    Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Read, Version, Watch, read_each,
+    Answers, Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, Read, Version, WATCHED_KEYS,
+    Watch, read_each,
 };
-use sterna_storage_kv::foundationdb::WATCHED_KEYS;
 use sterna_storage_kv::range::KeyRange;
 use sterna_storage_types::{Error, Result};
 

@@ -19,12 +19,12 @@ use super::errors::{self, map_error};
 use super::key_prefix::KeyPrefix;
 use super::layout::Layout;
 use super::long_scan::LongScans;
-use super::shared_watch::{SharedWatches, WATCHED_KEYS};
+use super::shared_watch::SharedWatches;
 use super::{merged_range, versions};
 use crate::commit_journal;
 use crate::engine::{
     Chunk, ChunkLimit, CommitRequest, Committed, Distance, Engine, LocalReplica, PairScan, Version,
-    Versionstamp, Watch,
+    Versionstamp, WATCHED_KEYS, Watch,
 };
 use crate::key::subspace;
 use crate::priority::is_background;

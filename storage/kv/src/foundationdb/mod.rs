@@ -33,7 +33,7 @@ mod long_scan;
 #[cfg(feature = "foundationdb")]
 mod merged_range;
 #[cfg(feature = "foundationdb")]
-pub(crate) mod shared_watch;
+mod shared_watch;
 #[cfg(any(test, feature = "foundationdb", feature = "testing"))]
 #[cfg_attr(not(feature = "foundationdb"), expect(dead_code, reason = "only the check of tables uses it"))]
 pub(crate) mod stripes;
@@ -49,5 +49,3 @@ pub use sterna_fdb_client::stop as stop_client;
 
 #[cfg(all(test, feature = "foundationdb"))]
 mod tests;
-
-pub use shared_watch::WATCHED_KEYS;

@@ -10,11 +10,7 @@ use futures::future::{BoxFuture, FutureExt, Shared, WeakShared};
 use parking_lot::Mutex;
 use sterna_storage_types::{Error, Result};
 
-use crate::engine::Version;
-
-/// Maximum watched keys of one engine, about 200 octets each. Beyond it watching fails with `Overloaded`, and
-/// the caller polls instead.
-pub const WATCHED_KEYS: usize = 100_000;
+use crate::engine::{Version, WATCHED_KEYS};
 
 type Native = BoxFuture<'static, Result<()>>;
 
