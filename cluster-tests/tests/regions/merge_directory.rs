@@ -143,6 +143,7 @@ fn access_taken_away_in_gap_stays_away() {
     {
         cli(&south, line);
     }
+    cli(&south, "spam block bob@ bore.test");
     take_over(&mut south, &mut north);
     set_password(&north, "twice", "the password of the north");
     set_password(&north, "bob", "the password of the north");
@@ -193,6 +194,7 @@ fn access_taken_away_in_gap_stays_away() {
         "account twice@: changed: password",
         "alias info@: created",
         "app password \"new\" of bob@: created",
+        "lists of senders of bob@: created",
     ];
     assert_eq!(lines, expected);
 

@@ -1,8 +1,9 @@
 //! Merges what a former primary region has changed apart from mail. Changes that took access away are applied
 //! (invariant I13). All others are reported.
 
+use sterna_storage_auxiliary::spam::{CONFIG_RANGE, ConfigMerger};
 use sterna_storage_auxiliary::webhooks::{WEBHOOK_RANGE, WebhookStore};
-use sterna_storage_directory::{DIRECTORY_RANGE, Directory, DirectoryMerger};
+use sterna_storage_directory::{Directory, DirectoryMerger};
 use sterna_storage_kv::merge::ComparedRange;
 use sterna_storage_kv::merge::baseline;
 use sterna_storage_kv::merge::baseline::Baseline;
@@ -15,15 +16,6 @@ use sterna_storage_kv::{Database, data_loss};
 use sterna_storage_types::{Result, boxed};
 
 use crate::mailstore::{ACCOUNT_RANGE, ACL_RANGE, MailStore, RightsMerger};
-
-/// The keys of the directory, among which the spam filter has tables too.
-const CONFIG_RANGE: ComparedRange = ComparedRange {
-    read: |key, value| match sterna_storage_auxiliary::TABLES.find(key) {
-        Some(_) => sterna_storage_auxiliary::TABLES.facts(key, value),
-        None => (DIRECTORY_RANGE.read)(key, value),
-    },
-    ..DIRECTORY_RANGE
-};
 
 /// Records the state that later merges compare with, if the stores have yet to recover from a data loss. Must be
 /// called before that recovery.
@@ -74,7 +66,8 @@ impl FormerChanges<'_> {
         let ranges: [(ComparedRange, &dyn Merger); 3] =
             [(ACCOUNT_RANGE, &rights), (ACL_RANGE, &rights), (WEBHOOK_RANGE, self.webhooks)];
         let mut unmerged = self.merge(DatabaseRole::Mail, baseline.as_ref(), &ranges).await?;
-        let ranges: [(ComparedRange, &dyn Merger); 1] = [(CONFIG_RANGE, &directory)];
+        let config = ConfigMerger(&directory);
+        let ranges: [(ComparedRange, &dyn Merger); 1] = [(CONFIG_RANGE, &config)];
         unmerged.extend(self.merge(DatabaseRole::Config, baseline.as_ref(), &ranges).await?);
         if !self.is_dry_run {
             Box::pin(self.mail.settle_accounts(self.directory)).await?;
@@ -110,6 +103,7 @@ impl FormerChanges<'_> {
 
 #[cfg(test)]
 mod tests {
+    use sterna_storage_auxiliary::spam::{Learner, Mark, Owner, Reputation, SpamStore};
     use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
     use sterna_storage_directory::{Account, NewAccount, NewDomain, NewGroup};
     use sterna_storage_kv::merge::note_promotion;
@@ -256,6 +250,30 @@ mod tests {
         south.set(ann, "same", false).await;
         assert_eq!(north.merge(&south, PROMOTED + 1).await, ["account ann@a.example: differs: enabled"]);
         assert!(north.state(ann).await.1);
+    }
+
+    #[tokio::test]
+    async fn spam_filter_reports_only_lists_of_senders() {
+        let (south, ann) = Region::with_account().await;
+        let domain = south.directory.account(ann).await.expect("reads").expect("exists").domain;
+        let learner = Learner { account: ann, domain };
+        let spam = SpamStore::new(south.database.clone(), south.database.clone(), ClusterKey::random());
+        let north = south.promoted(true).await;
+        spam.add_contacts(learner, &[Mark([1; 8])]).await.expect("stored");
+        for owner in [Owner::Account(ann), Owner::Domain(domain)] {
+            spam.publish(owner, domain, &[vec![1]], &Reputation::default()).await.expect("stored");
+        }
+        assert_eq!(north.merge(&south, PROMOTED + 1).await, [""; 0]);
+
+        spam.change_sender_lists(learner, &[("b.example".to_owned(), Some(false))]).await.expect("stored");
+        assert_eq!(north.merge(&south, PROMOTED + 2).await, ["lists of senders of ann@a.example: created"]);
+
+        let north = south.promoted(true).await;
+        spam.change_sender_lists(learner, &[("b.example".to_owned(), None)]).await.expect("stored");
+        let lines = north.merge(&south, PROMOTED + 1).await;
+        assert_eq!(lines, ["lists of senders of ann@a.example: changed: content"]);
+        spam.delete(Owner::Account(ann)).await.expect("deleted");
+        assert_eq!(north.merge(&south, PROMOTED + 2).await, [""; 0]);
     }
 
     #[tokio::test]

@@ -3,13 +3,15 @@
 //! Examples and tasks are in the mail database. What is needed to judge a message is in the directory's database,
 //! of which a backup region has a replica. Everything that is derived from mail is encrypted.
 //!
-//! Reading order: `records`, `tables`, `sealing`, `store`, then `examples`, `tasks`, `knowledge` and `lifecycle`.
+//! Reading order: `records`, `tables`, `sealing`, `store`, then `examples`, `tasks`, `knowledge`, `lifecycle` and
+//! `merge`.
 
 mod examples;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 mod knowledge;
 mod lifecycle;
+mod merge;
 mod records;
 mod sealing;
 mod store;
@@ -20,6 +22,7 @@ mod tests;
 
 pub use examples::{ExampleIndex, NewExample};
 pub use knowledge::{Knowledge, SENDER_LIST_ENTRIES};
+pub use merge::{CONFIG_RANGE, ConfigMerger};
 pub use records::{
     Contributors, ExampleClass, ExampleEntry, Learner, Mark, MovedMessage, Owner, Reputation, SenderLists,
     TaskKind,

@@ -11,7 +11,8 @@ use super::records::{Contributors, ExampleClass, KeysRecord, Mark, MovesRecord, 
 
 /// An account that moves to another domain keeps its records, and the keys of its former domain stay for them.
 const LEARNED: Fates = fates! {
-    backup: Copied, migration: Copied, restore: By("SpamStore::restore"), merge: Reported(whole_value),
+    backup: Copied, migration: Copied, restore: By("SpamStore::restore"),
+    merge: Dropped("the filter learns it by itself, and goes on learning in the promoted region"),
     deletion: Cleared, undelete: Kept, rename: Kept, export: Internal, rotation: Derived("SPAM_KEYS"),
 };
 const EXAMPLES: Fates =
@@ -29,6 +30,7 @@ tables! {
     pub(crate) SPAM_KEYS: KeysRecord {
         key: [b"dSk", domain: DomainId],
         database: Config, stripe: Subspace, owner: Domain,
+        merge: Dropped("no record that a newer key has encrypted is merged"),
         deletion: By("SpamStore::delete"), rotation: By("SpamStore::renew_keys"),
         ..TRAINED_FOR_DOMAIN
     }
@@ -42,7 +44,8 @@ tables! {
     pub(crate) SENDER_LISTS: Bytes {
         key: [b"dSa", account: AccountId, b"l\0"],
         database: Config, stripe: Subspace, owner: Account,
-        deletion: By("SpamStore::delete"), export: Dropped("neither form of export has the lists"),
+        merge: Reported(whole_value), deletion: By("SpamStore::delete"),
+        export: Dropped("neither form of export has the lists"),
         ..LEARNED
     }
     /// The model of an account.
