@@ -2,18 +2,11 @@
 
 use sterna_storage_kv::table::Tables;
 
+use crate::store_tables::STORE_TABLES;
 use crate::{backup, migrate, standby};
 
 /// Every kind of stored data.
-pub static ALL_TABLES: Tables = Tables::Joined(&[
-    &sterna_storage_kv::TABLES,
-    &sterna_storage_raft::cluster::TABLES,
-    &sterna_storage_directory::TABLES,
-    &sterna_storage_bodies::TABLES,
-    &sterna_storage_auxiliary::TABLES,
-    &sterna_storage_mail::TABLES,
-    &TABLES,
-]);
+pub static ALL_TABLES: Tables = Tables::Joined(&[&STORE_TABLES, &TABLES]);
 
 /// The tables of this crate.
 static TABLES: Tables = Tables::Joined(&[

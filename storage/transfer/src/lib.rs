@@ -6,6 +6,7 @@ pub mod backup;
 pub mod fuzzing;
 pub mod migrate;
 pub mod standby;
+mod store_tables;
 mod upload_records;
 
 pub use all_tables::ALL_TABLES;

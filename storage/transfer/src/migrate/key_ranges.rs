@@ -1,70 +1,66 @@
-//! Key ranges that a migration copies, and the database to which each range belongs. Only keys that are
-//! specific to the old engine or its processes are skipped, so new kinds of keys are copied by default.
+//! Key ranges that a migration or a backup copies, and the database to which each range belongs. The tables declare
+//! what is skipped, so the keys of a later release are copied by default.
 
 use bytes::Bytes;
-use sterna_storage_bodies as bodies;
-use sterna_storage_directory as directory;
 use sterna_storage_kv::KeyRange;
 use sterna_storage_kv::key::subspace;
 use sterna_storage_kv::moving::DatabaseRole;
-use sterna_storage_kv::table::Migration;
+use sterna_storage_kv::table::{Backup, DatabaseKind, Fates, Migration};
 
-/// Returns the ranges of the directory that no migration copies.
-fn bound_to_engine() -> Vec<KeyRange> {
-    let tables = directory::TABLES.to_vec().into_iter();
-    tables
-        .filter(|table| matches!(table.fates.migration, Migration::Dropped(_)))
-        .map(|table| table.range())
-        .collect()
+use crate::store_tables::STORE_TABLES;
+
+/// Returns the ranges of the tables that an operation drops. A subspace that has no other table is one range.
+fn dropped_ranges(is_dropping: fn(&Fates) -> bool) -> Vec<KeyRange> {
+    let mut tables = STORE_TABLES.to_vec();
+    tables.retain(|table| table.database != DatabaseKind::Node);
+    let mut ranges = Vec::new();
+    for table in tables.iter().filter(|table| is_dropping(&table.fates)) {
+        let space = &table.prefix[..1];
+        let is_whole =
+            tables.iter().all(|other| !other.prefix.starts_with(space) || is_dropping(&other.fates));
+        let range = if is_whole { KeyRange::prefix(space) } else { table.range() };
+        if !ranges.contains(&range) {
+            ranges.push(range);
+        }
+    }
+    ranges
 }
 
-/// Returns the ranges that are not copied.
-fn skipped_ranges() -> Vec<KeyRange> {
-    // The heartbeats belong to processes that have ended. The queue claims of these processes are copied, and
-    // are taken over like the claims of any stopped node.
-    let heartbeats = KeyRange::prefix(&[subspace::NODE]);
-    let workers = KeyRange::prefix(&[subspace::WORKER]);
-    // Only the first releases have written the outbox, and nothing reads it.
-    let outbox = KeyRange::prefix(&[subspace::OUTBOX]);
-    // The new nodes have created a cluster of their own.
-    let cluster = KeyRange::prefix(&[subspace::CLUSTER]);
-    // The store clock is copied separately, in each database, while no process updates it.
-    let clock = KeyRange::prefix(&[subspace::CLOCK]);
-    let marks = KeyRange::prefix(&[subspace::MIGRATION]);
-    // The new installation makes backups of its own.
-    let backups = KeyRange::prefix(&[subspace::BACKUP]);
-    let mut all = vec![heartbeats, workers, outbox, cluster, clock, marks, backups];
-    let of_bodies = bodies::TABLES.to_vec().into_iter();
-    all.extend(
-        of_bodies.filter(|table| table.fates.migration != Migration::Copied).map(|table| table.range()),
-    );
-    all.extend(bound_to_engine());
-    all
+/// Like [`dropped_ranges`], for a copy from which another installation starts.
+fn skipped_ranges(is_dropping: fn(&Fates) -> bool) -> Vec<KeyRange> {
+    let mut ranges = dropped_ranges(is_dropping);
+    // That installation makes backups of its own. Their tables are declared above this module.
+    ranges.push(KeyRange::prefix(&[subspace::BACKUP]));
+    ranges
 }
 
-/// Returns all ranges to copy, in key order.
+/// Returns all ranges that the migration of a stopped installation copies, in key order.
 pub(super) fn copied_ranges() -> Vec<(KeyRange, DatabaseRole)> {
-    all_but(skipped_ranges()).into_iter().flat_map(by_role).collect()
+    let skipped = skipped_ranges(|fates| fates.migration != Migration::Copied);
+    all_but(skipped).into_iter().flat_map(by_role).collect()
 }
 
 /// Returns the ranges of one database that are copied while its nodes run, in key order. The nodes keep their
 /// heartbeats, leases and identities.
 pub(super) fn live_ranges(role: DatabaseRole) -> Vec<KeyRange> {
-    let config = KeyRange::new(vec![subspace::CLUSTER], vec![subspace::DIRECTORY + 1]);
-    match role {
-        DatabaseRole::Mail => all_but(vec![
-            config,
-            KeyRange::prefix(&[subspace::OUTBOX]),
-            KeyRange::prefix(&[subspace::MIGRATION]),
-        ]),
-        DatabaseRole::Config => {
-            let all = all_but(bound_to_engine());
-            all.iter().filter_map(|range| range.intersection(&config)).collect()
-        }
-    }
+    ranges_of(role, dropped_ranges(|fates| matches!(fates.migration, Migration::Dropped(_))))
 }
 
-const _: () = assert!(subspace::CLUSTER + 1 == subspace::DIRECTORY);
+/// Returns the ranges of one database that a backup contains, in key order.
+pub(crate) fn backed_up_ranges(role: DatabaseRole) -> Vec<KeyRange> {
+    let mut ranges = ranges_of(role, skipped_ranges(|fates| fates.backup != Backup::Copied));
+    if role == DatabaseRole::Config {
+        // Each database has a store clock.
+        ranges.push(KeyRange::prefix(&[subspace::CLOCK]));
+    }
+    ranges
+}
+
+/// Returns the ranges of one database between the gaps.
+fn ranges_of(role: DatabaseRole, gaps: Vec<KeyRange>) -> Vec<KeyRange> {
+    let parts = all_but(gaps).into_iter().flat_map(by_role);
+    parts.filter(|(_, found)| *found == role).map(|(range, _)| range).collect()
+}
 
 /// Returns the ranges between the gaps.
 fn all_but(mut gaps: Vec<KeyRange>) -> Vec<KeyRange> {
@@ -79,30 +75,20 @@ fn all_but(mut gaps: Vec<KeyRange>) -> Vec<KeyRange> {
     kept
 }
 
-/// Returns the ranges of one database that a backup contains: the ranges that a migration copies, and the
-/// store clock.
-pub(crate) fn backed_up_ranges(role: DatabaseRole) -> Vec<KeyRange> {
-    let mut ranges: Vec<_> =
-        copied_ranges().into_iter().filter(|(_, found)| *found == role).map(|(range, _)| range).collect();
-    ranges.push(KeyRange::prefix(&[subspace::CLOCK]));
-    ranges.sort_by(|one, other| one.begin.cmp(&other.begin));
-    ranges
-}
-
 /// Splits the range into the parts that belong to the mail database and to the config database.
 fn by_role(range: KeyRange) -> impl Iterator<Item = (KeyRange, DatabaseRole)> {
-    let directory = KeyRange::prefix(&[subspace::DIRECTORY]);
-    let below = KeyRange::new(range.begin.clone(), range.end.clone().min(directory.begin.clone()));
-    let above = KeyRange::new(range.begin.clone().max(directory.end.clone()), range.end.clone());
-    let within = KeyRange::new(range.begin.max(directory.begin), range.end.min(directory.end));
+    let config = KeyRange::new(vec![subspace::CLUSTER], vec![subspace::DIRECTORY + 1]);
+    let below = KeyRange::new(range.begin.clone(), range.end.clone().min(config.begin.clone()));
+    let above = KeyRange::new(range.begin.clone().max(config.end.clone()), range.end.clone());
+    let within = KeyRange::new(range.begin.max(config.begin), range.end.min(config.end));
     let parts = [(below, DatabaseRole::Mail), (within, DatabaseRole::Config), (above, DatabaseRole::Mail)];
     parts.into_iter().filter(|(range, _)| !range.is_empty())
 }
 
+const _: () = assert!(subspace::CLUSTER + 1 == subspace::DIRECTORY);
+
 #[cfg(test)]
 mod tests {
-    use sterna_storage_kv::table::{Backup, DatabaseKind, Fates};
-
     use super::*;
 
     #[test]
@@ -128,9 +114,24 @@ mod tests {
     }
 
     #[test]
+    fn ranges_are_those_of_released_versions() {
+        let text = |ranges: Vec<KeyRange>| {
+            let bounds =
+                |range: &KeyRange| format!("{}-{}", range.begin.escape_ascii(), range.end.escape_ascii());
+            ranges.iter().map(bounds).collect::<Vec<_>>().join(" ")
+        };
+        let stopped = copied_ranges().into_iter().map(|(range, _)| range).collect();
+        assert_eq!(text(stopped), r"\x00-N O-W Y-bh bi-c d-dl dm-dt du-dv dw-e e-k l-t u-w x-\xff");
+        assert_eq!(text(live_ranges(DatabaseRole::Mail)), r"\x00-X Y-c e-w x-\xff");
+        assert_eq!(text(live_ranges(DatabaseRole::Config)), "c-dl dm-dt du-dv dw-e");
+        assert_eq!(text(backed_up_ranges(DatabaseRole::Mail)), r"\x00-N O-W Y-bh bi-c e-k l-w x-\xff");
+        assert_eq!(text(backed_up_ranges(DatabaseRole::Config)), "d-dl dm-dt du-dv dw-e t-u");
+    }
+
+    #[test]
     fn every_key_is_copied_once_or_skipped() {
         let routes = copied_ranges();
-        let behind = skipped_ranges();
+        let behind = skipped_ranges(|fates| fates.migration != Migration::Copied);
         assert!(routes.windows(2).all(|pair| pair[0].0.end <= pair[1].0.begin), "in order");
         for first in 0..subspace::ENGINE {
             for second in 0..=u8::MAX {
