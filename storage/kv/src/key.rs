@@ -5,7 +5,8 @@ use bytes::Bytes;
 use smallvec::{SmallVec, smallvec};
 use sterna_storage_types::{Error, Result};
 
-/// First octet of every key. `FF` is reserved for the engines.
+/// The first octets of keys that the stripes or other code tell apart. The tables declare the others. `FF` is reserved
+/// for the engines.
 pub mod subspace {
     /// Per account: usage and next mailbox id.
     pub const ACCOUNT: u8 = b'A';
@@ -41,10 +42,6 @@ pub mod subspace {
     pub const TRACE: u8 = b'T';
     /// Records of expunged messages, kept so that they can be restored.
     pub const EXPUNGED: u8 = b'Y';
-    /// Outbox of the first releases: one key per mailbox commit. A conversion deletes it.
-    pub const OUTBOX: u8 = b'X';
-    /// One heartbeat per node incarnation.
-    pub const NODE: u8 = b'N';
     /// Domains, accounts and other directory records.
     pub const DIRECTORY: u8 = b'd';
     /// Pieces of staged bodies, and miscellaneous records of the body store.
@@ -67,12 +64,6 @@ pub mod subspace {
     pub const CLOCK: u8 = b't';
     /// Markers of a migration from or to another database.
     pub const MIGRATION: u8 = b'w';
-    /// Certificates that an authority has issued, and the state of their orders.
-    pub const CERTIFICATE: u8 = b'a';
-    /// Number of data losses, and how far each id allocator has skipped the lost ids.
-    pub const DATA_LOSS: u8 = b'l';
-    /// Cached TLS policies of other mail systems.
-    pub const TLS_POLICY: u8 = b'p';
     /// Counters that all nodes share, by hour.
     pub const COUNTER: u8 = b'r';
     /// Parts of each mailbox's search index, and the list of mailboxes that are due for indexing.
@@ -83,32 +74,14 @@ pub mod subspace {
     pub const ACCOUNT_INDEX: u8 = b'z';
     /// Access control lists of mailboxes.
     pub const ACL: u8 = b'L';
-    /// Index of the access control lists by grantee. This subspace also records that a user has unsubscribed
-    /// from another account's mailbox.
-    pub const GRANT: u8 = b'h';
     /// Lease of the node that makes backups, and the result of the last backups.
     pub const BACKUP: u8 = b'k';
-    /// Reports from other mail systems about this system's domains.
-    pub const REPORT: u8 = b'e';
     /// Statistics of the server and of each domain, by hour and by day.
     pub const STATISTICS: u8 = b'V';
-    /// Audit log: what administrators and users have changed.
-    pub const AUDIT: u8 = b'H';
-    /// Index of the accounts that have push subscriptions, and the lease of the node that sends push
-    /// notifications.
-    pub const PUSH: u8 = b'P';
-    /// Results of the daily `sterna doctor` checks, and the findings that administrators have accepted.
-    pub const DOCTOR: u8 = b'u';
-    /// Status of the sources that accounts follow.
-    pub const SYNC: u8 = b'y';
     /// Examples from which the spam filter learns, and its tasks.
     pub const SPAM: u8 = b'n';
-    /// Messages that a backup region has handed over, and that a standby has not confirmed yet.
-    pub const HAND_OVER: u8 = b'o';
     /// The bodies of each received message, and the messages that are recalled or in quarantine.
     pub const WITHHELD: u8 = b'q';
-    /// Leases of the nodes that share the background work, and the markers of conversions.
-    pub const WORKER: u8 = b'W';
     /// Per account: the revision of its mail, its identities and its submissions.
     pub const ACCOUNT_OBJECT: u8 = b'm';
     /// Webhooks, and the events that wait for them.
