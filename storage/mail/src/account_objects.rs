@@ -15,6 +15,7 @@ tables! {
         key: [b"m", account: AccountId, b"\0"],
         database: Mail, stripe: Part("account"), owner: Account,
         restore: By("account_changed"), merge: By("account_changed"), deletion: Cleared,
+        rename: By("account_changed"),
         ..presets::INTERNAL
     }
     /// Rises with every change of an account's identities.
