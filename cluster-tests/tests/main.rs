@@ -9,6 +9,7 @@ mod cluster;
 pub(crate) mod console;
 pub(crate) mod disk;
 mod durability;
+mod fates;
 mod foundationdb;
 mod imap;
 mod import;

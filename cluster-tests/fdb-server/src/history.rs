@@ -20,6 +20,8 @@ pub(crate) struct History {
     skipped: i64,
     keys: BTreeMap<Vec<u8>, Vec<(i64, Option<Value>)>>,
     recent: VecDeque<Written>,
+    /// Each written key with its new value, if a test has asked for them.
+    pub(crate) recorded: Option<Vec<(Vec<u8>, Option<Value>)>>,
 }
 
 /// Writes of one commit.
@@ -31,7 +33,14 @@ struct Written {
 
 impl Default for History {
     fn default() -> Self {
-        Self { version: 1, began: Instant::now(), skipped: 0, keys: BTreeMap::new(), recent: VecDeque::new() }
+        Self {
+            version: 1,
+            began: Instant::now(),
+            skipped: 0,
+            keys: BTreeMap::new(),
+            recent: VecDeque::new(),
+            recorded: None,
+        }
     }
 }
 
@@ -139,8 +148,11 @@ impl History {
     }
 
     fn write(&mut self, version: i64, key: Vec<u8>, value: Option<Vec<u8>>) {
-        let values = self.keys.entry(key).or_default();
         let value = value.map(Value::from);
+        if let Some(recorded) = &mut self.recorded {
+            recorded.push((key.clone(), value.clone()));
+        }
+        let values = self.keys.entry(key).or_default();
         match values.last_mut() {
             Some(last) if last.0 == version => last.1 = value,
             _ => values.push((version, value)),

@@ -92,6 +92,18 @@ impl Server {
             .collect()
     }
 
+    /// Begins to record all writes, for [`Self::writes_after`].
+    pub fn record_writes(&self) {
+        self.store.lock().history.recorded = Some(Vec::new());
+    }
+
+    /// Returns the recorded writes after the first `count`: each key with its new value, or `None` if it was cleared.
+    pub fn writes_after(&self, count: usize) -> Vec<(Vec<u8>, Option<Vec<u8>>)> {
+        let store = self.store.lock();
+        let writes = &store.history.recorded.as_ref().expect("recorded writes")[count..];
+        writes.iter().map(|(key, value)| (key.clone(), value.as_deref().map(Vec::from))).collect()
+    }
+
     /// Stores keys and values.
     pub fn load(&self, pairs: Pairs) {
         let history = &mut self.store.lock().history;

@@ -47,13 +47,13 @@ fn get(node: &TestServer, account: &str, part: &str) -> Value {
 }
 
 /// Waits until the returned node has a report, or has deleted its former state.
-pub(super) fn await_pass(south: &TestServer) {
+pub(crate) fn await_pass(south: &TestServer) {
     let has_ended = |log: String| log.contains(DELETED) || log.contains("is not fully merged");
     wait_within(2 * TIMEOUT, "the merge", || has_ended(south.log()).then_some(()));
 }
 
 /// Returns the id and the lines of the only report.
-pub(super) fn report(node: &TestServer) -> (String, Vec<String>) {
+pub(crate) fn report(node: &TestServer) -> (String, Vec<String>) {
     let merge = json(node, &["region", "merges"])["items"][0].take();
     let text = |value: &Value| value.as_str().expect("a text").replace(&format!("@{DOMAIN}"), "@");
     let line = |line: &Value| format!("{}: {}", text(&line["object"]), text(&line["change"]));

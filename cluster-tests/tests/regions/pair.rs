@@ -94,7 +94,7 @@ fn has_copies(node: &TestServer, since: Instant) -> bool {
 }
 
 /// Waits until the node is a standby with everything that exists now.
-pub(super) fn await_copies(node: &TestServer) {
+pub(crate) fn await_copies(node: &TestServer) {
     let now = Instant::now();
     wait_within(2 * TIMEOUT, "complete copies", || has_copies(node, now).then_some(()));
 }

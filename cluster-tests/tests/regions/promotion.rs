@@ -60,7 +60,7 @@ fn former_primary_merges_and_becomes_standby() {
     await_subjects(&south, &all);
 }
 
-pub(super) fn rejoin(removed: &mut TestServer, promoted: &TestServer) {
+pub(crate) fn rejoin(removed: &mut TestServer, promoted: &TestServer) {
     let mut command = join_command(promoted, 1);
     command.splice(..2, ["region".to_owned(), "rejoin".to_owned()]);
     removed.cli(&command.iter().map(String::as_str).collect::<Vec<_>>());

@@ -1,0 +1,172 @@
+//! The tables that the scenario treats specially, each with the reason. All others are covered without being named.
+
+use sterna_storage_transfer::ALL_TABLES;
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Engine {
+    Local,
+    Raft,
+    FoundationDb,
+}
+
+/// On which engines the scenario fills a table.
+#[derive(Debug, Clone, Copy)]
+pub(super) enum Filled {
+    /// On these, and on no other.
+    On(&'static [Engine]),
+    /// That depends on timing.
+    Sometimes,
+}
+
+const NEVER: Filled = Filled::On(&[]);
+const ON_RAFT: Filled = Filled::On(&[Engine::Raft]);
+const IN_CLUSTERS: Filled = Filled::On(&[Engine::Raft, Engine::FoundationDb]);
+
+/// The tables that stay empty on some or all engines.
+const UNFILLED: &[(Filled, &str, &[&str])] = &[
+    (NEVER, "only the first releases wrote it", &["OUTBOX"]),
+    (NEVER, "it takes 255 data losses to use up the UIDs of a mailbox", &["RENUMBER_TASKS"]),
+    (NEVER, "it takes a mailbox with more than 260,000 UIDs", &["CHECKPOINT_WRITERS"]),
+    (NEVER, "a server trims this log only after it has run for ten minutes", &["DIRECTORY_LOG_START"]),
+    (NEVER, "only the journal of FoundationDB's engine expires, under another key", &["MOVE_JOURNAL_START"]),
+    (NEVER, "it takes a witness", &["NAMED_STANDBYS"]),
+    (
+        NEVER,
+        "only a bucket gives ids to uploads",
+        &["MULTIPART_UPLOADS", "BACKUP_UPLOADS", "MIGRATION_UPLOADS"],
+    ),
+    (Filled::Sometimes, "a move has to fail", &["MOVE_PROBLEM"]),
+    (
+        Filled::Sometimes,
+        "a node holds them only until it knows that no earlier release runs",
+        &["PACKING_LEASE", "FORMER_INDEX_LEASE", "FORMER_PUSH_LEASE"],
+    ),
+    (
+        Filled::On(&[Engine::Local, Engine::Raft]),
+        "FoundationDB's engine has its own journal",
+        &["MOVE_JOURNAL"],
+    ),
+    (
+        Filled::On(&[Engine::FoundationDb]),
+        "Raft's leader does that work",
+        &["DEPOSITED_KEY", "FRONTENDS_LEASE"],
+    ),
+    (IN_CLUSTERS, "a single server keeps the locks in memory", &["MAILDROP_LOCKS"]),
+    (
+        IN_CLUSTERS,
+        "a single server has no list of nodes",
+        &["CLUSTER", "LAST_NODE", "NODES", "NODES_REVISION", "JOIN_TOKENS"],
+    ),
+    (
+        IN_CLUSTERS,
+        "a single server passes no key on",
+        &["KEY_HOLDERS", "CONFIG_ANNOUNCEMENT", "MAIL_ANNOUNCEMENT"],
+    ),
+    (ON_RAFT, "only a frontend asks a voter for a backup", &["BACKUP_REQUESTS"]),
+    (
+        ON_RAFT,
+        "the scenario has a second region only where it can merge",
+        &[
+            "PRIMARY_REGION",
+            "REGIONS",
+            "ABILITIES",
+            "COPYING_STANDBYS",
+            "SEGMENT_COPIES",
+            "STANDBY_OBJECTS",
+            "CONFIRMING_STANDBYS",
+        ],
+    ),
+    (
+        ON_RAFT,
+        "only a second region hands mail over",
+        &["CONFIRMATION_REQUESTS", "BODY_ORIGINS", "DERIVATIONS", "HELD_COPIES", "KEPT_MESSAGES"],
+    ),
+    (
+        ON_RAFT,
+        "only Raft has merges",
+        &[
+            "BASELINES",
+            "BASELINE_DIGESTS",
+            "MERGE_POSITIONS",
+            "UNFINISHED_MERGES",
+            "REPORT_LINES",
+            "CONFIRMED_REPORTS",
+        ],
+    ),
+];
+
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Operation {
+    Backup,
+    Migration,
+    Move,
+    Export,
+    Rotation,
+    Rename,
+    Undelete,
+    Restore,
+    Purge,
+    Merge,
+}
+
+/// The promises that the pairs cannot show.
+const UNCHECKED: &[(Operation, &str, &str)] = &[
+    (Operation::Backup, "DATA_LOSSES", "the restore counts one more loss"),
+    (Operation::Migration, "CLOCK", "the new clock is set to the time of the old one"),
+    (Operation::Export, "EXPUNGED_MESSAGES", "an import stores them as ordinary messages"),
+    (Operation::Export, "FLAG_RANGES", "an import stores the flags with each message"),
+    (Operation::Export, "BODY_PIECES", "whether a body has pieces depends on when it is packed"),
+    (Operation::Restore, "LAST_ACCESSES", "the restore only reads it"),
+    (Operation::Purge, "LINK_COUNTS", "a count stays when it has reached zero"),
+];
+
+/// Tables with people's data that packing and garbage collection rewrite at any time.
+pub(super) const REWRITTEN: &[&str] = &["BODIES", "BODY_PIECES"];
+
+/// The tasks with which the mail store follows deletions, undeletes and renames.
+pub(super) const FOLLOWING_TASKS: &[&str] = &["UNSETTLED_ACCOUNTS", "DELETED_ACCOUNTS", "ERASE_TASKS"];
+
+/// The tasks that are due at once, and whose work changes the pairs of an account.
+pub(super) const PROMPT_TASKS: &[&str] = &[
+    "UNSETTLED_ACCOUNTS",
+    "CHANGED_ACCOUNTS",
+    "CLAIMS",
+    "SPAM_TASKS",
+    "DUE_EMAIL_INDEXES",
+    "DUE_INDEXES",
+    "DRAIN_TASKS",
+    "CHECKPOINT_TASKS",
+    "TRIM_TASKS",
+];
+
+/// How the report of the merge names the change that the gap makes in each table that is only reported.
+pub(super) const REPORT_LINES: &[(&str, &str)] = &[
+    ("SETTINGS", "default domain and postmaster"),
+    ("DOMAIN_NAMES", "alias domain gap.test"),
+    ("SCRIPTS_OF_ACCOUNTS", "script \"gap\" of bob@"),
+    ("ACTIVE_ACCOUNT_SCRIPTS", "active script of bob@"),
+    ("SCRIPTS_OF_DOMAINS", "script \"gap\" of other.test"),
+    ("ACTIVE_DOMAIN_SCRIPTS", "active script of other.test"),
+    ("HELD_SUSPENSIONS", "held SCIM suspension"),
+    ("SENDER_LISTS", "lists of senders of bob@"),
+];
+
+pub(super) fn filled(table: &str) -> Filled {
+    let everywhere = Filled::On(&[Engine::Local, Engine::Raft, Engine::FoundationDb]);
+    UNFILLED.iter().find(|(_, _, tables)| tables.contains(&table)).map_or(everywhere, |(filled, ..)| *filled)
+}
+
+pub(super) fn is_checked(operation: Operation, table: &str) -> bool {
+    !UNCHECKED.iter().any(|(listed, name, _)| *listed == operation && *name == table)
+}
+
+#[test]
+fn listed_tables_exist() {
+    let mut names = [REWRITTEN, FOLLOWING_TASKS, PROMPT_TASKS].concat();
+    names.extend(UNFILLED.iter().flat_map(|(_, _, tables)| tables.iter().copied()));
+    names.extend(UNCHECKED.iter().map(|(_, name, _)| *name));
+    names.extend(REPORT_LINES.iter().map(|(name, _)| *name));
+    let tables = ALL_TABLES.to_vec();
+    names.retain(|name| tables.iter().all(|table| table.name != *name));
+    assert_eq!(names, [""; 0]);
+}
