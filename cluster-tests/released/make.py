@@ -111,6 +111,7 @@ def fill(command):
     command("account", "share", "moved@example.org", "--with", "team@example.org", "--read-only")
     command("account", "password", "moved@example.org", "--link")
     command("account", "password", "deleted@example.net", "--generate", "--revoke-all")
+    command("spam", "allow", "deleted@example.net", "partner.example")
     command("account", "delete", "deleted@example.net", "--yes")
     for start in (100, 230):
         with smtplib.SMTP("127.0.0.1", MX) as mx:
@@ -160,13 +161,13 @@ def sort():
     client.logout()
 
 
-def jmap(method, **arguments):
-    """Makes one call as Ann, and returns its result."""
+def jmap(method, owner=ANN, **arguments):
+    """Makes one call as Ann in the account of `owner`, and returns its result."""
     headers = {"Authorization": "Basic " + base64.b64encode(f"{ANN}:{PASSWORD}".encode()).decode()}
     headers["Content-Type"] = "application/json"
     fetch = lambda url, body=None: json.load(urllib.request.urlopen(urllib.request.Request(url, body, headers)))
     session = fetch(f"http://127.0.0.1:{HTTP}/.well-known/jmap")
-    arguments["accountId"] = session["primaryAccounts"]["urn:ietf:params:jmap:mail"]
+    arguments["accountId"] = next(key for key, account in session["accounts"].items() if account["name"] == owner)
     request = {"using": list(session["capabilities"]), "methodCalls": [[method, arguments, "0"]]}
     url = f"http://127.0.0.1:{HTTP}" + urllib.parse.urlsplit(session["apiUrl"]).path
     name, result, _ = fetch(url, json.dumps(request).encode())["methodResponses"][0]
@@ -246,6 +247,8 @@ def make(sterna, target, engine, bodies):
             submit()
             filter_mail(command)
             administer(command)
+            # Ann's first read builds the index for the guests of Bob's account.
+            jmap("Email/query", owner=BOB, collapseThreads=True)
             emails = jmap("Email/get", properties=["threadId", "blobId", "mailboxIds", "keywords"])
             wait_for("garbage collection", lambda: "garbage collected" in log.read_text())
             state = [sys.executable, HERE / "state.py", "127.0.0.1", str(IMAP)]
