@@ -6,11 +6,11 @@ request), and the further ports `pop3s` and `submissions`. The other arguments n
 The operations on one account are tested with ann, so give a new kind of data to her.
 """
 
+import ctypes
 import hmac
 import json
 import poplib
 import random
-import shutil
 import smtplib
 import ssl
 import subprocess
@@ -248,16 +248,22 @@ def delivery() -> None:
         send("someone@far.test", ["sterna-reports@example.test"], message("report", report))
 
 
+def exchange(one: Path, other: Path) -> None:
+    """Swaps two names atomically, so that the server never finds one of them missing."""
+    at_fdcwd, rename_exchange = -100, 2
+    assert ctypes.CDLL(None).renameat2(at_fdcwd, bytes(one), at_fdcwd, bytes(other), rename_exchange) == 0
+
+
 def bodies() -> None:
     """Stores a body in several parts, and one while the storage of bodies is unavailable."""
     deliver(BOB, attachment(1_200_000))
     folder = Path(SETUP["bodies"]) / "bodies"
-    aside = folder.rename(folder.with_name("aside"))
-    folder.touch()
+    file = folder.with_name("aside")
+    file.touch()
+    exchange(folder, file)
     deliver(BOB, attachment(300_000))
-    folder.unlink()
-    shutil.copytree(aside, folder, dirs_exist_ok=True)
-    shutil.rmtree(aside)
+    exchange(folder, file)
+    file.unlink()
 
 
 def checks() -> None:

@@ -27,13 +27,17 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
     (NEVER, "only the first releases wrote it", &["OUTBOX"]),
     (NEVER, "it takes 255 data losses to use up the UIDs of a mailbox", &["RENUMBER_TASKS"]),
     (NEVER, "it takes a mailbox with more than 260,000 UIDs", &["CHECKPOINT_WRITERS"]),
-    (NEVER, "a server trims this log only after it has run for ten minutes", &["DIRECTORY_LOG_START"]),
     (NEVER, "only the journal of FoundationDB's engine expires, under another key", &["MOVE_JOURNAL_START"]),
     (NEVER, "it takes a witness", &["NAMED_STANDBYS"]),
     (
         NEVER,
         "only a bucket gives ids to uploads",
         &["MULTIPART_UPLOADS", "BACKUP_UPLOADS", "MIGRATION_UPLOADS"],
+    ),
+    (
+        Filled::Sometimes,
+        "a server trims this log only after it has run for ten minutes",
+        &["DIRECTORY_LOG_START"],
     ),
     (Filled::Sometimes, "a move has to fail", &["MOVE_PROBLEM"]),
     (
@@ -139,6 +143,9 @@ pub(super) const PROMPT_TASKS: &[&str] = &[
     "TRIM_TASKS",
 ];
 
+/// The tasks with which the index of accounts follows their storage and logins.
+pub(super) const ACTIVITY_TASKS: &[&str] = &["ACTIVITY_MARKS", "COLLECTED_MARKS"];
+
 /// How the report of the merge names the change that the gap makes in each table that is only reported.
 pub(super) const REPORT_LINES: &[(&str, &str)] = &[
     ("SETTINGS", "default domain and postmaster"),
@@ -162,7 +169,7 @@ pub(super) fn is_checked(operation: Operation, table: &str) -> bool {
 
 #[test]
 fn listed_tables_exist() {
-    let mut names = [REWRITTEN, FOLLOWING_TASKS, PROMPT_TASKS].concat();
+    let mut names = [REWRITTEN, FOLLOWING_TASKS, PROMPT_TASKS, ACTIVITY_TASKS].concat();
     names.extend(UNFILLED.iter().flat_map(|(_, _, tables)| tables.iter().copied()));
     names.extend(UNCHECKED.iter().map(|(_, name, _)| *name));
     names.extend(REPORT_LINES.iter().map(|(name, _)| *name));

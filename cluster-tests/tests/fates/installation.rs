@@ -9,10 +9,10 @@ use std::time::Duration;
 
 use serde_json::json;
 use sterna_cluster_tests::dns::NameServer;
-use sterna_cluster_tests::host::{free_port, loopback_address};
+use sterna_cluster_tests::host::{TIMEOUT, free_port, loopback_address};
 use sterna_cluster_tests::pebble::{Pebble, PebbleOptions};
 use sterna_cluster_tests::policy_host::PolicyHost;
-use sterna_cluster_tests::programs::{python, run};
+use sterna_cluster_tests::programs::{python, run_within};
 use sterna_cluster_tests::server::{DOMAIN, INTERVALS, Options, PASSWORD, Service, TestServer};
 use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::{certificates, cluster};
@@ -28,7 +28,9 @@ use crate::support::many_accounts::QUICK_LOGINS;
 
 /// The name of the installation under test, and of the folder with its bodies.
 pub(super) const ORIGINAL: &str = "original";
-const WORKER_INTERVALS: &str = "garbage_collection=2,mailbox_tasks=1,purges=2,cleanup=2";
+/// Buffered writes must reach the database sooner than the installation counts as idle.
+const WORKER_INTERVALS: &str =
+    "garbage_collection=2,mailbox_tasks=1,purges=2,cleanup=2,recent_logins=1,email_index=1,spam_learning=1";
 
 /// What is outside the servers: folders, FoundationDB, DNS, a certificate authority, and the mail system of far.test.
 pub(super) struct Surroundings {
@@ -191,7 +193,9 @@ impl Surroundings {
             // This port has no TLS, so the events of webhooks stay in their backlog.
             "receiver": format!("https://127.0.0.1:{}/", server.port(Service::Http)),
         });
-        run(python("fill_tables.py").arg(setup.to_string()).args(steps.split(' '))).succeeded();
+        let steps: Vec<&str> = steps.split(' ').collect();
+        let limit = 4 * TIMEOUT * steps.len() as u32;
+        run_within(python("fill_tables.py").arg(setup.to_string()).args(steps), b"", limit).succeeded();
     }
 }
 

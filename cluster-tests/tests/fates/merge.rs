@@ -3,12 +3,12 @@
 use std::fs;
 
 use sterna_cluster_tests::cluster;
-use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::host::wait_within;
 use sterna_cluster_tests::server::{Options, TestServer};
 
 use super::exceptions::Engine;
 use super::installation::ORIGINAL;
-use super::operations::Trial;
+use super::operations::{PATIENCE, Trial};
 use super::promises::{self, Change};
 use crate::regions::backup_mx::join;
 use crate::regions::merge_directory::{await_pass, report};
@@ -41,7 +41,7 @@ impl Trial {
         join(&mut north.server, &self.main.server);
         await_copies(&north.server);
         // Packing does not always wait for the standby's copy of a segment.
-        wait_for("a segment that the standby confirms", || {
+        wait_within(PATIENCE, "a segment that the standby confirms", || {
             self.surroundings.fill(&north.server, "hand_over");
             await_copies(&north.server);
             self.main.filled().contains("SEGMENT_COPIES").then_some(())
@@ -75,7 +75,7 @@ impl Trial {
     fn hold_copies(&mut self, north: &TestServer) {
         let mut second = self.surroundings.prepare(Engine::Raft, ORIGINAL, &self.in_north(""));
         join(&mut second.server, &self.main.server);
-        wait_for("a copy of held mail", || {
+        wait_within(PATIENCE, "a copy of held mail", || {
             self.main.server.pause();
             self.surroundings.fill(north, "hand_over");
             self.main.server.resume();

@@ -5,7 +5,8 @@ use std::fs;
 use std::io::Write as _;
 use std::time::{Duration, Instant};
 
-use sterna_cluster_tests::host::{TIMEOUT, wait_within};
+use sterna_cluster_tests::host::wait_within;
+use sterna_storage_kv::DataFormat;
 use sterna_storage_kv::table::Schema;
 use sterna_storage_transfer::ALL_TABLES;
 
@@ -17,6 +18,8 @@ use crate::support::incoming::json;
 use crate::support::moving;
 
 const ANN: &str = "ann@example.test";
+/// How long workers may take on a loaded machine.
+pub(super) const PATIENCE: Duration = Duration::from_secs(180);
 /// Longer than anything of a deleted domain is kept.
 const AFTERMATH: Duration = Duration::from_secs(100 * 24 * 60 * 60);
 
@@ -31,10 +34,10 @@ pub(super) struct Trial {
 }
 
 /// Repeats a check until it finds nothing, since workers finish many operations. After a timeout, returns what it finds.
-fn eventually(timeout: Duration, check: &mut dyn FnMut() -> Vec<String>) -> Vec<String> {
+fn eventually(check: &mut dyn FnMut() -> Vec<String>) -> Vec<String> {
     let begun = Instant::now();
     wait_within(Duration::MAX, "a check", || {
-        Some(check()).filter(|found| found.is_empty() || begun.elapsed() > timeout)
+        Some(check()).filter(|found| found.is_empty() || begun.elapsed() > PATIENCE)
     })
 }
 
@@ -55,7 +58,19 @@ impl Trial {
 
     #[track_caller]
     pub(super) fn fill(&self, steps: &str) {
+        self.await_newest_format();
         self.surroundings.fill(&self.main.server, steps);
+    }
+
+    /// A node of a cluster writes some tables only once it knows that all nodes read them. It may be ready earlier.
+    fn await_newest_format(&self) {
+        let newest = format!("data_format={}", DataFormat::CURRENT.octet());
+        wait_within(PATIENCE, "the newest data format", || {
+            let log = self.main.server.log();
+            let mut since_start = log.lines().rev().take_while(|line| !line.contains("sterna: starting"));
+            let last = since_start.find(|line| line.contains("data format that all nodes read"));
+            last.map_or(self.engine == Engine::Local, |line| line.ends_with(&newest)).then_some(())
+        });
     }
 
     /// Takes over what an observer of another server has seen.
@@ -75,9 +90,14 @@ impl Trial {
         let main = &mut self.main;
         let mut last = main.look();
         let mut ticks = 0;
-        let busy = eventually(3 * TIMEOUT, &mut || {
+        let tasks = [exceptions::PROMPT_TASKS, exceptions::ACTIVITY_TASKS].concat();
+        let busy = eventually(&mut || {
             let now = main.look();
-            let is_busy = |table: &&Schema| match exceptions::PROMPT_TASKS.contains(&table.name) {
+            // The index follows an account's activity once a minute, or when it is read.
+            if exceptions::ACTIVITY_TASKS.iter().any(|table| !now.of(table).is_empty()) {
+                main.cli("account list --sort storage");
+            }
+            let is_busy = |table: &&Schema| match tasks.contains(&table.name) {
                 true => promises::has_task(&now, table, account),
                 false => {
                     now.of(table.name) != last.of(table.name)
@@ -99,7 +119,7 @@ impl Trial {
     /// Waits until the mail store has followed all deletions, undeletes and renames.
     fn await_following(&mut self) {
         let main = &mut self.main;
-        self.broken.extend(eventually(3 * TIMEOUT, &mut || {
+        self.broken.extend(eventually(&mut || {
             let now = main.look();
             let waiting = exceptions::FOLLOWING_TASKS.iter().filter(|table| !now.of(table).is_empty());
             waiting.map(|table| format!("the tasks in {table} are not done")).collect()
@@ -109,7 +129,7 @@ impl Trial {
     /// Repeats a comparison of `before` with the current pairs until it holds.
     pub(super) fn expect(&mut self, before: &Contents, promise: &dyn Fn(Change) -> Vec<String>) {
         let main = &mut self.main;
-        self.broken.extend(eventually(TIMEOUT, &mut || promise(Change { before, after: &main.look() })));
+        self.broken.extend(eventually(&mut || promise(Change { before, after: &main.look() })));
     }
 
     pub(super) fn back_up_and_restore_all(&mut self) {
@@ -231,7 +251,7 @@ impl Trial {
         let main = &mut self.main;
         let mut compare =
             || promises::live_migration(Change { before: &before, after: &main.look() }, &moved.look());
-        self.broken.extend(eventually(TIMEOUT, &mut compare));
+        self.broken.extend(eventually(&mut compare));
         self.absorb(&mut moved);
         self.main.cli("move cancel");
         self.main.server.restart_with(&prepared, &moving::engine(engine));
@@ -246,13 +266,13 @@ impl Trial {
         self.main.let_pass(AFTERMATH);
         self.main.server.run();
         let main = &mut self.main;
-        self.broken.extend(eventually(3 * TIMEOUT, &mut || promises::extinction(&main.look())));
+        self.broken.extend(eventually(&mut || promises::extinction(&main.look())));
     }
 
     /// Checks that all tables were filled, and fails if anything is broken.
     pub(super) fn finish(mut self) {
         let Self { engine, main, filled, broken, .. } = &mut self;
-        broken.extend(eventually(TIMEOUT, &mut || {
+        broken.extend(eventually(&mut || {
             filled.extend(main.filled().iter().copied());
             promises::coverage(*engine, filled)
         }));
