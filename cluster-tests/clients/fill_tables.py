@@ -184,9 +184,9 @@ def mailboxes() -> None:
     inbox = [document, *examples(GOOD, 220, ""), *examples(GOOD, 40, "References: <first@far.test>\r\n")]
     imap(ann, append("INBOX", inbox), append("Junk", examples(JUNK, 51, "")))
     imap(ann, "CREATE Work", "SUBSCRIBE Work", "CREATE Old", 'SETMETADATA Work (/private/comment "Mine")')
-    imap(ann, 'SETMETADATA "" (/private/comment "Mine")', "SELECT INBOX", "UID STORE 11:150 +FLAGS.SILENT (\\Flagged $Work)")
-    imap(ann, "UID STORE 2 -FLAGS (\\Seen)", "UID COPY 1:4 Work", "UID COPY 5 Old", "DELETE Old")
-    imap(ann, "UID STORE 6 +FLAGS (\\Deleted)", "EXPUNGE")
+    imap(ann, 'SETMETADATA "" (/private/comment "Mine")', "SELECT INBOX", "STORE 11:150 +FLAGS.SILENT (\\Flagged $Work)")
+    imap(ann, "STORE 2 -FLAGS (\\Seen)", "COPY 1:4 Work", "COPY 5 Old", "DELETE Old")
+    imap(ann, "STORE 6 +FLAGS (\\Deleted)", "EXPUNGE")
     with tempfile.NamedTemporaryFile(suffix=".eml") as file:
         file.write(message("imported"))
         file.flush()
@@ -197,7 +197,7 @@ def mailboxes() -> None:
     imap(User(BOB), "CREATE Plans", append("Plans", [message("plan")]))
     for address in (ANN, BOB):
         sterna(f"spam learn {address}")
-    imap(ann, "UID MOVE 7 Junk")
+    imap(ann, "MOVE 6 Junk")
     pop = poplib.POP3_SSL("localhost", NODE["pop3s"], timeout=60, context=TLS)
     pop.user(ANN)
     pop.pass_(SETUP["password"])

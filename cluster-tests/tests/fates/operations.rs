@@ -6,7 +6,6 @@ use std::io::Write as _;
 use std::time::{Duration, Instant};
 
 use sterna_cluster_tests::host::wait_within;
-use sterna_storage_kv::DataFormat;
 use sterna_storage_kv::table::Schema;
 use sterna_storage_transfer::ALL_TABLES;
 
@@ -58,19 +57,7 @@ impl Trial {
 
     #[track_caller]
     pub(super) fn fill(&self, steps: &str) {
-        self.await_newest_format();
         self.surroundings.fill(&self.main.server, steps);
-    }
-
-    /// A node of a cluster writes some tables only once it knows that all nodes read them. It may be ready earlier.
-    fn await_newest_format(&self) {
-        let newest = format!("data_format={}", DataFormat::CURRENT.octet());
-        wait_within(PATIENCE, "the newest data format", || {
-            let log = self.main.server.log();
-            let mut since_start = log.lines().rev().take_while(|line| !line.contains("sterna: starting"));
-            let last = since_start.find(|line| line.contains("data format that all nodes read"));
-            last.map_or(self.engine == Engine::Local, |line| line.ends_with(&newest)).then_some(())
-        });
     }
 
     /// Takes over what an observer of another server has seen.
