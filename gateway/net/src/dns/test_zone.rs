@@ -35,16 +35,23 @@ impl TestZone {
         let mut catalog = Catalog::new();
         catalog.upsert(LowerName::new(&origin), vec![Arc::new(zone) as Arc<dyn ZoneHandler>]);
         let mut server = Server::new(catalog);
-        let udp = UdpSocket::bind("127.0.0.1:0").await.expect("loopback");
+        let (udp, tcp) = bind_both().await;
         let address = udp.local_addr().expect("bound");
         server.register_socket(udp);
-        // The port was chosen for UDP, so it may be in use for TCP. In that case the server answers only over
-        // UDP.
-        if let Ok(tcp) = TcpListener::bind(address).await {
-            server.register_listener(tcp, Duration::from_secs(5), 4096);
-        }
+        server.register_listener(tcp, Duration::from_secs(5), 4096);
         Self { address, _server: server }
     }
+}
+
+/// Binds one port for UDP and TCP. A port that is free for one of them may be in use for the other.
+async fn bind_both() -> (UdpSocket, TcpListener) {
+    for _ in 0..100 {
+        let tcp = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
+        if let Ok(udp) = UdpSocket::bind(tcp.local_addr().expect("bound")).await {
+            return (udp, tcp);
+        }
+    }
+    panic!("no port is free for both UDP and TCP");
 }
 
 fn name(text: &str) -> Name {
