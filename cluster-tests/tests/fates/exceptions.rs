@@ -122,11 +122,6 @@ const UNCHECKED: &[(Operation, &str, &str)] = &[
     (Operation::Export, "BODY_PIECES", "whether a body has pieces depends on when it is packed"),
     (Operation::Restore, "LAST_ACCESSES", "the restore only reads it"),
     (Operation::Purge, "LINK_COUNTS", "a count stays when it has reached zero"),
-    (
-        Operation::Purge,
-        "PERSONAL_ALIASES_BY_TIME",
-        "a key stays until it is due if the domain goes before the owner",
-    ),
 ];
 
 /// Tables with people's data that packing and garbage collection rewrite at any time.

@@ -57,6 +57,7 @@ tables! {
     pub(crate) PERSONAL_ALIASES_BY_TIME: Bytes {
         key: [b"dz", due: Timestamp, domain: DomainId, alias: LocalPart],
         database: Config, stripe: Subspace, owner: Account,
+        deletion: Expires("its time, if the domain is deleted before the cleanup has reached the owner"),
         ..presets::follows("PERSONAL_ALIAS_OWNERS")
     }
     /// A group.
