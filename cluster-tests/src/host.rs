@@ -59,7 +59,7 @@ fn lock_folder() -> PathBuf {
     env::temp_dir().join(format!("sterna-test-ports-{}", rustix::process::getuid().as_raw()))
 }
 
-/// Returns the number of a block that nobody has claimed, and the file that holds its lock.
+/// Returns the number of an unclaimed block, and the file that holds its lock.
 fn claim_block() -> Option<(u16, File)> {
     let folder = lock_folder();
     fs::create_dir_all(&folder).expect("a writable folder");

@@ -172,7 +172,7 @@ impl Surroundings {
         original
     }
 
-    /// Runs steps of `fill_tables.py`, whose names are separated by spaces.
+    /// Runs the named steps of `fill_tables.py`. Spaces separate the names.
     #[track_caller]
     pub(super) fn fill(&self, server: &TestServer, steps: &str) {
         let token = fs::read_to_string(server.data().join("admin.token")).expect("the admin token");

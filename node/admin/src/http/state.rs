@@ -65,7 +65,7 @@ pub struct ApiServices {
     pub imports: crate::mail_imports::MailImports,
     /// Webhooks.
     pub webhooks: sterna_node_operations::webhooks::Webhooks,
-    /// Who may use the API, and how.
+    /// Authentication and access rules of the API.
     pub access: AccessSettings,
     /// Trace, audit log, reports and statistics.
     pub logs: Logs,

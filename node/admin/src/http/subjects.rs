@@ -19,7 +19,7 @@ use sterna_storage_auxiliary::trace::TraceStore;
 use sterna_storage_transfer::migrate::online::OnlineMove;
 use sterna_storage_types::{DomainName, Secret};
 
-/// Who may use the API, and how.
+/// Authentication and access rules of the API.
 pub struct AccessSettings {
     /// The admin token. It grants access to everything.
     pub token: Secret<String>,

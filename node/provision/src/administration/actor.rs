@@ -1,4 +1,4 @@
-//! Who makes a change, and which rights that party has.
+//! The caller that makes a change, and its rights.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;

@@ -5,7 +5,7 @@
 //! The right `mail_access` is not checked here, since it depends on the request as a whole: the table of routes and
 //! SCIM check it, and ask [`Administration::is_in_use`] about a new account.
 //!
-//! Reading order: `error`, `actor` (who acts), `services`, `rights` (checks that several changes share), `passwords`,
+//! Reading order: `error`, `actor` (the caller), `services`, `rights` (checks that several changes share), `passwords`,
 //! `login_networks`, `changed_fields`; then the changes: `accounts`, `account_change`, `roles`, `aliases`, `groups`,
 //! `import`.
 

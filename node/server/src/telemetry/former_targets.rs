@@ -154,7 +154,7 @@ fn present_paths(path: &str) -> Vec<String> {
     paths
 }
 
-/// Puts `present` in place of `former`, if the path is that module or lies below it.
+/// Replaces `former` with `present`, if the path is that module or one of its submodules.
 fn replace_module(path: &str, former: &str, present: &str) -> Option<String> {
     let rest = path.strip_prefix(former)?;
     (rest.is_empty() || rest.starts_with(':')).then(|| format!("{present}{rest}"))

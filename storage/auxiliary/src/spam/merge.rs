@@ -1,4 +1,4 @@
-//! The spam filter in the merge of a former primary region. Its records lie among the keys of the directory, so both
+//! The spam filter in the merge of a former primary region. Its records are among the keys of the directory, so both
 //! are compared in one pass. Only changed lists of senders are reported.
 
 use async_trait::async_trait;

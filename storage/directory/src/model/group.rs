@@ -1,4 +1,4 @@
-//! Groups, and who may use them.
+//! Groups and their permissions.
 
 use std::collections::HashMap;
 

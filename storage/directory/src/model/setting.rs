@@ -141,7 +141,7 @@ macro_rules! struct_with_settings {
         }
 
         impl $object {
-            /// Creates a value whose settings have their defaults.
+            /// Creates a value with the default settings.
             pub fn new($($parameter: $parameter_type),*) -> Self {
                 Self { $($own: $value,)* $($($name: $default,)*)* }
             }

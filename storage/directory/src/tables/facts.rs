@@ -1,5 +1,5 @@
 //! The facts of the directory's records. A record must have the same facts after a login, a rotation of the
-//! cluster key or other work that nobody has asked for.
+//! cluster key or other background work.
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::facts::Facts;

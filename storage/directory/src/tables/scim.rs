@@ -38,7 +38,7 @@ tables! {
         database: Config, stripe: Subspace, owner: Domain,
         ..INDEX
     }
-    /// The number of resources whose ids begin with an octet.
+    /// The number of resources, by the first octet of their id.
     pub(crate) SCIM_COUNTS: u64 {
         key: [b"dd", domain: DomainId, b"\x03", kind: ScimKind, octet: u8],
         database: Config, stripe: Subspace, owner: Domain,

@@ -171,7 +171,7 @@ impl Divisible for MailboxKey {
 }
 
 impl<K: Leading<First: Divisible>, V> Prefix<K, V> {
-    /// Returns the keys whose next part begins with `start`: a text with these characters, a mailbox with this account.
+    /// Returns the keys in which `start` is a prefix of the next part, such as the account of a mailbox id.
     pub fn starting(&self, start: <K::First as Divisible>::Start<'_>) -> KeyRange {
         K::First::starting(self.written.key.clone(), start)
     }

@@ -47,7 +47,7 @@ fn cleared_ranges(kind: OwnerKind, owner: u64) -> Vec<KeyRange> {
 
 #[boxed]
 impl MailStore {
-    /// Clears what the mail database has of a deleted domain, whose accounts must be deleted or moved. Safe to repeat.
+    /// Clears a deleted domain's keys in the mail database. Its accounts must be deleted or moved. Safe to repeat.
     pub async fn purge_domain(&self, domain: DomainId) -> Result<()> {
         for range in cleared_ranges(OwnerKind::Domain, domain.0) {
             self.inner.db.clear_range_in_batches(range).await?;
