@@ -32,9 +32,20 @@ impl Server {
         Self { store: Arc::new(Mutex::new(Store::new())), sockets: Arc::default() }
     }
 
+    /// Creates an empty database that listens at this address.
+    pub fn listening_at(address: SocketAddr) -> Self {
+        let server = Self::new();
+        server.listen_at(address);
+        server
+    }
+
     /// Listens at a new port, and no longer at the former one.
     pub(crate) fn listen(&self) -> SocketAddr {
-        let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("a free port");
+        self.listen_at((Ipv4Addr::LOCALHOST, 0).into())
+    }
+
+    fn listen_at(&self, address: SocketAddr) -> SocketAddr {
+        let listener = TcpListener::bind(address).expect("a free port");
         let address = listener.local_addr().expect("bound");
         self.replace_address(Some(address));
         let store = self.store.clone();
