@@ -1,0 +1,204 @@
+//! Checks that each message is where it belongs, once and unchanged (I1, I3, I7, I11).
+
+use std::ops::RangeInclusive;
+use std::time::Duration;
+
+use super::mailboxes::{Held, Mail};
+use crate::installation::History;
+use crate::load::{ACCOUNTS, Company, Edit, Ledger, Message, Route, number_in};
+use crate::plan::Kind;
+use crate::services::remote::Delivery;
+
+/// A fault can lose the record of a delivery to another server if it begins within this time after it.
+const RECORDING_TIME: Duration = Duration::from_secs(2);
+/// After a fault, a node can take this long to reach the others again.
+const RECOVERY_TIME: Duration = Duration::from_secs(30);
+
+/// The rule, and the evidence.
+type Breach = (&'static str, String);
+
+pub(super) fn check(company: &Company, mail: &Mail) {
+    let it = &company.it;
+    for (account, held) in mail {
+        for (held, number) in held.iter().filter_map(|held| Some((held, held.number?))) {
+            company.check_uid(&format!("{account}/{}", held.mailbox), held.uid, number);
+        }
+    }
+    let ledger = company.ledger();
+    let audit = Audit {
+        ledger: &ledger,
+        history: &it.history.borrow(),
+        mail,
+        deliveries: &it.remote.deliveries.borrow(),
+    };
+    for message in &ledger.messages {
+        let outcome =
+            message.destinations.iter().try_for_each(|destination| audit.destination(message, destination));
+        if let Err((rule, evidence)) = outcome.and_then(|()| audit.strays(message)) {
+            return it.world.fail(rule, &message.name(), format!("{} {evidence}", message.name()));
+        }
+        it.world.count(match (message.sent.acknowledged, message.is_safe(audit.history)) {
+            (None, _) => "load: messages without confirmation",
+            (Some(_), true) => "load: messages confirmed",
+            (Some(_), false) => "load: messages confirmed within the lag of a destruction",
+        });
+    }
+}
+
+struct Audit<'a> {
+    ledger: &'a Ledger,
+    history: &'a History,
+    mail: &'a Mail,
+    deliveries: &'a [Delivery],
+}
+
+fn is_report_on(text: &str, message: &Message) -> bool {
+    text.contains("multipart/report") && text.contains(&format!("<{}@remote.example>", message.name()))
+}
+
+fn loss_rule(message: &Message) -> &'static str {
+    match message.route {
+        Route::Mx { is_backup: true, .. } => "I11: mail that a backup region has accepted is lost",
+        _ => "I1: confirmed mail is lost",
+    }
+}
+
+impl Audit<'_> {
+    fn destination(&self, message: &Message, address: &str) -> Result<(), Breach> {
+        if address.starts_with("refused@") {
+            let mut texts = self.mail[ACCOUNTS[0]].iter().filter_map(|held| held.text.as_ref().ok());
+            let is_silent = message.is_safe(self.history) && !texts.any(|text| is_report_on(text, message));
+            return if is_silent {
+                Err(("I3: a refusal is not reported", format!("to {address}")))
+            } else {
+                Ok(())
+            };
+        }
+        if address.ends_with("@one.example") || address.ends_with("@two.example") {
+            self.account(message, address)
+        } else {
+            self.remote(message, address)
+        }
+    }
+
+    /// Returns how many copies an account may have.
+    fn expected(&self, message: &Message, account: &str) -> RangeInclusive<usize> {
+        let has_account =
+            self.ledger.newcomers.get(account).is_none_or(|created| self.history.survives_merges(*created));
+        let least = usize::from(message.is_safe(self.history) && has_account);
+        match message.edit.as_ref().filter(|(_, edited, _)| edited == account) {
+            Some((Edit::Expunge, _, attempt)) => 0..=usize::from(!self.history.is_firm(*attempt)),
+            Some((Edit::Recall, _, attempt)) => 0..=usize::from(!self.history.survives_merges(*attempt)),
+            Some((Edit::Copy, _, attempt)) if self.history.is_firm(*attempt) => 2 * least..=2,
+            Some((Edit::Copy, ..)) => least..=2,
+            _ => least..=1,
+        }
+    }
+
+    fn account(&self, message: &Message, account: &str) -> Result<(), Breach> {
+        let all = self.mail.get(account).into_iter().flatten();
+        let copies: Vec<&Held> = all.filter(|held| held.number == Some(message.number)).collect();
+        let expected = self.expected(message, account);
+        let places: Vec<_> = copies.iter().map(|held| format!("{} UID {}", held.mailbox, held.uid)).collect();
+        let evidence = format!("is in {account} {places:?}, and should be there {expected:?} times");
+        if copies.len() < *expected.start() {
+            return Err((loss_rule(message), evidence));
+        }
+        if copies.len() > *expected.end() {
+            return Err((
+                if *expected.end() == 0 { "I13: removed mail returns" } else { "I3: mail is doubled" },
+                evidence,
+            ));
+        }
+        for held in &copies {
+            match &held.text {
+                Ok(text) if text.ends_with(&message.body()) => {}
+                Ok(_) => return Err(("I1: a message has changed", evidence)),
+                Err(error) if message.is_safe(self.history) => {
+                    return Err(("I1: a body is missing", format!("{evidence}: {error}")));
+                }
+                Err(_) => {}
+            }
+        }
+        let edit = message
+            .edit
+            .as_ref()
+            .filter(|(_, edited, attempt)| edited == account && self.history.is_firm(*attempt));
+        let is_undone = match edit {
+            Some((Edit::Flag, ..)) => copies.iter().any(|held| !held.is_flagged),
+            Some((Edit::Move, ..)) => copies.iter().any(|held| held.mailbox != "Junk"),
+            _ => false,
+        };
+        if is_undone {
+            Err(("I1: a confirmed change is undone", format!("{evidence}, after {edit:?}")))
+        } else {
+            Ok(())
+        }
+    }
+
+    fn remote(&self, message: &Message, address: &str) -> Result<(), Breach> {
+        let is_copy = |it: &&Delivery| it.recipient == address && number_of(it) == Some(message.number);
+        let copies: Vec<_> = self.deliveries.iter().filter(is_copy).collect();
+        if copies.is_empty() && message.is_safe(self.history) {
+            return Err((loss_rule(message), format!("has not reached {address}")));
+        }
+        if copies.iter().any(|copy| !copy.text.ends_with(&message.body())) {
+            return Err(("I1: a message has changed", format!("on its way to {address}")));
+        }
+        match copies.windows(2).find(|pair| !self.may_be_repeated(pair[0], pair[1])) {
+            Some(pair) => Err((
+                "I3: mail is sent twice",
+                format!("has reached {address} at {:?} and {:?}", pair[0].at, pair[1].at),
+            )),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns whether the acknowledgement of a delivery, or its record, may have been lost.
+    fn may_be_repeated(&self, first: &Delivery, second: &Delivery) -> bool {
+        use Kind::*;
+        let loses_records = |kind| {
+            let harmless = [
+                Rotation,
+                Backup,
+                Transfer,
+                ClockJump,
+                ClockRate,
+                RemoteDeferral,
+                RemoteLostReply,
+                WitnessRestart,
+            ];
+            !harmless.contains(&kind)
+                && ![BucketErrors, BucketLostReplies, BucketLateWrites, BucketOutage].contains(&kind)
+        };
+        first.is_reply_lost
+            || self.history.had_loss(first.at, second.at)
+            || self.history.had(
+                first.at.saturating_sub(RECOVERY_TIME),
+                first.at + RECORDING_TIME,
+                loses_records,
+            )
+    }
+
+    /// Looks for copies and reports that nothing has asked for.
+    fn strays(&self, message: &Message) -> Result<(), Breach> {
+        let has_copy = |held: &Vec<Held>| held.iter().any(|held| held.number == Some(message.number));
+        if let Some((account, _)) =
+            self.mail.iter().find(|(account, held)| !message.destinations.contains(account) && has_copy(held))
+        {
+            return Err(("I3: mail reaches another account", format!("is in {account}")));
+        }
+        let is_reported =
+            || self.deliveries.iter().any(|it| it.sender.is_empty() && is_report_on(&it.text, message));
+        match message.route {
+            Route::Mx { is_backup: true, .. } if is_reported() => {
+                Err(("I7: held mail causes a report", "to its sender".into()))
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+fn number_of(delivery: &Delivery) -> Option<usize> {
+    number_in(delivery.text.lines().find_map(|line| line.strip_prefix("Subject: "))?)
+}

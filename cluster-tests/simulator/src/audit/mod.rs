@@ -1,0 +1,13 @@
+//! Compares the healed installation with the ledger. It reads through the same protocols as users and operators do.
+//!
+//! Reading order: `verdict`, `operator`, `mailboxes`, then `copies`, `stores` and `takeover`.
+
+mod copies;
+mod mailboxes;
+mod operator;
+mod stores;
+mod takeover;
+mod verdict;
+
+pub(crate) use operator::attend_to_merges;
+pub(crate) use verdict::audit;

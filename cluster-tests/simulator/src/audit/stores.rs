@@ -1,0 +1,136 @@
+//! Checks what is stored besides the messages in mailboxes: replicas (I2), objects and backups (I5), settings (I12) and
+//! revocations (I13).
+
+use std::fs;
+use std::time::Duration;
+
+use anyhow::{Context, Result, ensure};
+use serde_json::Value;
+
+use super::mailboxes::{Mail, difference, read_all};
+use crate::installation::{DATA, Node};
+use crate::load::{Company, FEATURES};
+use crate::plan::{Kind, Topology};
+
+const STEP_TIMEOUT: Duration = Duration::from_secs(300);
+const TRIAL_RESTORE: &str = "sterna backup restore --all --trial --cluster-key /etc/sterna/cluster.key";
+
+/// Compares what each node shows. A voter is made the leader first, so that its own replica answers.
+pub(super) async fn check_replicas(company: &Company, mail: &Mail) -> Result<()> {
+    let it = &company.it;
+    let has_voters = matches!(it.shape.topology, Topology::Cluster | Topology::Regions) && !it.shape.moves;
+    for node in it.serving() {
+        if has_voters && node.is_primary.get() && !node.is_frontend {
+            let request = format!("POST /cluster/nodes/{}/lead", it.look(node, "/cluster").await?["node"]);
+            it.retry(STEP_TIMEOUT, async || it.call(node, &request, Value::Null).await)
+                .await
+                .context("transfer")?;
+        }
+        if let Some(evidence) = difference(mail, &read_all(company, node, false).await?) {
+            it.world.fail("I2: nodes show different mail", "", format!("{}: {evidence}", node.name));
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn check_bodies(company: &Company, node: &Node) -> Result<()> {
+    let it = &company.it;
+    let result =
+        it.call(node, "POST /bodies/verify?read=true", Value::Null).await.context("bodies verify")?;
+    let history = it.history.borrow();
+    for problem in result["problems"].as_array().into_iter().flatten().filter_map(Value::as_str) {
+        let is_leak = problem.contains("Unreferenced") || problem.contains("Orphan");
+        // The manual allows leaks after any loss, and missing bodies after a destruction.
+        if !history.losses.iter().any(|loss| is_leak || loss.is_final) {
+            it.world.fail(
+                if is_leak { "I5: an object leaks" } else { "I5: a needed object is missing" },
+                "",
+                problem,
+            );
+        }
+    }
+    // An object that was read is no abandoned upload, and was needed at least when it was written. A copy in the
+    // standby's bucket is younger than its original.
+    let has_true_clocks =
+        !history.had(Duration::ZERO, Duration::MAX, |kind| matches!(kind, Kind::ClockJump | Kind::ClockRate));
+    for deletion in it.buckets[0].deletions.borrow().iter().filter(|it| is_body(&it.key)) {
+        it.world.count("phase: object deleted");
+        let age = deletion.at - deletion.created;
+        if age + Duration::from_secs(2) < Duration::from_secs(it.shape.grace_seconds)
+            && has_true_clocks
+            && !it.shape.has_standby_bucket
+        {
+            let evidence =
+                format!("{} is deleted at {:?}, {age:?} after it was written", deletion.key, deletion.at);
+            it.world.fail("I5: an object is deleted within its grace period", &deletion.key, evidence);
+        }
+    }
+    Ok(())
+}
+
+fn is_body(key: &str) -> bool {
+    key.starts_with("segments/") || key.starts_with("bodies/")
+}
+
+pub(super) async fn check_features(company: &Company, node: &Node) -> Result<()> {
+    for (index, feature) in FEATURES.iter().enumerate() {
+        if !company
+            .ledger()
+            .stored
+            .iter()
+            .any(|stored| stored.feature == index && stored.attempt.acknowledged.is_some())
+        {
+            continue;
+        }
+        let present = company.read_feature(node, feature).await.context(feature.title)?;
+        let ledger = company.ledger();
+        let history = company.it.history.borrow();
+        for stored in
+            ledger.stored.iter().filter(|stored| stored.feature == index && !present.contains(&stored.name))
+        {
+            let word = feature.report.map(|word| word.replace("NAME", &stored.name));
+            let is_reported = word.is_none_or(|word| ledger.reported.iter().any(|line| line.contains(&word)));
+            let evidence = format!("the {} {} is gone", feature.title, stored.name);
+            if history.is_firm(stored.attempt) {
+                company.it.world.fail("I12: stored data is lost", &stored.name, evidence);
+            } else if history.survives_merges(stored.attempt) && !is_reported {
+                company.it.world.fail("I12: a merge drops data in silence", &stored.name, evidence);
+            }
+        }
+    }
+    Ok(())
+}
+
+pub(super) async fn check_revocations(company: &Company) {
+    let it = &company.it;
+    let mut leavers = company.ledger().leavers.clone();
+    leavers.retain(|leaver| {
+        leaver.revocation.as_ref().is_some_and(|(.., attempt)| it.history.borrow().survives_merges(*attempt))
+    });
+    let checks = leavers.iter().zip(it.serving().collect::<Vec<_>>().into_iter().cycle());
+    futures::future::join_all(checks.map(|(leaver, node)| company.check_revoked(node, leaver))).await;
+}
+
+/// Makes a last backup, which builds on the earlier ones, verifies all, and compares a trial copy with the original.
+pub(super) async fn check_backups(company: &Company, node: &Node, mail: &Mail) -> Result<()> {
+    let it = &company.it;
+    it.retry(STEP_TIMEOUT, async || it.call(node, "POST /backups", Value::Null).await)
+        .await
+        .context("backup")?;
+    let verified = it.call(node, "POST /backups/verify", Value::Null).await.context("verification")?;
+    let has_lost_bodies =
+        it.history.borrow().losses.iter().any(|loss| loss.is_final && loss.survivor.is_some());
+    ensure!(verified["problem_count"] == 0 || has_lost_bodies, "{verified}");
+    let key = it.world.machine(node.machine).folder.join(DATA).join("cluster.key");
+    fs::copy(key, it.path(&it.spare, "etc/sterna/cluster.key"))?;
+    let (status, line) = it.world.wait_for(it.start(&it.spare, TRIAL_RESTORE)).await;
+    ensure!(status == 0 || has_lost_bodies, "{TRIAL_RESTORE}: {line}");
+    if status == 0 {
+        it.release(&it.spare);
+        it.retry(STEP_TIMEOUT, async || it.look(&it.spare, "/domains").await).await.context("trial copy")?;
+        let copy = read_all(company, &it.spare, !has_lost_bodies).await?;
+        difference(mail, &copy).map_or(Ok(()), |evidence| Err(anyhow::Error::msg(evidence)))?;
+        it.world.count("phase: backup restored and compared");
+    }
+    Ok(())
+}

@@ -1,0 +1,11 @@
+//! The command line.
+#![expect(clippy::print_stdout, reason = "a command's output")]
+
+mod arguments;
+mod child;
+mod dispatch;
+mod replay;
+mod search;
+mod shrink;
+
+pub(crate) use dispatch::main;

@@ -1,0 +1,13 @@
+//! Carries out the faults and operations of a plan.
+//!
+//! Reading order: `schedule`, `strike`, then one file for each subject.
+
+mod disasters;
+mod links;
+mod nodes;
+mod operations;
+mod schedule;
+mod services;
+mod strike;
+
+pub(crate) use schedule::carry_out;

@@ -1,0 +1,69 @@
+//! The operator's commands. A refusal is no finding: under faults, any of them may fail.
+
+use std::time::Duration;
+
+use anyhow::{Result, ensure};
+use serde_json::{Value, json};
+
+use super::strike::Strike;
+use crate::installation::Node;
+
+/// A move must end within this time, although faults go on.
+const MOVE_TIMEOUT: Duration = Duration::from_secs(500);
+const MOVE_RUSH: Duration = Duration::from_secs(2);
+
+impl Strike {
+    /// Makes a request, and adds its outcome to the story.
+    pub(super) async fn command(&self, node: &Node, request: &str, body: Value) -> Result<Value> {
+        self.tell(format!("{request} at {}", node.name));
+        let result = self.it.call(node, request, body).await;
+        self.tell(result.as_ref().map_or_else(|error| format!("fails: {error:#}"), |_| "confirmed".into()));
+        if result.is_ok() {
+            self.it.world.count(format!("phase: {} confirmed", self.fault.kind.name()));
+        }
+        result
+    }
+
+    pub(super) async fn operate(&self, request: &str, body: Value) {
+        drop(self.command(self.console(), request, body).await);
+    }
+
+    pub(super) async fn transfer_leadership(&self) {
+        let node = self.console();
+        if let Ok(view) = self.it.look(node, "/cluster").await {
+            drop(
+                self.command(node, &format!("POST /cluster/nodes/{}/lead", view["node"]), Value::Null).await,
+            );
+        }
+    }
+
+    /// Moves the metadata to the other engine. Nodes get the new configuration at their next start.
+    pub(super) async fn move_metadata(&self) {
+        let it = &self.it;
+        let holds = self.chance(0.3);
+        let reach = async |stage: &str, hold: bool| {
+            let view = it.look(self.console(), "/move").await?;
+            if view["stage"] == "prepared" || view["stage"] == "held" && !hold {
+                it.rush_until.set(it.world.now() + MOVE_RUSH);
+                self.command(self.console(), "POST /move", json!({"hold": hold})).await?;
+            }
+            ensure!(view["stage"] == stage, "the move reports {view}");
+            Ok(())
+        };
+        let result = async {
+            if holds {
+                it.retry(MOVE_TIMEOUT, async || reach("held", true).await).await?;
+                it.world.sleep(self.duration()).await;
+            }
+            it.retry(MOVE_TIMEOUT, async || reach("moved", false).await).await
+        };
+        match result.await {
+            Ok(()) => {
+                it.world.count("phase: metadata moved");
+                self.tell("done");
+                it.has_moved.set(true);
+            }
+            Err(error) => it.world.fail("I4: a move does not end", "", format!("{error:#}")),
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Starts each fault at its time.
+
+use std::cell::Cell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use anyhow::Result;
+use serde_json::{Value, json};
+
+use super::strike::Strike;
+use crate::installation::Installation;
+use crate::plan::{Class, Fault, Kind};
+
+/// An aimed fault that sees no new phase within this time hits any node.
+const AIM_TIMEOUT: Duration = Duration::from_secs(20);
+/// A disaster is left out if the installation is not healthy within this time.
+const HEALTH_TIMEOUT: Duration = Duration::from_secs(120);
+/// Before a disaster, the copies get this long to include what the last merge has added.
+const CALM_TIME: Duration = Duration::from_secs(8);
+const RUSH_TIME: Duration = Duration::from_millis(400);
+
+#[derive(Default)]
+struct Progress {
+    running: Cell<usize>,
+    /// While a disaster is under way, the operator begins no switch.
+    has_disaster: Cell<bool>,
+    admits_others: Cell<bool>,
+}
+
+/// Carries out the faults, and returns when all have ended.
+pub(crate) async fn carry_out(it: &Rc<Installation>, faults: &[Fault], length: Duration) {
+    let world = &it.world;
+    let progress = Rc::new(Progress { admits_others: true.into(), ..Progress::default() });
+    let mut elapsed = Duration::ZERO;
+    for fault in faults {
+        world.sleep(fault.at - std::mem::replace(&mut elapsed, fault.at)).await;
+        let strike = Strike::new(it, fault);
+        if fault.kind.class() == Class::Disaster {
+            world.until(|| progress.running.get() == 0).await;
+            if let Err(error) = become_calm(it).await {
+                strike.tell(format!("left out: {error:#}"));
+                continue;
+            }
+            progress.has_disaster.set(true);
+            progress.admits_others.set(false);
+        } else if fault.kind == Kind::Switch && progress.has_disaster.get() {
+            continue;
+        }
+        progress.running.update(|running| running + 1);
+        world.spawn(run(strike, progress.clone()));
+        world.until(|| progress.admits_others.get()).await;
+    }
+    world.sleep(length.saturating_sub(elapsed)).await;
+    world.until(|| progress.running.get() == 0).await;
+}
+
+async fn become_calm(it: &Installation) -> Result<()> {
+    it.retry(HEALTH_TIMEOUT, async || it.check_health().await).await?;
+    it.world.sleep(CALM_TIME).await;
+    it.check_health().await
+}
+
+async fn run(mut strike: Strike, progress: Rc<Progress>) {
+    let it = strike.it.clone();
+    let Fault { kind, is_aimed, has_rush, .. } = strike.fault;
+    if is_aimed && kind.class() == Class::Disturbance {
+        let (phases, _) = it.last_phase.get();
+        let phase = it.world.within(AIM_TIMEOUT, it.world.until(|| it.last_phase.get().0 > phases)).await;
+        strike.aim = phase.map(|()| it.last_phase.get().1);
+        it.world.sleep(strike.seconds(0.0..1.0).mul_f64(strike.one_of(&[0.02, 1.0]))).await;
+    }
+    if has_rush {
+        it.rush_until.set(it.world.now() + RUSH_TIME);
+        it.world.sleep(RUSH_TIME / 2).await;
+    }
+    let class = if kind.class() == Class::Operation { "operation" } else { "fault" };
+    it.world.count(format!("{class}: {}", kind.name()));
+    let span = it.history.borrow_mut().begin(kind, it.world.now());
+    if kind.class() == Class::Disaster {
+        if let Err(error) = strike.disaster(|| progress.admits_others.set(true)).await {
+            it.world.fail(
+                "I4: the manual's steps after a loss fail",
+                "",
+                format!("{}: {error:#}", kind.name()),
+            );
+        }
+        progress.has_disaster.set(false);
+        progress.admits_others.set(true);
+    } else {
+        strike.disturb_or_operate().await;
+    }
+    it.history.borrow_mut().end(span, it.world.now());
+    progress.running.update(|running| running - 1);
+}
+
+impl Strike {
+    async fn disaster(&self, admit: impl FnOnce()) -> Result<()> {
+        match self.fault.kind {
+            Kind::LostDisk => self.lose_disk(admit).await,
+            Kind::OldCopy => self.put_back_old_copy().await,
+            Kind::LostMajority => self.lose_majority().await,
+            Kind::LostInstallation => self.lose_installation().await,
+            kind => self.lose_region(kind == Kind::LostRegion, admit).await,
+        }
+    }
+
+    async fn disturb_or_operate(&self) {
+        match self.fault.kind {
+            Kind::Kill => self.kill(&self.victims()).await,
+            Kind::Restart => self.restart().await,
+            Kind::Pause => self.pause().await,
+            Kind::PowerLoss => self.lose_power(&self.victims()).await,
+            Kind::FailedSync => self.fail_syncs().await,
+            Kind::FullDisk => self.fill_disk().await,
+            Kind::SlowDisk => self.slow_down_disk().await,
+            Kind::ClockJump => self.jump_clock().await,
+            Kind::ClockRate => self.change_clock_rate().await,
+            Kind::Partition => self.partition().await,
+            Kind::OneWayCut => self.cut_one_way().await,
+            Kind::Flapping => self.flap().await,
+            Kind::SlowLink => self.slow_down_links().await,
+            Kind::SlowConnection => self.slow_down_connection().await,
+            Kind::Reset => self.reset_connections(),
+            Kind::Isolation => self.isolate().await,
+            Kind::BucketErrors => self.disturb_bucket(|faults| &faults.errors).await,
+            Kind::BucketLostReplies => self.disturb_bucket(|faults| &faults.lost_replies).await,
+            Kind::BucketLateWrites => self.disturb_bucket(|faults| &faults.late_writes).await,
+            Kind::BucketOutage => self.disturb_bucket(|faults| &faults.outages).await,
+            Kind::WitnessRestart => self.restart_witness(false).await,
+            Kind::WitnessLostFolder => self.restart_witness(true).await,
+            Kind::RemoteDeferral => self.raise(&self.it.remote.deferrals, "remote").await,
+            Kind::RemoteLostReply => self.raise(&self.it.remote.lost_replies, "remote").await,
+            Kind::DatabaseFaults => self.disturb_database().await,
+            Kind::DatabaseRecovery => self.recover_database().await,
+            Kind::Switch => self.operate("POST /region/switch", json!({})).await,
+            Kind::Rotation => self.operate("POST /cluster/key/rotate", Value::Null).await,
+            Kind::Backup => self.operate("POST /backups", Value::Null).await,
+            Kind::Transfer => self.transfer_leadership().await,
+            Kind::Move => self.move_metadata().await,
+            kind => unreachable!("{kind:?} is a disaster"),
+        }
+    }
+}

@@ -1,0 +1,85 @@
+//! One fault while it lasts, and the choices that all kinds make.
+
+use std::cell::RefCell;
+use std::rc::Rc;
+use std::time::Duration;
+
+use rand::distr::uniform::{SampleRange, SampleUniform};
+use rand::rngs::StdRng;
+use rand::seq::IndexedRandom;
+use rand::{Rng, SeedableRng};
+
+use crate::installation::{Installation, Node};
+use crate::plan::Fault;
+
+pub(super) struct Strike {
+    pub(super) it: Rc<Installation>,
+    pub(super) fault: Fault,
+    pub(super) random: RefCell<StdRng>,
+    /// The node whose new phase it has waited for.
+    pub(super) aim: Option<usize>,
+}
+
+pub(super) fn names(nodes: &[&Node]) -> String {
+    nodes.iter().map(|node| node.name.as_str()).collect::<Vec<_>>().join(" ")
+}
+
+impl Strike {
+    pub(super) fn new(it: &Rc<Installation>, fault: &Fault) -> Self {
+        Self {
+            it: it.clone(),
+            fault: fault.clone(),
+            random: StdRng::seed_from_u64(fault.seed).into(),
+            aim: None,
+        }
+    }
+
+    pub(super) fn tell(&self, text: impl AsRef<str>) {
+        let source = format!("fault {}", self.fault.number);
+        self.it.tell(&source, format!("{}: {}", self.fault.kind.name(), text.as_ref()));
+    }
+
+    pub(super) fn chance(&self, probability: f64) -> bool {
+        self.random.borrow_mut().random_bool(probability)
+    }
+
+    pub(super) fn among<T: SampleUniform>(&self, range: impl SampleRange<T>) -> T {
+        self.random.borrow_mut().random_range(range)
+    }
+
+    pub(super) fn one_of<T: Copy>(&self, choices: &[T]) -> T {
+        *choices.choose(&mut *self.random.borrow_mut()).expect("a choice")
+    }
+
+    pub(super) fn seconds(&self, range: std::ops::Range<f64>) -> Duration {
+        Duration::from_secs_f64(self.among(range))
+    }
+
+    /// Returns a time that is shorter than an election, shorter than a lease, or longer.
+    pub(super) fn duration(&self) -> Duration {
+        let (least, most) = self.one_of(&[(0.05, 2.0), (0.05, 2.0), (2.0, 15.0), (2.0, 15.0), (15.0, 60.0)]);
+        self.seconds(least..most)
+    }
+
+    /// Announces a fault, and waits while it lasts.
+    pub(super) async fn last(&self, what: impl AsRef<str>) {
+        let duration = self.duration();
+        self.tell(format!("{} for {:.1} s", what.as_ref(), duration.as_secs_f64()));
+        self.it.world.sleep(duration).await;
+    }
+
+    pub(super) fn node(&self) -> &Node {
+        &self.it.nodes[self.aim.unwrap_or_else(|| self.among(0..self.it.nodes.len()))]
+    }
+
+    /// Returns one node, or sometimes its whole region.
+    pub(super) fn victims(&self) -> Vec<&Node> {
+        let node = self.node();
+        if self.chance(0.2) { self.it.region(node.region) } else { vec![node] }
+    }
+
+    /// Returns a node of the primary region for a command.
+    pub(super) fn console(&self) -> &Node {
+        self.it.any_primary(&mut self.random.borrow_mut())
+    }
+}

@@ -1,0 +1,137 @@
+//! The configuration file of a node, as the operator writes it before each start.
+
+use super::machines::{Installation, Node};
+use crate::plan::Topology;
+use crate::services::bucket;
+use crate::world::MachineId;
+
+pub(super) const REGIONS: [&str; 2] = ["south", "north"];
+/// The data folder, below the machine's folder.
+pub(crate) const DATA: &str = "var/lib/sterna";
+/// The first password of each account.
+pub(crate) const PASSWORD: &str = "correct horse battery";
+
+const COMMON: &str = r#"
+[smtp]
+mx = ["0.0.0.0:25"]
+submission = ["0.0.0.0:587"]
+submissions = []
+[managesieve]
+listen = []
+[http]
+listen = ["0.0.0.0:8425"]
+token_file = "/etc/sterna/token"
+[monitoring]
+listen = ["0.0.0.0:8427"]
+[login]
+trusted_networks = ["203.0.113.9"]
+shared_sources = ["203.0.113.9"]
+hash_memory_kib = 8192
+hash_passes = 1
+[dns]
+servers = ["198.51.100.25:53"]
+[policy]
+unknown_recipients = 0
+[outbound]
+ipv6 = false
+[queue]
+first_retry_seconds = 5
+longest_retry_seconds = 20
+"#;
+
+impl Installation {
+    fn address(&self, machine: MachineId, port: u16) -> String {
+        format!("{}:{port}", self.world.machine(machine).address)
+    }
+
+    fn bucket_settings(&self, index: usize) -> String {
+        let endpoint = self.address(self.buckets[index].machine, bucket::PORT);
+        format!(
+            "store = \"s3\"\nbucket = \"mail{index}\"\nregion = \"any\"\nendpoint = \"http://{endpoint}\"\n\
+             plain_http = true\n"
+        )
+    }
+
+    fn metadata_settings(&self) -> String {
+        let engines = match self.shape.topology {
+            Topology::Server => ["local", "foundationdb"],
+            Topology::Cluster | Topology::Regions => ["raft", "foundationdb"],
+            Topology::Foundationdb => ["foundationdb", "raft"],
+        };
+        let mut text = format!("[metadata]\nengine = {:?}\n", engines[usize::from(self.has_moved.get())]);
+        let is_prepared = self.shape.moves && !self.has_moved.get();
+        if is_prepared {
+            text += &format!("move_to = {:?}\n", engines[1]);
+        }
+        if is_prepared || text.contains("foundationdb") {
+            text += "cluster_file = \"/etc/sterna/fdb.cluster\"\nclient_library = \"/usr/lib/libfdb_c.so\"\n";
+        }
+        text
+    }
+
+    fn cluster_settings(&self, node: &Node) -> String {
+        let shape = &self.shape;
+        let mut text = format!(
+            "[cluster]\nlisten = [\"0.0.0.0:8426\"]\naddress = {:?}\nsecret_file = \"/etc/sterna/cluster-secret\"\n\
+             frontend = {}\nstandby = {}\n",
+            self.address(node.machine, 8426),
+            node.is_frontend,
+            shape.has_standby,
+        );
+        if self.metadata_settings().contains("raft") {
+            let voters = self.region(self.primary_region.get());
+            let voters: Vec<_> = voters.iter().map(|voter| self.address(voter.machine, 8426)).collect();
+            text += &format!("voters = {voters:?}\n");
+        }
+        if shape.topology == Topology::Regions {
+            text += &format!("region = {:?}\n", REGIONS[node.region % 2]);
+        }
+        if let Some(witness) = &self.witness {
+            let address = self.address(witness.machine, 8428);
+            text +=
+                &format!("[failover]\nwitness = {address:?}\nsecret_file = \"/etc/sterna/witness-secret\"\n");
+        }
+        text
+    }
+
+    pub(super) fn settings(&self, node: &Node) -> String {
+        let shape = &self.shape;
+        let mut text = format!(
+            "[server]\nhost_name = \"{}.one.example\"\nshutdown_grace_seconds = 4\n{COMMON}",
+            node.name
+        );
+        let serves_users = node.region != 1 || shape.has_standby;
+        let listen = |port: u16| if serves_users { format!("[\"0.0.0.0:{port}\"]") } else { "[]".into() };
+        text += &format!(
+            "[imap]\nimap = {}\nimaps = []\n[pop3]\npop3 = {}\npop3s = []\n",
+            listen(143),
+            listen(110)
+        );
+        text += &self.metadata_settings();
+        if shape.topology != Topology::Server {
+            text += &self.cluster_settings(node);
+        }
+        text += &format!(
+            "[bodies]\nstaging_octets = {}\nsegment_octets = {}\nsegment_age_seconds = {}\ngrace_seconds = {}\n",
+            shape.staging_octets, shape.segment_octets, shape.segment_age_seconds, shape.grace_seconds
+        );
+        if !shape.has_caches {
+            text += "cache_octets = 1048576\ndisk_cache_octets = 0\n";
+        }
+        if shape.has_bucket {
+            text += &self.bucket_settings(0);
+        }
+        let rate = shape.octets_per_second;
+        if shape.has_standby_bucket {
+            text += &format!(
+                "[standby]\noctets_per_second = {rate}\n[standby.bodies]\n{}",
+                self.bucket_settings(1)
+            );
+        }
+        if shape.has_backups {
+            text +=
+                &format!("[backup]\noctets_per_second = {rate}\nkeep_last = 3\n{}", self.bucket_settings(2));
+        }
+        text
+    }
+}

@@ -1,0 +1,145 @@
+//! Follows the nodes' logs and roles. It counts phases, and records the loss that a promotion may cause.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use serde_json::Value;
+
+use super::history::Loss;
+use super::machines::{Installation, Node};
+use crate::plan::{Kind, Topology};
+use crate::world::{Detail, Entry};
+
+const LOG_INTERVAL: Duration = Duration::from_millis(20);
+const ROLE_INTERVAL: Duration = Duration::from_secs(2);
+/// The primary region must have been unable to renew its lease within this time before a takeover. It covers the
+/// longest backoff of TCP.
+const TAKEOVER_CAUSE_AGE: Duration = Duration::from_secs(150);
+const PROMOTING: &str = "promoting this region";
+const PROMOTED: &str = "this region is the primary one now";
+const TAKING_OVER: &str = "lease has run out, taking over";
+
+/// Parts of log lines, and the phases that they show. Aimed faults wait for them.
+const PHASES: [(&str, &str); 11] = [
+    (TAKING_OVER, "takeover"),
+    ("takeover called off", "takeover called off"),
+    (PROMOTING, "promotion begun"),
+    (PROMOTED, "promotion done"),
+    ("switch of the primary region begun", "switch begun"),
+    ("restarting reason=", "restart in a new role"),
+    ("mail of the former primary region merged", "mail merged"),
+    ("former state is merged and deleted", "merge done"),
+    ("cluster key rotated", "key rotated"),
+    ("the group has copied its state", "old copy replaced"),
+    (": starting version", "start"),
+];
+
+impl Installation {
+    pub(crate) fn watch(self: &Rc<Self>) {
+        let this = self.clone();
+        self.world.spawn(async move {
+            let mut count = 0;
+            loop {
+                let entries = this.world.entries_after(count);
+                count += entries.len();
+                entries
+                    .iter()
+                    .filter(|entry| entry.detail == Detail::Log)
+                    .for_each(|entry| this.read_log(entry));
+                this.world.sleep(LOG_INTERVAL).await;
+            }
+        });
+        for index in (0..self.nodes.len()).filter(|_| self.shape.topology == Topology::Regions) {
+            let this = self.clone();
+            self.world.spawn(async move {
+                loop {
+                    // A node that does not answer keeps its last role.
+                    let _ = this.read_role(&this.nodes[index]).await;
+                    this.world.sleep(ROLE_INTERVAL).await;
+                }
+            });
+        }
+    }
+
+    fn read_log(&self, entry: &Entry) {
+        if entry.text.contains("panicked at") {
+            return self.world.fail("a process crashes", &entry.source, entry.text.clone());
+        }
+        let Some((part, phase)) = PHASES.iter().find(|(part, _)| entry.text.contains(part)) else { return };
+        let Some(index) = self.nodes.iter().position(|node| node.name == entry.source) else { return };
+        self.world.count(format!("phase: {phase}"));
+        self.tell(&entry.source, *phase);
+        self.last_phase.update(|(count, _)| (count + 1, index));
+        let region = self.nodes[index].region;
+        match *part {
+            TAKING_OVER => self.check_takeover(entry),
+            PROMOTING => self.begin_promotion(region),
+            PROMOTED => self.end_promotion(region),
+            _ => {}
+        }
+    }
+
+    fn check_takeover(&self, entry: &Entry) {
+        use Kind::*;
+        let is_cause = |kind| {
+            let spares_lease =
+                [Rotation, Backup, Transfer, ClockJump, ClockRate, RemoteDeferral, RemoteLostReply];
+            !spares_lease.contains(&kind)
+        };
+        if !self.history.borrow().had(entry.at.saturating_sub(TAKEOVER_CAUSE_AGE), entry.at, is_cause) {
+            self.world.fail(
+                "I4: a standby takes over from a sound region",
+                &entry.source,
+                entry.text.clone(),
+            );
+        }
+    }
+
+    /// Returns the last moment that all standbys of a region have reported as copied.
+    pub(crate) fn copied_until(&self, region: usize) -> Duration {
+        self.region(region).iter().map(|node| node.copied_until.get()).min().unwrap_or_default()
+    }
+
+    fn begin_promotion(&self, region: usize) {
+        let from = self.copied_until(region);
+        let losses = &mut self.history.borrow_mut().losses;
+        if !losses.iter().any(|loss| loss.until.is_none() && loss.survivor == Some(region)) {
+            losses.push(Loss { from, until: None, is_final: false, survivor: Some(region) });
+            self.tell("operator", format!("the copies were complete up to {:.1}", from.as_secs_f64()));
+            self.region(1 - region).iter().for_each(|node| node.is_former.set(!self.shape.has_witness));
+        }
+    }
+
+    fn end_promotion(&self, region: usize) {
+        if self.primary_region.replace(region) != region {
+            self.world.count("phase: failover");
+        }
+        if self.shape.has_witness {
+            self.history.borrow_mut().end_losses(self.world.now());
+        }
+    }
+
+    /// Asks a node for its role and the age of its copies.
+    pub(super) async fn read_role(&self, node: &Node) -> anyhow::Result<Value> {
+        let asked = self.world.now();
+        let view = self.look(node, "/region").await?;
+        let backup = &view["backup"];
+        if node.is_primary.replace(backup.is_null()) != backup.is_null() {
+            self.tell(
+                &node.name,
+                if backup.is_null() { "is in the primary region" } else { "is in the backup region" },
+            );
+        }
+        if !backup.is_null() {
+            node.is_former.set(false);
+        }
+        let bodies =
+            if backup["bodies"].is_null() { Some(0) } else { backup["bodies"]["age_seconds"].as_u64() };
+        if let Some((metadata, bodies)) = backup["copy_age_seconds"].as_u64().zip(bodies) {
+            // Ages are rounded down, and the node's clock may be slow by an eighth.
+            let age = Duration::from_secs(metadata.max(bodies) + 1).mul_f64(1.15);
+            node.copied_until.update(|until| until.max(asked.saturating_sub(age)));
+        }
+        Ok(view)
+    }
+}

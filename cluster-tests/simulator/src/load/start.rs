@@ -1,0 +1,75 @@
+//! Starts and stops the clients.
+
+use std::rc::Rc;
+use std::time::Duration;
+
+use rand::Rng;
+use rand::rngs::StdRng;
+use rand::seq::IteratorRandom;
+
+use super::company::{ACCOUNTS, Company};
+
+const RUSHING_CLIENTS: usize = 3;
+/// A rushing client sends at most this many messages in a row.
+const RUSH_MESSAGES: usize = 25;
+
+impl Company {
+    /// Runs one action in a task of its own, which [`Self::close`] waits for.
+    fn spawn(self: &Rc<Self>, action: impl AsyncFnOnce(&Rc<Self>, &mut StdRng) + 'static) {
+        let this = self.clone();
+        let mut random = self.it.world.random();
+        self.clients.update(|clients| clients + 1);
+        self.it.world.spawn(async move {
+            action(&this, &mut random).await;
+            this.clients.update(|clients| clients - 1);
+        });
+    }
+
+    /// Repeats an action about once in `paces`. A failed action is no finding by itself: the ledger has its outcome.
+    fn repeat<T>(self: &Rc<Self>, paces: f64, action: impl AsyncFn(&Rc<Self>, &mut StdRng) -> T + 'static) {
+        self.spawn(async move |this, random| {
+            while this.pause(random, paces).await {
+                action(this, random).await;
+            }
+        });
+    }
+
+    pub(crate) fn open(self: &Rc<Self>) {
+        // Senders do not wait for each other, so that a silent node does not end the load on the others.
+        self.repeat(0.8, async |this, _| this.spawn(async |this, random| this.send_in(random).await));
+        self.repeat(2.5, async |this, _| this.spawn(async |this, random| this.send_out(random).await));
+        for account in [ACCOUNTS[0], ACCOUNTS[2]] {
+            self.repeat(0.5, async move |this, random| this.use_mail(random, account).await);
+        }
+        for index in 0..self.it.serving().count() {
+            self.repeat(1.0, async move |this, random| this.probe(random, &this.it.nodes[index]).await);
+        }
+        self.repeat(10.0, async |this, random| this.use_pop3(random).await);
+        self.repeat(1.2, async |this, random| this.administer(random).await);
+        for _ in 0..RUSHING_CLIENTS {
+            self.spawn(async |this, random| this.rush(random).await);
+        }
+    }
+
+    async fn rush(&self, random: &mut StdRng) {
+        let world = &self.it.world;
+        let is_rush = || world.now() < self.it.rush_until.get() && !self.is_closed.get();
+        while !self.is_closed.get() {
+            world.until(|| is_rush() || self.is_closed.get()).await;
+            let node = self.it.serving().choose(random).expect("a node");
+            let mut left = 0..RUSH_MESSAGES;
+            match random.random_bool(0.5) {
+                true => drop(self.append_while(random, node, || is_rush() && left.next().is_some()).await),
+                false if is_rush() => self.send_in(random).await,
+                false => {}
+            }
+            world.sleep(Duration::from_millis(random.random_range(20..100))).await;
+        }
+    }
+
+    /// Stops the clients, and waits until each has its answer.
+    pub(crate) async fn close(&self) {
+        self.is_closed.set(true);
+        self.it.world.until(|| self.clients.get() == 0).await;
+    }
+}

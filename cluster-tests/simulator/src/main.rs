@@ -1,0 +1,19 @@
+//! Runs whole installations of the real server on simulated time, network and disks, and checks the invariants.
+//! `docs/develop/simulation.md` says how to use it.
+//!
+//! Reading order: `scenario`, then `plan`, `world`, `installation`, `load`, `faults` and `audit`.
+
+mod audit;
+mod clients;
+mod command;
+mod faults;
+mod installation;
+mod load;
+mod plan;
+mod scenario;
+mod services;
+mod world;
+
+fn main() -> anyhow::Result<std::process::ExitCode> {
+    command::main()
+}

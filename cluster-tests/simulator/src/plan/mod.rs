@@ -1,0 +1,9 @@
+//! What a seed decides before the run: the installation, its load, and a list of faults.
+
+mod draw;
+mod kinds;
+mod shape;
+
+pub(crate) use draw::{Fault, Plan};
+pub(crate) use kinds::{Class, Kind};
+pub(crate) use shape::{Shape, Topology};
