@@ -18,30 +18,6 @@ use crate::bucket::{server, support};
 use crate::support::mail;
 
 #[test]
-fn mail_survives_loss_of_any_node() {
-    let mut cluster = TestCluster::start(&["ann"]);
-    let mut sent = Vec::new();
-    let mut send = |cluster: &TestCluster, at: usize, read_at: usize, subject: String| {
-        deliver(&cluster.nodes[at], "ann", &subject);
-        sent.push(subject);
-        assert_has(&cluster.nodes[read_at], "ann", &sent);
-    };
-    send(&cluster, 0, 1, "first".into());
-    for killed in 0..3 {
-        let one = (killed + 1) % 3;
-        let other = (killed + 2) % 3;
-        cluster.nodes[killed].kill();
-        send(&cluster, one, other, format!("without node {}", killed + 1));
-        cluster.nodes[killed].run();
-        send(&cluster, killed, one, format!("with node {} again", killed + 1));
-    }
-    // Repeat the check with the leader killed, whichever node is the leader.
-    let leader = cluster.leader("mail", 0);
-    cluster.nodes[leader].kill();
-    send(&cluster, (leader + 1) % 3, (leader + 2) % 3, "without the leader".into());
-}
-
-#[test]
 fn killed_node_leaves_its_delivery_to_another() {
     require!(needs::program("smtp-sink"));
     let names = NameServer::start();

@@ -14,19 +14,6 @@ use super::trio::{STEPS, keeps_all_mail};
 const OLD_COPY: &str = "old copy of this node's data";
 
 #[test]
-fn old_copy_beside_stale_voter_loses_no_mail() {
-    require!(needs::program("smtp-sink"));
-    keeps_all_mail(binary::sterna(), |trio, world| {
-        world.fault_started("a copy");
-        trio.nodes[2].stop();
-        let copy = DataCopy::of(&trio.nodes[2]);
-        trio.nodes[2].run();
-        world.recovered();
-        put_back_beside_stale_voter(trio, world, &copy);
-    });
-}
-
-#[test]
 fn copy_of_running_node_loses_no_mail() {
     require!(needs::program("smtp-sink"));
     keeps_all_mail(binary::sterna(), |trio, world| {

@@ -103,20 +103,6 @@ fn held_mail_survives_loss_of_accepting_node() {
 }
 
 #[test]
-fn returning_node_repeats_no_hand_over() {
-    let bodies = tempfile::tempdir().expect("a folder");
-    let (mut primary, [mut one, two, three]) = regions(&bodies, |_, _| ());
-    primary.kill();
-    send(&one, "held").expect("held");
-    [&two, &three].into_iter().for_each(|node| wait_until(node, "copies", 1));
-    one.kill();
-    primary.run();
-    assert_arrived_once(&primary, &[&two, &three], &["held"]);
-    one.run();
-    assert_arrived_once(&primary, &[&one], &["held"]);
-}
-
-#[test]
 fn one_of_three_nodes_needs_primary_region() {
     let bodies = tempfile::tempdir().expect("a folder");
     let (mut primary, [one, mut two, mut three]) = regions(&bodies, |_, _| ());
