@@ -1,4 +1,4 @@
-//! Three nodes under SMTP and IMAP load with all kinds of faults, followed by an audit of every message.
+//! Three nodes under SMTP and IMAP load with faults, followed by an audit of every message.
 
 use std::collections::{BTreeMap, HashMap};
 use std::ops::RangeInclusive;
@@ -36,6 +36,15 @@ const STEPS: RangeInclusive<u64> = 100..=700;
 const SEED: u64 = 5321;
 /// Timeout of `bodies verify`, which has many bodies to check after a long run.
 const VERIFIED_WITHIN: Duration = Duration::from_secs(600);
+/// The faults of a run without `STERNA_ZERO_LOSS_SECONDS`: one each of a real process, disk, network and bucket,
+/// and clocks that are wrong by days, which the simulator does not have.
+const SHORT_RUN: [Fault; 5] = [
+    Fault::LeaderKilled,
+    Fault::AllLosePower,
+    Fault::LeaderCutOff,
+    Fault::BucketInTrouble,
+    Fault::ClocksLeap,
+];
 
 #[test]
 fn cluster_faults_lose_no_acknowledged_mail() {
@@ -115,7 +124,7 @@ pub(super) fn options(far: &Far, s3: &S3Server) -> Options {
 /// For each kind of fault: how often it was injected, and the longest time until all nodes were ready again.
 pub(super) type Struck = BTreeMap<&'static str, (usize, Duration)>;
 
-/// Injects faults for the given duration. Without a duration, injects each kind once.
+/// Injects faults for the given duration. Without a duration, injects each selected kind once.
 fn strike_again_and_again(
     injector: &mut FaultInjector,
     world: &SharedState,
@@ -124,7 +133,7 @@ fn strike_again_and_again(
     let mut random = StdRng::seed_from_u64(world.seed);
     let begin = Instant::now();
     let mut struck = Struck::new();
-    let kinds = kinds();
+    let kinds = kinds(if long.is_some() { &Fault::ALL[..] } else { &SHORT_RUN[..] });
     for fault in faults::without_end(kinds, StdRng::seed_from_u64(world.seed), !injector.disks.is_empty()) {
         world.after_steps(random.random_range(STEPS));
         if long.map_or(struck.contains_key(fault.name()), |long| begin.elapsed() >= long) {
@@ -143,9 +152,9 @@ fn strike_again_and_again(
     struck
 }
 
-/// Parses the comma-separated faults in `STERNA_ZERO_LOSS_FAULTS`. Returns all faults if it is not set.
-fn kinds() -> Vec<Fault> {
-    let Ok(names) = std::env::var("STERNA_ZERO_LOSS_FAULTS") else { return Fault::ALL.to_vec() };
+/// Parses the comma-separated faults in `STERNA_ZERO_LOSS_FAULTS`. Returns `default` if it is not set.
+fn kinds(default: &[Fault]) -> Vec<Fault> {
+    let Ok(names) = std::env::var("STERNA_ZERO_LOSS_FAULTS") else { return default.to_vec() };
     let kind = |name: &str| {
         let found = Fault::ALL.into_iter().find(|fault| fault.name() == name.trim());
         found.unwrap_or_else(|| panic!("no fault is named {name:?}"))
