@@ -21,6 +21,13 @@ pub(crate) fn manages_memory(number: i64) -> bool {
     matches!(number, SYS_mmap | SYS_munmap | SYS_mprotect | SYS_mremap | SYS_madvise | SYS_brk)
 }
 
+/// Answers `uname` with the same names on every machine.
+fn describe_system(call: &Call) -> Answer {
+    let fields = ["Linux", "localhost", "6.1.0", "", "x86_64", ""].map(|name| format!("{name:\0<65}"));
+    call.fill(call.argument(0), fields.concat().as_bytes());
+    Ok(0)
+}
+
 impl Kernel {
     pub(crate) fn answer(&mut self, call: &Call) -> Answer {
         match call.number() {
@@ -104,7 +111,9 @@ impl Kernel {
             }
             SYS_getpid => Ok(PROCESS_ID.into()),
             SYS_gettid => Ok(self.threads.running_id().into()),
-            SYS_getuid | SYS_geteuid | SYS_getgid | SYS_getegid | SYS_uname => call.pass(),
+            // Each process sees itself as root, because the server makes other calls for other users.
+            SYS_getuid | SYS_geteuid | SYS_getgid | SYS_getegid => Ok(0),
+            SYS_uname => describe_system(call),
             SYS_prlimit64 => {
                 call.write(
                     call.argument(3),

@@ -156,5 +156,7 @@ replace! {
     writev(a, b, c) => libc::SYS_writev, [a, b, c & 0xffff_ffff, 0, 0, 0];
     recv(a, b, c, d) => libc::SYS_recvfrom, [a, b, c, d, 0, 0];
     send(a, b, c, d) => libc::SYS_sendto, [a, b, c, d, 0, 0];
+    // Since version 2.41, glibc computes the octets itself, with a key that Linux renews in real time.
+    getrandom(a, b, c) => libc::SYS_getrandom, [a, b, c, 0, 0, 0];
     sched_yield() => libc::SYS_sched_yield, [0; 6];
 }

@@ -199,7 +199,11 @@ impl Kernel {
             _ => [1, 3].map(|index| self.path(call, index, true)),
         };
         let kept = self.keep(&to.text);
+        let replaces_folder = status(libc::AT_FDCWD, &c_string(&to.text)).is_some_and(|it| is_folder(&it));
         call.pass_with(&[(from.index, &from.real), (to.index, &to.real)])?;
+        if replaces_folder {
+            self.record(FileEvent::FolderRemoved(to.text.clone()));
+        }
         self.record(match kept {
             Some(kept) => FileEvent::Replaced(from.text, to.text, kept),
             None => FileEvent::Renamed(from.text, to.text),
@@ -225,6 +229,7 @@ impl Kernel {
         if let Some(mut status) = call.read::<libc::stat>(place) {
             [status.st_atime, status.st_mtime, status.st_ctime] = [FILE_TIME; 3];
             [status.st_atime_nsec, status.st_mtime_nsec, status.st_ctime_nsec] = [0; 3];
+            [status.st_uid, status.st_gid] = [0; 2];
             call.write(place, status);
         }
         Ok(result)
