@@ -6,6 +6,7 @@ use std::time::Duration;
 use anyhow::{Context, Result};
 use clap::{Args, Parser};
 
+use super::host;
 use crate::installation::Binaries;
 use crate::plan::{Kind, Plan, Topology};
 
@@ -94,12 +95,14 @@ impl Setup {
             path.canonicalize().with_context(|| format!("{} is missing: build it", path.display()))
         };
         let library = |name: &str| find(simulator.with_file_name("deps").join(name));
-        Ok(Binaries {
+        let binaries = Binaries {
             sterna: find(self.sterna.clone().unwrap_or_else(|| simulator.with_file_name("sterna")))?,
             kernel: library("libsterna_simulator_kernel.so")?,
             foundationdb_client: library("libsterna_fdb_double.so")?,
             simulator,
-        })
+        };
+        host::check_preloading(&binaries)?;
+        Ok(binaries)
     }
 }
 
@@ -126,14 +129,15 @@ impl Replay {
 
     /// Returns the command line for a shell.
     pub(super) fn command_line(&self, command: &str) -> String {
-        let variables = ["RUST_LOG", "STERNA_PLANTED_BUG"]
-            .map(|name| Some(format!("{name}={}", std::env::var(name).ok()?)));
-        let program = std::env::current_exe().unwrap_or_default().display().to_string();
-        let words = variables.into_iter().flatten().chain([program, command.into()]).chain(self.arguments());
         let is_plain =
             |word: &str| word.chars().all(|it| it.is_ascii_alphanumeric() || "-_=,./".contains(it));
         let quote =
             |word: String| if is_plain(&word) { word } else { format!("'{}'", word.replace('\'', r"'\''")) };
-        words.map(quote).collect::<Vec<_>>().join(" ")
+        // A shell takes an assignment for a command if its name is quoted.
+        let variables = ["RUST_LOG", "STERNA_PLANTED_BUG"]
+            .map(|name| Some(format!("{name}={}", quote(std::env::var(name).ok()?))));
+        let program = std::env::current_exe().unwrap_or_default().display().to_string();
+        let words = [program, command.into()].into_iter().chain(self.arguments()).map(quote);
+        variables.into_iter().flatten().chain(words).collect::<Vec<_>>().join(" ")
     }
 }

@@ -4,6 +4,7 @@
 mod arguments;
 mod child;
 mod dispatch;
+mod host;
 mod replay;
 mod search;
 mod shrink;

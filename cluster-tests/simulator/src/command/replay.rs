@@ -9,6 +9,7 @@ use rustix::thread::sched_getcpu;
 
 use super::arguments::Run;
 use super::child::stay_on;
+use super::host;
 use crate::scenario;
 use crate::world::{Detail, Entry};
 
@@ -34,7 +35,7 @@ pub(super) fn run(run: &Run) -> Result<bool> {
     fix_addresses()?;
     stay_on(sched_getcpu())?;
     let plan = run.replay.plan();
-    let folder = tempfile::Builder::new().prefix("sterna-simulator-").tempdir_in("/dev/shm")?;
+    let (folder, _lock) = host::create_folder()?;
     let (outcome, timeline) = scenario::run(&plan, &run.replay.setup.binaries()?, folder.path());
     let out = &mut std::io::BufWriter::new(std::io::stdout().lock());
     if run.json {

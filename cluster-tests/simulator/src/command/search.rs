@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::Result;
+use anyhow::{Result, ensure};
 use rustix::thread::{CpuSet, sched_getaffinity};
 
 use super::arguments::{Replay, Search};
@@ -63,6 +63,7 @@ pub(super) fn run(search: &Search) -> Result<bool> {
         jobs.into_iter().try_for_each(|job| job.join().expect("no panic"))
     })?;
     let totals = totals.into_inner().expect("no panic");
+    ensure!(totals.seeds > 0, "no seed has run: check the filters and limits");
     totals.print(began);
     if let Some(first) = totals.failed.first().filter(|_| !search.keep_going) {
         shrink::run(first)?;

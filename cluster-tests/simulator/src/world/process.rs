@@ -11,10 +11,12 @@ use sterna_simulator_wire::{Input, Report, Turn, encode, receive};
 use super::events::EventKey;
 use super::machine::MachineId;
 
+const LIBRARY: &str = "./usr/lib/kernel.so";
+
 /// The variables of each process. They remove the sources of chance that make no system call.
 const ENVIRONMENT: [(&str, &str); 6] = [
     ("STERNA_SIMULATED", "1"),
-    ("LD_PRELOAD", "./usr/lib/kernel.so"),
+    ("LD_PRELOAD", LIBRARY),
     // Hides RDRAND and RDSEED from AWS-LC.
     ("OPENSSL_ia32cap", "~0x4000000000000000:~0x40000"),
     // A second arena would read files while it holds a lock. All threads are one thread of Linux, with one rseq area.
@@ -43,6 +45,8 @@ pub(super) struct Running {
 impl Running {
     /// Starts a program. All paths are relative, so that its stack has the same addresses in any folder.
     pub(super) fn start(folder: &Path, program: &Program) -> io::Result<Self> {
+        // A build may have removed the library. The loader would then let the program run on the real machine.
+        std::fs::metadata(folder.join(LIBRARY))?;
         let mut command = Command::new(format!("./usr/bin/{}", program.words[0]));
         command.arg0(&program.words[0]).args(&program.words[1..]).current_dir(folder);
         command.env_clear().envs(ENVIRONMENT).envs(program.variables.clone());
