@@ -3,14 +3,18 @@
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use super::mailboxes::{Held, Mail};
-use crate::installation::History;
+use anyhow::Result;
+use serde_json::json;
+
+use super::mailboxes::{Held, Mail, read_all};
+use crate::installation::{History, Node};
 use crate::load::{ACCOUNTS, Company, Edit, Ledger, Message, Route, number_in};
 use crate::plan::Kind;
 use crate::services::remote::Delivery;
 
-/// A fault can lose the record of a delivery to another server if it begins within this time after it.
-const RECORDING_TIME: Duration = Duration::from_secs(2);
+/// A node that serves within these times after a delivery to another server has recorded that delivery.
+const COMMIT_TIME: Duration = Duration::from_secs(1);
+const RECORDING_TIME: Duration = Duration::from_secs(6);
 /// After a fault, a node can take this long to reach the others again.
 const RECOVERY_TIME: Duration = Duration::from_secs(30);
 
@@ -114,7 +118,7 @@ impl Audit<'_> {
             match &held.text {
                 Ok(text) if text.ends_with(&message.body()) => {}
                 Ok(_) => return Err(("I1: a message has changed", evidence)),
-                Err(error) if message.is_safe(self.history) => {
+                Err(error) if message.was_accepted_safely(self.history) => {
                     return Err(("I1: a body is missing", format!("{evidence}: {error}")));
                 }
                 Err(_) => {}
@@ -145,7 +149,7 @@ impl Audit<'_> {
         if copies.iter().any(|copy| !copy.text.ends_with(&message.body())) {
             return Err(("I1: a message has changed", format!("on its way to {address}")));
         }
-        match copies.windows(2).find(|pair| !self.may_be_repeated(pair[0], pair[1])) {
+        match copies.windows(2).find(|pair| !self.may_be_repeated(pair[0])) {
             Some(pair) => Err((
                 "I3: mail is sent twice",
                 format!("has reached {address} at {:?} and {:?}", pair[0].at, pair[1].at),
@@ -155,29 +159,26 @@ impl Audit<'_> {
     }
 
     /// Returns whether the acknowledgement of a delivery, or its record, may have been lost.
-    fn may_be_repeated(&self, first: &Delivery, second: &Delivery) -> bool {
+    fn may_be_repeated(&self, first: &Delivery) -> bool {
         use Kind::*;
-        let loses_records = |kind| {
-            let harmless = [
-                Rotation,
-                Backup,
-                Transfer,
-                ClockJump,
-                ClockRate,
-                RemoteDeferral,
-                RemoteLostReply,
-                WitnessRestart,
-            ];
-            !harmless.contains(&kind)
-                && ![BucketErrors, BucketLostReplies, BucketLateWrites, BucketOutage].contains(&kind)
+        let Some(at) = first.acknowledged else { return true };
+        let history = self.history;
+        let until = at + RECORDING_TIME;
+        let spares_records = |kind| {
+            matches!(
+                kind,
+                Rotation | Backup | Transfer | ClockJump | ClockRate | RemoteDeferral | RemoteLostReply
+            ) || matches!(kind, BucketErrors | BucketLostReplies | BucketLateWrites | BucketOutage)
         };
-        first.is_reply_lost
-            || self.history.had_loss(first.at, second.at)
-            || self.history.had(
-                first.at.saturating_sub(RECOVERY_TIME),
-                first.at + RECORDING_TIME,
-                loses_records,
-            )
+        let stops_only_writes =
+            |kind| matches!(kind, FullDisk | SlowDisk | SlowConnection | DatabaseFaults | Move);
+        let had = |is_selected: &dyn Fn(Kind) -> bool| {
+            history.had(at.saturating_sub(RECOVERY_TIME), until, is_selected)
+        };
+        let could_record = history.has_served(first.from, at + COMMIT_TIME, until)
+            && history.starts.iter().all(|(node, start)| *node != first.from || !(at..until).contains(start))
+            && !had(&stops_only_writes);
+        history.had_loss(first.at, until) || !could_record && had(&|kind| !spares_records(kind))
     }
 
     /// Looks for copies and reports that nothing has asked for.
@@ -201,4 +202,40 @@ impl Audit<'_> {
 
 fn number_of(delivery: &Delivery) -> Option<usize> {
     number_in(delivery.text.lines().find_map(|line| line.strip_prefix("Subject: "))?)
+}
+
+/// Undeletes all that users have expunged, and checks that it returns: deleted mail is kept for 14 days (I12).
+pub(super) async fn check_deleted(company: &Company, node: &Node) -> Result<()> {
+    let it = &company.it;
+    for account in [ACCOUNTS[0], ACCOUNTS[2]] {
+        for mailbox in it.list(node, &format!("/accounts/{account}/deleted")).await? {
+            let request = format!("POST /accounts/{account}/deleted/{}/restore", mailbox["id"]);
+            it.call(node, &request, json!({"into": "Undeleted"})).await?;
+        }
+    }
+    let mail = read_all(company, node, false).await?;
+    for message in &company.ledger().messages {
+        let Some((edit, account, attempt)) = &message.edit else { continue };
+        let history = it.history.borrow();
+        let is_there =
+            mail.get(account).into_iter().flatten().any(|held| held.number == Some(message.number));
+        match edit {
+            Edit::Expunge if !is_there && message.is_safe(&history) => {
+                it.world.fail(
+                    "I12: deleted mail cannot be restored",
+                    &message.name(),
+                    format!("{} of {account}", message.name()),
+                );
+            }
+            Edit::Recall if is_there && history.survives_merges(*attempt) => {
+                it.world.fail(
+                    "I13: removed mail returns",
+                    &message.name(),
+                    format!("{account} undeletes {}", message.name()),
+                );
+            }
+            _ => {}
+        }
+    }
+    Ok(())
 }

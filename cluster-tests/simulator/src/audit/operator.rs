@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
 use crate::installation::Node;
-use crate::load::{Company, Edit, number_in};
+use crate::load::{ACCOUNTS, Company, Edit, number_in};
 
 const MERGE_INTERVAL: Duration = Duration::from_secs(5);
 
@@ -66,8 +66,12 @@ pub(super) async fn check_settled(company: &Company) -> Result<()> {
         return Err(if merges["items"][0].is_null() { error } else { error.context(merges.to_string()) });
     }
     for backup in it.nodes.iter().filter(|node| !node.is_primary.get()) {
-        let held = &it.look(backup, "/region").await?["backup"]["messages"];
-        ensure!(held["entries"] == 0, "{} holds mail: {held}", backup.name);
+        let held = &it.look(backup, "/region").await?["backup"];
+        ensure!(held["messages"]["entries"] == 0, "{} holds mail: {held}", backup.name);
+        // Otherwise they wait until their bodies are packed, which takes up to a minute.
+        let is_released = it.shape.has_standby_bucket && it.shape.segment_age_seconds > 5
+            || held["copies"] == 0 && held["kept_messages"] == 0;
+        ensure!(is_released, "{} keeps mail: {held}", backup.name);
     }
     let queue = it.list(node, "/queue").await?;
     for entry in queue.iter().filter(|entry| entry["state"] == "held") {
@@ -77,22 +81,25 @@ pub(super) async fn check_settled(company: &Company) -> Result<()> {
     Ok(())
 }
 
-/// Releases mail that a promotion has put on hold, and cancels that for deleted accounts.
+/// Releases mail that crashes or a promotion have put on hold, and cancels held mail that cannot be delivered.
 async fn resolve_hold(company: &Company, node: &Node, entry: &Value) -> Result<()> {
     let it = &company.it;
-    let recipient = text(&entry["recipients"][0], "address");
-    let is_for_leaver = recipient.starts_with("leaver");
-    ensure!(
-        is_for_leaver || !it.history.borrow().losses.is_empty(),
-        "mail is on hold without a cause: {entry}"
-    );
+    let pending = entry["recipients"].as_array().into_iter().flatten().find(|it| it["state"] == "pending");
+    let recipient = text(pending.unwrap_or(&entry["recipients"][0]), "address");
+    let is_undeliverable = !entry.to_string().contains("crashed repeatedly")
+        && entry["sender"] != ACCOUNTS[0]
+        && ["leaver", "visitor", "refused"].iter().any(|name| recipient.starts_with(name));
+    let has_cause = is_undeliverable
+        || entry.to_string().contains("crashed repeatedly")
+        || !it.history.borrow().losses.is_empty();
+    ensure!(has_cause, "mail is on hold without a cause: {entry}");
     if recipient.starts_with("new") {
         // The account may exist already.
         let _ = company.create_again(node, recipient).await;
     }
     let id = text(entry, "id");
     let request =
-        if is_for_leaver { format!("DELETE /queue/{id}") } else { format!("POST /queue/{id}/release") };
+        if is_undeliverable { format!("DELETE /queue/{id}") } else { format!("POST /queue/{id}/release") };
     it.tell("operator", format!("{request}, which is for {recipient}"));
     it.call(node, &request, Value::Null).await.map(drop)
 }
@@ -101,6 +108,15 @@ async fn resolve_hold(company: &Company, node: &Node, entry: &Value) -> Result<(
 pub(super) async fn empty_quarantine(company: &Company, node: &Node) -> Result<()> {
     for row in company.it.list(node, "/quarantine").await? {
         let number = number_in(text(&row, "subject")).context("a subject")?;
+        let release =
+            company.ledger().messages[number].edit.clone().filter(|(edit, ..)| *edit == Edit::Release);
+        if release.is_some_and(|(.., attempt)| company.it.history.borrow().survives_merges(attempt)) {
+            company.it.world.fail(
+                "I1: a confirmed change is undone",
+                &format!("m{number}"),
+                "it is in quarantine again",
+            );
+        }
         let attempt = company.attempt();
         company.ledger().messages[number].edit.get_or_insert((Edit::Release, String::new(), attempt));
         company.it.call(node, &format!("POST /quarantine/{}/release", text(&row, "id")), json!({})).await?;

@@ -8,11 +8,12 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use super::mailboxes::{Mail, difference, read_all};
-use crate::installation::{DATA, Node};
+use crate::installation::{Loss, Node};
 use crate::load::{Company, FEATURES};
 use crate::plan::{Kind, Topology};
 
 const STEP_TIMEOUT: Duration = Duration::from_secs(300);
+const KEY_TIMEOUT: Duration = Duration::from_secs(60);
 const TRIAL_RESTORE: &str = "sterna backup restore --all --trial --cluster-key /etc/sterna/cluster.key";
 
 /// Compares what each node shows. A voter is made the leader first, so that its own replica answers.
@@ -40,8 +41,10 @@ pub(super) async fn check_bodies(company: &Company, node: &Node) -> Result<()> {
     let history = it.history.borrow();
     for problem in result["problems"].as_array().into_iter().flatten().filter_map(Value::as_str) {
         let is_leak = problem.contains("Unreferenced") || problem.contains("Orphan");
-        // The manual allows leaks after any loss, and missing bodies after a destruction.
-        if !history.losses.iter().any(|loss| is_leak || loss.is_final) {
+        // The manual allows leaks after any loss, and missing bodies after the destruction of a region's bucket.
+        let destroys_bucket =
+            |loss: &Loss| loss.is_final && loss.survivor.is_some() && it.shape.has_standby_bucket;
+        if !history.losses.iter().any(|loss| is_leak || destroys_bucket(loss)) {
             it.world.fail(
                 if is_leak { "I5: an object leaks" } else { "I5: a needed object is missing" },
                 "",
@@ -101,6 +104,33 @@ pub(super) async fn check_features(company: &Company, node: &Node) -> Result<()>
     Ok(())
 }
 
+/// Checks that all nodes have one cluster key, and that it is none of those which a rotation has replaced.
+pub(super) async fn check_keys(company: &Company) -> Result<()> {
+    let it = &company.it;
+    let same = async || {
+        let key = it.cluster_key(&it.nodes[0])?;
+        for node in &it.nodes {
+            ensure!(
+                it.cluster_key(node)? == key,
+                "{} and {} have different keys",
+                it.nodes[0].name,
+                node.name
+            );
+        }
+        Ok(key)
+    };
+    let key = it.retry(KEY_TIMEOUT, same).await?;
+    let history = it.history.borrow();
+    let undone =
+        history.replaced_keys.iter().find(|(old, attempt)| *old == key && history.survives_merges(*attempt));
+    ensure!(
+        undone.is_none(),
+        "the key from before the rotation at {:?} is back",
+        undone.map(|(_, it)| it.began)
+    );
+    Ok(())
+}
+
 pub(super) async fn check_revocations(company: &Company) {
     let it = &company.it;
     let mut leavers = company.ledger().leavers.clone();
@@ -119,10 +149,10 @@ pub(super) async fn check_backups(company: &Company, node: &Node, mail: &Mail) -
         .context("backup")?;
     let verified = it.call(node, "POST /backups/verify", Value::Null).await.context("verification")?;
     let has_lost_bodies =
-        it.history.borrow().losses.iter().any(|loss| loss.is_final && loss.survivor.is_some());
+        it.history.borrow().losses.iter().any(|loss| loss.is_final && loss.survivor.is_some())
+            && it.shape.has_standby_bucket;
     ensure!(verified["problem_count"] == 0 || has_lost_bodies, "{verified}");
-    let key = it.world.machine(node.machine).folder.join(DATA).join("cluster.key");
-    fs::copy(key, it.path(&it.spare, "etc/sterna/cluster.key"))?;
+    fs::write(it.path(&it.spare, "etc/sterna/cluster.key"), it.cluster_key(node)?)?;
     let (status, line) = it.world.wait_for(it.start(&it.spare, TRIAL_RESTORE)).await;
     ensure!(status == 0 || has_lost_bodies, "{TRIAL_RESTORE}: {line}");
     if status == 0 {

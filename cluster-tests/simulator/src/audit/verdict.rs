@@ -42,11 +42,13 @@ pub(crate) async fn audit(company: &Company, times_takeover: bool) {
     copies::check(company, &mail);
     step(company, "I12: stored data cannot be read", stores::check_features(company, node)).await;
     stores::check_revocations(company).await;
+    step(company, "I12: a rotation of the key is undone", stores::check_keys(company)).await;
     step(company, "I5: bodies cannot be verified", stores::check_bodies(company, node)).await;
     step(company, "I4: a node does not serve", stores::check_replicas(company, &mail)).await;
     if it.shape.has_backups {
         step(company, "I5: a backup does not restore", stores::check_backups(company, node, &mail)).await;
     }
+    step(company, "I12: deleted mail cannot be restored", copies::check_deleted(company, node)).await;
 }
 
 /// Runs a check whose error breaks this rule.

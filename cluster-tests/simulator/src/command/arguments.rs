@@ -81,6 +81,9 @@ pub(super) struct Search {
     /// Runs each seed a second time, beside a busy processor, and compares the hashes.
     #[arg(long)]
     pub(super) twice: bool,
+    /// Does not shrink the first finding.
+    #[arg(long)]
+    pub(super) no_shrink: bool,
     /// Goes on after a finding, and does not shrink it.
     #[arg(long)]
     pub(super) keep_going: bool,

@@ -65,7 +65,7 @@ pub(super) fn run(search: &Search) -> Result<bool> {
     let totals = totals.into_inner().expect("no panic");
     ensure!(totals.seeds > 0, "no seed has run: check the filters and limits");
     totals.print(began);
-    if let Some(first) = totals.failed.first().filter(|_| !search.keep_going) {
+    if let Some(first) = totals.failed.first().filter(|_| !search.keep_going && !search.no_shrink) {
         shrink::run(first)?;
     }
     Ok(totals.failed.is_empty())

@@ -16,27 +16,40 @@ use crate::installation::{DATA, Loss, Node};
 const STEP_TIMEOUT: Duration = Duration::from_secs(400);
 /// With a witness, the operator promotes by hand only after this time.
 const FAILOVER_TIME: Duration = Duration::from_secs(90);
+/// Well below `failover.max_lag_seconds`, with the lease added.
+const SMALL_LAG: Duration = Duration::from_secs(25);
 /// A ready follower has all commits that are older than this.
 const REPLICATION_TIME: Duration = Duration::from_secs(5);
 
 impl Strike {
-    /// Runs `strike` during a fault that makes the copies in the other region lag.
-    async fn during_lag(&self, strike: impl Future<Output = ()>) {
+    /// Runs `strike` during a fault that makes the copies in the other region lag, and during a rush to a node.
+    async fn during_lag(&self, lag: Duration, target: &Node, strike: impl Future<Output = ()>) {
         let it = &self.it;
         let primary = it.primary_region.get();
-        let lag = if self.chance(0.2) { Duration::ZERO } else { self.seconds(1.0..40.0) };
+        let target = it.nodes.iter().position(|node| node.machine == target.machine);
         let fault = async {
-            let duration = lag + self.seconds(0.5..10.0);
+            let duration = lag + self.seconds(1.0..10.0);
+            let [primary_nodes, backup_nodes] = [primary, 1 - primary].map(|region| self.machines_of(region));
             if it.shape.has_standby_bucket && self.chance(0.4) {
-                self.cut(&self.machines_of(1 - primary), &[it.buckets[1 - primary].machine], duration).await;
-            } else if it.shape.nodes[1] > 0 {
-                self.cut(&self.machines_of(primary), &self.machines_of(1 - primary), duration).await;
+                self.cut(&backup_nodes, &[it.buckets[1 - primary].machine], duration).await;
+            } else if !backup_nodes.is_empty() && self.chance(0.2) {
+                self.cut_in_one_direction([&primary_nodes, &backup_nodes], duration).await;
+            } else if !backup_nodes.is_empty() {
+                self.cut(&primary_nodes, &backup_nodes, duration).await;
             }
         };
         futures::join!(fault, async {
-            it.world.sleep(lag).await;
+            let early = lag.mul_f64(self.among(0.0..0.7));
+            it.world.sleep(early).await;
+            self.rush(target).await;
+            it.world.sleep(lag - early).await;
+            self.rush(target).await;
             strike.await;
         });
+    }
+
+    fn lag(&self) -> Duration {
+        if self.chance(0.2) { Duration::ZERO } else { self.seconds(1.0..40.0) }
     }
 
     /// Destroys the disk of one node in a region of three or more.
@@ -51,7 +64,7 @@ impl Strike {
             self.last(&victim[0].name).await;
             self.switch_on(&victim);
         };
-        self.during_lag(strike).await;
+        self.during_lag(self.lag(), victim[0], strike).await;
         Ok(())
     }
 
@@ -152,7 +165,7 @@ impl Strike {
         };
         it.retry(STEP_TIMEOUT, back_up).await?;
         self.last("all disks are lost after a wait").await;
-        let key = fs::read(it.path(first, DATA).join("cluster.key"))?;
+        let key = it.cluster_key(first)?;
         self.destroy_all(None, lost_from);
         if self.chance(0.5) {
             it.buckets[0].destroy();
@@ -166,6 +179,9 @@ impl Strike {
         let it = &self.it;
         let lost = it.primary_region.get();
         let victims = it.region(lost);
+        let lag = self.lag();
+        // Without further faults, nothing may keep the standby from taking over by itself.
+        let is_automatic = it.shape.has_witness && lag < SMALL_LAG && self.chance(0.5);
         let strike = async {
             self.tell(format!("{} {}", names(&victims), if destroys { "destroyed" } else { "switched off" }));
             self.switch_off(&victims);
@@ -183,10 +199,12 @@ impl Strike {
                     it.buckets[lost].destroy();
                 }
             }
-            admit();
+            if !is_automatic {
+                admit();
+            }
         };
-        self.during_lag(strike).await;
-        self.promote(1 - lost).await?;
+        self.during_lag(lag, self.one_of(&it.region(1 - lost)), strike).await;
+        self.promote(1 - lost, is_automatic).await?;
         if destroys {
             it.history.borrow_mut().end_losses(it.world.now());
         }
@@ -195,7 +213,7 @@ impl Strike {
     }
 
     /// Waits until a region serves as the primary one, and promotes it by hand if no witness does.
-    async fn promote(&self, region: usize) -> Result<()> {
+    async fn promote(&self, region: usize, is_automatic: bool) -> Result<()> {
         let it = &self.it;
         let nodes = it.region(region);
         let serves = async || {
@@ -203,6 +221,7 @@ impl Strike {
             answers.into_iter().reduce(Result::or).expect("a node")
         };
         if !it.shape.has_witness || it.retry(FAILOVER_TIME, serves).await.is_err() {
+            ensure!(!is_automatic, "no failover within {FAILOVER_TIME:?}");
             let by_hand = async || {
                 drop(self.command(self.one_of(&nodes), "POST /region/promote", Value::Null).await);
                 it.retry(Duration::from_secs(30), serves).await

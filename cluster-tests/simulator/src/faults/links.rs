@@ -85,12 +85,24 @@ impl Strike {
         self.cut_unevenly(&one, &other, duration).await;
     }
 
-    pub(super) async fn cut_one_way(&self) {
-        let mut sides = self.sides();
+    /// Cuts the links from one of two sides to the other.
+    pub(super) async fn cut_in_one_direction(&self, mut sides: [&[MachineId]; 2], duration: Duration) {
         sides.rotate_left(self.among(0..2));
-        self.set_cut(&sides[0], &sides[1], true);
-        self.last(format!("{} to {}", self.describe(&sides[0]), self.describe(&sides[1]))).await;
-        self.set_cut(&sides[0], &sides[1], false);
+        let [from, to] = sides;
+        self.tell(format!(
+            "only {} to {} for {:.1} s",
+            self.describe(from),
+            self.describe(to),
+            duration.as_secs_f64()
+        ));
+        self.set_cut(from, to, true);
+        self.it.world.sleep(duration).await;
+        self.set_cut(from, to, false);
+    }
+
+    pub(super) async fn cut_one_way(&self) {
+        let [one, other] = self.sides();
+        self.cut_in_one_direction([&one, &other], self.duration()).await;
     }
 
     pub(super) async fn flap(&self) {
@@ -136,6 +148,7 @@ impl Strike {
     }
 
     /// Cuts the link between the regions, and after a gap the primary region's link to the witness too.
+    /// Sometimes one standby stays on the primary region's side.
     pub(super) async fn isolate(&self) {
         let region = self.console().region;
         let primary = self.machines_of(region);
@@ -145,8 +158,13 @@ impl Strike {
         others.retain(|machine| {
             self.it.witness.as_ref().is_some_and(|it| it.machine == *machine) || self.chance(0.3)
         });
-        let backup = self.machines_of(1 - region);
-        let between_regions = self.cut_unevenly(&primary, &backup, gap + silence + self.seconds(0.0..20.0));
+        let mut backup = self.machines_of(1 - region);
+        let mut primary_side = primary.clone();
+        if backup.len() > 1 && self.chance(0.4) {
+            primary_side.push(backup.remove(self.among(0..backup.len())));
+        }
+        let between_regions =
+            self.cut_unevenly(&primary_side, &backup, gap + silence + self.seconds(0.0..20.0));
         let from_others = async {
             self.it.world.sleep(gap).await;
             self.cut(&primary, &others, silence).await;

@@ -6,11 +6,11 @@ use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use super::strike::Strike;
-use crate::installation::Node;
+use crate::installation::{Attempt, Node};
 
 /// A move must end within this time, although faults go on.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(500);
-const MOVE_RUSH: Duration = Duration::from_secs(2);
+const MOVE_RUSH: Duration = Duration::from_secs(6);
 
 impl Strike {
     /// Makes a request, and adds its outcome to the story.
@@ -26,6 +26,31 @@ impl Strike {
 
     pub(super) async fn operate(&self, request: &str, body: Value) {
         drop(self.command(self.console(), request, body).await);
+    }
+
+    pub(super) async fn rotate_key(&self) {
+        let node = self.console();
+        let began = self.it.world.now();
+        let old = self.it.cluster_key(node);
+        if let (Ok(old), Ok(_)) = (old, self.command(node, "POST /cluster/key/rotate", Value::Null).await) {
+            let attempt = Attempt { began, acknowledged: Some(self.it.world.now()) };
+            self.it.history.borrow_mut().replaced_keys.push((old, attempt));
+        }
+    }
+
+    /// Switches the primary region, often while the standby cannot copy the newest bodies.
+    pub(super) async fn switch_regions(&self) {
+        let standby = 1 - self.console().region;
+        if !self.it.shape.has_standby_bucket || self.chance(0.4) {
+            return self.operate("POST /region/switch", json!({})).await;
+        }
+        let nodes = self.machines_of(standby);
+        let bucket = [self.it.buckets[standby].machine];
+        futures::join!(self.cut(&nodes, &bucket, self.seconds(8.0..25.0)), async {
+            self.rush(None).await;
+            self.it.world.sleep(self.seconds(1.0..6.0)).await;
+            self.operate("POST /region/switch", json!({})).await;
+        });
     }
 
     pub(super) async fn transfer_leadership(&self) {
@@ -44,7 +69,7 @@ impl Strike {
         let reach = async |stage: &str, hold: bool| {
             let view = it.look(self.console(), "/move").await?;
             if view["stage"] == "prepared" || view["stage"] == "held" && !hold {
-                it.rush_until.set(it.world.now() + MOVE_RUSH);
+                it.rush.set((it.world.now() + MOVE_RUSH, None));
                 self.command(self.console(), "POST /move", json!({"hold": hold})).await?;
             }
             ensure!(view["stage"] == stage, "the move reports {view}");
@@ -59,6 +84,7 @@ impl Strike {
         };
         match result.await {
             Ok(()) => {
+                it.rush.set(Default::default());
                 it.world.count("phase: metadata moved");
                 self.tell("done");
                 it.has_moved.set(true);

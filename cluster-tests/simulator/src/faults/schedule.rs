@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use anyhow::Result;
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::strike::Strike;
 use crate::installation::Installation;
@@ -17,7 +17,6 @@ const AIM_TIMEOUT: Duration = Duration::from_secs(20);
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(120);
 /// Before a disaster, the copies get this long to include what the last merge has added.
 const CALM_TIME: Duration = Duration::from_secs(8);
-const RUSH_TIME: Duration = Duration::from_millis(400);
 
 #[derive(Default)]
 struct Progress {
@@ -69,9 +68,10 @@ async fn run(mut strike: Strike, progress: Rc<Progress>) {
         strike.aim = phase.map(|()| it.last_phase.get().1);
         it.world.sleep(strike.seconds(0.0..1.0).mul_f64(strike.one_of(&[0.02, 1.0]))).await;
     }
-    if has_rush {
-        it.rush_until.set(it.world.now() + RUSH_TIME);
-        it.world.sleep(RUSH_TIME / 2).await;
+    if has_rush && kind.class() != Class::Disaster {
+        let target = strike.aim.unwrap_or_else(|| strike.among(0..it.nodes.len()));
+        strike.aim = Some(target);
+        strike.rush(Some(target).filter(|_| strike.chance(0.6))).await;
     }
     let class = if kind.class() == Class::Operation { "operation" } else { "fault" };
     it.world.count(format!("{class}: {}", kind.name()));
@@ -132,8 +132,8 @@ impl Strike {
             Kind::RemoteLostReply => self.raise(&self.it.remote.lost_replies, "remote").await,
             Kind::DatabaseFaults => self.disturb_database().await,
             Kind::DatabaseRecovery => self.recover_database().await,
-            Kind::Switch => self.operate("POST /region/switch", json!({})).await,
-            Kind::Rotation => self.operate("POST /cluster/key/rotate", Value::Null).await,
+            Kind::Switch => self.switch_regions().await,
+            Kind::Rotation => self.rotate_key().await,
             Kind::Backup => self.operate("POST /backups", Value::Null).await,
             Kind::Transfer => self.transfer_leadership().await,
             Kind::Move => self.move_metadata().await,

@@ -12,6 +12,8 @@ use rand::{Rng, SeedableRng};
 use crate::installation::{Installation, Node};
 use crate::plan::Fault;
 
+const RUSH_TIME: Duration = Duration::from_millis(1_200);
+
 pub(super) struct Strike {
     pub(super) it: Rc<Installation>,
     pub(super) fault: Fault,
@@ -70,6 +72,12 @@ impl Strike {
 
     pub(super) fn node(&self) -> &Node {
         &self.it.nodes[self.aim.unwrap_or_else(|| self.among(0..self.it.nodes.len()))]
+    }
+
+    /// Lets clients send mail as fast as they can, to one node or to any. Returns in the middle of that time.
+    pub(super) async fn rush(&self, node: Option<usize>) {
+        self.it.rush.set((self.it.world.now() + RUSH_TIME, node));
+        self.it.world.sleep(RUSH_TIME / 2).await;
     }
 
     /// Returns one node, or sometimes its whole region.

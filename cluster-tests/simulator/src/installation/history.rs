@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use crate::plan::Kind;
+use crate::world::MachineId;
 
 /// A request of a client. It has no end while the client waits.
 #[derive(Debug, Clone, Copy)]
@@ -46,6 +47,12 @@ struct Span {
 pub(crate) struct History {
     pub(crate) losses: Vec<Loss>,
     faults: Vec<Span>,
+    /// The commands for which a node needed the metadata, and that it has answered.
+    pub(crate) served: Vec<(MachineId, Duration, Duration)>,
+    /// The key file before each rotation.
+    pub(crate) replaced_keys: Vec<(Vec<u8>, Attempt)>,
+    /// When servers have started.
+    pub(crate) starts: Vec<(MachineId, Duration)>,
 }
 
 impl History {
@@ -64,6 +71,11 @@ impl History {
         self.faults
             .iter()
             .any(|it| is_selected(it.kind) && it.from <= until && it.until.is_none_or(|end| end >= from))
+    }
+
+    /// Returns whether a node has got and answered a command within a time.
+    pub(crate) fn has_served(&self, machine: MachineId, from: Duration, until: Duration) -> bool {
+        self.served.iter().any(|(node, began, ended)| *node == machine && *began >= from && *ended <= until)
     }
 
     /// Returns whether what happened at a time may have been left behind, even if only until a merge.

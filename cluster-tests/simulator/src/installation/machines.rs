@@ -21,6 +21,8 @@ use crate::world::{Detail, MachineId, World};
 /// The site of what belongs to no region. The regions are the sites 0 and 1.
 const ELSEWHERE: usize = 2;
 const REMOTE: Ipv4Addr = Ipv4Addr::new(198, 51, 100, 25);
+/// The data folder, below the machine's folder.
+pub(crate) const DATA: &str = "var/lib/sterna";
 pub(super) const TOKEN: &str = "the-admin-token-of-all-nodes";
 
 /// The real files that each machine has.
@@ -42,6 +44,8 @@ pub(crate) struct Node {
     pub(crate) holds: Cell<u32>,
     /// Whether it has last reported to be in the primary region.
     pub(crate) is_primary: Cell<bool>,
+    /// Whether it has reported to be in a backup region since its last start.
+    pub(crate) is_backup: Cell<bool>,
     /// Whether it may serve the state from before a promotion, because no witness stops it.
     pub(crate) is_former: Cell<bool>,
     /// On a standby, the last moment that it has reported its copies to be complete for.
@@ -69,8 +73,8 @@ pub(crate) struct Installation {
     pub(crate) has_moved: Cell<bool>,
     /// The number of phases that nodes have logged, and the node of the last one.
     pub(crate) last_phase: Cell<(u64, usize)>,
-    /// Until then, more clients send mail without pauses.
-    pub(crate) rush_until: Cell<Duration>,
+    /// Until then, more clients send mail without pauses: to the node with this index, or to any.
+    pub(crate) rush: Cell<(Duration, Option<usize>)>,
 }
 
 fn prepare_folder(folder: &Path, binaries: &Binaries) -> std::io::Result<()> {
@@ -108,6 +112,7 @@ impl Installation {
                 is_frontend: false,
                 holds: Cell::new(0),
                 is_primary: Cell::new(region == 0),
+                is_backup: Cell::new(false),
                 is_former: Cell::new(false),
                 copied_until: Cell::default(),
             }
@@ -139,7 +144,7 @@ impl Installation {
             primary_region: Cell::new(0),
             has_moved: Cell::new(false),
             last_phase: Cell::default(),
-            rush_until: Cell::default(),
+            rush: Cell::default(),
         })
     }
 
@@ -175,6 +180,11 @@ impl Installation {
     pub(crate) fn path(&self, node: &Node, path: &str) -> PathBuf {
         self.world.flush(node.machine);
         self.world.machine(node.machine).folder.join(path)
+    }
+
+    /// Reads a node's key file, as the operator does to keep a copy.
+    pub(crate) fn cluster_key(&self, node: &Node) -> std::io::Result<Vec<u8>> {
+        fs::read(self.world.machine(node.machine).folder.join(DATA).join("cluster.key"))
     }
 
     /// Empties the disk of a node that is held.

@@ -11,5 +11,5 @@ mod supervisor;
 mod watch;
 
 pub(crate) use history::{Attempt, History, Loss};
-pub(crate) use machines::{Binaries, Installation, Node};
-pub(crate) use settings::{DATA, PASSWORD};
+pub(crate) use machines::{Binaries, DATA, Installation, Node};
+pub(crate) use settings::PASSWORD;

@@ -6,8 +6,6 @@ use crate::services::bucket;
 use crate::world::MachineId;
 
 pub(super) const REGIONS: [&str; 2] = ["south", "north"];
-/// The data folder, below the machine's folder.
-pub(crate) const DATA: &str = "var/lib/sterna";
 /// The first password of each account.
 pub(crate) const PASSWORD: &str = "correct horse battery";
 

@@ -3,6 +3,8 @@
 use std::rc::Rc;
 use std::time::Duration;
 
+use rand::Rng;
+
 use super::machines::{Installation, Node};
 use crate::plan::Kind;
 use crate::world::{Detail, ProcessId, Program};
@@ -57,7 +59,7 @@ impl Installation {
                 }
                 _ => {}
             }
-            self.world.sleep(RESTART_DELAY).await;
+            self.world.sleep(RESTART_DELAY.mul_f64(self.world.random().random_range(0.0..1.5))).await;
         }
     }
 

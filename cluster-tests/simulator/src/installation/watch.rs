@@ -7,20 +7,20 @@ use serde_json::Value;
 
 use super::history::Loss;
 use super::machines::{Installation, Node};
-use crate::plan::{Kind, Topology};
+use crate::plan::Topology;
 use crate::world::{Detail, Entry};
 
 const LOG_INTERVAL: Duration = Duration::from_millis(20);
 const ROLE_INTERVAL: Duration = Duration::from_secs(2);
-/// The primary region must have been unable to renew its lease within this time before a takeover. It covers the
-/// longest backoff of TCP.
-const TAKEOVER_CAUSE_AGE: Duration = Duration::from_secs(150);
+/// A takeover begins at least this long after the end of the last lease, even with wrong clock rates.
+const LEASE_MARGIN: Duration = Duration::from_secs(1);
+const STARTING: &str = ": starting version";
 const PROMOTING: &str = "promoting this region";
 const PROMOTED: &str = "this region is the primary one now";
 const TAKING_OVER: &str = "lease has run out, taking over";
 
 /// Parts of log lines, and the phases that they show. Aimed faults wait for them.
-const PHASES: [(&str, &str); 11] = [
+const PHASES: [(&str, &str); 13] = [
     (TAKING_OVER, "takeover"),
     ("takeover called off", "takeover called off"),
     (PROMOTING, "promotion begun"),
@@ -31,7 +31,9 @@ const PHASES: [(&str, &str); 11] = [
     ("former state is merged and deleted", "merge done"),
     ("cluster key rotated", "key rotated"),
     ("the group has copied its state", "old copy replaced"),
-    (": starting version", "start"),
+    (STARTING, "start"),
+    ("starting a pre-vote", "leader lost"),
+    ("metadata copied to the backup", "backup under way"),
 ];
 
 impl Installation {
@@ -72,24 +74,26 @@ impl Installation {
         self.last_phase.update(|(count, _)| (count + 1, index));
         let region = self.nodes[index].region;
         match *part {
-            TAKING_OVER => self.check_takeover(entry),
+            TAKING_OVER => self.check_takeover(entry, region),
+            STARTING => {
+                self.history.borrow_mut().starts.push((self.nodes[index].machine, entry.at));
+                self.nodes[index].is_backup.set(false);
+            }
             PROMOTING => self.begin_promotion(region),
             PROMOTED => self.end_promotion(region),
             _ => {}
         }
     }
 
-    fn check_takeover(&self, entry: &Entry) {
-        use Kind::*;
-        let is_cause = |kind| {
-            let spares_lease =
-                [Rotation, Backup, Transfer, ClockJump, ClockRate, RemoteDeferral, RemoteLostReply];
-            !spares_lease.contains(&kind)
-        };
-        if !self.history.borrow().had(entry.at.saturating_sub(TAKEOVER_CAUSE_AGE), entry.at, is_cause) {
+    fn check_takeover(&self, entry: &Entry, region: usize) {
+        let history = self.history.borrow();
+        let since = entry.at.saturating_sub(LEASE_MARGIN);
+        if let Some(node) =
+            self.region(1 - region).iter().find(|node| history.has_served(node.machine, since, entry.at))
+        {
             self.world.fail(
-                "I4: a standby takes over from a sound region",
-                &entry.source,
+                "I4: a standby takes over from a region that serves",
+                &node.name,
                 entry.text.clone(),
             );
         }
@@ -130,6 +134,7 @@ impl Installation {
                 if backup.is_null() { "is in the primary region" } else { "is in the backup region" },
             );
         }
+        node.is_backup.set(!backup.is_null());
         if !backup.is_null() {
             node.is_former.set(false);
         }

@@ -8,24 +8,26 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use serde_json::{Value, json};
 
-use super::company::{CLIENT_TIMEOUT, Company, new_account};
+use super::company::{CLIENT_TIMEOUT, Company, VISITOR, new_account};
 use super::ledger::{Edit, Leaver, Route, number_in};
 use crate::installation::{Node, PASSWORD};
 
 const NEWCOMERS: usize = 4;
-/// A node without a quorum accepts an old password for an hour, so logins are checked only after this long without a fault.
-const CALM_AFTER: Duration = Duration::from_secs(30);
+/// A node without a quorum accepts an old password for an hour, so logins are checked only after this long without a
+/// fault, at a node that has served meanwhile.
+const CALM_AFTER: Duration = Duration::from_secs(15);
 
 impl Company {
     pub(super) async fn administer(&self, random: &mut StdRng) -> Result<()> {
         let node = self.it.any_primary(random);
-        match random.random_range(0..12) {
+        match random.random_range(0..13) {
             0 => self.hire(node).await,
             1 | 2 => self.revoke(random, node).await,
             3 => self.recall(random, node).await,
             4 => self.release(random, node).await,
             5 => self.bring_back(random, node).await,
             6 => self.try_revoked(random).await,
+            7 if !self.it.shape.has_standby => self.replace_visitor(node).await,
             _ => self.store_feature(random, node).await,
         }
     }
@@ -39,6 +41,15 @@ impl Company {
             Some(self.outcome(node, &format!("creation of {address}"), &result).context("refused")?);
         self.ledger().newcomers.insert(address, attempt);
         Ok(())
+    }
+
+    /// A merge would report the mail of a purged account as lost, so this is left out where there are merges.
+    async fn replace_visitor(&self, node: &Node) -> Result<()> {
+        for request in [format!("DELETE /accounts/{VISITOR}"), format!("DELETE /deleted-accounts/{VISITOR}")]
+        {
+            self.outcome(node, &request, &self.it.call(node, &request, Value::Null).await);
+        }
+        self.create_again(node, VISITOR).await.map(drop)
     }
 
     async fn revoke(&self, random: &mut StdRng, node: &Node) -> Result<()> {
@@ -103,7 +114,12 @@ impl Company {
             is_calm && self.it.history.borrow().is_firm(attempt) && attempt.began + CALM_AFTER < now,
             "too early"
         );
-        self.check_revoked(self.it.serving().choose(random).expect("a node"), &leaver).await;
+        let node = self.it.serving().choose(random).expect("a node");
+        ensure!(
+            self.it.history.borrow().has_served(node.machine, now - CALM_AFTER, now - CALM_AFTER / 2),
+            "it may lag"
+        );
+        self.check_revoked(node, &leaver).await;
         Ok(())
     }
 

@@ -20,6 +20,8 @@ pub(crate) const ACCOUNTS: [&str; 5] =
     ["ann@one.example", "bob@one.example", "cat@two.example", "dan@two.example", "probe@one.example"];
 /// Of the first password. It costs no time until the first login replaces it.
 const PASSWORD_HASH: &str = "{SSHA}ZiagWDkTqRb5dGI8jNjih9ltdZxzYWx0";
+/// An account that is purged and created again, so that bodies become garbage.
+pub(super) const VISITOR: &str = "visitor@one.example";
 const LEAVERS: usize = 10;
 const SCRIPT: &str = r#"require ["fileinto", "copy"];
 if header :contains "subject" "filed" { fileinto "Archive"; }
@@ -78,6 +80,9 @@ impl Company {
         }));
         let leavers = leavers.await?;
         self.ledger().leavers = leavers;
+        create(VISITOR).await?;
+        call("POST /aliases", json!({"address": "gone@one.example", "targets": ["refused@remote.example"]}))
+            .await?;
         let [ann, bob, cat, dan, _] = ACCOUNTS;
         call("POST /aliases", json!({"address": "team@one.example", "targets": [ann, cat]})).await?;
         call("POST /groups", json!({"address": "list@one.example", "list": true, "owners": [ann]})).await?;
@@ -94,7 +99,7 @@ impl Company {
         call(&format!("PUT /accounts/{cat}/hold"), json!({"reason": "a case"})).await.map(drop)
     }
 
-    /// Creates an account again that a promotion has left behind, as the manual says.
+    /// Creates an account again, such as one that a promotion has left behind.
     pub(crate) async fn create_again(&self, node: &Node, address: &str) -> Result<Value> {
         self.it.call(node, "POST /accounts", new_account(address)).await
     }
@@ -138,7 +143,7 @@ impl Company {
     ) -> Message {
         let octets = match random.random_range(0..100) {
             0 => 400_000,
-            1..15 => random.random_range(6_000..40_000),
+            1..22 => random.random_range(6_000..40_000),
             _ => random.random_range(100..3_000),
         };
         let destinations = destinations.iter().map(|address| (*address).to_owned()).collect();

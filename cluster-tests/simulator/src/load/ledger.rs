@@ -8,7 +8,7 @@ use rand::rngs::SmallRng;
 use rand::{RngCore, SeedableRng};
 
 use super::numbers::Numbers;
-use crate::installation::{Attempt, History};
+use crate::installation::{Attempt, History, Loss};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Route {
@@ -81,15 +81,16 @@ impl Message {
         )
     }
 
+    /// Returns whether it was confirmed, and not within the lag of a destruction.
+    pub(crate) fn was_accepted_safely(&self, history: &History) -> bool {
+        let is_held_by = |region| matches!(self.route, Route::Mx { region: own, .. } if Some(own) == region);
+        let destroys = |loss: &Loss| loss.is_final && loss.covers(self.sent) && !is_held_by(loss.survivor);
+        self.sent.acknowledged.is_some() && !history.losses.iter().any(destroys)
+    }
+
     /// Returns whether the manual promises that it still exists, or will after all merges.
     pub(crate) fn is_safe(&self, history: &History) -> bool {
-        let is_held_by = |region| matches!(self.route, Route::Mx { region: own, .. } if Some(own) == region);
-        let is_lost = history
-            .losses
-            .iter()
-            .any(|loss| loss.is_final && loss.covers(self.sent) && !is_held_by(loss.survivor));
-        self.sent.acknowledged.is_some() && !is_lost
-            || self.seen.is_some_and(|seen| history.survives_merges(seen))
+        self.was_accepted_safely(history) || self.seen.is_some_and(|seen| history.survives_merges(seen))
     }
 }
 

@@ -7,7 +7,7 @@ use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, IteratorRandom};
 
-use super::company::{ACCOUNTS, CLIENT_TIMEOUT, Company};
+use super::company::{ACCOUNTS, CLIENT_TIMEOUT, Company, VISITOR};
 use super::ledger::{Message, Route};
 use crate::clients::smtp::Smtp;
 use crate::installation::{Node, PASSWORD};
@@ -23,12 +23,12 @@ const UNKNOWN: &str = "unknown@one.example";
 const CURRENT_AFTER: Duration = Duration::from_millis(1_200);
 const STALE_AFTER: Duration = Duration::from_secs(12);
 /// Connections can need this long to recover from a fault.
-const CALM_AFTER: Duration = Duration::from_secs(150);
+const CALM_AFTER: Duration = Duration::from_secs(40);
 
 /// The recipients, the topic, and where such mail ends.
 type Mailing = (&'static [&'static str], &'static str, &'static [&'static str]);
 
-const INCOMING: [Mailing; 11] = [
+const INCOMING: [Mailing; 14] = [
     (&[ANN], "plain", &[ANN]),
     (&[ANN], "plain", &[ANN]),
     (&[CAT], "plain", &[CAT]),
@@ -40,6 +40,9 @@ const INCOMING: [Mailing; 11] = [
     (&[ANN], "suspect", &[ANN]),
     (&["leaver0@one.example"], "plain", &[]),
     (&[UNKNOWN], "plain", &[]),
+    (&["gone@one.example"], "plain", &[]),
+    (&[VISITOR], "plain", &[]),
+    (&[VISITOR, BOB], "plain", &[BOB]),
 ];
 
 const OUTGOING: [Mailing; 5] = [
@@ -55,9 +58,8 @@ const OUTGOING: [Mailing; 5] = [
 ];
 
 impl Company {
-    /// Sends a message from outside to any node.
-    pub(super) async fn send_in(&self, random: &mut StdRng) {
-        let node = self.it.nodes.choose(random).expect("a node");
+    /// Sends a message from outside.
+    pub(super) async fn send_in(&self, random: &mut StdRng, node: &Node) {
         let newcomer =
             self.ledger().newcomers.keys().choose(random).filter(|_| random.random_bool(0.2)).cloned();
         let newcomer = newcomer.as_deref().map(|address| [address]);
@@ -65,7 +67,7 @@ impl Company {
             Some(address) => (address, "plain", address),
             None => *INCOMING.choose(random).expect("a mailing"),
         };
-        let route = Route::Mx { region: node.region, is_backup: !node.is_primary.get() };
+        let route = Route::Mx { region: node.region, is_backup: node.is_backup.get() };
         let message = self.compose(random, route, topic, destinations);
         let send = async {
             let smtp = self.it.smtp(node, 25).await?;
@@ -140,7 +142,7 @@ impl Company {
 
     fn must_be_known(&self, recipient: &str, now: Duration) -> bool {
         let Some(created) = self.ledger().newcomers.get(recipient).copied() else {
-            return recipient != UNKNOWN && !recipient.starts_with("leaver");
+            return recipient != UNKNOWN && recipient != VISITOR && !recipient.starts_with("leaver");
         };
         let history = self.it.history.borrow();
         let is_disturbed =

@@ -36,7 +36,12 @@ impl Company {
 
     pub(crate) fn open(self: &Rc<Self>) {
         // Senders do not wait for each other, so that a silent node does not end the load on the others.
-        self.repeat(0.8, async |this, _| this.spawn(async |this, random| this.send_in(random).await));
+        self.repeat(0.8, async |this, _| {
+            this.spawn(async |this, random| {
+                let node = this.it.nodes.iter().choose(random).expect("a node");
+                this.send_in(random, node).await;
+            })
+        });
         self.repeat(2.5, async |this, _| this.spawn(async |this, random| this.send_out(random).await));
         for account in [ACCOUNTS[0], ACCOUNTS[2]] {
             self.repeat(0.5, async move |this, random| this.use_mail(random, account).await);
@@ -51,19 +56,24 @@ impl Company {
         }
     }
 
-    async fn rush(&self, random: &mut StdRng) {
-        let world = &self.it.world;
-        let is_rush = || world.now() < self.it.rush_until.get() && !self.is_closed.get();
-        while !self.is_closed.get() {
-            world.until(|| is_rush() || self.is_closed.get()).await;
-            let node = self.it.serving().choose(random).expect("a node");
-            let mut left = 0..RUSH_MESSAGES;
-            match random.random_bool(0.5) {
-                true => drop(self.append_while(random, node, || is_rush() && left.next().is_some()).await),
-                false if is_rush() => self.send_in(random).await,
-                false => {}
+    async fn rush(self: &Rc<Self>, random: &mut StdRng) {
+        let it = &self.it;
+        let is_rush = || it.world.now() < it.rush.get().0 && !self.is_closed.get();
+        loop {
+            it.world.until(|| is_rush() || self.is_closed.get()).await;
+            if self.is_closed.get() {
+                return;
             }
-            world.sleep(Duration::from_millis(random.random_range(20..100))).await;
+            let index = it.rush.get().1.unwrap_or_else(|| random.random_range(0..it.nodes.len()));
+            if index < it.serving().count() && random.random_bool(0.5) {
+                let mut left = 0..RUSH_MESSAGES;
+                drop(
+                    self.append_while(random, &it.nodes[index], || is_rush() && left.next().is_some()).await,
+                );
+            } else {
+                self.spawn(async move |this, random| this.send_in(random, &this.it.nodes[index]).await);
+            }
+            it.world.sleep(Duration::from_millis(random.random_range(100..400))).await;
         }
     }
 

@@ -75,7 +75,9 @@ impl Company {
     async fn counted(&self, session: &Session<'_>, command: &str) -> Result<Vec<Response>> {
         let floor = self.ledger().numbers.floor(&session.mailbox);
         let was_former = session.node.is_former.get();
+        let began = self.it.world.now();
         let responses = session.imap.command(command).await?;
+        self.it.history.borrow_mut().served.push((session.node.machine, began, self.it.world.now()));
         let [uid_validity, uid_next, highest_modseq] =
             ["UIDVALIDITY", "UIDNEXT", "HIGHESTMODSEQ"].map(|name| number_after(&responses, name));
         if !was_former && !session.node.is_former.get() {

@@ -81,8 +81,8 @@ fn draw_faults(random: &mut StdRng, shape: &Shape, length: Duration) -> Vec<Faul
         .filter(|(_, weight)| random.random_bool((share * f64::from(*weight) / 4.0).min(0.9)))
         .collect();
     kinds.push((Kind::Kill, 1));
-    let mean_seconds = one_of(random, &[1.5, 3.0, 6.0]);
-    let rushes = one_of(random, &[0.0, 0.05, 0.2]);
+    let mean_seconds = one_of(random, &[1.5, 3.0, 3.0, 6.0, 6.0, 12.0]);
+    let rushes = one_of(random, &[0.02, 0.1, 0.4]);
     let mut move_at = shape.moves.then(|| length.mul_f64(random.random_range(0.1..0.7)));
     let mut at = Duration::ZERO;
     let mut faults = Vec::new();

@@ -91,10 +91,10 @@ impl Kind {
             Transfer => (has_raft && shape.nodes.iter().any(|nodes| *nodes >= 3), 3),
             // Each such plan has exactly one.
             Move => (false, 0),
-            LostDisk => (has_spare_copies, 4),
+            LostDisk => (has_spare_copies, 8),
             OldCopy | LostMajority => (has_spare_copies && is_one_site, 2),
             LostInstallation => (shape.has_backups && is_one_site, 2),
-            LostRegion => (shape.has_standby, 4),
+            LostRegion => (shape.has_standby, 6),
             Promotion => (shape.has_standby && !shape.has_witness, 6),
         };
         if is_possible { weight } else { 0 }

@@ -71,7 +71,7 @@ impl Shape {
             Foundationdb => [one_of(random, &[2, 3]), 0],
             Regions => one_of(
                 random,
-                &[[1, 1], [1, 1], [1, 1], [1, 1], [1, 1], [1, 2], [1, 3], [1, 3], [3, 1], [3, 3]],
+                &[[1, 1], [1, 1], [1, 1], [1, 1], [1, 1], [1, 2], [1, 3], [1, 3], [1, 3], [3, 1], [3, 3]],
             ),
         };
         let has_standby = topology == Regions && random.random_bool(0.9);
@@ -90,10 +90,10 @@ impl Shape {
             has_bucket: topology != Server || moves || random.random_bool(0.6),
             has_backups: random.random_bool(0.5),
             moves,
-            staging_octets: one_of(random, &[4096, 16_384, 262_144]),
+            staging_octets: one_of(random, &[4096, 4096, 16_384, 262_144]),
             segment_octets: one_of(random, &[1 << 20, 8 << 20]),
-            segment_age_seconds: one_of(random, &[1, 5, 20, 60]),
-            grace_seconds: one_of(random, &[60, 600, 2_592_000]),
+            segment_age_seconds: one_of(random, &[1, 1, 5, 20, 60]),
+            grace_seconds: one_of(random, &[60, 60, 600, 2_592_000]),
             has_caches: random.random_bool(0.5),
             octets_per_second: one_of(random, &[200_000, 50_000_000]),
         }

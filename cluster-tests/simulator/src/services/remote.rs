@@ -1,13 +1,16 @@
 //! The mail server of all other domains. It records what it has accepted, and refuses recipients named `refused`.
 
 use std::cell::{Cell, RefCell};
+use std::ops::Range;
 use std::rc::Rc;
 use std::time::Duration;
 
-use anyhow::{Result, bail};
+use anyhow::Result;
 use rand::Rng;
 
 use crate::world::{Detail, MachineId, Stream, World};
+
+const SLOW_REPLY_SECONDS: Range<f64> = 0.2..8.0;
 
 /// A copy that the server has stored for one recipient.
 #[derive(Debug, Clone)]
@@ -17,8 +20,9 @@ pub(crate) struct Delivery {
     pub(crate) sender: String,
     pub(crate) recipient: String,
     pub(crate) text: Rc<str>,
-    /// Whether the connection was closed in place of the final reply.
-    pub(crate) is_reply_lost: bool,
+    pub(crate) from: MachineId,
+    /// When the final reply was sent, if a further command has shown that the sender has read it.
+    pub(crate) acknowledged: Option<Duration>,
 }
 
 #[derive(Default)]
@@ -44,9 +48,13 @@ impl Remote {
         let mut random = world.random();
         let mut sender = String::new();
         let mut recipients = Vec::new();
+        let mut replied: Option<(Range<usize>, Duration)> = None;
         stream.write("220 mail.remote.example\r\n");
         loop {
             let line = stream.line().await?;
+            if let Some((stored, at)) = replied.take() {
+                self.deliveries.borrow_mut()[stored].iter_mut().for_each(|it| it.acknowledged = Some(at));
+            }
             let address = line.split(['<', '>']).nth(1).unwrap_or_default().to_owned();
             let defers = self.deferrals.get() > 0 && random.random_bool(0.5);
             let reply = match line.get(..4).unwrap_or_default() {
@@ -65,23 +73,32 @@ impl Remote {
                 "DATA" if recipients.is_empty() => "554 5.5.1 no recipients",
                 "DATA" => {
                     let text = read_text(stream).await?;
-                    let is_reply_lost = self.lost_replies.get() > 0 && random.random_bool(0.5);
+                    let first = self.deliveries.borrow().len();
                     for recipient in recipients.drain(..) {
                         let sender = sender.clone();
+                        let text = text.clone();
                         self.store(
                             world,
                             Delivery {
                                 at: world.now(),
                                 sender,
                                 recipient,
-                                text: text.clone(),
-                                is_reply_lost,
+                                text,
+                                from: stream.peer(),
+                                acknowledged: None,
                             },
                         );
                     }
-                    if is_reply_lost {
-                        bail!("the reply is lost");
+                    let stored = first..self.deliveries.borrow().len();
+                    if self.lost_replies.get() > 0 && random.random_bool(0.5) {
+                        world.note(Detail::Clients, "remote", "closes in place of its reply");
+                        return Ok(());
                     }
+                    // Faults then meet claimed queue entries.
+                    if random.random_bool(0.2) {
+                        world.sleep(Duration::from_secs_f64(random.random_range(SLOW_REPLY_SECONDS))).await;
+                    }
+                    replied = Some((stored, world.now()));
                     "250 2.0.0 stored"
                 }
                 "QUIT" => "221 2.0.0 bye",
@@ -94,8 +111,7 @@ impl Remote {
     fn store(&self, world: &World, delivery: Delivery) {
         let subject =
             delivery.text.lines().find_map(|line| line.strip_prefix("Subject: ")).unwrap_or_default();
-        let lost = if delivery.is_reply_lost { ", and loses its reply" } else { "" };
-        world.note(Detail::Clients, "remote", format!("stores {subject} for {}{lost}", delivery.recipient));
+        world.note(Detail::Clients, "remote", format!("stores {subject} for {}", delivery.recipient));
         self.deliveries.borrow_mut().push(delivery);
     }
 }

@@ -138,6 +138,11 @@ impl Network {
         self.connections.get_mut(&connection).map(|connection| &mut connection.ends[side])
     }
 
+    /// Returns the machine at the other end.
+    pub(super) fn peer(&self, (connection, side): EndId) -> MachineId {
+        self.connections[&connection].ends[1 - side].machine
+    }
+
     pub(super) fn task_socket(&mut self, id: EndId) -> &mut TaskSocket {
         match self.end(id).map(|end| &mut end.owner) {
             Some(Owner::Task(socket)) => socket,

@@ -67,6 +67,10 @@ impl Stream {
         .await
     }
 
+    pub(crate) fn peer(&self) -> MachineId {
+        self.world.state().network.peer(self.end)
+    }
+
     pub(crate) fn write(&self, data: impl Into<Vec<u8>>) {
         self.world.state().network.send(self.end, Segment::Data(data.into()));
     }
