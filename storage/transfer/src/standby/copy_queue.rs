@@ -292,3 +292,86 @@ impl ReplicaObserver for CopyQueue {
         self.room.notify_one();
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_types::{BodyId, Timestamp};
+
+    use super::*;
+
+    const HOUR: Duration = Duration::from_secs(3600);
+    const SEGMENT_KEY: &[u8] = b"Ssegment_________";
+
+    fn segment() -> ObjectName {
+        object_named_by(SEGMENT_KEY, &Bytes::new()).expect("a valid key").expect("a segment").0
+    }
+
+    fn begin_upload(queue: &CopyQueue) {
+        queue.written(&segment().key(), Some(&Bytes::from_static(&[2, 0, 0, 0, 0, 0, 0, 0, 0, 0])));
+    }
+
+    /// Applies a commit that moves a body of this age into the segment.
+    fn pack(queue: &CopyQueue, age: Duration) {
+        let body = BodyId::new(Timestamp::now().minus(age));
+        queue.written(&[SEGMENT_KEY, &body.0[..]].concat(), Some(&Bytes::new()));
+        queue.written(SEGMENT_KEY, Some(&Bytes::new()));
+    }
+
+    #[test]
+    fn waiting_segment_has_age_of_oldest_body() {
+        for has_seen_upload in [false, true] {
+            let queue = CopyQueue::default();
+            if has_seen_upload {
+                begin_upload(&queue);
+            }
+            for hours in [1, 5, 2] {
+                pack(&queue, HOUR * hours);
+            }
+            let (count, age) = queue.state();
+            assert_eq!((count, age.map(|age| age > HOUR * 4)), (1, Some(true)));
+            queue.done(segment());
+            assert_eq!(queue.state(), (0, Some(Duration::ZERO)));
+        }
+    }
+
+    #[test]
+    fn waiting_long_body_has_its_own_age() {
+        let queue = CopyQueue::default();
+        let name = ObjectName::Body(BodyId::new(Timestamp::now().minus(HOUR * 2)));
+        queue.add(Wanted { name, octets: None, origin: Origin::Committed });
+        assert!(queue.state().1 > Some(HOUR));
+    }
+
+    #[test]
+    fn segment_copied_during_upload_never_counts() {
+        let queue = CopyQueue::default();
+        begin_upload(&queue);
+        queue.early_done(segment());
+        pack(&queue, HOUR);
+        pack(&queue, HOUR);
+        assert_eq!(queue.state(), (0, Some(Duration::ZERO)));
+        queue.written(&segment().key(), None);
+        assert!(queue.waiting.lock().early.is_empty());
+    }
+
+    #[test]
+    fn age_is_unknown_after_missed_changes() {
+        let queue = CopyQueue::default();
+        queue.replaced();
+        assert_eq!(queue.state().1, None);
+        queue.comparison_begins();
+        assert_eq!(queue.state().1, None);
+        queue.comparison_succeeded();
+        assert_eq!(queue.state().1, Some(Duration::ZERO));
+    }
+
+    #[tokio::test]
+    async fn comparison_awaits_segment_with_missed_commit() {
+        let queue = CopyQueue::default();
+        begin_upload(&queue);
+        queue.add_backlog(segment(), None).await;
+        assert_eq!(queue.waiting.lock().backlog, 1);
+        queue.early_done(segment());
+        assert_eq!(queue.waiting.lock().backlog, 0);
+    }
+}
