@@ -383,7 +383,10 @@ impl LocalDelivery {
 
     /// Writes a body for the copies that cannot share that of a queue entry.
     async fn write_body(&self, domain: DomainId, message: &LocalMessage) -> Result<StagedBody> {
-        let staged = self.bodies.write(domain, &message.octets).await?;
+        let staged = match &message.source {
+            Some((id, _)) => self.bodies.write_dated(domain, &message.octets, id.time()).await?,
+            None => self.bodies.write(domain, &message.octets).await?,
+        };
         if let Some((id, text)) = &message.source {
             let body = BodyText { id: staged.id, text: &message.octets };
             record_derived(&self.database, BodyText { id: *id, text }, body).await?;

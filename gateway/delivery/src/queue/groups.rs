@@ -285,7 +285,8 @@ impl Worker {
         let (message, staged) = match adapted {
             None => (message, None),
             Some(adapted) => {
-                let staged = parts.bodies.write(envelope.body_domain, &adapted).await?;
+                let time = claim.entry.body.time();
+                let staged = parts.bodies.write_dated(envelope.body_domain, &adapted, time).await?;
                 let source = BodyText { id: claim.entry.body, text: &message };
                 let body = BodyText { id: staged.id, text: &adapted };
                 record_derived(&parts.database, source, body).boxed().await?;

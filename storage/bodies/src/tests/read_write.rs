@@ -2,7 +2,7 @@
 
 use futures::{StreamExt, TryStreamExt};
 use proptest::prelude::*;
-use sterna_storage_types::{BodyId, DomainId, Error, Secret};
+use sterna_storage_types::{BodyId, DomainId, Error, Secret, Timestamp};
 
 use crate::records::segment_format::MAGIC;
 use crate::testing::{DOMAIN, Fixture, config, noise, owner, read_whole};
@@ -21,6 +21,17 @@ async fn bodies_of_all_lengths_round_trip() {
         assert_eq!(reader.len(), length as u64);
         assert!(read_whole(&reader).await.expect("reads") == octets, "{length} octets");
     }
+}
+
+#[tokio::test]
+async fn dated_body_keeps_time_of_its_mail() {
+    let fixture = Fixture::new().await;
+    let time = Timestamp::from_secs(1_700_000_000);
+    let staged = fixture.bodies.write_dated(DOMAIN, b"text", time).await.expect("written");
+    assert_eq!(staged.id.time(), time);
+    fixture.commit(&staged, owner(1)).await.expect("committed");
+    let reader = fixture.bodies.open_body(staged.id).await.expect("opens");
+    assert_eq!(read_whole(&reader).await.expect("reads").len(), 4);
 }
 
 #[tokio::test]

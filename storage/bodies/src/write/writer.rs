@@ -10,7 +10,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use smallvec::SmallVec;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{BodyId, DomainId, Error, Result, boxed};
+use sterna_storage_types::{BodyId, DomainId, Error, Result, Timestamp, boxed};
 
 use super::intent::UploadIntent;
 use super::object_upload::ObjectUpload;
@@ -42,17 +42,23 @@ impl BodyStore {
     /// Writes a complete body. If its upload fails because the object store becomes unavailable, writes the
     /// body again, this time to the metadata.
     pub async fn write(&self, domain: DomainId, octets: &[u8]) -> Result<StagedBody> {
-        match self.write_once(domain, octets).await {
+        self.write_dated(domain, octets, Timestamp::now()).await
+    }
+
+    /// Like [`Self::write`], for mail that was accepted at `time`. The body's id begins with that time, from
+    /// which a standby knows the age of the mail that it has not copied.
+    pub async fn write_dated(&self, domain: DomainId, octets: &[u8], time: Timestamp) -> Result<StagedBody> {
+        match self.write_once(domain, octets, time).await {
             Err(Error::Unavailable(reason)) if self.is_unavailable() => {
                 tracing::debug!(%reason, "upload of a body failed, storing it in the metadata");
-                self.write_once(domain, octets).await
+                self.write_once(domain, octets, time).await
             }
             written => written,
         }
     }
 
-    async fn write_once(&self, domain: DomainId, octets: &[u8]) -> Result<StagedBody> {
-        let mut writer = self.writer(domain);
+    async fn write_once(&self, domain: DomainId, octets: &[u8], time: Timestamp) -> Result<StagedBody> {
+        let mut writer = BodyWriter { id: BodyId::new(time), ..self.writer(domain) };
         writer.write(octets).await?;
         writer.finish().await
     }
