@@ -92,8 +92,8 @@ pub struct BackupView {
 /// A standby's own copy of all message bodies.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct BodyCopyView {
-    /// Time since the copy was last complete; `null` after the node starts, until its first comparison of all
-    /// objects has finished.
+    /// Age of the oldest body that the copy lacks, or 0; `null` after the node has started or has missed changes,
+    /// until a comparison of all objects has finished.
     pub age_seconds: Option<u64>,
     /// Objects that are not copied yet. While a comparison runs, this number may be too low.
     pub waiting_objects: u64,
@@ -109,8 +109,8 @@ pub struct DrillView {
     /// Time since the copy of all metadata was last complete; `null` before the first comparison with the
     /// primary region.
     pub copy_age_seconds: Option<u64>,
-    /// Time since the copy of the message bodies in the standby's own bucket was last complete; `null` before
-    /// the first comparison, or if the standby has no such bucket.
+    /// Age of the oldest body that the standby's own bucket lacks, or 0; `null` while that is not known, or if the
+    /// standby has no such bucket.
     pub bodies_age_seconds: Option<u64>,
     /// Whether the standby has a bucket of its own.
     pub has_own_bodies: bool,

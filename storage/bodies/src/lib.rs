@@ -53,7 +53,9 @@ pub use named_objects::naming_key;
 pub use named_objects::naming_ranges;
 pub use named_objects::object_dropped_with;
 pub use named_objects::object_named_by;
+pub use named_objects::oldest_body_in;
 pub use named_objects::owners_of;
+pub use named_objects::segment_body;
 pub use objects::copier::MIGRATION_PART_OCTETS;
 pub use objects::{
     Bucket, BucketConfig, BucketKind, BucketReport, ConditionalPut, Credentials, RequestKind, RequestMetrics,

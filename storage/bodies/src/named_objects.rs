@@ -82,6 +82,24 @@ pub async fn bodies_in(tx: &mut Transaction, name: ObjectName) -> Result<Vec<Bod
     pairs.iter().map(|(key, _)| Ok(SEGMENT_BODIES.parse(key)?.1)).collect()
 }
 
+/// Returns the oldest body of a segment; `None` for an empty segment and for other objects.
+#[boxed]
+pub async fn oldest_body_in(tx: &mut Transaction, name: ObjectName) -> Result<Option<BodyId>> {
+    let ObjectName::Segment(segment) = name else { return Ok(None) };
+    let options = RangeOptions { limit: Some(1), ..RangeOptions::SNAPSHOT };
+    let first = tx.range(SEGMENT_BODIES.of(segment).longer(), options).next().await?;
+    first.map(|(key, _)| Ok(SEGMENT_BODIES.parse(&key)?.1)).transpose()
+}
+
+/// If the key records that a body is in a segment, returns both.
+pub fn segment_body(key: &[u8]) -> Option<(ObjectName, BodyId)> {
+    if !key.starts_with(SEGMENT_BODIES.schema().prefix) {
+        return None;
+    }
+    let (segment, body) = SEGMENT_BODIES.parse(key).ok()?;
+    Some((ObjectName::Segment(segment), body))
+}
+
 /// Returns whether the metadata has a record of a body.
 #[boxed]
 pub async fn has_body(tx: &mut Transaction, id: BodyId) -> Result<bool> {

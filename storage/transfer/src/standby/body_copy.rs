@@ -79,9 +79,9 @@ pub struct BodyCopy {
 /// How complete the copy is.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct BodyCopyStatus {
-    /// Time since the copy was last complete. The copy is complete when the standby's bucket has every object
-    /// that the local replica of the metadata refers to. The value is `None` until this process has finished
-    /// its first full comparison.
+    /// Age of the oldest body that the local replica of the metadata refers to and the standby's bucket lacks, or
+    /// zero. After the start of this process and after missed changes, the value is `None` until a full
+    /// comparison has finished.
     pub age: Option<Duration>,
     /// Objects that are not copied yet. During a comparison the number may be too low.
     pub waiting_objects: u64,
@@ -118,10 +118,10 @@ impl BodyCopy {
 
     /// Returns how complete the copy is.
     pub fn status(&self) -> BodyCopyStatus {
-        let (waiting, oldest) = self.queue.state();
-        let age = oldest.unwrap_or(Duration::ZERO);
+        let is_compared = self.is_compared.load(Ordering::Relaxed);
+        let (waiting, age) = self.queue.state();
         BodyCopyStatus {
-            age: self.is_compared.load(Ordering::Relaxed).then_some(age),
+            age: age.filter(|_| is_compared),
             waiting_objects: waiting as u64,
             copied_objects: self.copied.load(Ordering::Relaxed),
             problem: self.problem.lock().clone(),
@@ -204,11 +204,22 @@ impl BodyCopy {
         match copied.await {
             Ok(true) if origin == Origin::Uploading => self.queue.early_done(name),
             Ok(true) => self.queue.done(name),
-            Ok(false) => self.queue.retry_missing(name),
+            Ok(false) => self.retry_missing(name).await,
             Err(error) => {
                 self.note_problem(&error);
                 self.queue.retry(name);
             }
+        }
+    }
+
+    /// Schedules a retry for an object that the primary region's bucket lacks. Gives up after about a minute,
+    /// until the next comparison, but only if the primary region answers: then a promotion would lose nothing
+    /// more. Otherwise the bucket may be lost with its region, and the age must go on showing the missing mail.
+    async fn retry_missing(&self, name: ObjectName) {
+        if self.queue.is_overdue(name) && is_known(&mut self.metadata.begin(), name).await.is_ok() {
+            self.queue.done(name);
+        } else {
+            self.queue.retry(name);
         }
     }
 

@@ -7,10 +7,10 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_bodies::ObjectName;
-use sterna_storage_bodies::{object_dropped_with, object_named_by, uploading_segment};
+use sterna_storage_bodies::{object_dropped_with, object_named_by, segment_body, uploading_segment};
 use sterna_storage_kv::lsm::write_batch::{WriteBatch, WriteOp};
 use sterna_storage_kv::replica_observer::ReplicaObserver;
-use sterna_storage_types::Backoff;
+use sterna_storage_types::{Backoff, BodyId, Timestamp};
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
@@ -23,9 +23,6 @@ const STANDBY_BACKLOG_OBJECTS: usize = if cfg!(test) { 2 } else { 256 };
 
 /// Delays before an object is tried again.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30)).with_jitter(0.5);
-/// Typical age of the oldest body in a newly committed segment. Used for segments that the primary region has
-/// committed without waiting for the standby's copy.
-const PACKED_AGE: Duration = Duration::from_secs(60);
 
 /// Shared by the observer of the replica and the tasks that copy.
 #[derive(Default)]
@@ -42,14 +39,14 @@ struct Waiting {
     objects: HashMap<ObjectName, WaitingObject>,
     /// Number of waiting objects that a comparison has found.
     backlog: usize,
-    /// Segments that were copied while they were being uploaded. The metadata does not refer to them yet.
+    /// Segments that were copied while they were being uploaded, until the records of their uploads are cleared.
     early: HashSet<ObjectName>,
     /// Objects that the metadata may no longer refer to.
     dropped: HashSet<ObjectName>,
-    /// Time of the first missed change, if changes were missed.
-    missed_since: Option<Instant>,
-    /// Value of `missed_since` when the running comparison began.
-    comparing_since: Option<Instant>,
+    /// Whether changes were missed since the last comparison began.
+    has_missed: bool,
+    /// Whether the running comparison makes up for missed changes.
+    is_catching_up: bool,
 }
 
 /// How an object came into the queue. Objects are copied in the order of these variants.
@@ -75,27 +72,48 @@ pub(super) struct Wanted {
 struct WaitingObject {
     octets: Option<u64>,
     origin: Origin,
-    /// Estimated time of receipt of the oldest message in the object. The message may be older.
+    /// When this node has learned that the metadata refers to the object.
     since: Instant,
+    /// Time in the id of the oldest body that a commit has placed in the object. It is by the wall clock.
+    oldest_body: Option<Timestamp>,
     is_running: bool,
     retry_at: Option<Instant>,
     backoff: Backoff,
+}
+
+impl WaitingObject {
+    /// Returns the age of the oldest mail in the object. No error of a wall clock can make it less than the time
+    /// for which the object has waited.
+    fn age(&self, now: Timestamp) -> Duration {
+        self.since.elapsed().max(self.oldest_body.map_or(Duration::ZERO, |oldest| now.since(oldest)))
+    }
 }
 
 impl CopyQueue {
     /// Adds an object that was just committed or is being uploaded. If the queue is full, only records that
     /// changes were missed.
     fn add(&self, wanted: Wanted) {
+        let body = if let ObjectName::Body(id) = wanted.name { Some(id) } else { None };
+        self.add_with_body(wanted, body);
+    }
+
+    /// Notes that a commit has placed a body in a segment.
+    pub(super) fn placed(&self, name: ObjectName, body: BodyId) {
+        self.add_with_body(Wanted { name, octets: None, origin: Origin::Committed }, Some(body));
+    }
+
+    fn add_with_body(&self, wanted: Wanted, body: Option<BodyId>) {
         let mut waiting = self.waiting.lock();
-        if wanted.origin == Origin::Committed && waiting.early.remove(&wanted.name) {
+        if wanted.origin == Origin::Committed && waiting.early.contains(&wanted.name) {
             return;
         }
         if waiting.objects.len() >= STANDBY_QUEUE_OBJECTS && !waiting.objects.contains_key(&wanted.name) {
-            waiting.missed_since.get_or_insert_with(Instant::now);
+            waiting.has_missed = true;
             self.room.notify_one();
             return;
         }
-        waiting.insert(wanted);
+        let object = waiting.insert(wanted);
+        object.oldest_body = object.oldest_body.into_iter().chain(body.map(BodyId::time)).min();
         self.added.notify_one();
     }
 
@@ -156,8 +174,8 @@ impl CopyQueue {
     /// Removes a segment that was copied while it was being uploaded.
     pub(super) fn early_done(&self, name: ObjectName) {
         let mut waiting = self.waiting.lock();
-        // Add the segment to `early` only if the metadata does not refer to it yet. Otherwise nothing would
-        // ever remove it from that list.
+        // Add the segment to `early` only if the metadata does not refer to it yet. Otherwise its upload may
+        // have ended, and nothing would ever remove it from that list.
         let is_early = waiting.objects.get(&name).is_some_and(|object| object.origin == Origin::Uploading);
         if is_early && waiting.early.len() < STANDBY_QUEUE_OBJECTS {
             waiting.early.insert(name);
@@ -182,16 +200,9 @@ impl CopyQueue {
         }
     }
 
-    /// Like [`Self::retry`], for an object that the primary region's bucket lacks. Gives up after about a
-    /// minute. The next comparison tries the object again.
-    pub(super) fn retry_missing(&self, name: ObjectName) {
-        let mut waiting = self.waiting.lock();
-        if waiting.objects.get(&name).is_some_and(|object| object.backoff.is_at_max()) {
-            self.remove(name, &mut waiting);
-        } else {
-            drop(waiting);
-            self.retry(name);
-        }
+    /// Returns whether an object has been tried for about a minute.
+    pub(super) fn is_overdue(&self, name: ObjectName) -> bool {
+        self.waiting.lock().objects.get(&name).is_some_and(|object| object.backoff.is_at_max())
     }
 
     /// Returns the objects that may have been deleted, and forgets them.
@@ -201,55 +212,58 @@ impl CopyQueue {
 
     /// Returns whether changes were missed, which makes a full comparison necessary.
     pub(super) fn has_missed_changes(&self) -> bool {
-        self.waiting.lock().missed_since.is_some()
+        self.waiting.lock().has_missed
     }
 
     /// Must be called before each full comparison, including retries after a failure.
     pub(super) fn comparison_begins(&self) {
         let mut waiting = self.waiting.lock();
-        let missed = waiting.missed_since.take();
-        waiting.comparing_since = waiting.comparing_since.or(missed);
+        let has_missed = std::mem::take(&mut waiting.has_missed);
+        waiting.is_catching_up |= has_missed;
     }
 
     /// Records that all objects found by the comparison have been copied.
     pub(super) fn comparison_succeeded(&self) {
-        self.waiting.lock().comparing_since = None;
+        self.waiting.lock().is_catching_up = false;
     }
 
     /// Counts the waiting objects that the metadata refers to. Also returns the age of the oldest message in
-    /// those objects.
+    /// those objects, or `None` after missed changes, which may concern mail of any age.
     pub(super) fn state(&self) -> (usize, Option<Duration>) {
         let waiting = self.waiting.lock();
         let named = waiting.objects.values().filter(|object| object.origin != Origin::Uploading);
-        let missed = waiting.missed_since.into_iter().chain(waiting.comparing_since);
-        let oldest = named.clone().map(|object| object.since).chain(missed).min();
-        (named.count(), oldest.map(|oldest| oldest.elapsed()))
+        let now = Timestamp::now();
+        let age = named.clone().map(|object| object.age(now)).max().unwrap_or_default();
+        let is_known = !waiting.has_missed && !waiting.is_catching_up;
+        (named.count(), is_known.then_some(age))
     }
 }
 
 impl Waiting {
-    fn insert(&mut self, Wanted { name, octets, origin }: Wanted) {
-        let now = Instant::now();
-        let is_packed = matches!(name, ObjectName::Segment(_)) && origin == Origin::Committed;
-        let since = if is_packed { now.checked_sub(PACKED_AGE).unwrap_or(now) } else { now };
-        match self.objects.get_mut(&name) {
-            // The upload has ended, so the copy can be tried at once.
-            Some(known) if known.origin == Origin::Uploading && origin == Origin::Committed => {
-                (known.octets, known.origin, known.since, known.retry_at) = (octets, origin, since, None);
-            }
-            Some(_) => {}
-            None => {
-                self.backlog += usize::from(origin == Origin::Backlog);
-                let is_running = false;
-                let retry_at = None;
-                let backoff = BACKOFF;
-                let object = WaitingObject { octets, origin, since, is_running, retry_at, backoff };
-                self.objects.insert(name, object);
-            }
+    fn insert(&mut self, Wanted { name, octets, origin }: Wanted) -> &mut WaitingObject {
+        let since = Instant::now();
+        let object = self.objects.entry(name).or_insert(WaitingObject {
+            octets,
+            origin: Origin::Uploading,
+            since,
+            oldest_body: None,
+            is_running: false,
+            retry_at: None,
+            backoff: BACKOFF,
+        });
+        object.octets = object.octets.or(octets);
+        // The upload has ended, so the copy can be tried at once.
+        if object.origin == Origin::Uploading && origin != Origin::Uploading {
+            object.origin = origin;
+            object.since = since;
+            object.retry_at = None;
+            self.backlog += usize::from(origin == Origin::Backlog);
         }
+        object
     }
 
     fn drop_object(&mut self, name: ObjectName) {
+        self.early.remove(&name);
         // Objects beyond the limit are found by the next comparison.
         if self.dropped.len() < STANDBY_QUEUE_OBJECTS {
             self.dropped.insert(name);
@@ -268,6 +282,8 @@ impl CopyQueue {
         // Corrupt records are ignored here, because the full comparison reports them.
         if let Ok(Some((name, octets))) = object_named_by(key, value) {
             self.add(Wanted { name, octets, origin: Origin::Committed });
+        } else if let Some((name, body)) = segment_body(key) {
+            self.placed(name, body);
         } else if let Some(name) = uploading_segment(key, value) {
             self.add(Wanted { name, octets: None, origin: Origin::Uploading });
         }
@@ -288,15 +304,15 @@ impl ReplicaObserver for CopyQueue {
     }
 
     fn replaced(&self) {
-        self.waiting.lock().missed_since.get_or_insert_with(Instant::now);
+        let mut waiting = self.waiting.lock();
+        waiting.has_missed = true;
+        waiting.early.clear();
         self.room.notify_one();
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use sterna_storage_types::{BodyId, Timestamp};
-
     use super::*;
 
     const HOUR: Duration = Duration::from_secs(3600);
