@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use sterna_cluster_tests::cluster::{add, join_command};
+use sterna_cluster_tests::cluster::{add, join_command, refused};
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::server::TestServer;
 
@@ -121,6 +121,51 @@ fn standby_that_missed_promotion_gets_its_vote() {
         (0..2).all(|group| status["groups"][group]["voters"].as_array().expect("a list").len() == 3)
     };
     wait_for("three voters", || has_three_voters().then_some(()));
+}
+
+#[test]
+fn promotion_without_majority_of_standbys_is_refused() {
+    let places = Places::new();
+    let (mut south, mut north) = places.start::<2>();
+    north.iter().rev().for_each(await_copies);
+    south.kill();
+    north[1].kill();
+    let shown = refused(&north[0], &["region", "promote", "--accept-loss"]);
+    assert!(shown.contains("too few standbys answer"), "{shown}");
+
+    north[0].stop();
+    north[0].cli(&["region", "promote", "--accept-loss"]);
+    north[0].run();
+    wait_for("the stopped standby's promotion", || is_primary(&north[0]).then_some(()));
+}
+
+#[test]
+fn two_coordinators_make_one_cluster() {
+    let places = Places::new();
+    let (mut south, mut north) = places.start::<2>();
+    north.iter().rev().for_each(await_copies);
+    south.kill();
+    // Each standby has got the command, and has restarted before it reached the other.
+    for (standby, number) in north.iter_mut().zip([2, 3]) {
+        standby.stop();
+        let begun = serde_json::json!({
+            "epoch": 1, "coordinator": number, "is_automatic": false, "uses_standby_bodies": true, "stage": "joined"
+        });
+        fs::write(standby.data().join("cluster/promotion.json"), begun.to_string())
+            .expect("a writable folder");
+    }
+    north[1].launch();
+    wait_for("the coordinator to wait", || {
+        let log = north[1].log();
+        assert!(!log.contains("this region is the primary one now"), "one of two standbys has gone on alone");
+        log.contains("too few standbys answer").then_some(())
+    });
+
+    north[0].launch();
+    wait_within(2 * TIMEOUT, "the promotion", || north.iter().all(is_primary).then_some(()));
+    wait_for("a leader", || crate::support::mail::messages_now(&north[1], "ann"));
+    wait_for("mail to be accepted", || send(&north[1], "after").ok());
+    await_subjects(&north[0], &["after"]);
 }
 
 #[test]
