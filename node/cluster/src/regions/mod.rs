@@ -2,9 +2,10 @@
 //! A node takes a new role by restarting, so each step is also the recovery from a crash at that step.
 //!
 //! Reading order: `calls` (between nodes), `bodies_home` (which bucket is in use), `observe` (follows the
-//! topology), `switch`, `promotion` and `offline_steps`, `lease` with `named_standbys`, `takeover`
-//! (promotion without an operator), `votes` (for standbys that have missed it), `tasks`, `status`.
+//! topology), `switch`, `promotion` with `agreement` and `offline_steps`, `lease` with `named_standbys`,
+//! `takeover` (promotion without an operator), `votes` (for standbys that have missed it), `tasks`, `status`.
 
+mod agreement;
 mod bodies_home;
 mod calls;
 mod lease;

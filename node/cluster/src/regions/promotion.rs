@@ -1,7 +1,7 @@
 //! Promotes a standby region while its nodes run. Each node stops granting leases and receiving entries. The
 //! coordinator then compares their logs and makes the plan, which the others fetch.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use sterna_node_config::body_storage;
@@ -12,6 +12,7 @@ use sterna_storage_transfer::standby;
 use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::{sleep, timeout};
 
+use super::agreement::{is_quorum, next_coordinator};
 use super::calls::{Call, Report};
 use super::switch::future_voters;
 use crate::copies::generation;
@@ -31,6 +32,9 @@ const FENCE_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a node waits for the flush of its replica of the directory.
 const PERSIST_TIMEOUT: Duration = Duration::from_secs(10);
 
+const NO_QUORUM: &str =
+    "too few standbys answer: start the others. If they are lost, stop this region's nodes and promote one";
+
 /// Returns how many of so many standbys must refuse leases so that the others are no majority.
 pub(super) fn blocking_minority(standbys: usize) -> usize {
     standbys.div_ceil(2)
@@ -39,7 +43,7 @@ pub(super) fn blocking_minority(standbys: usize) -> usize {
 #[boxed]
 impl ClusterNode {
     /// Begins to promote this standby's region, at an operator's request. Does nothing if that is done or under
-    /// way. Fails with `Invalid` if the primary region still runs.
+    /// way. Fails with `Invalid` if the primary region still runs, and with `Unavailable` without a quorum.
     pub async fn begin_promotion(&self) -> Result<()> {
         let refused = |text: String| Err(Error::Invalid(text.into()));
         let placement = &self.placement;
@@ -69,6 +73,11 @@ impl ClusterNode {
             return refused(format!(
                 "the primary region still runs at {running}: use `sterna region switch`, or stop those nodes"
             ));
+        }
+        let standbys = self.region_standbys(&topology);
+        let reports = self.ask_nodes(standbys.clone(), Call::Look).await;
+        if !is_quorum(&standbys, &reports, placement.witness.is_some()) {
+            return Err(Error::Unavailable(NO_QUORUM.into()));
         }
         let node = self.identity.node.0;
         let epoch = placement.epoch();
@@ -135,6 +144,26 @@ impl ClusterNode {
         others.map(|node| node.id.0).chain([self.identity.node.0]).collect()
     }
 
+    /// Returns the nodes that count for the quorum of a plan: all of the region if no standby is recorded yet.
+    fn region_standbys(&self, topology: &Topology) -> BTreeSet<u64> {
+        let here = topology.standbys().filter(|node| node.site.region == self.site.region);
+        let standbys: BTreeSet<u64> = here.map(|node| node.id.0).collect();
+        if standbys.is_empty() { self.region_nodes(topology).into_iter().collect() } else { standbys }
+    }
+
+    /// Returns whether the witness has given the epoch to this coordinator. It may have been away when an operator
+    /// began the promotion.
+    async fn is_named_by_witness(&self, own: &Promotion) -> bool {
+        if own.is_automatic {
+            return true;
+        }
+        let Some(witness) = &self.placement.witness else { return false };
+        let node = self.identity.node.0;
+        let operation = Operation::TakeOver { node, successors: None };
+        let standing = witness.ask(own.epoch.saturating_sub(1), operation).await;
+        standing.is_some_and(|it| it.epoch == own.epoch && it.successor == Some(node))
+    }
+
     /// Asks the region's nodes to take part, and returns the reports of those that do.
     async fn ask_region(&self, topology: &Topology, own: &Promotion) -> BTreeMap<u64, (Report, Promotion)> {
         let Promotion { epoch, coordinator, is_automatic, .. } = *own;
@@ -152,14 +181,8 @@ impl ClusterNode {
         let node = self.identity.node.0;
         let topology = self.replicated_topology().await?;
         let answers = self.ask_region(&topology, own).await;
-        // Two operators may have begun at once. The coordinator with the higher number yields.
-        let leads =
-            |(other, (_, it)): (&u64, &(Report, Promotion))| (it.coordinator == *other).then_some(*other);
-        let coordinator = match answers.get(&own.coordinator) {
-            _ if own.coordinator == node => answers.iter().find_map(leads).unwrap_or(node),
-            Some((_, theirs)) => theirs.coordinator,
-            None => own.coordinator,
-        };
+        let coordinator =
+            next_coordinator(node, own.coordinator, answers.iter().map(|(id, it)| (*id, &it.1)));
         let mut next = Promotion { coordinator, ..own.clone() };
         let mut plan = answers.values().find_map(|(_, theirs)| theirs.plan().cloned());
         if plan.is_none() && coordinator == node {
@@ -197,6 +220,12 @@ impl ClusterNode {
         let present = successors.iter().filter(|node| answers.contains_key(node)).count();
         if own.is_automatic && present < blocking_minority(successors.len()) {
             return Err(unavailable("too few standbys answer: the others may still grant leases"));
+        }
+        // The nodes that do not answer may be making a plan of their own.
+        let standbys = self.region_standbys(topology);
+        let is_named = !is_quorum(&standbys, answers, false) && self.is_named_by_witness(own).await;
+        if !is_quorum(&standbys, answers, is_named) {
+            return Err(unavailable(NO_QUORUM));
         }
         let plan_group = |place: usize| {
             let participants = answers.iter().filter_map(|(node, (report, theirs))| match theirs.stage {
