@@ -60,14 +60,15 @@ fn is_report_on(text: &str, message: &Message) -> bool {
     text.contains("multipart/report") && text.contains(&format!("<{}@remote.example>", message.name()))
 }
 
-fn loss_rule(message: &Message) -> &'static str {
-    match message.route {
-        Route::Mx { is_backup: true, .. } => "I11: mail that a backup region has accepted is lost",
-        _ => "I1: confirmed mail is lost",
-    }
-}
-
 impl Audit<'_> {
+    fn was_held(&self, message: &Message) -> bool {
+        matches!(message.route, Route::Mx { machine, .. } if self.history.was_holding(machine, message.sent))
+    }
+
+    fn loss_rule(&self, message: &Message) -> &'static str {
+        if self.was_held(message) { "I11: held mail is lost" } else { "I1: confirmed mail is lost" }
+    }
+
     fn destination(&self, message: &Message, address: &str) -> Result<(), Breach> {
         if address.starts_with("refused@") {
             let mut texts = self.mail[ACCOUNTS[0]].iter().filter_map(|held| held.text.as_ref().ok());
@@ -106,7 +107,7 @@ impl Audit<'_> {
         let places: Vec<_> = copies.iter().map(|held| format!("{} UID {}", held.mailbox, held.uid)).collect();
         let evidence = format!("is in {account} {places:?}, and should be there {expected:?} times");
         if copies.len() < *expected.start() {
-            return Err((loss_rule(message), evidence));
+            return Err((self.loss_rule(message), evidence));
         }
         if copies.len() > *expected.end() {
             return Err((
@@ -144,7 +145,7 @@ impl Audit<'_> {
         let is_copy = |it: &&Delivery| it.recipient == address && number_of(it) == Some(message.number);
         let copies: Vec<_> = self.deliveries.iter().filter(is_copy).collect();
         if copies.is_empty() && message.is_safe(self.history) {
-            return Err((loss_rule(message), format!("has not reached {address}")));
+            return Err((self.loss_rule(message), format!("has not reached {address}")));
         }
         if copies.iter().any(|copy| !copy.text.ends_with(&message.body())) {
             return Err(("I1: a message has changed", format!("on its way to {address}")));
@@ -191,11 +192,9 @@ impl Audit<'_> {
         }
         let is_reported =
             || self.deliveries.iter().any(|it| it.sender.is_empty() && is_report_on(&it.text, message));
-        match message.route {
-            Route::Mx { is_backup: true, .. } if is_reported() => {
-                Err(("I7: held mail causes a report", "to its sender".into()))
-            }
-            _ => Ok(()),
+        match is_reported() && self.was_held(message) {
+            true => Err(("I7: held mail causes a report", "to its sender".into())),
+            false => Ok(()),
         }
     }
 }

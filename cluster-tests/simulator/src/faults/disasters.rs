@@ -18,6 +18,7 @@ const STEP_TIMEOUT: Duration = Duration::from_secs(400);
 const FAILOVER_TIME: Duration = Duration::from_secs(90);
 /// Well below `failover.max_lag_seconds`, with the lease added.
 const SMALL_LAG: Duration = Duration::from_secs(25);
+const LAST_COMMITS_TIME: Duration = Duration::from_secs(1);
 /// A ready follower has all commits that are older than this.
 const REPLICATION_TIME: Duration = Duration::from_secs(5);
 
@@ -204,6 +205,9 @@ impl Strike {
             }
         };
         self.during_lag(lag, self.one_of(&it.region(1 - lost)), strike).await;
+        // The operator reads the age of the copies once more, since the last commits may have changed it.
+        it.world.sleep(LAST_COMMITS_TIME).await;
+        join_all(it.region(1 - lost).into_iter().map(|node| it.read_role(node))).await;
         self.promote(1 - lost, is_automatic).await?;
         if destroys {
             it.history.borrow_mut().end_losses(it.world.now());

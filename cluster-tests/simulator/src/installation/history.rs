@@ -5,6 +5,9 @@ use std::time::Duration;
 use crate::plan::Kind;
 use crate::world::MachineId;
 
+/// A running node reports its role at least once in this time.
+const REPORT_INTERVAL: Duration = Duration::from_secs(3);
+
 /// A request of a client. It has no end while the client waits.
 #[derive(Debug, Clone, Copy)]
 pub(crate) struct Attempt {
@@ -51,6 +54,8 @@ pub(crate) struct History {
     pub(crate) served: Vec<(MachineId, Duration, Duration)>,
     /// The key file before each rotation.
     pub(crate) replaced_keys: Vec<(Vec<u8>, Attempt)>,
+    /// Each report of a role: whether the node was a backup MX without its primary region.
+    pub(crate) holding: Vec<(MachineId, Duration, bool)>,
     /// When servers have started.
     pub(crate) starts: Vec<(MachineId, Duration)>,
 }
@@ -76,6 +81,17 @@ impl History {
     /// Returns whether a node has got and answered a command within a time.
     pub(crate) fn has_served(&self, machine: MachineId, from: Duration, until: Duration) -> bool {
         self.served.iter().any(|(node, began, ended)| *node == machine && *began >= from && *ended <= until)
+    }
+
+    /// Returns whether a node has reported, shortly before and after a request, that it holds the mail that it gets.
+    pub(crate) fn was_holding(&self, machine: MachineId, attempt: Attempt) -> bool {
+        let Some(ended) = attempt.acknowledged else { return false };
+        let around = attempt.began.saturating_sub(REPORT_INTERVAL)..ended + REPORT_INTERVAL;
+        let reports: Vec<_> =
+            self.holding.iter().filter(|(node, at, _)| *node == machine && around.contains(at)).collect();
+        reports.iter().all(|(.., is_holding)| *is_holding)
+            && reports.first().is_some_and(|(_, at, _)| *at < attempt.began)
+            && reports.last().is_some_and(|(_, at, _)| *at > ended)
     }
 
     /// Returns whether what happened at a time may have been left behind, even if only until a merge.

@@ -44,11 +44,9 @@ pub(crate) struct Node {
     pub(crate) holds: Cell<u32>,
     /// Whether it has last reported to be in the primary region.
     pub(crate) is_primary: Cell<bool>,
-    /// Whether it has reported to be in a backup region since its last start.
-    pub(crate) is_backup: Cell<bool>,
     /// Whether it may serve the state from before a promotion, because no witness stops it.
     pub(crate) is_former: Cell<bool>,
-    /// On a standby, the last moment that it has reported its copies to be complete for.
+    /// On a standby, the moment up to which its copies are complete by its last report.
     pub(crate) copied_until: Cell<Duration>,
 }
 
@@ -112,7 +110,6 @@ impl Installation {
                 is_frontend: false,
                 holds: Cell::new(0),
                 is_primary: Cell::new(region == 0),
-                is_backup: Cell::new(false),
                 is_former: Cell::new(false),
                 copied_until: Cell::default(),
             }

@@ -75,10 +75,7 @@ impl Installation {
         let region = self.nodes[index].region;
         match *part {
             TAKING_OVER => self.check_takeover(entry, region),
-            STARTING => {
-                self.history.borrow_mut().starts.push((self.nodes[index].machine, entry.at));
-                self.nodes[index].is_backup.set(false);
-            }
+            STARTING => self.history.borrow_mut().starts.push((self.nodes[index].machine, entry.at)),
             PROMOTING => self.begin_promotion(region),
             PROMOTED => self.end_promotion(region),
             _ => {}
@@ -124,7 +121,7 @@ impl Installation {
     }
 
     /// Asks a node for its role and the age of its copies.
-    pub(super) async fn read_role(&self, node: &Node) -> anyhow::Result<Value> {
+    pub(crate) async fn read_role(&self, node: &Node) -> anyhow::Result<Value> {
         let asked = self.world.now();
         let view = self.look(node, "/region").await?;
         let backup = &view["backup"];
@@ -134,7 +131,7 @@ impl Installation {
                 if backup.is_null() { "is in the primary region" } else { "is in the backup region" },
             );
         }
-        node.is_backup.set(!backup.is_null());
+        self.history.borrow_mut().holding.push((node.machine, asked, backup["primary_available"] == false));
         if !backup.is_null() {
             node.is_former.set(false);
         }
@@ -143,7 +140,15 @@ impl Installation {
         if let Some((metadata, bodies)) = backup["copy_age_seconds"].as_u64().zip(bodies) {
             // Ages are rounded down, and the node's clock may be slow by an eighth.
             let age = Duration::from_secs(metadata.max(bodies) + 1).mul_f64(1.15);
-            node.copied_until.update(|until| until.max(asked.saturating_sub(age)));
+            let until = asked.saturating_sub(age);
+            node.copied_until.set(until);
+            // The time moves back when old bodies are packed into a segment that the standby lacks.
+            let losses = &mut self.history.borrow_mut().losses;
+            for loss in
+                losses.iter_mut().filter(|loss| loss.until.is_none() && loss.survivor == Some(node.region))
+            {
+                loss.from = loss.from.min(until);
+            }
         }
         Ok(view)
     }

@@ -9,13 +9,14 @@ use rand::{RngCore, SeedableRng};
 
 use super::numbers::Numbers;
 use crate::installation::{Attempt, History, Loss};
+use crate::world::MachineId;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Route {
     /// From outside, to port 25 of a node in this region.
     Mx {
         region: usize,
-        is_backup: bool,
+        machine: MachineId,
     },
     Submission,
     Append,

@@ -67,7 +67,7 @@ impl Company {
             Some(address) => (address, "plain", address),
             None => *INCOMING.choose(random).expect("a mailing"),
         };
-        let route = Route::Mx { region: node.region, is_backup: node.is_backup.get() };
+        let route = Route::Mx { region: node.region, machine: node.machine };
         let message = self.compose(random, route, topic, destinations);
         let send = async {
             let smtp = self.it.smtp(node, 25).await?;
