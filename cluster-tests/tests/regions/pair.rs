@@ -1,7 +1,7 @@
 //! Two regions on loopback that can take turns as the primary one. Each has its own folder of bodies.
 
 use std::fs;
-use std::net::SocketAddr;
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::process::Command;
 use std::time::{Duration, Instant};
@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use sterna_cluster_tests::background::Background;
 use sterna_cluster_tests::binary;
 use sterna_cluster_tests::cluster::node;
-use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
+use sterna_cluster_tests::host::{TIMEOUT, free_port, wait_for, wait_within};
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use tempfile::TempDir;
 
@@ -56,9 +56,23 @@ impl Places {
 
     /// Starts a primary region `south` of one node, and `N` standbys in `north`.
     pub(super) fn start<const N: usize>(&self) -> (TestServer, [TestServer; N]) {
-        let mut south = node(&self.options("south"));
+        Self::start_nodes(|region| self.options(region))
+    }
+
+    /// Like [`Self::start`], with the settings of a witness that does not run.
+    pub(super) fn start_with_absent_witness<const N: usize>(&self) -> (TestServer, [TestServer; N]) {
+        let witness = SocketAddr::from((Ipv4Addr::LOCALHOST, free_port()));
+        Self::start_nodes(|region| {
+            let mut options = self.options(region);
+            self.add_witness(&mut options, witness, 60);
+            options
+        })
+    }
+
+    fn start_nodes<const N: usize>(options: impl Fn(&str) -> Options) -> (TestServer, [TestServer; N]) {
+        let mut south = node(&options("south"));
         found(&mut south);
-        let mut north = [(); N].map(|()| node(&self.options("north")));
+        let mut north = [(); N].map(|()| node(&options("north")));
         north.iter_mut().for_each(|standby| join(standby, &south));
         (south, north)
     }

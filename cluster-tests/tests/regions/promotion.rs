@@ -126,10 +126,11 @@ fn standby_that_missed_promotion_gets_its_vote() {
 #[test]
 fn promotion_without_majority_of_standbys_is_refused() {
     let places = Places::new();
-    let (mut south, mut north) = places.start::<2>();
+    let (mut south, mut north) = places.start_with_absent_witness::<3>();
     north.iter().rev().for_each(await_copies);
     south.kill();
     north[1].kill();
+    north[2].kill();
     let shown = refused(&north[0], &["region", "promote", "--accept-loss"]);
     assert!(shown.contains("too few standbys answer"), "{shown}");
 
@@ -142,7 +143,7 @@ fn promotion_without_majority_of_standbys_is_refused() {
 #[test]
 fn two_coordinators_make_one_cluster() {
     let places = Places::new();
-    let (mut south, mut north) = places.start::<2>();
+    let (mut south, mut north) = places.start_with_absent_witness::<2>();
     north.iter().rev().for_each(await_copies);
     south.kill();
     // Each standby has got the command, and has restarted before it reached the other.
@@ -155,7 +156,7 @@ fn two_coordinators_make_one_cluster() {
             .expect("a writable folder");
     }
     north[1].launch();
-    wait_for("the coordinator to wait", || {
+    wait_within(2 * TIMEOUT, "the coordinator to wait", || {
         let log = north[1].log();
         assert!(!log.contains("this region is the primary one now"), "one of two standbys has gone on alone");
         log.contains("too few standbys answer").then_some(())

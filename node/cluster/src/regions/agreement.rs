@@ -1,4 +1,4 @@
-//! The rules that give an epoch at most one plan. Contains no I/O.
+//! The rules that give an epoch at most one plan in a region with a witness. Contains no I/O.
 //!
 //! A plan needs a quorum of standbys that are frozen for its coordinator, and any two quorums share a standby. A
 //! node leaves its coordinator only once that one has given up the role for good, so it counts for one plan.

@@ -74,10 +74,12 @@ impl ClusterNode {
                 "the primary region still runs at {running}: use `sterna region switch`, or stop those nodes"
             ));
         }
-        let standbys = self.region_standbys(&topology);
-        let reports = self.ask_nodes(standbys.clone(), Call::Look).await;
-        if !is_quorum(&standbys, &reports, placement.witness.is_some()) {
-            return Err(Error::Unavailable(NO_QUORUM.into()));
+        if placement.witness.is_some() {
+            let standbys = self.region_standbys(&topology);
+            let reports = self.ask_nodes(standbys.clone(), Call::Look).await;
+            if !is_quorum(&standbys, &reports, true) {
+                return Err(Error::Unavailable(NO_QUORUM.into()));
+            }
         }
         let node = self.identity.node.0;
         let epoch = placement.epoch();
@@ -221,10 +223,11 @@ impl ClusterNode {
         if own.is_automatic && present < blocking_minority(successors.len()) {
             return Err(unavailable("too few standbys answer: the others may still grant leases"));
         }
-        // The nodes that do not answer may be making a plan of their own.
+        // With a witness, the nodes that do not answer may be making a plan of their own. Without one, only the
+        // operator begins a promotion.
         let standbys = self.region_standbys(topology);
         let is_named = !is_quorum(&standbys, answers, false) && self.is_named_by_witness(own).await;
-        if !is_quorum(&standbys, answers, is_named) {
+        if self.placement.witness.is_some() && !is_quorum(&standbys, answers, is_named) {
             return Err(unavailable(NO_QUORUM));
         }
         let plan_group = |place: usize| {
