@@ -65,6 +65,11 @@ pub(super) async fn check_settled(company: &Company) -> Result<()> {
         let merges = it.look(node, "/region/merges").await.unwrap_or_default();
         return Err(if merges["items"][0].is_null() { error } else { error.context(merges.to_string()) });
     }
+    let queue = it.list(node, "/queue").await?;
+    for entry in queue.iter().filter(|entry| entry["state"] == "held") {
+        resolve_hold(company, node, entry).await?;
+    }
+    ensure!(queue.is_empty(), "the queue has {} entries, the first {}", queue.len(), queue[0]);
     for backup in it.nodes.iter().filter(|node| !node.is_primary.get()) {
         let held = &it.look(backup, "/region").await?["backup"];
         ensure!(held["messages"]["entries"] == 0, "{} holds mail: {held}", backup.name);
@@ -73,11 +78,6 @@ pub(super) async fn check_settled(company: &Company) -> Result<()> {
             || held["copies"] == 0 && held["kept_messages"] == 0;
         ensure!(is_released, "{} keeps mail: {held}", backup.name);
     }
-    let queue = it.list(node, "/queue").await?;
-    for entry in queue.iter().filter(|entry| entry["state"] == "held") {
-        resolve_hold(company, node, entry).await?;
-    }
-    ensure!(queue.is_empty(), "the queue has {} entries, the first {}", queue.len(), queue[0]);
     Ok(())
 }
 

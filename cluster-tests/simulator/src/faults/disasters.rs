@@ -226,8 +226,11 @@ impl Strike {
         };
         if !it.shape.has_witness || it.retry(FAILOVER_TIME, serves).await.is_err() {
             ensure!(!is_automatic, "no failover within {FAILOVER_TIME:?}");
+            // Without a witness, the manual allows the command on one node only.
+            let first = self.one_of(&nodes);
+            let console = || if it.shape.has_witness { self.one_of(&nodes) } else { first };
             let by_hand = async || {
-                drop(self.command(self.one_of(&nodes), "POST /region/promote", Value::Null).await);
+                drop(self.command(console(), "POST /region/promote", Value::Null).await);
                 it.retry(Duration::from_secs(30), serves).await
             };
             it.retry(STEP_TIMEOUT, by_hand).await.context("the standby is not promoted")?;
