@@ -62,6 +62,17 @@ impl TestQueue {
     }
 
     async fn with_worker(database: Database, port: u16, records: &[&str], worker: &WorkerConfig) -> Self {
+        Self::with_directory(database.clone(), database, port, records, worker).await
+    }
+
+    /// Gives the directory a handle of its own on the database, so that its reads can fail alone.
+    pub(crate) async fn with_directory(
+        database: Database,
+        of_directory: Database,
+        port: u16,
+        records: &[&str],
+        worker: &WorkerConfig,
+    ) -> Self {
         let zone = TestZone::start(records).await;
         let folder = tempfile::tempdir().expect("a temporary folder");
         let objects = BodyStore::local_folder(folder.path().join("bodies")).await.expect("a folder");
@@ -71,7 +82,7 @@ impl TestQueue {
         let queue =
             Queue::open(database.clone(), bodies.clone(), QueueConfig::default()).await.expect("opens");
         let mail = MailStore::new(database.clone(), bodies.clone(), MailStoreConfig::default());
-        let directory = Directory::open(database.clone()).await.expect("opens");
+        let directory = Directory::open(of_directory).await.expect("opens");
         let key = dkim::generate("e1", DkimAlgorithm::Ed25519Sha256, Timestamp::now()).expect("a key");
         let domain = NewDomain { dkim: vec![key], ..NewDomain::named("us.test".parse().expect("a name")) };
         directory.create_domain(domain).await.expect("made");
@@ -632,7 +643,7 @@ async fn accepted_recipients_are_stored_before_report_is_created() {
 /// Acts as a remote SMTP server that accepts all mail, one connection at a time. Sets `is_away` from DATA on
 /// the first connection until that connection closes. A test can use the flag to make the store unavailable
 /// during that time.
-async fn take_mail(listener: TcpListener, is_away: Arc<AtomicBool>) {
+pub(crate) async fn take_mail(listener: TcpListener, is_away: Arc<AtomicBool>) {
     for is_first in std::iter::once(true).chain(std::iter::repeat(false)) {
         let (connection, _) = listener.accept().await.expect("accepts");
         let mut connection = BufReader::new(connection);
