@@ -23,6 +23,7 @@ use tracing::Instrument;
 use super::bounce::{self, StagedReport};
 use super::mailbox_servers::MailboxServers;
 use super::remote::DueRecipients;
+use super::reresolve::RoutedRecipients;
 use super::slots::Slot;
 use super::worker::{QUEUE_BACKOFF, Worker};
 use crate::deliver::envelope::{Envelope, LastFailure, Recipient, RecipientState};
@@ -92,17 +93,18 @@ impl Worker {
                 None => return lost(),
             }
         }
-        let servers = self.mailbox_servers(id, &envelope).await;
+        let RoutedRecipients { positions, groups, servers } =
+            Box::pin(self.route_recipients(&claim.entry, &mut envelope, due)).await;
         // Set `holds_on_failure` for mail from an external sender to a relay domain. If the delivery to the
         // domain's mailbox server then fails, the mail is put on hold and the sender gets no DSN.
         envelope.holds_on_failure |= servers.has_any() && envelope.origin.account.is_none();
-        let (positions, is_current) = self.reresolve_local(id, &mut envelope, due, &servers).await;
-        let expanded = self.expand_groups(&claim, &mut envelope, positions, &servers).await;
-        let Some(positions) = expanded else { return lost() };
+        if !self.expand_groups(&claim, &mut envelope, groups, &servers).await {
+            return lost();
+        }
         self.deliver_local(&claim, &mut envelope, &positions, &servers).await;
         let allowed = self.apply_daily_limits(&claim, &mut envelope, positions, &servers).await;
         let Some(positions) = allowed else { return lost() };
-        let due = DueRecipients { positions, is_current, retry_requested, servers };
+        let due = DueRecipients { positions, retry_requested, servers };
         if !self.deliver_remote(&claim, &mut envelope, &due, slot).await {
             return lost();
         }

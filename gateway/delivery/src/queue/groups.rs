@@ -82,31 +82,17 @@ struct PageCommit<'a> {
 }
 
 impl Worker {
-    /// Distributes the message to the members of each recipient in `positions` that is a group. Returns the
-    /// positions of the other recipients, or `None` if the claim is lost.
+    /// Distributes the message to the members of `groups`, each with its position in the envelope. Returns
+    /// `false` if the claim is lost.
     pub(super) async fn expand_groups(
         &self,
         claim: &Claim,
         envelope: &mut Envelope,
-        positions: Vec<usize>,
+        groups: Vec<(usize, AddressGroup)>,
         servers: &MailboxServers,
-    ) -> Option<Vec<usize>> {
+    ) -> bool {
         let id = claim.entry.id;
-        let mut others = Vec::with_capacity(positions.len());
-        for at in positions {
-            let recipient = &envelope.recipients[at];
-            let address =
-                recipient.directory_address().filter(|_| recipient.target == DeliveryTarget::Remote);
-            let group = match address {
-                // If the lookup fails, the address is not treated as a group. While the directory is
-                // unavailable, outbound delivery postpones addresses that may be local.
-                Some(address) => self.inner.parts.directory.group(&address).await.ok().flatten(),
-                None => None,
-            };
-            let Some(group) = group else {
-                others.push(at);
-                continue;
-            };
+        for (at, group) in groups {
             let payer = envelope.sending_account().map_or(Payer::Domain(group.domain), Payer::Account);
             match budget::on_behalf_of(payer, self.send_to_members(claim, envelope, at, &group)).await {
                 Ok(Err(refusal)) => self.record_failures(id, envelope, servers, [(at, refusal)]),
@@ -121,8 +107,10 @@ impl Worker {
                     self.trace().record(step.with("members", members.to_string()).of(id));
                     envelope.finish_recipient(at, RecipientState::Delivered);
                 }
-                Err(Error::NotFound(_)) if self.inner.parts.queue.check_claim(claim).await.is_err() => {
-                    return None;
+                Err(Error::NotFound(_))
+                    if matches!(self.inner.parts.queue.check_claim(claim).await, Err(Error::NotFound(_))) =>
+                {
+                    return false;
                 }
                 Err(error) => {
                     tracing::warn!(%id, group = %group.address, %error, "cannot send to the members of a group");
@@ -131,7 +119,7 @@ impl Worker {
                 }
             }
         }
-        Some(others)
+        true
     }
 
     /// Queues the message for all members that do not have it yet. Returns the number of new recipients, or

@@ -37,6 +37,12 @@ impl MailboxServers {
         }
     }
 
+    /// Adds the results of a later lookup for all pending recipients.
+    pub(super) fn extend(&mut self, later: Self) {
+        self.by_domain.extend(later.by_domain);
+        self.is_complete = later.is_complete;
+    }
+
     /// Returns whether any recipient of the message is on a mailbox server.
     pub(super) fn has_any(&self) -> bool {
         !self.by_domain.is_empty()

@@ -4,9 +4,9 @@
 //!
 //! Reading order: [`schedule`] (retry times, pure), `slots` (how many entries run at once), `attempt` (one
 //! delivery attempt for one entry), `release` (mail that its sender has scheduled) with `downtime`,
-//! `later_scripts` (scripts that have not run yet), `groups` (recipients
-//! that are groups or mailing lists) with `group_access` (rights), `members` and `served` (one copy for each
-//! member), `quotas`, `daily_limits`,
+//! `later_scripts` (scripts that have not run yet), `reresolve` (where each recipient goes), `groups`
+//! (recipients that are groups or mailing lists) with `group_access` (rights), `members` and `served` (one
+//! copy for each member), `quotas`, `daily_limits`,
 //! `remote` (remote recipients), `mailbox_servers` (recipients of domains that relay
 //! their mail), `bounce` (the DSNs that are due), `suspects` (entries that were active in a crash),
 //! [`Worker`] (all entries, until shutdown).

@@ -18,7 +18,6 @@ use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::mailbox_servers::MailboxServers;
-use super::reresolve;
 use super::slots::Slot;
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, RecipientState};
@@ -71,9 +70,6 @@ impl EditedHeader {
 /// Recipients to try in one attempt, by their positions in the envelope.
 pub(super) struct DueRecipients {
     pub(super) positions: Vec<usize>,
-    /// Whether this node's replica of the directory is up to date. If it is not, the domain of a remote
-    /// recipient may have become local without this node knowing.
-    pub(super) is_current: bool,
     /// When an administrator asked for the attempt.
     pub(super) retry_requested: Option<Instant>,
     /// The mailbox servers of recipients in relay domains.
@@ -140,10 +136,7 @@ impl Worker {
         let mut running = stream::iter(requests)
             .map(|(positions, edited, request)| async move {
                 let delivery = self.deliver_group(request, edited).await;
-                GroupResult {
-                    positions,
-                    delivery: if due.is_current { delivery } else { reresolve::loop_as_temporary(delivery) },
-                }
+                GroupResult { positions, delivery }
             })
             .buffer_unordered(QUEUE_GROUPS_PARALLEL);
         let mut finished = 0;

@@ -1,67 +1,129 @@
-//! Resolves remote recipients of queued mail again, in case their domain has become local.
+//! Decides where the due recipients of a queue entry go. An envelope stores groups, recipients in relay
+//! domains and addresses at other systems alike, as remote recipients, and a domain may have become local
+//! since. A remote recipient is therefore sent out only if the directory has confirmed its destination in
+//! the same attempt.
 
-use sterna_storage_directory::Resolution;
-use sterna_storage_types::QueueId;
+use std::time::Duration;
+
+use sterna_storage_directory::{AddressGroup, Resolution};
+use sterna_storage_mail::queue::Entry;
+use sterna_storage_types::{Error, Result};
 
 use super::mailbox_servers::MailboxServers;
 use super::worker::Worker;
 use crate::deliver::envelope::{DeliveryTarget, Envelope, Forward, Recipient, RecipientState};
 use crate::deliver::{RecipientFailure, expand, storage_reply};
-use crate::outbound::{DeliveryResult, RecipientResult};
 
-/// The status code for a domain that has no mail host other than this server (RFC 5321 §5.1).
-const ROUTING_LOOP: &str = "5.4.6";
+/// Backoff of a recipient of new mail after a failed lookup. It is short, because most such failures end
+/// with an election or a recovery of the database.
+const QUEUE_LOOKUP_BACKOFF: Duration = Duration::from_secs(5);
+
+/// The due recipients with a known destination, by their positions in the envelope.
+pub(super) struct RoutedRecipients {
+    /// Accounts, recipients on mailbox servers, and recipients at other systems.
+    pub(super) positions: Vec<usize>,
+    pub(super) groups: Vec<(usize, AddressGroup)>,
+    pub(super) servers: MailboxServers,
+}
+
+/// What an attempt does with a recipient.
+enum NextStep {
+    Deliver,
+    Distribute(Box<AddressGroup>),
+    Replace(Box<expand::ResolvedRecipient>),
+    NoSuchUser,
+}
 
 impl Worker {
-    /// Resolves the due remote recipients again, and replaces those that are now local. Returns the
-    /// recipients to try, and whether every answer came from a current directory replica. The replica is not
-    /// current while this node is cut off from its cluster.
-    pub(super) async fn reresolve_local(
+    /// Resolves the due remote recipients again, and replaces those that lead to other recipients. Defers
+    /// each recipient for which the directory has no current answer.
+    pub(super) async fn route_recipients(
         &self,
-        id: QueueId,
+        entry: &Entry,
         envelope: &mut Envelope,
         due: Vec<usize>,
-        servers: &MailboxServers,
-    ) -> (Vec<usize>, bool) {
-        let mut positions = Vec::with_capacity(due.len());
-        let mut all_current = true;
-        let mut unknown = Vec::new();
-        for index in due {
-            let recipient = &envelope.recipients[index];
-            let address =
-                recipient.directory_address().filter(|_| recipient.target == DeliveryTarget::Remote);
-            let Some(address) = address else {
-                positions.push(index);
-                continue;
-            };
-            match self.inner.parts.directory.resolve(&address).await {
-                Ok(Resolution::NotLocal { is_current }) => {
-                    all_current &= is_current;
-                    positions.push(index);
-                }
-                // The recipient's domain has its mailboxes on another server. That server decides whether the
-                // recipient exists.
-                Ok(Resolution::Unknown) if servers.destination(recipient).is_some() => positions.push(index),
-                Ok(Resolution::Deliver { accounts, forwards, .. })
-                    if accounts.is_empty() && forwards.iter().eq([&address]) =>
-                {
-                    positions.push(index);
-                }
-                Ok(Resolution::Unknown) => unknown.push((index, no_such_user())),
-                Ok(Resolution::Deliver { accounts, forwards, .. }) => {
-                    let wanted =
-                        expand::ResolvedRecipient::local(recipient.address.clone(), accounts, &forwards);
-                    positions.extend(replace_recipient(envelope, index, &wanted));
-                }
+    ) -> RoutedRecipients {
+        let servers = self.mailbox_servers(entry.id, envelope).await;
+        let mut routed = RoutedRecipients { positions: Vec::new(), groups: Vec::new(), servers };
+        let heirs = self.route_once(entry, envelope, due, &mut routed).await;
+        if !heirs.is_empty() {
+            // The new recipients may be groups, or be in further relay domains.
+            routed.servers.extend(self.mailbox_servers(entry.id, envelope).await);
+            // These are replaced again only if the directory has just changed. Their heirs then stay
+            // pending for the next attempt.
+            self.route_once(entry, envelope, heirs, &mut routed).await;
+        }
+        routed.positions.sort_unstable();
+        routed
+    }
+
+    /// Adds the recipients in `due` to `routed`, or defers or replaces them. Returns the positions of the
+    /// replacements.
+    async fn route_once(
+        &self,
+        entry: &Entry,
+        envelope: &mut Envelope,
+        due: Vec<usize>,
+        routed: &mut RoutedRecipients,
+    ) -> Vec<usize> {
+        let now = self.inner.parts.queue.now();
+        let first_backoff = self.inner.schedule.first_backoff;
+        let mut heirs = Vec::new();
+        let mut failures = Vec::new();
+        for at in due {
+            match self.next_step(&envelope.recipients[at], &routed.servers).await {
+                Ok(NextStep::Deliver) => routed.positions.push(at),
+                Ok(NextStep::Distribute(group)) => routed.groups.push((at, *group)),
+                Ok(NextStep::Replace(wanted)) => heirs.extend(replace_recipient(envelope, at, &wanted)),
+                Ok(NextStep::NoSuchUser) => failures.push((at, no_such_user())),
                 Err(error) => {
-                    tracing::warn!(%id, %error, "recipient lookup failed, treating the address as remote");
-                    all_current = false;
-                    positions.push(index);
+                    tracing::warn!(id = %entry.id, %error, "recipient lookup failed, delivery postponed");
+                    // Older mail follows the retry schedule, because the error may last.
+                    if now.since(entry.created) < first_backoff {
+                        envelope.recipients[at].next_attempt =
+                            now.plus(QUEUE_LOOKUP_BACKOFF.min(first_backoff));
+                    } else {
+                        failures.push((at, RecipientFailure::from(&error).into_temporary()));
+                    }
                 }
             }
         }
-        self.record_failures(id, envelope, servers, unknown);
-        (positions, all_current)
+        self.record_failures(entry.id, envelope, &routed.servers, failures);
+        heirs
+    }
+
+    /// Asks the directory what to do with a recipient.
+    async fn next_step(&self, recipient: &Recipient, servers: &MailboxServers) -> Result<NextStep> {
+        let address = recipient.directory_address().filter(|_| recipient.target == DeliveryTarget::Remote);
+        let Some(address) = address else { return Ok(NextStep::Deliver) };
+        let directory = &self.inner.parts.directory;
+        let has_server = servers.destination(recipient).is_some();
+        match directory.resolve(&address).await? {
+            Resolution::NotLocal { is_current: true } => Ok(NextStep::Deliver),
+            Resolution::NotLocal { is_current: false } => {
+                Err(Error::Unavailable("the local replica of the directory may be out of date".into()))
+            }
+            // The recipient's domain has its mailboxes on another server. That server decides whether the
+            // recipient exists. A group is unknown too while its domain is disabled.
+            Resolution::Unknown if has_server => match directory.group(&address).await? {
+                Some(group) => Ok(NextStep::Distribute(Box::new(group))),
+                None => Ok(NextStep::Deliver),
+            },
+            Resolution::Unknown => Ok(NextStep::NoSuchUser),
+            Resolution::Deliver { accounts, forwards, groups, .. }
+                if accounts.is_empty() && forwards.iter().eq([&address]) =>
+            {
+                match groups.first() {
+                    Some(group) => Ok(NextStep::Distribute(Box::new(AddressGroup::clone(group)))),
+                    None if has_server => Ok(NextStep::Deliver),
+                    None => Err(Error::Unavailable("the server of the relay domain is not known".into())),
+                }
+            }
+            Resolution::Deliver { accounts, forwards, .. } => {
+                let wanted = expand::ResolvedRecipient::local(recipient.address.clone(), accounts, &forwards);
+                Ok(NextStep::Replace(Box::new(wanted)))
+            }
+        }
     }
 }
 
@@ -107,25 +169,4 @@ fn replace_recipient(
         envelope.forwards.push(Forward { address, recipients });
     }
     positions
-}
-
-/// Turns a routing loop (the domain's only mail host is this server) into a temporary failure. The domain may
-/// have become local a moment ago, and this node's replica of the directory may not show that yet.
-pub(super) fn loop_as_temporary(delivery: DeliveryResult) -> DeliveryResult {
-    let doubt = |outcome: RecipientResult| match outcome {
-        RecipientResult::Refused(refusal) if refusal.status == ROUTING_LOOP && refusal.host.is_none() => {
-            RecipientResult::Refused(RecipientFailure {
-                is_temporary: true,
-                status: "4.4.6".to_owned(),
-                ..refusal
-            })
-        }
-        other => other,
-    };
-    match delivery {
-        DeliveryResult::Attempted(outcomes) => {
-            DeliveryResult::Attempted(outcomes.into_iter().map(doubt).collect())
-        }
-        other => other,
-    }
 }
