@@ -16,7 +16,7 @@ use crate::{audit, faults};
 
 const START_TIMEOUT: Duration = Duration::from_secs(120);
 /// Lets the copies include the company's accounts before the first fault.
-const SETUP_COPY_TIME: Duration = Duration::from_secs(3);
+const SETUP_COPY_TIME: Duration = Duration::from_secs(2);
 
 #[derive(Debug, Clone, Default, Serialize, Deserialize)]
 pub(crate) struct Outcome {

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use anyhow::{Context, Result};
+use futures::future::try_join_all;
 
 use crate::clients::imap::{Imap, Response, word_after};
 use crate::installation::{Node, PASSWORD};
@@ -24,28 +25,37 @@ pub(super) struct Held {
 pub(super) type Mail = BTreeMap<String, Vec<Held>>;
 
 pub(super) async fn read_all(company: &Company, node: &Node, with_texts: bool) -> Result<Mail> {
+    let newcomers: Vec<_> = company.ledger().newcomers.keys().cloned().collect();
+    let accounts = ACCOUNTS.into_iter().chain(newcomers.iter().map(String::as_str));
+    let readings = accounts.map(async |account| {
+        anyhow::Ok((account.into(), read_account(company, node, account, with_texts).await?))
+    });
+    Ok(try_join_all(readings).await?.into_iter().collect())
+}
+
+async fn read_account(company: &Company, node: &Node, account: &str, with_texts: bool) -> Result<Vec<Held>> {
     let it = &company.it;
-    let newcomers = company.ledger().newcomers.clone();
-    let mut mail = Mail::new();
-    for account in ACCOUNTS.into_iter().chain(newcomers.keys().map(String::as_str)) {
-        let may_be_lost =
-            newcomers.get(account).is_some_and(|created| !it.history.borrow().is_firm(*created));
-        let imap = match it.imap(node, account, PASSWORD).await {
-            Err(error) if may_be_lost && error.to_string().contains("AUTHENTICATIONFAILED") => continue,
-            imap => imap.with_context(|| format!("login of {account} at {}", node.name))?,
+    let may_be_lost =
+        company.ledger().newcomers.get(account).is_some_and(|created| !it.history.borrow().is_firm(*created));
+    let imap = match it.imap(node, account, PASSWORD).await {
+        Err(error) if may_be_lost && error.to_string().contains("AUTHENTICATIONFAILED") => {
+            return Ok(Vec::new());
+        }
+        imap => imap.with_context(|| format!("login of {account} at {}", node.name))?,
+    };
+    let mut all = Vec::new();
+    for status in imap.command(r#"LIST "" % RETURN (STATUS (MESSAGES))"#).await? {
+        let Some((name, counts)) =
+            status.line.strip_prefix("* STATUS ").and_then(|rest| rest.split_once(' '))
+        else {
+            continue;
         };
-        let mut all = Vec::new();
-        for listed in imap.command(r#"LIST "" %"#).await? {
-            let name = listed.line.rsplit(' ').next().filter(|_| listed.line.starts_with("* LIST"));
-            let Some(name) = name.filter(|_| !listed.line.to_lowercase().contains("\\noselect")) else {
-                continue;
-            };
+        if counts != "(MESSAGES 0)" {
             imap.command(&format!("EXAMINE {name}")).await?;
             all.extend(read_mailbox(&imap, name.trim_matches('"'), with_texts).await?);
         }
-        mail.insert(account.into(), all);
     }
-    Ok(mail)
+    Ok(all)
 }
 
 async fn read_mailbox(imap: &Imap, name: &str, with_texts: bool) -> Result<Vec<Held>> {

@@ -106,8 +106,9 @@ async fn resolve_hold(company: &Company, node: &Node, entry: &Value) -> Result<(
 
 /// Releases all mail from quarantine, so that the audit of the mailboxes covers it.
 pub(super) async fn empty_quarantine(company: &Company, node: &Node) -> Result<()> {
-    for row in company.it.list(node, "/quarantine").await? {
-        let number = number_in(text(&row, "subject")).context("a subject")?;
+    let rows = company.it.list(node, "/quarantine").await?;
+    let releases = rows.iter().map(async |row| {
+        let number = number_in(text(row, "subject")).context("a subject")?;
         let release =
             company.ledger().messages[number].edit.clone().filter(|(edit, ..)| *edit == Edit::Release);
         if release.is_some_and(|(.., attempt)| company.it.history.borrow().survives_merges(attempt)) {
@@ -119,7 +120,7 @@ pub(super) async fn empty_quarantine(company: &Company, node: &Node) -> Result<(
         }
         let attempt = company.attempt();
         company.ledger().messages[number].edit.get_or_insert((Edit::Release, String::new(), attempt));
-        company.it.call(node, &format!("POST /quarantine/{}/release", text(&row, "id")), json!({})).await?;
-    }
-    Ok(())
+        company.it.call(node, &format!("POST /quarantine/{}/release", text(row, "id")), json!({})).await
+    });
+    futures::future::try_join_all(releases).await.map(drop)
 }

@@ -61,7 +61,7 @@ impl Strike {
         for is_cut in [true, false] {
             self.set_cut(one, other, is_cut);
             self.set_cut(other, one, is_cut);
-            self.it.world.sleep(duration * u32::from(is_cut)).await;
+            self.wait(duration * u32::from(is_cut)).await;
         }
     }
 
@@ -96,7 +96,7 @@ impl Strike {
             duration.as_secs_f64()
         ));
         self.set_cut(from, to, true);
-        self.it.world.sleep(duration).await;
+        self.wait(duration).await;
         self.set_cut(from, to, false);
     }
 
@@ -110,7 +110,7 @@ impl Strike {
         let period = self.one_of(&[0.5, 3.0, 10.0]);
         for _ in 0..self.among(2..6) {
             self.cut(&one, &other, self.seconds(0.1..period)).await;
-            self.it.world.sleep(self.seconds(0.1..period)).await;
+            self.wait(self.seconds(0.1..period)).await;
         }
     }
 
@@ -166,7 +166,7 @@ impl Strike {
         let between_regions =
             self.cut_unevenly(&primary_side, &backup, gap + silence + self.seconds(0.0..20.0));
         let from_others = async {
-            self.it.world.sleep(gap).await;
+            self.wait(gap).await;
             self.cut(&primary, &others, silence).await;
         };
         futures::join!(between_regions, from_others);

@@ -28,7 +28,7 @@ impl Strike {
         let duration = self.duration();
         self.tell(format!("{} for {:.1} s", names(&victims), duration.as_secs_f64()));
         let world = &self.it.world;
-        join_all(victims.iter().map(|node| world.pause(node.machine, world.sleep(duration)))).await;
+        join_all(victims.iter().map(|node| world.pause(node.machine, self.wait(duration)))).await;
     }
 
     /// Switches nodes off until [`Self::switch_on`].

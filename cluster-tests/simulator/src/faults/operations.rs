@@ -10,7 +10,8 @@ use crate::installation::{Attempt, Node};
 
 /// A move must end within this time, although faults go on.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(500);
-const MOVE_RUSH: Duration = Duration::from_secs(6);
+const SWITCH_WAIT: Duration = Duration::from_secs(20);
+const MOVE_RUSH: Duration = Duration::from_secs(5);
 
 impl Strike {
     /// Makes a request, and adds its outcome to the story.
@@ -40,26 +41,54 @@ impl Strike {
 
     /// Switches the primary region, often while the standby cannot copy the newest bodies.
     pub(super) async fn switch_regions(&self) {
+        // A switch begins only if all nodes answer and the copies are current.
+        let it = &self.it;
+        if it.retry(SWITCH_WAIT, async || it.check_health().await).await.is_err() && self.chance(0.7) {
+            return self.tell("left out: the installation is not healthy");
+        }
         let standby = 1 - self.console().region;
         if !self.it.shape.has_standby_bucket || self.chance(0.4) {
             return self.operate("POST /region/switch", json!({})).await;
         }
         let nodes = self.machines_of(standby);
         let bucket = [self.it.buckets[standby].machine];
-        futures::join!(self.cut(&nodes, &bucket, self.seconds(8.0..25.0)), async {
+        futures::join!(self.cut(&nodes, &bucket, self.seconds(6.0..20.0)), async {
             self.rush(None).await;
-            self.it.world.sleep(self.seconds(1.0..6.0)).await;
+            self.it.world.sleep(self.seconds(0.5..3.0)).await;
             self.operate("POST /region/switch", json!({})).await;
         });
     }
 
+    /// Transfers the leadership a few times during a rush, so that commits are in flight.
     pub(super) async fn transfer_leadership(&self) {
-        let node = self.console();
-        if let Ok(view) = self.it.look(node, "/cluster").await {
-            drop(
-                self.command(node, &format!("POST /cluster/nodes/{}/lead", view["node"]), Value::Null).await,
-            );
+        for _ in 0..self.among(1..4) {
+            let node = self.console();
+            let Ok(view) = self.it.look(node, "/cluster").await else { continue };
+            if view["groups"][0]["role"] == "follower" {
+                self.rush(None).await;
+                drop(self.command(node, &format!("POST /cluster/nodes/{}/lead", view["node"]), Value::Null).await);
+            }
         }
+    }
+
+    /// Starts the move during a rush. Often one node gets the rush and stutters, so that its commits span the phases.
+    async fn start_move(&self, hold: bool) -> Result<Value> {
+        let it = &self.it;
+        let slow = Some(self.among(0..it.nodes.len())).filter(|_| it.nodes.len() > 1 && self.chance(0.7));
+        it.rush.set((it.world.now() + if slow.is_some() { 2 * MOVE_RUSH } else { MOVE_RUSH }, slow));
+        let start = async {
+            it.world.sleep(self.seconds(0.2..2.0)).await;
+            self.command(self.console(), "POST /move", json!({"hold": hold})).await
+        };
+        let Some(slow) = slow.map(|index| &it.nodes[index]) else { return start.await };
+        let stutter = async {
+            self.tell(format!("{} stutters", slow.name));
+            while it.world.now() < it.rush.get().0 {
+                it.world.sleep(self.seconds(0.05..0.4)).await;
+                it.world.pause(slow.machine, it.world.sleep(self.seconds(0.2..0.9))).await;
+            }
+        };
+        futures::join!(start, stutter).0
     }
 
     /// Moves the metadata to the other engine. Nodes get the new configuration at their next start.
@@ -69,8 +98,7 @@ impl Strike {
         let reach = async |stage: &str, hold: bool| {
             let view = it.look(self.console(), "/move").await?;
             if view["stage"] == "prepared" || view["stage"] == "held" && !hold {
-                it.rush.set((it.world.now() + MOVE_RUSH, None));
-                self.command(self.console(), "POST /move", json!({"hold": hold})).await?;
+                self.start_move(hold).await?;
             }
             ensure!(view["stage"] == stage, "the move reports {view}");
             Ok(())
@@ -85,7 +113,6 @@ impl Strike {
         match result.await {
             Ok(()) => {
                 it.rush.set(Default::default());
-                it.world.count("phase: metadata moved");
                 self.tell("done");
                 it.has_moved.set(true);
             }

@@ -1,6 +1,6 @@
 //! Starts each fault at its time.
 
-use std::cell::Cell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -13,6 +13,7 @@ use crate::plan::{Class, Fault, Kind};
 
 /// An aimed fault that sees no new phase within this time hits any node.
 const AIM_TIMEOUT: Duration = Duration::from_secs(20);
+const LAST_FAULTS_TIME: Duration = Duration::from_secs(12);
 /// A disaster is left out if the installation is not healthy within this time.
 const HEALTH_TIMEOUT: Duration = Duration::from_secs(120);
 /// Before a disaster, the copies get this long to include what the last merge has added.
@@ -23,7 +24,23 @@ struct Progress {
     running: Cell<usize>,
     /// While a disaster is under way, the operator begins no switch.
     has_disaster: Cell<bool>,
+    /// The operator begins one switch at a time.
+    has_switch: Cell<bool>,
     admits_others: Cell<bool>,
+    /// Shared by the disturbances and operations since the last disaster.
+    is_cut_short: RefCell<Rc<Cell<bool>>>,
+}
+
+impl Progress {
+    /// Waits until no fault is left. Disturbances that take long are cut short.
+    async fn end_all(&self, it: &Installation) {
+        let world = &it.world;
+        if world.within(LAST_FAULTS_TIME, world.until(|| self.running.get() == 0)).await.is_none() {
+            it.tell("faults", "all disturbances end now");
+        }
+        self.is_cut_short.take().set(true);
+        world.until(|| self.running.get() == 0).await;
+    }
 }
 
 /// Carries out the faults, and returns when all have ended.
@@ -33,28 +50,35 @@ pub(crate) async fn carry_out(it: &Rc<Installation>, faults: &[Fault], length: D
     let mut elapsed = Duration::ZERO;
     for fault in faults {
         world.sleep(fault.at - std::mem::replace(&mut elapsed, fault.at)).await;
-        let strike = Strike::new(it, fault);
+        let mut strike = Strike::new(it, fault);
         if fault.kind.class() == Class::Disaster {
-            world.until(|| progress.running.get() == 0).await;
+            progress.end_all(it).await;
             if let Err(error) = become_calm(it).await {
                 strike.tell(format!("left out: {error:#}"));
                 continue;
             }
             progress.has_disaster.set(true);
             progress.admits_others.set(false);
-        } else if fault.kind == Kind::Switch && progress.has_disaster.get() {
+        } else if fault.kind == Kind::Switch
+            && (progress.has_disaster.get() || progress.has_switch.replace(true))
+        {
             continue;
+        } else {
+            strike.is_cut_short = progress.is_cut_short.borrow().clone();
         }
         progress.running.update(|running| running + 1);
         world.spawn(run(strike, progress.clone()));
         world.until(|| progress.admits_others.get()).await;
     }
     world.sleep(length.saturating_sub(elapsed)).await;
-    world.until(|| progress.running.get() == 0).await;
+    progress.end_all(it).await;
 }
 
 async fn become_calm(it: &Installation) -> Result<()> {
     it.retry(HEALTH_TIMEOUT, async || it.check_health().await).await?;
+    if it.history.borrow().losses.is_empty() {
+        return Ok(());
+    }
     it.world.sleep(CALM_TIME).await;
     it.check_health().await
 }
@@ -88,6 +112,7 @@ async fn run(mut strike: Strike, progress: Rc<Progress>) {
         progress.admits_others.set(true);
     } else {
         strike.disturb_or_operate().await;
+        progress.has_switch.update(|has_switch| has_switch && kind != Kind::Switch);
     }
     it.history.borrow_mut().end(span, it.world.now());
     progress.running.update(|running| running - 1);

@@ -1,6 +1,6 @@
 //! One fault while it lasts, and the choices that all kinds make.
 
-use std::cell::RefCell;
+use std::cell::{Cell, RefCell};
 use std::rc::Rc;
 use std::time::Duration;
 
@@ -18,6 +18,8 @@ pub(super) struct Strike {
     pub(super) it: Rc<Installation>,
     pub(super) fault: Fault,
     pub(super) random: RefCell<StdRng>,
+    /// Set when a disturbance must end before its time.
+    pub(super) is_cut_short: Rc<Cell<bool>>,
     /// The node whose new phase it has waited for.
     pub(super) aim: Option<usize>,
 }
@@ -32,6 +34,7 @@ impl Strike {
             it: it.clone(),
             fault: fault.clone(),
             random: StdRng::seed_from_u64(fault.seed).into(),
+            is_cut_short: Rc::default(),
             aim: None,
         }
     }
@@ -63,11 +66,16 @@ impl Strike {
         self.seconds(least..most)
     }
 
+    /// Waits for a time, unless the fault is cut short.
+    pub(super) async fn wait(&self, duration: Duration) {
+        self.it.world.within(duration, self.it.world.until(|| self.is_cut_short.get())).await;
+    }
+
     /// Announces a fault, and waits while it lasts.
     pub(super) async fn last(&self, what: impl AsRef<str>) {
         let duration = self.duration();
         self.tell(format!("{} for {:.1} s", what.as_ref(), duration.as_secs_f64()));
-        self.it.world.sleep(duration).await;
+        self.wait(duration).await;
     }
 
     pub(super) fn node(&self) -> &Node {

@@ -32,6 +32,8 @@ servers = ["198.51.100.25:53"]
 unknown_recipients = 0
 [outbound]
 ipv6 = false
+[webhooks]
+private_networks = ["198.51.100.25"]
 [queue]
 first_retry_seconds = 5
 longest_retry_seconds = 20

@@ -20,7 +20,7 @@ const PROMOTED: &str = "this region is the primary one now";
 const TAKING_OVER: &str = "lease has run out, taking over";
 
 /// Parts of log lines, and the phases that they show. Aimed faults wait for them.
-const PHASES: [(&str, &str); 13] = [
+const PHASES: [(&str, &str); 15] = [
     (TAKING_OVER, "takeover"),
     ("takeover called off", "takeover called off"),
     (PROMOTING, "promotion begun"),
@@ -32,6 +32,8 @@ const PHASES: [(&str, &str); 13] = [
     ("cluster key rotated", "key rotated"),
     ("the group has copied its state", "old copy replaced"),
     (STARTING, "start"),
+    ("this node copies the metadata", "move begun"),
+    ("the metadata has moved", "move done"),
     ("starting a pre-vote", "leader lost"),
     ("metadata copied to the backup", "backup under way"),
 ];

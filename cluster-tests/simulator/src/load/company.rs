@@ -22,7 +22,7 @@ pub(crate) const ACCOUNTS: [&str; 5] =
 const PASSWORD_HASH: &str = "{SSHA}ZiagWDkTqRb5dGI8jNjih9ltdZxzYWx0";
 /// An account that is purged and created again, so that bodies become garbage.
 pub(super) const VISITOR: &str = "visitor@one.example";
-const LEAVERS: usize = 10;
+const LEAVERS: usize = 8;
 const SCRIPT: &str = r#"require ["fileinto", "copy"];
 if header :contains "subject" "filed" { fileinto "Archive"; }
 if header :contains "subject" "onward" { redirect :copy "bob@remote.example"; }
@@ -59,14 +59,15 @@ impl Company {
         let call = async |request: &str, body: Value| {
             self.it.call(&self.it.nodes[0], request, body).await.with_context(|| request.to_owned())
         };
-        for domain in ["one.example", "two.example"] {
+        try_join_all(["one.example", "two.example"].map(async |domain| {
             call("POST /domains", json!({"name": domain})).await?;
             call(
                 &format!("PATCH /domains/{domain}"),
                 json!({"rules": ["quarantine header Subject: suspect"]}),
             )
-            .await?;
-        }
+            .await
+        }))
+        .await?;
         let create = async |address: &str| call("POST /accounts", new_account(address)).await;
         try_join_all(ACCOUNTS.map(|address| create(address))).await?;
         let leavers = try_join_all((0..LEAVERS).map(async |number| {
@@ -80,23 +81,36 @@ impl Company {
         }));
         let leavers = leavers.await?;
         self.ledger().leavers = leavers;
-        create(VISITOR).await?;
-        call("POST /aliases", json!({"address": "gone@one.example", "targets": ["refused@remote.example"]}))
-            .await?;
         let [ann, bob, cat, dan, _] = ACCOUNTS;
-        call("POST /aliases", json!({"address": "team@one.example", "targets": [ann, cat]})).await?;
-        call("POST /groups", json!({"address": "list@one.example", "list": true, "owners": [ann]})).await?;
-        call("PATCH /groups/list@one.example", json!({"senders": "anyone"})).await?;
-        call("PATCH /groups/list@one.example/members", json!({"add": [bob, cat, "member@remote.example"]}))
+        let list = async {
+            call("POST /groups", json!({"address": "list@one.example", "list": true, "owners": [ann]}))
+                .await?;
+            call("PATCH /groups/list@one.example", json!({"senders": "anyone"})).await?;
+            call(
+                "PATCH /groups/list@one.example/members",
+                json!({"add": [bob, cat, "member@remote.example"]}),
+            )
+            .await
+        };
+        let settings = async {
+            call(&format!("PUT /accounts/{bob}/scripts/rules"), json!({"text": SCRIPT})).await?;
+            call(&format!("PUT /accounts/{bob}/active-script"), json!({"name": "rules"})).await?;
+            call(&format!("PUT /accounts/{cat}/hold"), json!({"reason": "a case"})).await
+        };
+        let forwards = async {
+            call("POST /aliases", json!({"address": "team@one.example", "targets": [ann, cat]})).await?;
+            call(
+                "POST /aliases",
+                json!({"address": "gone@one.example", "targets": ["refused@remote.example"]}),
+            )
             .await?;
-        call(&format!("PUT /accounts/{bob}/scripts/rules"), json!({"text": SCRIPT})).await?;
-        call(&format!("PUT /accounts/{bob}/active-script"), json!({"name": "rules"})).await?;
-        call(
-            &format!("PATCH /accounts/{dan}"),
-            json!({"forward": ["dan@remote.example"], "keep_copy": true}),
-        )
-        .await?;
-        call(&format!("PUT /accounts/{cat}/hold"), json!({"reason": "a case"})).await.map(drop)
+            call(
+                &format!("PATCH /accounts/{dan}"),
+                json!({"forward": ["dan@remote.example"], "keep_copy": true}),
+            )
+            .await
+        };
+        futures::try_join!(list, settings, forwards, create(VISITOR)).map(drop)
     }
 
     /// Creates an account again, such as one that a promotion has left behind.

@@ -1,14 +1,18 @@
 //! Starts and stops the clients.
 
+use std::pin::pin;
 use std::rc::Rc;
 use std::time::Duration;
 
+use futures::future::select;
 use rand::Rng;
 use rand::rngs::StdRng;
 use rand::seq::IteratorRandom;
 
 use super::company::{ACCOUNTS, Company};
 
+/// After the end of the load, a client waits this long for its answer.
+const CLOSING_TIME: Duration = Duration::from_secs(8);
 const RUSHING_CLIENTS: usize = 3;
 /// A rushing client sends at most this many messages in a row.
 const RUSH_MESSAGES: usize = 25;
@@ -20,7 +24,11 @@ impl Company {
         let mut random = self.it.world.random();
         self.clients.update(|clients| clients + 1);
         self.it.world.spawn(async move {
-            action(&this, &mut random).await;
+            let has_given_up = async {
+                this.it.world.until(|| this.is_closed.get()).await;
+                this.it.world.sleep(CLOSING_TIME).await;
+            };
+            select(pin!(action(&this, &mut random)), pin!(has_given_up)).await;
             this.clients.update(|clients| clients - 1);
         });
     }
@@ -65,7 +73,7 @@ impl Company {
                 return;
             }
             let index = it.rush.get().1.unwrap_or_else(|| random.random_range(0..it.nodes.len()));
-            if index < it.serving().count() && random.random_bool(0.5) {
+            if index < it.serving().count() && random.random_bool(0.4) {
                 let mut left = 0..RUSH_MESSAGES;
                 drop(
                     self.append_while(random, &it.nodes[index], || is_rush() && left.next().is_some()).await,
@@ -77,7 +85,7 @@ impl Company {
         }
     }
 
-    /// Stops the clients, and waits until each has its answer.
+    /// Stops the clients, and waits until each has its answer or has given up.
     pub(crate) async fn close(&self) {
         self.is_closed.set(true);
         self.it.world.until(|| self.clients.get() == 0).await;

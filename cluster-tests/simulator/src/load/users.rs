@@ -64,7 +64,8 @@ impl Company {
         node: &Node,
         mut goes_on: impl FnMut() -> bool,
     ) -> Result<()> {
-        let session = self.session(node, PROBE).await?;
+        // Commits to one mailbox would only conflict with each other.
+        let session = self.session(node, ACCOUNTS.choose(random).expect("an account")).await?;
         while goes_on() {
             self.append(random, &session).await?;
         }

@@ -4,15 +4,12 @@ use std::time::Duration;
 
 use clap::ValueEnum;
 use rand::rngs::StdRng;
-use rand::seq::IndexedRandom;
+use rand::seq::{IndexedRandom, IteratorRandom};
 use rand::{Rng, SeedableRng};
 
 use super::kinds::{Class, Kind};
 use super::shape::{Shape, one_of};
 use crate::world::Physics;
-
-/// Each waits until the installation is healthy, so more would make a run long.
-const DISASTERS: usize = 2;
 
 #[derive(Debug, Clone)]
 pub(crate) struct Fault {
@@ -50,14 +47,16 @@ impl Plan {
         let shape = Shape::draw(random);
         let physics = Physics {
             distance: Duration::from_millis(one_of(random, &[1, 10, 50])),
-            tick: Duration::from_millis(one_of(random, &[1, 4, 8, 8, 12, 12])),
+            tick: Duration::from_millis(one_of(random, &[1, 4, 8, 8, 12, 12, 12, 12])),
             sync_time: Duration::from_micros(one_of(random, &[200, 2_000, 10_000])),
             processors: one_of(random, &[1, 2, 2, 4]),
             preemption: one_of(random, &[0.0, 0.05, 0.3]),
             stalls: one_of(random, &[0.0, 0.0, 0.0002, 0.001]),
         };
         let pace = Duration::from_millis(one_of(random, &[1_500, 3_000, 5_000]));
-        let drawn = Duration::from_secs(random.random_range(50..180));
+        // Larger installations cost more real time for each second.
+        let longest = if shape.nodes.iter().sum::<usize>() > 3 { 120 } else { 180 };
+        let drawn = Duration::from_secs(random.random_range(50..longest));
         let times_takeover = random.random_bool(0.25) && length.is_none();
         let length = length.unwrap_or(drawn);
         Self {
@@ -87,15 +86,24 @@ fn draw_faults(random: &mut StdRng, shape: &Shape, length: Duration) -> Vec<Faul
     let mut at = Duration::ZERO;
     let mut faults = Vec::new();
     let mut disasters = 0;
+    // Each waits until the installation is healthy, so more would make a run long.
+    let most_disasters = one_of(random, &[1, 1, 1, 2]);
+    // The first fault finds the installation healthy, so a disaster or switch there needs no wait.
+    let first = kinds
+        .iter()
+        .filter(|(kind, _)| kind.class() == Class::Disaster || *kind == Kind::Switch)
+        .choose(random);
+    let mut first = first.map(|(kind, _)| *kind).filter(|_| random.random_bool(0.6));
     loop {
         at += Duration::from_secs_f64(-random.random_range(0.001..1.0_f64).ln() * mean_seconds);
         let kind = match move_at.take_if(|move_at| *move_at <= at) {
             Some(_) => Kind::Move,
             None if at > length => return faults,
+            None if first.is_some() => first.take().expect("a kind"),
             None => kinds.choose_weighted(random, |(_, weight)| *weight).expect("a kind").0,
         };
         disasters += usize::from(kind.class() == Class::Disaster);
-        if kind.class() == Class::Disaster && disasters > DISASTERS {
+        if kind.class() == Class::Disaster && disasters > most_disasters {
             continue;
         }
         faults.push(Fault {

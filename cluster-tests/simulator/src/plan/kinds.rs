@@ -88,7 +88,7 @@ impl Kind {
             DatabaseFaults | DatabaseRecovery => (shape.uses_foundationdb(), 4),
             Switch => (shape.has_standby, 6),
             Backup => (shape.has_backups, 4),
-            Transfer => (has_raft && shape.nodes.iter().any(|nodes| *nodes >= 3), 3),
+            Transfer => (has_raft && shape.nodes.iter().any(|nodes| *nodes >= 3), 5),
             // Each such plan has exactly one.
             Move => (false, 0),
             LostDisk => (has_spare_copies, 8),
