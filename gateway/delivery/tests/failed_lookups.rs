@@ -2,14 +2,17 @@
 //! in DNS, so Ann gets a bounce if the queue takes a recipient for one at another system.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, Ordering};
 
+use bytes::Bytes;
 use sterna_gateway_delivery::deliver::envelope::{DeliveryTarget, Recipient};
+use sterna_gateway_delivery::deliver::signatures;
+use sterna_gateway_delivery::dkim::SignerCache;
 use sterna_gateway_delivery::queue::WorkerConfig;
-use sterna_storage_directory::{Alias, DomainRelay, NewDomain, NewGroup};
+use sterna_storage_directory::{Alias, Directory, DomainRelay, NewDomain, NewGroup};
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_types::{Error, QueueId, Timestamp};
+use sterna_storage_types::{DomainName, Error, QueueId, Timestamp};
 use tokio::net::TcpListener;
 
 use crate::queue_run::{TestQueue, take_mail, until};
@@ -98,4 +101,21 @@ async fn relay_domain_gets_mail_whichever_lookup_fails() {
 #[tokio::test]
 async fn queued_alias_reaches_server_of_relay_domain() {
     assert_eq!(bounces_with_relay_domain("out@us.test", -1).await, 0);
+}
+
+#[tokio::test]
+async fn failed_lookup_does_not_count_as_domain_without_keys() {
+    let is_away = Arc::new(AtomicBool::new(false));
+    let fails = is_away.clone();
+    let engine =
+        InterceptedEngine::with_sync_hook(MemoryEngine::new(), move |_| match fails.load(Ordering::SeqCst) {
+            true => Err(Error::Unavailable("the store".into())),
+            false => Ok(()),
+        });
+    let directory = Directory::open(Database::new(engine)).await.expect("opens");
+    is_away.store(true, Ordering::SeqCst);
+    let name: DomainName = "us.test".parse().expect("a name");
+    let message = Bytes::from_static(b"From: ann@us.test\r\n\r\n");
+    let signed = signatures::sign(&directory, &SignerCache::default(), &name, message).await;
+    assert!(matches!(signed, Err(Error::Unavailable(_))), "{signed:?}");
 }

@@ -5,20 +5,21 @@ use std::sync::Arc;
 use bytes::Bytes;
 use sterna_gateway_message::offload;
 use sterna_storage_directory::{Directory, Domain};
-use sterna_storage_types::{DomainName, boxed};
+use sterna_storage_types::{DomainName, Result, boxed};
 
 use crate::dkim;
 
 /// Returns the DKIM-Signature fields for a message from the domain or domain alias `name`. The result is
 /// empty if this server has no keys for that domain. If a key is not usable, the error is logged and the
-/// result is also empty. In both cases the message is sent unsigned.
+/// result is also empty. In both cases the message is sent unsigned. Fails only with a temporary error of
+/// the directory.
 #[boxed]
 pub async fn sign(
     directory: &Directory,
     signers: &dkim::SignerCache,
     name: &DomainName,
     message: Bytes,
-) -> String {
+) -> Result<String> {
     sign_with_fields(directory, signers, name, String::new(), message).await
 }
 
@@ -30,16 +31,17 @@ pub async fn sign_with_fields(
     name: &DomainName,
     front: String,
     message: Bytes,
-) -> String {
+) -> Result<String> {
     let domain = match directory.domain(name).await {
         Ok(Some(domain)) if !domain.dkim.is_empty() => domain,
-        Ok(_) => return String::new(),
+        Ok(_) => return Ok(String::new()),
+        Err(error) if error.is_temporary() => return Err(error),
         Err(error) => {
             tracing::warn!(%error, "cannot read the domain's DKIM keys, message not signed");
-            return String::new();
+            return Ok(String::new());
         }
     };
-    sign_with(signers, &domain, name, front, message).await
+    Ok(sign_with(signers, &domain, name, front, message).await)
 }
 
 async fn sign_with(

@@ -418,7 +418,7 @@ impl SubmissionPolicy {
         match message.transaction.parameters.hold {
             // The queue signs the message when it releases it.
             Some(hold) => message.options.hold = Some((hold, author.address.clone(), Tenure::of(account))),
-            None => self.sign(&mut message, author.address.domain()).await,
+            None => self.sign(&mut message, author.address.domain()).await?,
         }
         self.accept_and_learn(peer, account, &author.address, message).boxed().await
     }
@@ -454,13 +454,15 @@ impl SubmissionPolicy {
 
     /// Signs the message with the DKIM keys of the author's domain. `name` is the domain or domain alias in
     /// the author's address, and becomes the signing domain.
-    async fn sign(&self, message: &mut PendingMessage, name: &DomainName) {
+    async fn sign(&self, message: &mut PendingMessage, name: &DomainName) -> Result<(), Reply> {
         let directory = self.shared.recipients.directory();
         let signers = &self.shared.signers;
         let octets = Bytes::from(std::mem::take(&mut message.octets));
-        message.signatures = signatures::sign(directory, signers, name, octets.clone()).await;
+        let signed = signatures::sign(directory, signers, name, octets.clone()).await;
         // The signing task has dropped its clone of `octets`, so this does not copy the message.
         message.octets = Vec::from(octets);
+        message.signatures = signed.map_err(|_| TRY_AGAIN)?;
+        Ok(())
     }
 }
 

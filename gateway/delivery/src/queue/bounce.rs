@@ -117,7 +117,7 @@ impl Worker {
         let staged = parts.bodies.write(envelope.body_domain, &octets).await?;
         let mut report = report_envelope(envelope, &composed, expand::expand(&[wanted], due_at), now);
         report.routes = Some(routes);
-        report.added_header = self.sign_report(octets).await;
+        report.added_header = self.sign_report(octets).await?;
         let entry = Entry {
             id: QueueId::new(now),
             created: due_at,
@@ -143,16 +143,16 @@ impl Worker {
     /// that is the domain of the report's From address. If this system cannot sign for the host name, it uses
     /// the closest parent domain that it can sign for. DMARC accepts a parent domain as aligned (RFC 7489
     /// §3.1.1). The result is empty if there is no such domain.
-    async fn sign_report(&self, report: Bytes) -> String {
+    async fn sign_report(&self, report: Bytes) -> Result<String> {
         let parts = &self.inner.parts;
         let mut name = parts.outbound.config().host.as_str();
         loop {
-            let Ok(domain) = name.parse::<DomainName>() else { return String::new() };
+            let Ok(domain) = name.parse::<DomainName>() else { return Ok(String::new()) };
             let signed =
-                signatures::sign(&parts.directory, &self.inner.signers, &domain, report.clone()).await;
+                signatures::sign(&parts.directory, &self.inner.signers, &domain, report.clone()).await?;
             match name.split_once('.') {
                 Some((_, parent)) if signed.is_empty() => name = parent,
-                _ => return signed,
+                _ => return Ok(signed),
             }
         }
     }

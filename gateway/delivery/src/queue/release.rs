@@ -155,7 +155,7 @@ impl Worker {
         };
         let directory = &self.inner.parts.directory;
         envelope.added_header +=
-            &signatures::sign(directory, &self.inner.signers, author.domain(), octets).await;
+            &signatures::sign(directory, &self.inner.signers, author.domain(), octets).await?;
         Ok(())
     }
 }

@@ -121,7 +121,15 @@ impl Worker {
             let copy = group.copy.clone();
             let mut request = self.request(claim, envelope, group, content.clone());
             if let (Some(copy), Some(message)) = (copy, &list_message) {
-                request = self.with_copy(request, &copy, message).await;
+                request = match self.with_copy(request, &copy, message).await {
+                    Ok(request) => request,
+                    Err(error) => {
+                        let refusal = RecipientFailure::from(&error).into_temporary();
+                        let all = positions.iter().map(|at| (*at, refusal.clone()));
+                        self.record_failures(claim.entry.id, envelope, &due.servers, all);
+                        continue;
+                    }
+                };
             }
             requests.push((
                 positions,
@@ -231,19 +239,19 @@ impl Worker {
         request: DeliveryRequest,
         copy: &ListCopy,
         message: &ListMessage,
-    ) -> DeliveryRequest {
+    ) -> Result<DeliveryRequest> {
         let front = format!("{}{}", copy.header, message.added_header);
         let signature = match copy.return_path.domain() {
             MailDomain::Name(name) => {
                 let directory = &self.inner.parts.directory;
                 let signers = &self.inner.signers;
-                signatures::sign_with_fields(directory, signers, name, front, message.octets.clone()).await
+                signatures::sign_with_fields(directory, signers, name, front, message.octets.clone()).await?
             }
             MailDomain::Literal(_) => String::new(),
         };
         let content = request.content.with_field(&format!("{signature}{}", copy.header));
         let transaction = OutgoingTransaction { size_octets: content.octets(), ..request.transaction };
-        DeliveryRequest { content, transaction, ..request }
+        Ok(DeliveryRequest { content, transaction, ..request })
     }
 
     fn request(&self, claim: &Claim, envelope: &Envelope, group: Group, content: Content) -> DeliveryRequest {

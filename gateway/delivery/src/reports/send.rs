@@ -241,7 +241,7 @@ impl ReportSender {
             sender: from.parse().ok(),
             to,
             message: message.clone(),
-            signatures: signatures::sign(&self.directory, &signers, &author.name, message.clone()).await,
+            signatures: signatures::sign(&self.directory, &signers, &author.name, message.clone()).await?,
             body_domain: author.id,
             written: Timestamp::now(),
         };

@@ -69,7 +69,12 @@ impl Notices {
         }
         let octets = Bytes::from(octets);
         let signers = dkim::SignerCache::default();
-        let signatures = signatures::sign(&self.directory, &signers, author.domain(), octets.clone()).await;
+        let signed = signatures::sign(&self.directory, &signers, author.domain(), octets.clone()).await;
+        // An automatic message gets no second attempt, so it is rather sent unsigned.
+        let signatures = signed.unwrap_or_else(|error| {
+            tracing::warn!(%error, "cannot read the domain's DKIM keys, message not signed");
+            String::new()
+        });
         let mail = AutomaticMail {
             route,
             sender: None,
