@@ -12,7 +12,7 @@ use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
 use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_directory::{Directory, Domain};
 use sterna_storage_kv::Database;
-use sterna_storage_types::{AccountId, DomainId, DomainName, boxed};
+use sterna_storage_types::{AccountId, DomainId, DomainName, Result, boxed};
 
 use super::blocklist::Blocklists;
 use super::decision::{
@@ -247,8 +247,9 @@ impl Judge {
             && greylist::must_wait(store, client, sender).await
     }
 
-    /// Judges a message. Never fails: a check that cannot be completed does not count against the message.
-    pub async fn judge(&self, message: MessageToCheck<'_>) -> Judged {
+    /// Judges a message. A check that cannot be completed does not count against the message. Fails only if
+    /// the directory cannot return the policy and the rules of a recipient domain.
+    pub async fn judge(&self, message: MessageToCheck<'_>) -> Result<Judged> {
         let authors = author_domains(message.octets);
         let mut own_domains = Vec::new();
         for author in authors.iter().take(AUTHOR_DOMAINS) {
@@ -269,7 +270,7 @@ impl Judge {
         }
         let Consulted { advice, features, features_owner } = Box::pin(self.consult(&facts, message)).await;
         let (judgement, domain_verdicts, account_verdicts) =
-            self.decide_for(&facts, &signs, message, &advice).await;
+            self.decide_for(&facts, &signs, message, &advice).await?;
         let header = header_fields::fields(
             self.names.first().map_or("localhost", DomainName::as_str),
             &facts,
@@ -282,7 +283,7 @@ impl Judge {
             ReverseName::Confirmed(name) => Some(name),
             _ => None,
         };
-        Judged {
+        Ok(Judged {
             verdict,
             domain_verdicts,
             account_verdicts,
@@ -294,7 +295,7 @@ impl Judge {
             fails_dmarc_elsewhere,
             observation,
             signs,
-        }
+        })
     }
 
     /// Returns the spam filter's advice for each of the message's `accounts`, and the words that weigh most.
@@ -330,11 +331,10 @@ impl Judge {
         signs: &[Sign],
         message: MessageToCheck<'_>,
         advice: &[Advice],
-    ) -> (Judgement, Vec<DomainVerdict>, Vec<AccountVerdict>) {
+    ) -> Result<(Judgement, Vec<DomainVerdict>, Vec<AccountVerdict>)> {
         let mut domains = Vec::with_capacity(message.domains.len());
         for id in message.domains {
-            // If the directory is unavailable, the server-wide settings apply.
-            domains.push(self.directory.domain_by_id(*id).await.ok().flatten());
+            domains.push(self.directory.domain_by_id(*id).await?);
         }
         let mut rules = matched_rules(&domains, facts, message).await.into_iter();
         let mut of_accounts = Vec::new();
@@ -363,7 +363,7 @@ impl Judge {
         let judged = message.domains.iter().zip(&domains).map(decide).collect();
         let (judgement, of_domains) =
             combine(judged).unwrap_or_else(|| (decide_with_rule(facts, &self.policy, None), Vec::new()));
-        (judgement, of_domains, of_accounts)
+        Ok((judgement, of_domains, of_accounts))
     }
 
     /// Removes header fields that falsely claim to contain this server's check results, and renames the

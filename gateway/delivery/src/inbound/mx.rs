@@ -341,6 +341,10 @@ impl MxPolicy {
         let judged = judged.await;
         // The checks have dropped their clones of `octets`, so this conversion does not copy it.
         message.octets = Vec::from(octets);
+        let judged = judged.map_err(|error| {
+            tracing::warn!(id = %message.id, %error, "message not accepted");
+            TRY_AGAIN
+        })?;
         let verdict = judged.verdict.clone();
         message.judged = Some(judged);
         let score = f64::from(verdict.score_tenths) / 10.0;
