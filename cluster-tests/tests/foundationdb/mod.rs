@@ -3,6 +3,7 @@
 
 mod administration;
 mod cluster;
+mod interrupted_move;
 mod load;
 mod regions;
 mod single_server;
