@@ -38,12 +38,18 @@ impl Engines {
     }
 
     /// Opens the directory in FoundationDB for a machine that is not a node yet, and so has no Raft groups.
-    pub(crate) async fn directory_without_groups(config: &Config) -> Result<Arc<dyn Engine>> {
+    /// Also returns the move, if it needs no groups.
+    pub(crate) async fn directory_without_groups(
+        config: &Config,
+    ) -> Result<(Arc<dyn Engine>, Option<OnlineMove>)> {
         if config.metadata.move_to != Some(MetadataEngine::Raft) {
-            return Ok(Self::open(config, None).await?.config);
+            let engines = Self::open(config, None).await?;
+            return Ok((engines.config, engines.moving));
         }
         // The move never arrives in this empty engine, so all calls fail after the switch.
-        Ok(MovingEngine::new(DatabaseRole::Config, connect(&config.metadata).await?, MemoryEngine::new()))
+        let engine: Arc<dyn Engine> =
+            MovingEngine::new(DatabaseRole::Config, connect(&config.metadata).await?, MemoryEngine::new());
+        Ok((engine, None))
     }
 
     /// Opens the engine of `section`, without regard to a move.

@@ -183,6 +183,9 @@ impl Metadata {
         let cluster_key = cluster_key::load_or_create(&key_file);
         let cluster_key = cluster_key.context("reading the cluster key")?;
         let moving = engines.moving;
+        if let Some(moving) = &moving {
+            moving.settle_at_start().await.context("ending an interrupted switch of the metadata")?;
+        }
         let config =
             if moving.is_some() { Database::shared(engines.config, formats) } else { database.clone() };
         Ok(Self { config, database, cluster_key, sole_node, node: None, moving })

@@ -11,6 +11,7 @@ use sterna_node_config::{Config, MetadataEngine, body_storage};
 use sterna_storage_kv::Database;
 use sterna_storage_raft::cluster::NodeAddress;
 use sterna_storage_types::boxed;
+use tokio_util::task::AbortOnDropHandle;
 
 use super::client::{self, AskError};
 use super::decision::{Facts, Step};
@@ -161,7 +162,11 @@ impl<'a> Formation<'a> {
 
     async fn run_with_database(mut self) -> anyhow::Result<()> {
         let config = self.config;
-        let engine = Engines::directory_without_groups(config).await.context("opening the metadata")?;
+        let (engine, moving) =
+            Engines::directory_without_groups(config).await.context("opening the metadata")?;
+        // All nodes may have lost their data folders during a switch.
+        let _guard =
+            moving.map(|moving| AbortOnDropHandle::new(tokio::spawn(async move { moving.guard().await })));
         let database = Database::new(engine);
         while let Err(error) = through_database::join(config, &database, &self.secret.current()).await {
             // After the switch to Raft, only the voters can admit a node.

@@ -38,6 +38,9 @@ impl ClusterNode {
         // A failed call may be repeated.
         self.key_follower.call_once(|| {
             self.drain.spawn_until_shutdown(Box::pin(self.key_distribution().follow()));
+            if let Some(moving) = self.engines.moving.clone() {
+                self.drain.spawn_until_shutdown(async move { moving.guard().await });
+            }
         });
         // First ask all other nodes whether this node was removed from the cluster. This node cannot wait for
         // a quorum to learn of its removal: if most of the voters that it knows were removed too, it may

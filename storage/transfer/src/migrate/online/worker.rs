@@ -32,8 +32,18 @@ impl OnlineMove {
         }
     }
 
-    /// Returns when this node has switched. Settles a switch that another node has left unfinished.
-    async fn guard(&self) {
+    /// Ends a switch at once, before a server that is not a node of a cluster writes for the first time.
+    pub async fn settle_at_start(&self) -> Result<()> {
+        if self.has_moved() {
+            return Ok(());
+        }
+        self.settle().await.map(drop)
+    }
+
+    /// Returns when this node has switched. Settles a switch that another node has left unfinished. A starting
+    /// node must run this beside its first commits: they wait for the switch, and no other node may be running.
+    pub async fn guard(&self) {
+        let mut is_reported = false;
         let mut seen = LastSeen::new((None, None), Instant::now());
         while !self.has_moved() {
             let check = async {
@@ -45,6 +55,11 @@ impl OnlineMove {
                     Some(Phase::Frozen(_)) => seen.unchanged_for(begun) > FREEZE_TIMEOUT,
                     _ => mail != config && seen.unchanged_for(begun) > MOVE_CHECK_INTERVAL,
                 };
+                let is_frozen = mail.is_some_and(|record| matches!(record.phase, Phase::Frozen(_)));
+                if is_frozen && !is_reported {
+                    tracing::info!("writes wait for the switch of the metadata");
+                }
+                is_reported = is_frozen;
                 if is_due { self.settle().await } else { Ok(None) }
             };
             if let Err(error) = check.await {
