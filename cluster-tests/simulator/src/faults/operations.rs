@@ -10,7 +10,6 @@ use crate::installation::{Attempt, Node};
 
 /// A move must end within this time, although faults go on.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(500);
-const SWITCH_WAIT: Duration = Duration::from_secs(20);
 const MOVE_RUSH: Duration = Duration::from_secs(5);
 
 impl Strike {
@@ -40,22 +39,21 @@ impl Strike {
     }
 
     /// Switches the primary region, often while the standby cannot copy the newest bodies.
-    pub(super) async fn switch_regions(&self) {
-        // A switch begins only if all nodes answer and the copies are current.
-        let it = &self.it;
-        if it.retry(SWITCH_WAIT, async || it.check_health().await).await.is_err() && self.chance(0.7) {
-            return self.tell("left out: the installation is not healthy");
-        }
+    pub(super) async fn switch_regions(&self, admit: impl FnOnce()) {
         let standby = 1 - self.console().region;
-        if !self.it.shape.has_standby_bucket || self.chance(0.4) {
-            return self.operate("POST /region/switch", json!({})).await;
+        let switch = async {
+            self.operate("POST /region/switch", json!({})).await;
+            admit();
+        };
+        if !self.it.shape.has_standby_bucket || self.chance(0.3) {
+            return switch.await;
         }
         let nodes = self.machines_of(standby);
         let bucket = [self.it.buckets[standby].machine];
         futures::join!(self.cut(&nodes, &bucket, self.seconds(6.0..20.0)), async {
             self.rush(None).await;
             self.it.world.sleep(self.seconds(0.5..3.0)).await;
-            self.operate("POST /region/switch", json!({})).await;
+            switch.await;
         });
     }
 
@@ -66,7 +64,10 @@ impl Strike {
             let Ok(view) = self.it.look(node, "/cluster").await else { continue };
             if view["groups"][0]["role"] == "follower" {
                 self.rush(None).await;
-                drop(self.command(node, &format!("POST /cluster/nodes/{}/lead", view["node"]), Value::Null).await);
+                drop(
+                    self.command(node, &format!("POST /cluster/nodes/{}/lead", view["node"]), Value::Null)
+                        .await,
+                );
             }
         }
     }

@@ -22,10 +22,6 @@ const CALM_TIME: Duration = Duration::from_secs(8);
 #[derive(Default)]
 struct Progress {
     running: Cell<usize>,
-    /// While a disaster is under way, the operator begins no switch.
-    has_disaster: Cell<bool>,
-    /// The operator begins one switch at a time.
-    has_switch: Cell<bool>,
     admits_others: Cell<bool>,
     /// Shared by the disturbances and operations since the last disaster.
     is_cut_short: RefCell<Rc<Cell<bool>>>,
@@ -51,18 +47,13 @@ pub(crate) async fn carry_out(it: &Rc<Installation>, faults: &[Fault], length: D
     for fault in faults {
         world.sleep(fault.at - std::mem::replace(&mut elapsed, fault.at)).await;
         let mut strike = Strike::new(it, fault);
-        if fault.kind.class() == Class::Disaster {
+        if fault.kind.needs_health() {
             progress.end_all(it).await;
             if let Err(error) = become_calm(it).await {
                 strike.tell(format!("left out: {error:#}"));
                 continue;
             }
-            progress.has_disaster.set(true);
             progress.admits_others.set(false);
-        } else if fault.kind == Kind::Switch
-            && (progress.has_disaster.get() || progress.has_switch.replace(true))
-        {
-            continue;
         } else {
             strike.is_cut_short = progress.is_cut_short.borrow().clone();
         }
@@ -92,7 +83,7 @@ async fn run(mut strike: Strike, progress: Rc<Progress>) {
         strike.aim = phase.map(|()| it.last_phase.get().1);
         it.world.sleep(strike.seconds(0.0..1.0).mul_f64(strike.one_of(&[0.02, 1.0]))).await;
     }
-    if has_rush && kind.class() != Class::Disaster {
+    if has_rush && !kind.needs_health() {
         let target = strike.aim.unwrap_or_else(|| strike.among(0..it.nodes.len()));
         strike.aim = Some(target);
         strike.rush(Some(target).filter(|_| strike.chance(0.6))).await;
@@ -100,28 +91,31 @@ async fn run(mut strike: Strike, progress: Rc<Progress>) {
     let class = if kind.class() == Class::Operation { "operation" } else { "fault" };
     it.world.count(format!("{class}: {}", kind.name()));
     let span = it.history.borrow_mut().begin(kind, it.world.now());
-    if kind.class() == Class::Disaster {
-        if let Err(error) = strike.disaster(|| progress.admits_others.set(true)).await {
+    if kind.needs_health() {
+        if let Err(error) = strike.strike_when_healthy(|| progress.admits_others.set(true)).await {
             it.world.fail(
                 "I4: the manual's steps after a loss fail",
                 "",
                 format!("{}: {error:#}", kind.name()),
             );
         }
-        progress.has_disaster.set(false);
         progress.admits_others.set(true);
     } else {
         strike.disturb_or_operate().await;
-        progress.has_switch.update(|has_switch| has_switch && kind != Kind::Switch);
     }
     it.history.borrow_mut().end(span, it.world.now());
     progress.running.update(|running| running - 1);
 }
 
 impl Strike {
-    async fn disaster(&self, admit: impl FnOnce()) -> Result<()> {
+    /// No other fault begins until `admit` is called, or this one ends.
+    async fn strike_when_healthy(&self, admit: impl FnOnce()) -> Result<()> {
         match self.fault.kind {
             Kind::LostDisk => self.lose_disk(admit).await,
+            Kind::Switch => {
+                self.switch_regions(admit).await;
+                Ok(())
+            }
             Kind::OldCopy => self.put_back_old_copy().await,
             Kind::LostMajority => self.lose_majority().await,
             Kind::LostInstallation => self.lose_installation().await,
@@ -157,12 +151,11 @@ impl Strike {
             Kind::RemoteLostReply => self.raise(&self.it.remote.lost_replies, "remote").await,
             Kind::DatabaseFaults => self.disturb_database().await,
             Kind::DatabaseRecovery => self.recover_database().await,
-            Kind::Switch => self.switch_regions().await,
             Kind::Rotation => self.rotate_key().await,
             Kind::Backup => self.operate("POST /backups", Value::Null).await,
             Kind::Transfer => self.transfer_leadership().await,
             Kind::Move => self.move_metadata().await,
-            kind => unreachable!("{kind:?} is a disaster"),
+            kind => unreachable!("{kind:?} needs a healthy installation"),
         }
     }
 }

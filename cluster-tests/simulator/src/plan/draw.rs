@@ -7,7 +7,7 @@ use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom, IteratorRandom};
 use rand::{Rng, SeedableRng};
 
-use super::kinds::{Class, Kind};
+use super::kinds::Kind;
 use super::shape::{Shape, one_of};
 use crate::world::Physics;
 
@@ -85,14 +85,11 @@ fn draw_faults(random: &mut StdRng, shape: &Shape, length: Duration) -> Vec<Faul
     let mut move_at = shape.moves.then(|| length.mul_f64(random.random_range(0.1..0.7)));
     let mut at = Duration::ZERO;
     let mut faults = Vec::new();
-    let mut disasters = 0;
-    // Each waits until the installation is healthy, so more would make a run long.
-    let most_disasters = one_of(random, &[1, 1, 1, 2]);
+    let mut waits = 0;
+    // Each wait for a healthy installation makes the run longer.
+    let most_waits = one_of(random, &[1, 1, 2, 2]);
     // The first fault finds the installation healthy, so a disaster or switch there needs no wait.
-    let first = kinds
-        .iter()
-        .filter(|(kind, _)| kind.class() == Class::Disaster || *kind == Kind::Switch)
-        .choose(random);
+    let first = kinds.iter().filter(|(kind, _)| kind.needs_health()).choose(random);
     let mut first = first.map(|(kind, _)| *kind).filter(|_| random.random_bool(0.6));
     loop {
         at += Duration::from_secs_f64(-random.random_range(0.001..1.0_f64).ln() * mean_seconds);
@@ -102,8 +99,8 @@ fn draw_faults(random: &mut StdRng, shape: &Shape, length: Duration) -> Vec<Faul
             None if first.is_some() => first.take().expect("a kind"),
             None => kinds.choose_weighted(random, |(_, weight)| *weight).expect("a kind").0,
         };
-        disasters += usize::from(kind.class() == Class::Disaster);
-        if kind.class() == Class::Disaster && disasters > most_disasters {
+        waits += usize::from(kind.needs_health());
+        if kind.needs_health() && waits > most_waits {
             continue;
         }
         faults.push(Fault {

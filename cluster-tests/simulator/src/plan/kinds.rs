@@ -69,6 +69,11 @@ impl Kind {
         }
     }
 
+    /// Returns whether it waits until all other faults have ended. The server refuses a switch at other times.
+    pub(crate) fn needs_health(self) -> bool {
+        self.class() == Class::Disaster || self == Self::Switch
+    }
+
     /// Returns how often an installation has this kind, relative to the others; 0 for never.
     pub(super) fn weight(self, shape: &Shape) -> u32 {
         use Kind::*;
@@ -86,7 +91,7 @@ impl Kind {
             BucketErrors | BucketLostReplies | BucketLateWrites | BucketOutage => (shape.has_bucket, 2),
             WitnessRestart | WitnessLostFolder => (shape.has_witness, 1),
             DatabaseFaults | DatabaseRecovery => (shape.uses_foundationdb(), 4),
-            Switch => (shape.has_standby, 6),
+            Switch => (shape.has_standby, 8),
             Backup => (shape.has_backups, 4),
             Transfer => (has_raft && shape.nodes.iter().any(|nodes| *nodes >= 3), 5),
             // Each such plan has exactly one.
