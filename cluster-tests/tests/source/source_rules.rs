@@ -135,7 +135,12 @@ fn unsafe_code_is_limited_to_ffi_packages() {
         members().into_iter().filter(|one| !manifest(one).contains("[lints]\nworkspace = true")).collect();
     assert_eq!(
         may,
-        ["storage/fdb-client", "cluster-tests/fdb-double", "cluster-tests/fuzz"],
+        [
+            "storage/fdb-client",
+            "cluster-tests/fdb-double",
+            "cluster-tests/simulator/kernel",
+            "cluster-tests/fuzz"
+        ],
         "only these may use `unsafe`"
     );
     let lax = may.into_iter().filter(|one| !manifest(one).contains("undocumented_unsafe_blocks = \"deny\""));

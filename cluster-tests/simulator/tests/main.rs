@@ -1,0 +1,95 @@
+//! A few short seeds with the server of this build, and the simulator's own promises. `.ci/simulate` runs many more.
+
+use std::path::Path;
+use std::process::Command;
+
+use sterna_require::{Need, needs, require};
+
+fn simulation() -> Need {
+    match cfg!(all(target_os = "linux", target_arch = "x86_64")) {
+        true => needs::succeeds(Command::new("setarch").args(["-R", "true"]), "`setarch -R` is not allowed"),
+        false => needs::check(false, "the simulator needs Linux on x86-64"),
+    }
+}
+
+/// Returns the exit status and the output of a command line.
+fn simulator(arguments: &str) -> (Option<i32>, String) {
+    let output = Command::new(env!("CARGO_BIN_EXE_sterna-simulator"))
+        .args(arguments.split(' '))
+        .output()
+        .expect("runs");
+    (output.status.code(), String::from_utf8_lossy(&[output.stdout, output.stderr].concat()).into_owned())
+}
+
+/// Runs one seed, which must have no finding, and must reach these phases.
+fn assert_sound(options: &str, phases: &[&str]) {
+    let (status, output) = simulator(&format!("search --seeds 1 --jobs 1 --keep-going {options}"));
+    assert_eq!(status, Some(0), "{output}");
+    for phase in phases.iter().chain(&["load: messages confirmed"]) {
+        assert!(output.contains(&format!("  {phase}\n")), "no {phase:?}: choose another seed\n{output}");
+    }
+}
+
+#[test]
+fn server_is_restored_and_replays() {
+    require!(simulation());
+    assert_sound(
+        "--twice --topology server --with power-loss,lost-installation --seconds 40",
+        &["fault: power-loss", "fault: lost-installation", "phase: backup restored and compared"],
+    );
+}
+
+#[test]
+fn server_moves_between_kills() {
+    require!(simulation());
+    assert_sound("--topology server --with move,kill --seconds 20", &["fault: kill", "phase: move done"]);
+}
+
+#[test]
+fn cluster_survives_lost_disk_and_partitions() {
+    require!(simulation());
+    assert_sound(
+        "--topology cluster --with lost-disk,partition --seconds 20",
+        &["fault: lost-disk", "fault: partition"],
+    );
+}
+
+#[test]
+fn destroyed_region_is_replaced() {
+    require!(simulation());
+    assert_sound(
+        "--from 2 --with lost-region,switch --seconds 20",
+        &["operation: switch", "phase: failover"],
+    );
+}
+
+#[test]
+fn isolated_region_merges_and_replays() {
+    require!(simulation());
+    assert_sound("--twice --from 3", &["phase: takeover", "phase: merge done"]);
+}
+
+#[test]
+fn finding_prints_replay_and_fewest_faults() {
+    require!(simulation());
+    let (status, output) = simulator("search --seeds 1 --topology server --seconds 10 --sterna /bin/false");
+    assert_eq!(status, Some(1), "{output}");
+    assert!(output.contains("the installation does not start") && output.contains("\n0 of "), "{output}");
+    let replay = output.lines().rev().find_map(|line| line.strip_prefix("replay   ")).expect("a command");
+    let (status, again) = simulator(replay.split_once(' ').expect("arguments").1);
+    assert_eq!(status, Some(1), "{again}");
+    assert!(output.ends_with(&again), "the timelines differ:\n{output}\n{again}");
+}
+
+#[test]
+fn each_planted_bug_has_its_place() {
+    let folder = Path::new(env!("CARGO_MANIFEST_DIR"));
+    let bugs: toml::Table =
+        std::fs::read_to_string(folder.join("planted/bugs.toml")).unwrap().parse().unwrap();
+    assert!(!bugs.is_empty());
+    for (name, bug) in bugs {
+        let [file, sound] = ["file", "sound"].map(|field| bug[field].as_str().unwrap());
+        let text = std::fs::read_to_string(folder.join("../..").join(file)).unwrap();
+        assert_eq!(text.matches(sound).count(), 1, "{name}: {file} has changed; update planted/bugs.toml");
+    }
+}
