@@ -3,7 +3,7 @@
 use std::rc::Rc;
 use std::time::Duration;
 
-use anyhow::{Context, Result, ensure};
+use anyhow::{Result, ensure};
 use serde_json::{Value, json};
 
 use crate::installation::Node;
@@ -106,21 +106,25 @@ async fn resolve_hold(company: &Company, node: &Node, entry: &Value) -> Result<(
 
 /// Releases all mail from quarantine, so that the audit of the mailboxes covers it.
 pub(super) async fn empty_quarantine(company: &Company, node: &Node) -> Result<()> {
-    let rows = company.it.list(node, "/quarantine").await?;
-    let releases = rows.iter().map(async |row| {
-        let number = number_in(text(row, "subject")).context("a subject")?;
-        let release =
-            company.ledger().messages[number].edit.clone().filter(|(edit, ..)| *edit == Edit::Release);
-        if release.is_some_and(|(.., attempt)| company.it.history.borrow().survives_merges(attempt)) {
-            company.it.world.fail(
+    let it = &company.it;
+    let rows = it.list(node, "/quarantine").await?;
+    // After an interrupted release, a row without copies and subject stays until the release is repeated.
+    for number in rows.iter().filter_map(|row| number_in(text(row, "subject"))) {
+        let attempt = company.attempt();
+        let edit = company.ledger().messages[number]
+            .edit
+            .get_or_insert((Edit::Release, String::new(), attempt))
+            .clone();
+        if edit.0 == Edit::Release && it.history.borrow().survives_merges(edit.2) {
+            it.world.fail(
                 "I1: a confirmed change is undone",
                 &format!("m{number}"),
                 "it is in quarantine again",
             );
         }
-        let attempt = company.attempt();
-        company.ledger().messages[number].edit.get_or_insert((Edit::Release, String::new(), attempt));
-        company.it.call(node, &format!("POST /quarantine/{}/release", text(row, "id")), json!({})).await
-    });
-    futures::future::try_join_all(releases).await.map(drop)
+    }
+    let release = async |row: &Value| {
+        it.call(node, &format!("POST /quarantine/{}/release", text(row, "id")), json!({})).await
+    };
+    futures::future::try_join_all(rows.iter().map(|row| release(row))).await.map(drop)
 }

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use anyhow::{Context, Result, bail};
+use futures::FutureExt;
 use serde_json::Value;
 
 use super::machines::{Installation, Node, TOKEN};
@@ -20,12 +21,12 @@ impl Installation {
         Stream::connect(&self.world, self.clients, node.machine, port).await
     }
 
-    pub(crate) async fn within<T>(
-        &self,
+    pub(crate) fn within<'a, T: 'a>(
+        &'a self,
         limit: Duration,
-        work: impl Future<Output = Result<T>>,
-    ) -> Result<T> {
-        self.world.within(limit, work).await.context("no answer in time")?
+        work: impl Future<Output = Result<T>> + 'a,
+    ) -> impl Future<Output = Result<T>> + 'a {
+        self.world.within(limit, work).map(|result| result.context("no answer in time")?)
     }
 
     pub(crate) async fn smtp(&self, node: &Node, port: u16) -> Result<Smtp> {

@@ -11,7 +11,7 @@ use std::task::Poll;
 use std::time::Duration;
 
 use futures::executor::{LocalPool, LocalSpawner};
-use futures::future::{Either, select};
+use futures::future::{Either, LocalBoxFuture, select};
 use futures::task::LocalSpawnExt;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
@@ -93,11 +93,18 @@ impl World {
     }
 
     /// Returns `None` if the future takes longer than this.
-    pub(crate) async fn within<T>(&self, limit: Duration, future: impl Future<Output = T>) -> Option<T> {
-        match select(pin!(future), pin!(self.sleep(limit))).await {
-            Either::Left((result, _)) => Some(result),
-            Either::Right(_) => None,
-        }
+    pub(crate) fn within<'a, T>(
+        &'a self,
+        limit: Duration,
+        future: impl Future<Output = T> + 'a,
+    ) -> LocalBoxFuture<'a, Option<T>> {
+        let future = Box::pin(future);
+        Box::pin(async move {
+            match select(future, pin!(self.sleep(limit))).await {
+                Either::Left((result, _)) => Some(result),
+                Either::Right(_) => None,
+            }
+        })
     }
 
     pub(crate) async fn until(&self, mut condition: impl FnMut() -> bool) {
