@@ -23,7 +23,7 @@ fn simulator(arguments: &str) -> (Option<i32>, String) {
 
 /// Runs one seed, which must have no finding, and must reach these phases.
 fn assert_sound(options: &str, phases: &[&str]) {
-    let (status, output) = simulator(&format!("search --seeds 1 --jobs 1 --keep-going {options}"));
+    let (status, output) = simulator(&format!("search --seeds 1 --keep-going {options}"));
     assert_eq!(status, Some(0), "{output}");
     for phase in phases.iter().chain(&["load: messages confirmed"]) {
         assert!(output.contains(&format!("  {phase}\n")), "no {phase:?}: choose another seed\n{output}");

@@ -78,7 +78,7 @@ pub(super) struct Search {
     /// Runs only the seeds that have all these faults or operations.
     #[arg(long, value_delimiter = ',')]
     pub(super) with: Vec<Kind>,
-    /// Runs each seed a second time, beside a busy processor, and compares the hashes.
+    /// Runs each seed a second time, and compares the hashes. A processor that --jobs leaves free is kept busy meanwhile.
     #[arg(long)]
     pub(super) twice: bool,
     /// Does not shrink the first finding.

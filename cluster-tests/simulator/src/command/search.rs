@@ -46,11 +46,17 @@ pub(super) fn run(search: &Search) -> Result<bool> {
     };
     let allowed = sched_getaffinity(None)?;
     let processors: Vec<_> = (0..CpuSet::MAX_CPU).filter(|processor| allowed.is_set(*processor)).collect();
-    let jobs = search.jobs.unwrap_or(processors.len());
+    let jobs = search.jobs.unwrap_or(processors.len()).min(search.seeds.unwrap_or(usize::MAX));
     // The jobs take the last processors.
-    let spare = processors.first().copied().filter(|_| jobs < processors.len());
+    let spare = processors
+        .first()
+        .copied()
+        .filter(|_| search.twice && search.jobs.is_some_and(|jobs| jobs < processors.len()));
     let work = |processor: usize| -> Result<()> {
-        stay_on(processor)?;
+        // A single job lets Linux choose the processor for each run, since other work may run beside it.
+        if jobs > 1 || spare.is_some() {
+            stay_on(processor)?;
+        }
         while let Some(replay) = next() {
             let outcome = if search.twice { run_twice(&replay, spare) } else { child::outcome(&replay) }?;
             totals.lock().expect("no panic").add(replay, outcome, began);

@@ -181,8 +181,10 @@ impl Strike {
         let lost = it.primary_region.get();
         let victims = it.region(lost);
         let lag = self.lag();
+        // Bodies that are packed during the lag count with the time for which they were staged.
+        let packs_early = !it.shape.has_standby_bucket || it.shape.segment_age_seconds <= 5;
         // Without further faults, nothing may keep the standby from taking over by itself.
-        let is_automatic = it.shape.has_witness && lag < SMALL_LAG && self.chance(0.5);
+        let is_automatic = it.shape.has_witness && lag < SMALL_LAG && packs_early && self.chance(0.5);
         let strike = async {
             self.tell(format!("{} {}", names(&victims), if destroys { "destroyed" } else { "switched off" }));
             self.switch_off(&victims);
