@@ -219,7 +219,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/operations/src/webhooks/owner.rs", "validity of tokens"),
     ("storage/directory/src/addresses/former_places.rs", "personal aliases that expire"),
     ("storage/bodies/src/write/writer.rs", "body ids, which contain the time"),
-    ("storage/transfer/src/standby/copy_queue.rs", "the age of a body, from its id; can only raise the lag"),
+    ("storage/transfer/src/standby/copy_queue.rs", "the age of a body, from its id"),
     ("storage/bodies/src/disk_cache.rs", "file times, for the order of eviction"),
     ("node/operations/src/doctor/sync.rs", "the age of the last sync, for a finding"),
     ("node/provision/src/status.rs", "when a sync has ended, for display"),

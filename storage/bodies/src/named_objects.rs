@@ -91,6 +91,11 @@ pub async fn oldest_body_in(tx: &mut Transaction, name: ObjectName) -> Result<Op
     first.map(|(key, _)| Ok(SEGMENT_BODIES.parse(&key)?.1)).transpose()
 }
 
+/// If the key is that of a body's record, returns the body.
+pub fn recorded_body(key: &[u8]) -> Option<BodyId> {
+    key.starts_with(BODIES.schema().prefix).then(|| BODIES.parse(key).ok()).flatten()
+}
+
 /// If the key records that a body is in a segment, returns both.
 pub fn segment_body(key: &[u8]) -> Option<(ObjectName, BodyId)> {
     if !key.starts_with(SEGMENT_BODIES.schema().prefix) {

@@ -19,8 +19,8 @@ use crate::regions::pair::{Places, is_primary};
 /// The link to the witness: a round trip takes 300 ms.
 const TO_WITNESS: Link = Link { delay: Duration::from_millis(150), ..Link::DIRECT };
 const WITNESS: SocketAddr = SocketAddr::new(std::net::IpAddr::V4(THIRD_PLACE), 8428);
-/// `failover.max_lag_seconds`. North's clock may be a minute ahead, which adds to the age of an uncopied body.
-const MAX_LAG_SECONDS: u64 = 120;
+/// `failover.max_lag_seconds`
+const MAX_LAG_SECONDS: u64 = 60;
 
 /// A corner of the triangle, by its present role.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -7,7 +7,9 @@ use std::time::Duration;
 use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_bodies::ObjectName;
-use sterna_storage_bodies::{object_dropped_with, object_named_by, segment_body, uploading_segment};
+use sterna_storage_bodies::{
+    object_dropped_with, object_named_by, recorded_body, segment_body, uploading_segment,
+};
 use sterna_storage_kv::lsm::write_batch::{WriteBatch, WriteOp};
 use sterna_storage_kv::replica_observer::ReplicaObserver;
 use sterna_storage_types::{Backoff, BodyId, Timestamp};
@@ -20,6 +22,9 @@ const STANDBY_QUEUE_OBJECTS: usize = if cfg!(test) { 8 } else { 10_000 };
 /// A standby's comparison pauses once it has queued this many objects for copying. It resumes when some of
 /// the objects have been copied.
 const STANDBY_BACKLOG_OBJECTS: usize = if cfg!(test) { 2 } else { 256 };
+
+/// The most by which a standby corrects a wall clock that is ahead of the primary region's.
+const LARGEST_CLOCK_LEAD: Duration = Duration::from_secs(5 * 60);
 
 /// Delays before an object is tried again.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30)).with_jitter(0.5);
@@ -47,6 +52,9 @@ struct Waiting {
     has_missed: bool,
     /// Whether the running comparison makes up for missed changes.
     is_catching_up: bool,
+    /// The time in the id of a body, and when this node has seen it. The primary region's wall clock showed at
+    /// least that time then. Of all bodies, this one puts that clock furthest ahead.
+    primary_clock: Option<(Timestamp, Instant)>,
 }
 
 /// How an object came into the queue. Objects are copied in the order of these variants.
@@ -232,7 +240,7 @@ impl CopyQueue {
     pub(super) fn state(&self) -> (usize, Option<Duration>) {
         let waiting = self.waiting.lock();
         let named = waiting.objects.values().filter(|object| object.origin != Origin::Uploading);
-        let now = Timestamp::now();
+        let now = waiting.primary_time();
         let age = named.clone().map(|object| object.age(now)).max().unwrap_or_default();
         let is_known = !waiting.has_missed && !waiting.is_catching_up;
         (named.count(), is_known.then_some(age))
@@ -240,6 +248,20 @@ impl CopyQueue {
 }
 
 impl Waiting {
+    fn note_body(&mut self, body: BodyId) {
+        if self.primary_clock.is_none_or(|(time, seen)| time.plus(seen.elapsed()) < body.time()) {
+            self.primary_clock = Some((body.time(), Instant::now()));
+        }
+    }
+
+    /// Returns the time by the clock from which bodies get their ids. This node's clock alone would make each
+    /// body seem old if it is ahead, and so prevent a takeover.
+    fn primary_time(&self) -> Timestamp {
+        let own = Timestamp::now();
+        let shown = self.primary_clock.map_or(own, |(time, seen)| time.plus(seen.elapsed()));
+        shown.clamp(own.minus(LARGEST_CLOCK_LEAD), own)
+    }
+
     fn insert(&mut self, Wanted { name, octets, origin }: Wanted) -> &mut WaitingObject {
         let since = Instant::now();
         let object = self.objects.entry(name).or_insert(WaitingObject {
@@ -279,6 +301,9 @@ impl CopyQueue {
                 .into_iter()
                 .for_each(|name| self.waiting.lock().drop_object(name));
         };
+        if let Some(body) = recorded_body(key) {
+            self.waiting.lock().note_body(body);
+        }
         // Corrupt records are ignored here, because the full comparison reports them.
         if let Ok(Some((name, octets))) = object_named_by(key, value) {
             self.add(Wanted { name, octets, origin: Origin::Committed });
@@ -356,6 +381,20 @@ mod tests {
         let name = ObjectName::Body(BodyId::new(Timestamp::now().minus(HOUR * 2)));
         queue.add(Wanted { name, octets: None, origin: Origin::Committed });
         assert!(queue.state().1 > Some(HOUR));
+    }
+
+    #[test]
+    fn clock_that_is_ahead_adds_no_age() {
+        let minute = Duration::from_secs(60);
+        let body = |age| ObjectName::Body(BodyId::new(Timestamp::now().minus(age)));
+        let queue = CopyQueue::default();
+        // By the primary region's clock, which is two minutes behind, this body is new.
+        let new = body(minute * 2);
+        queue.written(&sterna_storage_bodies::naming_key(new), Some(&Bytes::new()));
+        queue.add(Wanted { name: new, octets: None, origin: Origin::Committed });
+        assert!(queue.state().1.is_some_and(|age| age < minute));
+        queue.add(Wanted { name: body(minute * 4), octets: None, origin: Origin::Committed });
+        assert!(queue.state().1.is_some_and(|age| age > minute && age < minute * 3));
     }
 
     #[test]
