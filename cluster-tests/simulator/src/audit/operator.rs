@@ -126,5 +126,5 @@ pub(super) async fn empty_quarantine(company: &Company, node: &Node) -> Result<(
     let release = async |row: &Value| {
         it.call(node, &format!("POST /quarantine/{}/release", text(row, "id")), json!({})).await
     };
-    futures::future::try_join_all(rows.iter().map(|row| release(row))).await.map(drop)
+    futures::future::try_join_all(rows.iter().map(release)).await.map(drop)
 }

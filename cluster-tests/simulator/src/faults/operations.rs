@@ -45,16 +45,21 @@ impl Strike {
             self.operate("POST /region/switch", json!({})).await;
             admit();
         };
-        if !self.it.shape.has_standby_bucket || self.chance(0.3) {
+        if !self.it.shape.has_standby_bucket || self.chance(0.2) {
             return switch.await;
         }
-        let nodes = self.machines_of(standby);
-        let bucket = [self.it.buckets[standby].machine];
-        futures::join!(self.cut(&nodes, &bucket, self.seconds(6.0..20.0)), async {
-            self.rush(None).await;
-            self.it.world.sleep(self.seconds(0.5..3.0)).await;
-            switch.await;
-        });
+        // The server refuses a switch while the bucket does not answer at all.
+        let bucket = &self.it.buckets[standby];
+        let is_cut_later = self.chance(0.3);
+        let late_writes = &bucket.faults.late_writes;
+        late_writes.update(|faults| faults + u32::from(!is_cut_later));
+        self.rush(None).await;
+        switch.await;
+        match is_cut_later {
+            true => self.cut(&self.machines_of(standby), &[bucket.machine], self.seconds(6.0..20.0)).await,
+            false => self.last("the standby's bucket has late writes").await,
+        }
+        late_writes.update(|faults| faults - u32::from(!is_cut_later));
     }
 
     /// Transfers the leadership a few times during a rush, so that commits are in flight.
@@ -75,18 +80,18 @@ impl Strike {
     /// Starts the move during a rush. Often one node gets the rush and stutters, so that its commits span the phases.
     async fn start_move(&self, hold: bool) -> Result<Value> {
         let it = &self.it;
-        let slow = Some(self.among(0..it.nodes.len())).filter(|_| it.nodes.len() > 1 && self.chance(0.7));
+        let slow = Some(self.among(0..it.nodes.len())).filter(|_| it.nodes.len() > 1 && self.chance(0.8));
         it.rush.set((it.world.now() + if slow.is_some() { 2 * MOVE_RUSH } else { MOVE_RUSH }, slow));
-        let start = async {
-            it.world.sleep(self.seconds(0.2..2.0)).await;
-            self.command(self.console(), "POST /move", json!({"hold": hold})).await
-        };
+        it.world.sleep(self.seconds(0.5..1.2)).await;
+        let others = it.nodes.iter().enumerate().filter(|(index, _)| Some(*index) != slow);
+        let console = self.one_of(&others.map(|(_, node)| node).collect::<Vec<_>>());
+        let start = self.command(console, "POST /move", json!({"hold": hold}));
         let Some(slow) = slow.map(|index| &it.nodes[index]) else { return start.await };
         let stutter = async {
             self.tell(format!("{} stutters", slow.name));
             while it.world.now() < it.rush.get().0 {
-                it.world.sleep(self.seconds(0.05..0.4)).await;
-                it.world.pause(slow.machine, it.world.sleep(self.seconds(0.2..0.9))).await;
+                it.world.sleep(self.seconds(0.03..0.25)).await;
+                it.world.pause(slow.machine, it.world.sleep(self.seconds(0.8..3.0))).await;
             }
         };
         futures::join!(start, stutter).0
