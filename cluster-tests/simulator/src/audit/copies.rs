@@ -72,7 +72,8 @@ impl Audit<'_> {
     fn destination(&self, message: &Message, address: &str) -> Result<(), Breach> {
         if address.starts_with("refused@") {
             let mut texts = self.mail[ACCOUNTS[0]].iter().filter_map(|held| held.text.as_ref().ok());
-            let is_silent = message.is_safe(self.history) && !texts.any(|text| is_report_on(text, message));
+            let is_silent =
+                message.was_accepted_safely(self.history) && !texts.any(|text| is_report_on(text, message));
             return if is_silent {
                 Err(("I3: a refusal is not reported", format!("to {address}")))
             } else {
@@ -144,7 +145,7 @@ impl Audit<'_> {
     fn remote(&self, message: &Message, address: &str) -> Result<(), Breach> {
         let is_copy = |it: &&Delivery| it.recipient == address && number_of(it) == Some(message.number);
         let copies: Vec<_> = self.deliveries.iter().filter(is_copy).collect();
-        if copies.is_empty() && message.is_safe(self.history) {
+        if copies.is_empty() && message.was_accepted_safely(self.history) {
             return Err((self.loss_rule(message), format!("has not reached {address}")));
         }
         if copies.iter().any(|copy| !copy.text.ends_with(&message.body())) {

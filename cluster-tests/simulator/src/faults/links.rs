@@ -160,11 +160,14 @@ impl Strike {
         });
         let mut backup = self.machines_of(1 - region);
         let mut primary_side = primary.clone();
-        if backup.len() > 1 && self.chance(0.4) {
+        let mut longer = self.seconds(0.0..20.0);
+        if backup.len() > 1 && self.chance(0.6) {
+            // The other standbys wait for this one before they go on without it.
+            longer += Duration::from_secs(25);
             primary_side.push(backup.remove(self.among(0..backup.len())));
         }
         let between_regions =
-            self.cut_unevenly(&primary_side, &backup, gap + silence + self.seconds(0.0..20.0));
+            self.cut_unevenly(&primary_side, &backup, gap + silence + longer);
         let from_others = async {
             self.wait(gap).await;
             self.cut(&primary, &others, silence).await;

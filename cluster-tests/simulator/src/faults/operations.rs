@@ -49,17 +49,13 @@ impl Strike {
             return switch.await;
         }
         // The server refuses a switch while the bucket does not answer at all.
-        let bucket = &self.it.buckets[standby];
-        let is_cut_later = self.chance(0.3);
-        let late_writes = &bucket.faults.late_writes;
-        late_writes.update(|faults| faults + u32::from(!is_cut_later));
+        let refused_writes = &self.it.buckets[standby].faults.refused_writes;
+        let duration = self.seconds(8.0..25.0);
+        self.tell(format!("the standby's bucket refuses writes for {:.1} s", duration.as_secs_f64()));
+        refused_writes.update(|faults| faults + 1);
         self.rush(None).await;
-        switch.await;
-        match is_cut_later {
-            true => self.cut(&self.machines_of(standby), &[bucket.machine], self.seconds(6.0..20.0)).await,
-            false => self.last("the standby's bucket has late writes").await,
-        }
-        late_writes.update(|faults| faults - u32::from(!is_cut_later));
+        futures::join!(switch, self.wait(duration));
+        refused_writes.update(|faults| faults - 1);
     }
 
     /// Transfers the leadership a few times during a rush, so that commits are in flight.

@@ -44,6 +44,8 @@ pub(crate) async fn carry_out(it: &Rc<Installation>, faults: &[Fault], length: D
     let world = &it.world;
     let progress = Rc::new(Progress { admits_others: true.into(), ..Progress::default() });
     let mut elapsed = Duration::ZERO;
+    // The first isolation is never cut short, so that it leads to a takeover.
+    let mut has_isolation = false;
     for fault in faults {
         world.sleep(fault.at - std::mem::replace(&mut elapsed, fault.at)).await;
         let mut strike = Strike::new(it, fault);
@@ -54,7 +56,7 @@ pub(crate) async fn carry_out(it: &Rc<Installation>, faults: &[Fault], length: D
                 continue;
             }
             progress.admits_others.set(false);
-        } else {
+        } else if fault.kind != Kind::Isolation || std::mem::replace(&mut has_isolation, true) {
             strike.is_cut_short = progress.is_cut_short.borrow().clone();
         }
         progress.running.update(|running| running + 1);

@@ -33,13 +33,15 @@ pub(crate) struct Deletion {
     pub(crate) at: Duration,
 }
 
-/// The numbers of faults of each kind that act on a bucket now. Each hits a third of the requests.
+/// The numbers of faults of each kind that act on a bucket now. Most hit a third of the requests.
 #[derive(Default)]
 pub(crate) struct Faults {
     pub(crate) errors: Cell<u32>,
     pub(crate) lost_replies: Cell<u32>,
     /// The request takes effect later, even if its client has given up.
     pub(crate) late_writes: Cell<u32>,
+    /// Hits all writes.
+    pub(crate) refused_writes: Cell<u32>,
     /// Hits all requests.
     pub(crate) outages: Cell<u32>,
 }
@@ -98,11 +100,12 @@ impl Bucket {
                 [&self.faults.errors, &self.faults.lost_replies, &self.faults.late_writes]
                     .map(|faults| faults.get() > 0 && random.random_ratio(1, 3));
             self.world.sleep(Duration::from_millis(random.random_range(1..20))).await;
-            if fails || self.faults.outages.get() > 0 {
+            let is_write = !request.first_line.starts_with(['G', 'H']);
+            if fails || self.faults.outages.get() > 0 || is_write && self.faults.refused_writes.get() > 0 {
                 stream.write(error(&request, 503, "ServiceUnavailable"));
                 continue;
             }
-            if is_late && !request.first_line.starts_with(['G', 'H']) {
+            if is_late && is_write {
                 self.world.sleep(Duration::from_secs_f64(random.random_range(LATE_WRITE_SECONDS))).await;
             }
             let response = self.answer(&request);
