@@ -13,7 +13,7 @@ use sterna_storage_transfer::standby::FormerPrimary;
 use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result, Timestamp};
 
 use super::former_progress::former_envelope;
-use super::primary::{HAND_OVER_RETENTION, PrimaryStores};
+use super::primary::{HAND_OVER_RETENTION, PrimaryStores, finished};
 use crate::deliver::{Envelope, queue_id_reservation, reserve_queue_id};
 
 /// Result of the merge: the number of queued messages for each outcome.
@@ -66,11 +66,6 @@ pub(super) async fn merge_queue(
         record_finished(former, here, &queued).await?;
     }
     Ok(merged)
-}
-
-/// Returns the id of the marker which says that a merged node has finished a message.
-fn finished(reservation: OperationId) -> OperationId {
-    OperationId::derived(&[b"finished by a former primary region", &reservation.0])
 }
 
 /// Records the messages that `former` has finished: those with a reservation that is not among the `queued` ones. A
