@@ -14,6 +14,6 @@ mod scenario;
 mod services;
 mod world;
 
-fn main() -> anyhow::Result<std::process::ExitCode> {
+fn main() -> std::process::ExitCode {
     command::main()
 }

@@ -10,7 +10,8 @@ use super::host;
 use crate::installation::Binaries;
 use crate::plan::{Kind, Plan, Topology};
 
-/// Runs whole installations of Sterna on simulated time, network and disks. Ends with status 1 after a finding.
+/// Runs whole installations of Sterna on simulated time, network and disks. Ends with status 1 after a finding, and 2
+/// if it cannot run.
 #[derive(Debug, Parser)]
 pub(super) enum Command {
     /// Runs one seed, and prints its timeline.

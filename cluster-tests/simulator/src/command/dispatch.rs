@@ -9,12 +9,22 @@ use super::arguments::Command;
 use super::{replay, search, shrink};
 use crate::services::foundationdb;
 
-pub(crate) fn main() -> Result<ExitCode> {
-    let is_sound = match Command::parse() {
+pub(crate) fn main() -> ExitCode {
+    match run() {
+        Ok(is_sound) => u8::from(!is_sound).into(),
+        Err(error) => {
+            eprintln!("sterna-simulator: {error:#}");
+            2.into()
+        }
+    }
+}
+
+/// Returns whether there is no finding.
+fn run() -> Result<bool> {
+    Ok(match Command::parse() {
         Command::Run(run) => replay::run(&run)?,
         Command::Search(search) => search::run(&search)?,
         Command::Shrink(replay) => shrink::run(&replay)?,
         Command::Foundationdb => foundationdb::serve().map(|()| true)?,
-    };
-    Ok(if is_sound { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+    })
 }

@@ -1,5 +1,5 @@
 //! The command line.
-#![expect(clippy::print_stdout, reason = "a command's output")]
+#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command's output")]
 
 mod arguments;
 mod child;

@@ -35,6 +35,11 @@ pub(super) fn run(run: &Run) -> Result<bool> {
     fix_addresses()?;
     stay_on(sched_getcpu())?;
     let plan = run.replay.plan();
+    let has_fault = |number: &usize| *number == 0 || plan.faults.iter().any(|fault| fault.number == *number);
+    ensure!(
+        run.replay.only.iter().flatten().all(has_fault),
+        "--only names a fault that this seed does not have"
+    );
     let (folder, _lock) = host::create_folder()?;
     let (outcome, timeline) = scenario::run(&plan, &run.replay.setup.binaries()?, folder.path());
     let out = &mut std::io::BufWriter::new(std::io::stdout().lock());

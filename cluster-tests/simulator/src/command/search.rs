@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use anyhow::{Result, ensure};
+use anyhow::{Context, Result, ensure};
 use rustix::thread::{CpuSet, sched_getaffinity};
 
 use super::arguments::{Replay, Search};
@@ -16,7 +16,7 @@ use crate::scenario::Outcome;
 use crate::world::Finding;
 
 /// A search with filters ends after this many seeds, even if none of them passes.
-const CANDIDATES: usize = 10_000_000;
+const CANDIDATES: usize = 200_000;
 
 #[derive(Default)]
 struct Totals {
@@ -29,6 +29,8 @@ struct Totals {
 /// Returns whether no seed has a finding.
 pub(super) fn run(search: &Search) -> Result<bool> {
     search.setup.binaries()?;
+    let limit = Duration::try_from_secs_f64(search.minutes * 60.0).context("--minutes")?;
+    ensure!(search.jobs != Some(0), "--jobs must be at least 1");
     let began = Instant::now();
     let replays =
         (search.from..).take(CANDIDATES).map(|seed| Replay { seed, only: None, setup: search.setup.clone() });
@@ -41,7 +43,7 @@ pub(super) fn run(search: &Search) -> Result<bool> {
     let totals = Mutex::new(Totals::default());
     let next = || {
         let goes_on = search.keep_going || totals.lock().expect("no panic").failed.is_empty();
-        let has_time = began.elapsed() < Duration::from_secs_f64(search.minutes * 60.0);
+        let has_time = began.elapsed() < limit;
         (goes_on && has_time).then(|| selected.lock().expect("no panic").next()).flatten()
     };
     let allowed = sched_getaffinity(None)?;

@@ -15,6 +15,7 @@ pub(super) fn run(replay: &Replay) -> Result<bool> {
         println!("seed {} has no finding", replay.seed);
         return Ok(true);
     };
+    println!("shrinking seed {} for up to {} seconds", replay.seed, TIME_LIMIT.as_secs());
     let began = Instant::now();
     let with = |only: &[usize]| Replay { only: Some(only.to_vec()), ..replay.clone() };
     let all = replay.plan().faults.iter().map(|fault| fault.number).collect::<Vec<_>>();

@@ -166,8 +166,7 @@ impl Strike {
             longer += Duration::from_secs(25);
             primary_side.push(backup.remove(self.among(0..backup.len())));
         }
-        let between_regions =
-            self.cut_unevenly(&primary_side, &backup, gap + silence + longer);
+        let between_regions = self.cut_unevenly(&primary_side, &backup, gap + silence + longer);
         let from_others = async {
             self.wait(gap).await;
             self.cut(&primary, &others, silence).await;

@@ -10,6 +10,8 @@ use crate::installation::{Attempt, Node};
 
 /// A move must end within this time, although faults go on.
 const MOVE_TIMEOUT: Duration = Duration::from_secs(500);
+/// A switch without faults takes less than this.
+const SWITCH_TIME: Duration = Duration::from_secs(12);
 const MOVE_RUSH: Duration = Duration::from_secs(5);
 
 impl Strike {
@@ -56,6 +58,19 @@ impl Strike {
         self.rush(None).await;
         futures::join!(switch, self.wait(duration));
         refused_writes.update(|faults| faults - 1);
+    }
+
+    /// Verifies the bodies as soon as a node serves again. A later failover and merge would repair a loss unnoticed.
+    pub(super) async fn verify_after_switch(&self) {
+        let it = &self.it;
+        let verify = async || it.call(self.console(), "POST /bodies/verify", Value::Null).await;
+        it.world.sleep(SWITCH_TIME).await;
+        let Ok(result) = it.retry(SWITCH_TIME, verify).await else { return };
+        let mut problems = result["problems"].as_array().into_iter().flatten().filter_map(Value::as_str);
+        let missing = problems.find(|problem| problem.contains("Damaged") || problem.contains("Dangling"));
+        if let Some(problem) = missing.filter(|_| it.history.borrow().losses.is_empty()) {
+            it.world.fail("I5: a needed object is missing", "", format!("after a switch: {problem}"));
+        }
     }
 
     /// Transfers the leadership a few times during a rush, so that commits are in flight.

@@ -116,6 +116,7 @@ impl Strike {
             Kind::LostDisk => self.lose_disk(admit).await,
             Kind::Switch => {
                 self.switch_regions(admit).await;
+                self.verify_after_switch().await;
                 Ok(())
             }
             Kind::OldCopy => self.put_back_old_copy().await,

@@ -37,6 +37,7 @@ impl Installation {
     }
 
     async fn supervise(&self, node: &Node, command: &str) {
+        let mut last_error = String::new();
         loop {
             self.world.until(|| node.holds.get() == 0).await;
             self.world.note(Detail::Clients, &node.name, "starts");
@@ -55,7 +56,9 @@ impl Installation {
                 }
                 1..=ABORTED => {
                     self.world.count("phase: exit with an error");
-                    self.tell(&node.name, format!("ends with status {status}: {last_line}"));
+                    if last_line != std::mem::replace(&mut last_error, last_line.clone()) {
+                        self.tell(&node.name, format!("ends with status {status}: {last_line}"));
+                    }
                 }
                 _ => {}
             }

@@ -72,7 +72,9 @@ impl Installation {
         let Some((part, phase)) = PHASES.iter().find(|(part, _)| entry.text.contains(part)) else { return };
         let Some(index) = self.nodes.iter().position(|node| node.name == entry.source) else { return };
         self.world.count(format!("phase: {phase}"));
-        self.tell(&entry.source, *phase);
+        if *part != STARTING {
+            self.tell(&entry.source, *phase);
+        }
         self.last_phase.update(|(count, _)| (count + 1, index));
         let region = self.nodes[index].region;
         match *part {
