@@ -12,7 +12,8 @@ def plant(tree: Path, name: str, bug: dict[str, str]) -> None:
     text = file.read_text()
     if text.count(bug["sound"]) != 1:
         sys.exit(f"{name}: {bug['file']} must contain {bug['sound']!r} exactly once; update bugs.toml")
-    switch = f'std::env::var("STERNA_PLANTED_BUG").is_ok_and(|bug| bug == "{name}")'
+    variant = bug.get("switch", name)
+    switch = f'std::env::var("STERNA_PLANTED_BUG").is_ok_and(|bug| bug == "{variant}")'
     file.write_text(text.replace(bug["sound"], bug["planted"].replace("PLANTED", switch)))
 
 
@@ -22,7 +23,8 @@ def main() -> None:
         sys.exit("usage: plant.py COPY_OF_THE_TREE")
     for name, bug in tomllib.loads(Path(__file__).with_name("bugs.toml").read_text()).items():
         plant(Path(sys.argv[1]), name, bug)
-        print(name)
+        if "switch" not in bug:
+            print(name)
 
 
 if __name__ == "__main__":
