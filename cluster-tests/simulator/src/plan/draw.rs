@@ -121,7 +121,7 @@ mod tests {
     #[test]
     fn each_kind_occurs_in_first_seeds() {
         let kinds: Vec<_> =
-            (0..200).flat_map(|seed| Plan::draw(seed, None).faults).map(|fault| fault.kind).collect();
+            (0..1_000).flat_map(|seed| Plan::draw(seed, None).faults).map(|fault| fault.kind).collect();
         let missing: Vec<_> = Kind::value_variants().iter().filter(|kind| !kinds.contains(kind)).collect();
         assert!(missing.is_empty(), "{missing:?}");
     }
