@@ -70,9 +70,8 @@ pub(super) async fn check_settled(company: &Company) -> Result<()> {
         resolve_hold(company, node, entry).await?;
     }
     // The audit of the copies decides whether the body of such a message was allowed to be lost.
-    let has_lost_bucket =
-        it.shape.has_standby_bucket && it.history.borrow().losses.iter().any(|loss| loss.is_final);
-    for entry in queue.iter().filter(|entry| has_lost_bucket && entry.to_string().contains("is missing")) {
+    for entry in queue.iter().filter(|entry| it.has_lost_bucket() && entry.to_string().contains("is missing"))
+    {
         it.tell("operator", format!("cancels {}, which has lost its body", text(entry, "id")));
         it.call(node, &format!("DELETE /queue/{}", text(entry, "id")), Value::Null).await?;
     }

@@ -8,7 +8,7 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use super::mailboxes::{Mail, difference, read_all};
-use crate::installation::{Loss, Node};
+use crate::installation::Node;
 use crate::load::{Company, FEATURES};
 use crate::plan::{Kind, Topology};
 
@@ -42,9 +42,8 @@ pub(super) async fn check_bodies(company: &Company, node: &Node) -> Result<()> {
     for problem in result["problems"].as_array().into_iter().flatten().filter_map(Value::as_str) {
         let is_leak = problem.contains("Unreferenced") || problem.contains("Orphan");
         // The manual allows leaks after any loss, and missing bodies after the destruction of a region's bucket.
-        let destroys_bucket =
-            |loss: &Loss| loss.is_final && loss.survivor.is_some() && it.shape.has_standby_bucket;
-        if !history.losses.iter().any(|loss| is_leak || destroys_bucket(loss)) {
+        let is_excused = if is_leak { !history.losses.is_empty() } else { it.has_lost_bucket() };
+        if !is_excused {
             it.world.fail(
                 if is_leak { "I5: an object leaks" } else { "I5: a needed object is missing" },
                 "",
@@ -148,9 +147,7 @@ pub(super) async fn check_backups(company: &Company, node: &Node, mail: &Mail) -
         .await
         .context("backup")?;
     let verified = it.call(node, "POST /backups/verify", Value::Null).await.context("verification")?;
-    let has_lost_bodies =
-        it.history.borrow().losses.iter().any(|loss| loss.is_final && loss.survivor.is_some())
-            && it.shape.has_standby_bucket;
+    let has_lost_bodies = it.has_lost_bucket();
     ensure!(verified["problem_count"] == 0 || has_lost_bodies, "{verified}");
     fs::write(it.path(&it.spare, "etc/sterna/cluster.key"), it.cluster_key(node)?)?;
     let (status, line) = it.world.wait_for(it.start(&it.spare, TRIAL_RESTORE)).await;

@@ -167,6 +167,11 @@ impl Installation {
         running.choose(random).unwrap_or_else(|| self.region(self.primary_region.get())[0])
     }
 
+    /// Returns whether a region was destroyed together with its bucket, so that bodies may be missing.
+    pub(crate) fn has_lost_bucket(&self) -> bool {
+        self.shape.has_standby_bucket && self.history.borrow().losses.iter().any(|loss| loss.is_final)
+    }
+
     /// Returns the buckets that the installation uses.
     pub(crate) fn used_buckets(&self) -> Vec<&Rc<Bucket>> {
         let used = [self.shape.has_bucket, self.shape.has_standby_bucket, self.shape.has_backups];
