@@ -51,7 +51,7 @@ pub(crate) async fn audit(company: &Company, times_takeover: bool) {
     step(company, "I12: deleted mail cannot be restored", copies::check_deleted(company, node)).await;
 }
 
-/// Runs a check whose error breaks this rule.
+/// Runs a check, and reports its error as a breach of `rule`.
 async fn step<T>(company: &Company, rule: &str, check: impl Future<Output = Result<T>>) -> T {
     match company.it.within(CHECK_TIMEOUT, check).await {
         Ok(result) => result,

@@ -20,7 +20,7 @@ pub(super) struct Strike {
     pub(super) random: RefCell<StdRng>,
     /// Set when a disturbance must end before its time.
     pub(super) is_cut_short: Rc<Cell<bool>>,
-    /// The node whose new phase it has waited for.
+    /// The index of the node that it must hit: one that has begun a new phase, or that gets its rush.
     pub(super) aim: Option<usize>,
 }
 

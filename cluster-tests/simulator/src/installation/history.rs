@@ -16,7 +16,7 @@ pub(crate) struct Attempt {
     pub(crate) acknowledged: Option<Duration>,
 }
 
-/// A time whose changes a promotion, recovery or restore has left behind.
+/// A period in which changes may be lost by a promotion, recovery or restore.
 #[derive(Debug, Clone)]
 pub(crate) struct Loss {
     /// The last moment that the copies had reported as complete.

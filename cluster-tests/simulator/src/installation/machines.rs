@@ -34,7 +34,7 @@ pub(crate) struct Binaries {
     pub(crate) foundationdb_client: PathBuf,
 }
 
-/// A machine whose program is started again whenever it ends.
+/// A machine with a supervised program, which is restarted whenever it ends.
 pub(crate) struct Node {
     pub(crate) machine: MachineId,
     pub(crate) name: String,
@@ -65,7 +65,7 @@ pub(crate) struct Installation {
     /// `[bodies]`, `standby.bodies` and `[backup]`, whether used or not.
     pub(crate) buckets: [Rc<Bucket>; 3],
     pub(crate) history: RefCell<History>,
-    /// The region whose nodes `cluster.voters` names.
+    /// The region that `cluster.voters` lists.
     pub(crate) primary_region: Cell<usize>,
     /// Whether the operator has seen the end of the move, and so configures the new engine.
     pub(crate) has_moved: Cell<bool>,

@@ -255,7 +255,7 @@ pub(super) fn finished(reservation: OperationId) -> OperationId {
     OperationId::derived(&[b"finished by a former primary region", &reservation.0])
 }
 
-/// Finishes the recipients that a former primary region has served, and whose copies its merge has brought here.
+/// Finishes the recipients that already have their copy from the merge of a former primary region.
 /// A node that keeps the message may return only after that merge, and then hands the message over again.
 async fn skip_merged(stores: &PrimaryStores, id: QueueId, envelope: &mut Envelope) -> Result<()> {
     if !idempotency::is_done(&mut stores.database.begin(), finished(queue_id_reservation(id))).await? {
