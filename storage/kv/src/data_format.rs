@@ -99,8 +99,10 @@ impl DataFormat {
     pub const UNCERTAIN_LESSONS: Self = Self(13);
     /// The models of the spam filter end with the languages that they know.
     pub const MODEL_LANGUAGES: Self = Self(13);
+    /// Indexes and records that keep work from growing with the size of the store.
+    pub const LARGE_STORES: Self = Self(14);
     /// Highest format that this release reads.
-    pub const CURRENT: Self = Self::SELF_SERVICE;
+    pub const CURRENT: Self = Self::LARGE_STORES;
 
     /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
     pub fn octet(self) -> u8 {
