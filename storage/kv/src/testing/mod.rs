@@ -1,8 +1,10 @@
-//! Test support: engines with a hook before each call, with seeded faults, and with counted round trips, and a
-//! way to set the store clock ahead. `tables` checks declarations.
+//! Test support: engines with a hook before each call, with seeded faults, and with counted round trips or keys,
+//! and a way to set the store clock ahead. `tables` checks declarations.
 
 #[cfg(any(test, feature = "faults"))]
 mod advance_clock;
+#[cfg(any(test, feature = "faults"))]
+pub mod counting;
 #[cfg(any(test, feature = "faults"))]
 pub mod distant;
 #[cfg(any(test, feature = "testing"))]
