@@ -29,8 +29,8 @@ use crate::support::many_accounts::QUICK_LOGINS;
 /// The name of the installation under test, and of the folder with its bodies.
 pub(super) const ORIGINAL: &str = "original";
 /// Buffered writes must reach the database sooner than the installation counts as idle.
-const WORKER_INTERVALS: &str =
-    "garbage_collection=2,mailbox_tasks=1,purges=2,cleanup=2,recent_logins=1,email_index=1,spam_learning=1";
+const WORKER_INTERVALS: &str = "garbage_collection=2,mailbox_tasks=1,purges=2,cleanup=2,recent_logins=1,\
+    recent_marks=1,email_index=1,spam_learning=1";
 
 /// What is outside the servers: folders, FoundationDB, DNS, a certificate authority, and the mail system of far.test.
 pub(super) struct Surroundings {

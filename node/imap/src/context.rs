@@ -13,7 +13,6 @@ use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::MailStore;
 
 use crate::config::ImapConfig;
-use crate::session::recent::RecentMarks;
 
 /// Shared state, passed to each connection.
 pub struct ImapContext {
@@ -35,8 +34,6 @@ pub struct ImapContext {
     pub config: ImapConfig,
     /// Receives the messages that users move, mark and upload; `None` unless spam filters learn from these.
     pub trainer: Option<FilterTrainer>,
-    /// Tracks which messages have not yet been reported as `\Recent` to an IMAP4rev1 session.
-    pub recent: RecentMarks,
     /// Cache of the values by which SEARCH, SORT and THREAD compare messages.
     pub columns: ColumnCache,
 }

@@ -222,10 +222,11 @@ async fn idle_reports_message_after_failed_read() {
     node.file("INBOX", Flags::default(), message.to_vec()).await;
     client.send(b"n NOOP\r\n").await;
     while !client.line().await.expect("an answer").starts_with("n OK") {}
-    client.send(b"i IDLE\r\n").await;
-    assert_eq!(client.line().await.as_deref(), Some("+ idling"));
     is_armed.store(true, Ordering::SeqCst);
     node.file("INBOX", Flags::default(), message.to_vec()).await;
+    // IDLE reads the store at its beginning. A later change would come from the view.
+    client.send(b"i IDLE\r\n").await;
+    assert_eq!(client.line().await.as_deref(), Some("+ idling"));
     assert_eq!(client.line().await.as_deref(), Some("* 2 EXISTS"));
 }
 
@@ -305,8 +306,7 @@ async fn exists_does_not_wait_for_recent_commit() {
     let mut client = selected(&node).await;
     node.file("INBOX", Flags::default(), large_message(100)).await;
     let stalled = commits.lock().await;
-    client.send(b"i IDLE\r\n").await;
-    assert_eq!(client.line().await.as_deref(), Some("+ idling"));
+    client.send(b"n NOOP\r\n").await;
     assert_eq!(client.line().await.as_deref(), Some("* 1 EXISTS"));
     drop(stalled);
     assert_eq!(client.line().await.as_deref(), Some("* 1 RECENT"));

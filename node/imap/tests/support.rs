@@ -11,7 +11,6 @@ use sterna_gateway_login::{Authenticator, LoginConfig};
 use sterna_gateway_message::Summary;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::{Connection, Drain, ServerTls, crypto_provider};
-use sterna_node_imap::session::recent::RecentMarks;
 use sterna_node_imap::{self as imap, ImapConfig, ImapContext};
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
@@ -20,7 +19,7 @@ use sterna_storage_kv::{Database, Engine};
 use sterna_storage_mail::mailstore::{
     BodySource, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota,
 };
-use sterna_storage_types::{Flags, Secret, Timestamp};
+use sterna_storage_types::{Flags, MailboxKey, Secret, Timestamp};
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 
@@ -55,6 +54,8 @@ pub(super) struct Setting {
     pub(super) users: Vec<String>,
     /// An engine that is shared with other nodes. By default the node has its own engine on disk.
     pub(super) engine: Option<Arc<dyn Engine>>,
+    /// Whether no other node uses `engine`.
+    pub(super) is_alone: bool,
 }
 
 impl Node {
@@ -71,7 +72,7 @@ impl Node {
         let bodies =
             BodyStore::open(db.clone(), objects, key, BodyStoreConfig::default()).await.expect("bodies");
         let config = MailStoreConfig {
-            single_node: setting.engine.is_none(),
+            single_node: setting.engine.is_none() || setting.is_alone,
             describe_email: Some(sterna_node_mailbox::email_facts::describe),
             ..Default::default()
         };
@@ -102,7 +103,6 @@ impl Node {
         };
         let budget = Budget::new(setting.budget_octets.unwrap_or(64 << 20));
         let drain = Drain::new();
-        let recent = RecentMarks::default();
         let tls = Some(tls);
         let context = ImapContext {
             store,
@@ -114,7 +114,6 @@ impl Node {
             drain,
             config,
             trainer: None,
-            recent,
             columns: Default::default(),
         };
         let context = Arc::new(context);
@@ -156,7 +155,7 @@ impl Node {
         let account = self.account.id;
         let mailbox = store.mailbox(account, &mailbox.parse().expect("a name")).await.expect("exists").id;
         let uid_next = store.status(account, mailbox).await.expect("exists").uid_next;
-        store.claim_recent(account, mailbox, uid_next).await.expect("claimed");
+        store.claim_recent(MailboxKey { account, mailbox }, uid_next).await.expect("claimed");
     }
 
     pub(super) async fn connect(&self) -> Client {
@@ -216,6 +215,17 @@ impl Client {
             return None;
         }
         Some(printable(&line))
+    }
+
+    /// Returns the next line that begins with `start`. The lines before it cause no allocations of their own.
+    pub(super) async fn through_line(&mut self, start: &[u8]) -> Vec<u8> {
+        let mut line = Vec::with_capacity(1024);
+        while !line.starts_with(start) {
+            line.clear();
+            let read = tokio::time::timeout(TIMEOUT, self.stream.read_until(b'\n', &mut line)).await;
+            assert_ne!(read.expect("the server answers").expect("readable"), 0, "the connection is closed");
+        }
+        line
     }
 
     pub(super) async fn log_in(&mut self, rev2: bool) {

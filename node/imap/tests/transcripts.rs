@@ -85,6 +85,7 @@ async fn play(name: &str, transcript: &Transcript) -> Vec<String> {
         budget_octets: None,
         users: transcript.users.values().cloned().collect::<BTreeSet<_>>().into_iter().collect(),
         engine: None,
+        is_alone: true,
     };
     let node = Node::start(&setting).await;
     let clients = BTreeMap::new();

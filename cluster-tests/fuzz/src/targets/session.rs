@@ -13,7 +13,6 @@ use sterna_gateway_login::{Authenticator, LoginConfig};
 use sterna_gateway_message::Summary;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::{Connection, Drain};
-use sterna_node_imap::session::recent::RecentMarks;
 use sterna_node_imap::{self as imap, ImapConfig, ImapContext};
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
@@ -102,7 +101,8 @@ impl Node {
         let password = authenticator.passwords().hash("secret").await.expect("hashed");
         let trusted = "127.0.0.0/8".parse().expect("a network");
         let config = ImapConfig { trusted_networks: vec![trusted], ..ImapConfig::default() };
-        let (budget, drain, recent) = (Budget::new(64 << 20), Drain::new(), RecentMarks::default());
+        let budget = Budget::new(64 << 20);
+        let drain = Drain::new();
         let context = ImapContext {
             store,
             bodies,
@@ -113,7 +113,6 @@ impl Node {
             drain,
             config,
             trainer: None,
-            recent,
             columns: Default::default(),
         };
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a port");

@@ -34,6 +34,8 @@ pub(crate) struct CommandContext<'c> {
     pub tag: &'c str,
     /// Closes the connection if its open mailbox takes too much memory.
     pub close: &'c Arc<tokio::sync::Notify>,
+    /// Whether the client waits for changes, with IDLE or NOTIFY, instead of asking for them.
+    pub is_waiting: bool,
 }
 
 impl<'c> CommandContext<'c> {
@@ -73,6 +75,16 @@ impl<'c> CommandContext<'c> {
                 self.advance_to(&newer, expunges, |_| is_silent).await
             }
             _ => Ok(()),
+        }
+    }
+
+    /// Like [`Self::refresh_and_send`], for a session that the view has just notified. The view has read the changes
+    /// once for all its sessions.
+    pub(crate) async fn send_notified(&mut self) -> CommandResult<()> {
+        let view = self.session.selected.as_ref().map(|selected| &selected.view);
+        match view.is_some_and(UserView::has_notified_changes) {
+            true => self.send_updates(Expunges::Send).await,
+            false => self.refresh_and_send(Expunges::Send).await,
         }
     }
 
@@ -203,7 +215,8 @@ impl<'c> CommandContext<'c> {
 
     /// Returns whether a claim to the messages below `uid_next` may need a commit.
     fn claim_commits(&mut self, uid_next: u32) -> bool {
-        self.claims_recent() && !self.imap.recent.covers(self.session.selected().key(), uid_next)
+        let mailbox = self.session.selected().key();
+        !self.is_waiting && self.claims_recent() && self.imap.store.recent_claim_commits(mailbox, uid_next)
     }
 
     /// Whether this session takes the `\Recent` flag away from other sessions.
@@ -221,7 +234,13 @@ impl<'c> CommandContext<'c> {
         }
         let mailbox = self.session.selected().key();
         let claims = self.claims_recent();
-        let first = match self.imap.recent.first(&self.imap.store, mailbox, uid_next, claims).await {
+        let store = &self.imap.store;
+        let first = match claims {
+            true if self.is_waiting => store.claim_arrived(mailbox, new_uids.clone()).await,
+            true => store.claim_recent(mailbox, uid_next).await,
+            false => store.first_recent(mailbox, uid_next).await,
+        };
+        let first = match first {
             Ok(first) => first,
             Err(error) => {
                 // RFC 3501 §2.3.2: if the server cannot determine whether a message is recent, it counts as

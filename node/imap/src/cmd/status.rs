@@ -78,12 +78,10 @@ pub(super) async fn write(
     counters: Counters,
     items: &[StatusItem],
 ) -> CommandResult<()> {
-    let MailboxKey { account, mailbox } = subject.mailbox;
+    let account = subject.mailbox.account;
     let mut recent = 0;
     if items.contains(&StatusItem::Recent) {
-        let marks = &context.imap.recent;
-        let store = &context.imap.store;
-        let first = marks.first(store, MailboxKey { account, mailbox }, counters.uid_next, false).await?;
+        let first = context.imap.store.first_recent(subject.mailbox, counters.uid_next).await?;
         recent = (counters.uid_next - first).min(counters.messages);
     }
     let append_limit = context.imap.config.append_limit_octets;

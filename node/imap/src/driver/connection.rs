@@ -381,7 +381,14 @@ impl ImapConnection {
         self.is_reading = false;
         let timeout = Duration::from_secs(self.imap.config.write_timeout_s);
         let out = Output::new(&mut self.connection, &mut self.output, timeout);
-        CommandContext { session: &mut self.session, imap: &self.imap, out, tag, close: &self.close }
+        CommandContext {
+            session: &mut self.session,
+            imap: &self.imap,
+            out,
+            tag,
+            close: &self.close,
+            is_waiting: false,
+        }
     }
 
     /// Writes the tagged response of a command and counts errors.

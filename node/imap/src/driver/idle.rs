@@ -32,6 +32,7 @@ impl ImapConnection {
         let mut rights = None;
         // A notice alone is no reason to read the store.
         let mut is_notice = false;
+        let mut is_notified = false;
         loop {
             self.check_account().await?;
             if rights.is_none() && self.is_in_shared_mailbox() {
@@ -42,10 +43,9 @@ impl ImapConnection {
             if let Some(line) = self.line_at_hand()? {
                 return self.end_idle(tag, &line);
             }
-            let retry = match std::mem::take(&mut is_notice) || self.tell_changes(tag).await? {
-                true => None,
-                false => Some(Instant::now() + RETRY),
-            };
+            let is_sent = std::mem::take(&mut is_notice)
+                || self.tell_changes(tag, std::mem::take(&mut is_notified)).await?;
+            let retry = (!is_sent).then(|| Instant::now() + RETRY);
             if mailbox != self.open_mailbox() {
                 // INBOX was renamed and replaced by a new mailbox.
                 (mailbox, changes) = (self.open_mailbox(), self.changes());
@@ -59,7 +59,7 @@ impl ImapConnection {
             let between = self.input.is_empty();
             tokio::select! {
                 filled = self.read_more(deadline, between) => filled?,
-                () = changed(&mut changes) => {}
+                () = changed(&mut changes) => is_notified = retry.is_none(),
                 _ = account.changed() => {}
                 () = rights_changed(&mut rights) => {}
                 () = until(retry) => {}
@@ -111,11 +111,16 @@ impl ImapConnection {
     }
 
     /// Sends the changes of the open mailbox to the client. Returns `false` if the mailbox could not be read.
-    async fn tell_changes(&mut self, tag: &str) -> Result<bool, CloseReason> {
+    /// `is_notified` says that the mailbox's view has reported these changes.
+    async fn tell_changes(&mut self, tag: &str, is_notified: bool) -> Result<bool, CloseReason> {
         let sent = Box::pin(async {
             let mut context = self.command_context(tag);
+            context.is_waiting = true;
             context.update_rights().await?;
-            context.refresh_and_send(Expunges::Send).await
+            match is_notified {
+                true => context.send_notified().await,
+                false => context.refresh_and_send(Expunges::Send).await,
+            }
         })
         .await;
         match sent {

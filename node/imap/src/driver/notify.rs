@@ -78,6 +78,7 @@ impl ImapConnection {
     ) -> Result<bool, CloseReason> {
         let sent: CommandResult<()> = Box::pin(async {
             let mut context = self.command_context("*");
+            context.is_waiting = true;
             let is_delayed = context.session.notify.as_ref().is_some_and(|notify| notify.delays_expunges());
             let defers = is_delayed && waiting == Waiting::Command;
             notify::report_open(&mut context, if defers { Expunges::Defer } else { Expunges::Send }).await?;

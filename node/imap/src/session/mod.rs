@@ -6,7 +6,6 @@ mod enabled;
 pub mod kept;
 pub mod mailbox_path;
 pub mod notify;
-pub mod recent;
 pub(crate) mod requirements;
 pub mod selected;
 mod state;

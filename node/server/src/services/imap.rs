@@ -6,7 +6,6 @@ use sterna_gateway_checks::filters::learning::FilterTrainer;
 use sterna_gateway_net::TlsMode;
 use sterna_node_config::Config;
 use sterna_node_imap as imap;
-use sterna_node_imap::session::recent::RecentMarks;
 use sterna_node_imap::{ImapConfig, ImapContext};
 use sterna_storage_mail::mailstore::max_stored_octets;
 
@@ -49,7 +48,6 @@ pub(super) fn bind(
         drain: context.drain.clone(),
         config: settings,
         trainer: Some(trainer),
-        recent: RecentMarks::default(),
         columns: imap::ColumnCache::default(),
     });
     let tls = TlsMode::ImplicitTls(tls);

@@ -34,6 +34,7 @@ mod mailbox_name;
 mod merge;
 mod message;
 mod quota;
+mod recent_marks;
 mod records;
 mod recovery;
 mod search_index;

@@ -13,6 +13,7 @@ use super::delivery_batches::DeliveryBatches;
 use super::email_records::records::DescribeEmail;
 use super::locks::MailboxLocks;
 use super::quota::{DOMAIN_USAGES, QuotaHeadroom, USED_OCTETS, domain_octets};
+use super::recent_marks::RecentMarks;
 use super::records::mailbox::read_account;
 use super::views::cache::ViewCache;
 use super::views::load;
@@ -93,6 +94,7 @@ pub(super) struct Inner {
     // An entry may be out of date, so check it in the transaction that uses it.
     pub(super) inboxes: Cache<AccountId, MailboxId>,
     pub(super) word_tables: WordTableCache,
+    pub(super) recent: RecentMarks,
 }
 
 const ACCOUNTS_CACHED: u64 = 100_000;
@@ -119,6 +121,7 @@ impl MailStore {
             domains: Cache::new(ACCOUNTS_CACHED),
             inboxes: Cache::new(ACCOUNTS_CACHED),
             word_tables,
+            recent: RecentMarks::default(),
         };
         Self { inner: Arc::new(inner) }
     }

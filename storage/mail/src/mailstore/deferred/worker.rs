@@ -48,7 +48,7 @@ impl MailStore {
             .on_failure(FailureLog::Warn("cannot run deferred mail store tasks, will retry"))
         };
         let workers = [("purges", Duty::Purges), ("mailbox_tasks", Duty::MailboxTasks)].map(of_tasks);
-        workers.into_iter().chain(self.email_index_worker()).collect()
+        workers.into_iter().chain(self.email_index_worker()).chain([self.recent_marks_worker()]).collect()
     }
 
     /// Returns the conversion that deletes the outbox, in which the first releases have written a key for each commit.

@@ -362,26 +362,6 @@ async fn batch_read_returns_same_messages() {
     assert!(matches!(outcomes[..], [Err(sterna_storage_types::Error::NotFound(_)), Ok(_)]));
 }
 
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn each_message_is_recent_once() {
-    let fixture = Fixture::new().await;
-    let one = &fixture.store;
-    let other = fixture.other_node();
-    fixture.append(fixture.inbox, 3, &Flags::default()).await;
-    assert_eq!(one.first_recent(ACCOUNT, fixture.inbox).await.expect("reads"), 1);
-    let claims = (0..16).map(|at| {
-        let store = if at % 2 == 0 { one.clone() } else { other.clone() };
-        async move { store.claim_recent(ACCOUNT, fixture.inbox, 4).await.expect("claims") }
-    });
-    let mut firsts = futures::future::join_all(claims).await;
-    firsts.sort_unstable();
-    assert!(firsts[0] == 1 && firsts[1..].iter().all(|first| *first == 4), "{firsts:?}");
-    assert_eq!(other.claim_recent(ACCOUNT, fixture.inbox, 3).await.expect("reads"), 4, "stale `uid_next`");
-    fixture.store.delete_mailbox(ACCOUNT, &named("Archive")).await.expect("deletes");
-    let claimed = one.claim_recent(ACCOUNT, fixture.archive, 2).await;
-    assert!(matches!(claimed, Err(Error::NotFound(_))), "{claimed:?}");
-}
-
 #[tokio::test]
 async fn replace_counts_only_growth() {
     let fixture = Fixture::new().await;

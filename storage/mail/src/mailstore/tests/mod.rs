@@ -16,6 +16,7 @@ mod metadata;
 mod model;
 mod model_run;
 mod own_seen;
+mod recent;
 mod sharing;
 mod unknown_commits;
 mod views;

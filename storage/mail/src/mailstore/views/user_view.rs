@@ -61,6 +61,11 @@ impl UserView {
         own.unwrap_or_else(|| self.view.snapshot())
     }
 
+    /// Returns whether [`Self::snapshot`] has all changes that the receivers of [`Self::subscribe`] were notified of.
+    pub fn has_notified_changes(&self) -> bool {
+        self.own.is_none() && !self.view.is_behind() && !self.view.is_gone()
+    }
+
     /// Returns a snapshot that includes all commits up to `modseq`. Reads the store only if necessary.
     pub async fn including(&self, modseq: ModSeq) -> Result<Arc<Snapshot>> {
         match self.view.snapshot() {

@@ -101,7 +101,7 @@ impl View {
     /// Returns a snapshot that includes every commit acknowledged before the call. Fails with `NotFound` if
     /// the mailbox was deleted.
     pub async fn refresh(&self) -> Result<Arc<Snapshot>> {
-        if self.invalidated.load(Ordering::Acquire) {
+        if self.is_gone() {
             return Err(Error::NotFound("mailbox".into()));
         }
         if !self.single_node || self.stale.load(Ordering::Acquire) || !self.has_snapshot() {
@@ -123,6 +123,10 @@ impl View {
     pub(in crate::mailstore) fn mark_gone(&self) {
         self.invalidated.store(true, Ordering::Release);
         self.modseq_updates.send_modify(|_| {});
+    }
+
+    pub(super) fn is_gone(&self) -> bool {
+        self.invalidated.load(Ordering::Acquire)
     }
 
     pub(in crate::mailstore) fn mark_behind(&self) {
