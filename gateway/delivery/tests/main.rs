@@ -1,6 +1,7 @@
 //! Integration tests of receiving, queueing and delivering mail, in one binary.
 
 mod abuse;
+mod costs;
 mod failed_lookups;
 mod group_mail;
 mod held_junk;

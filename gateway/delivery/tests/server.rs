@@ -31,8 +31,8 @@ use sterna_gateway_smtp::driver::ServerContext;
 use sterna_gateway_smtp::session::{COMMAND_TIMEOUT, Config, Role};
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::{Account, Alias, Directory, DkimAlgorithm, NewAccount, NewDomain};
-use sterna_storage_kv::Database;
 use sterna_storage_kv::local::{LocalConfig, LocalEngine};
+use sterna_storage_kv::{Database, Engine};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_mail::queue::{Queue, QueueConfig};
 use sterna_storage_types::{Address, Secret, Timestamp};
@@ -75,13 +75,26 @@ impl TestServer {
     }
 
     pub(crate) async fn with(budget_octets: usize, dns: DnsConfig, policy: PolicyConfig) -> Self {
+        Box::pin(Self::on(None, budget_octets, dns, policy)).await
+    }
+
+    /// Starts a server on this engine, or else on one in its folder.
+    pub(crate) async fn on(
+        engine: Option<Arc<dyn Engine>>,
+        budget_octets: usize,
+        dns: DnsConfig,
+        policy: PolicyConfig,
+    ) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
         let config = LocalConfig {
             path: folder.path().join("kv"),
             log_segment_octets: 4 << 20,
             ..LocalConfig::default()
         };
-        let database = Database::new(LocalEngine::open(config).await.expect("opens"));
+        let database = match engine {
+            Some(engine) => Database::new(engine),
+            None => Database::new(LocalEngine::open(config).await.expect("opens")),
+        };
         let objects = BodyStore::local_folder(folder.path().join("bodies")).await.expect("a folder");
         let key = Secret::new([7; 32]);
         let bodies =

@@ -2,6 +2,7 @@
 
 mod compress;
 mod connections;
+mod costs;
 mod resync;
 mod round_trips;
 mod sharing;
