@@ -40,9 +40,8 @@ const LOGIN_OCTETS: usize = 320;
 /// How long a login waits while the account's imported password hash is replaced. If the write cannot commit,
 /// for example without a quorum, the login stops waiting after this time and proceeds.
 const HASH_REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Lifetime of a cached login. The cache avoids hashing the password each time for clients that reconnect
-/// every few minutes.
-const LOGIN_CACHE_TTL: Duration = Duration::from_secs(5 * 60);
+/// Lifetime of a cached login with a password from LDAP or SQL, where it can change unnoticed.
+const EXTERNAL_LOGIN_CACHE_TTL: Duration = Duration::from_secs(5 * 60);
 /// The reply to a refused login is delayed until the elapsed time is a multiple of this interval, so that the
 /// response time does not depend on the cost of the password hash. The interval is longer than nearly all
 /// password checks.
@@ -60,6 +59,8 @@ pub struct LoginConfig {
     pub hash_passes: u32,
     /// Threads for hashing; limited to the number of cores.
     pub hash_threads: usize,
+    /// How long after its last use a correct password is accepted without being hashed again.
+    pub cache_idle: Duration,
     /// LDAP directories that check passwords. They are used for accounts with no password stored in Sterna.
     pub ldap: Vec<LdapConfig>,
     /// SQL databases that hold password hashes. They are used for accounts with no password stored in Sterna.
@@ -97,6 +98,7 @@ impl Default for LoginConfig {
             hash_memory_kib: cost.memory_kib,
             hash_passes: cost.passes,
             hash_threads: 64,
+            cache_idle: Duration::from_secs(60 * 60),
             ldap: Vec::new(),
             sql: Vec::new(),
             identity_providers: Vec::new(),
@@ -147,6 +149,8 @@ struct Shared {
     /// password and from the account's stored password hash. A password change therefore invalidates the
     /// account's entries at once.
     recent_successes: Cache<[u8; 32], VerifiedPassword>,
+    /// The same for accounts without a stored password hash.
+    external_successes: Cache<[u8; 32], VerifiedPassword>,
     /// Random key for all keyed hashes of the authenticator. It lives as long as the process.
     key: [u8; 32],
     shared_sources: Vec<Network>,
@@ -193,8 +197,7 @@ impl Authenticator {
     /// Creates an authenticator for the accounts of `directory`.
     pub fn new(directory: Directory, config: &LoginConfig) -> Result<Self, SetUpError> {
         let cost = HashCost { memory_kib: config.hash_memory_kib, passes: config.hash_passes };
-        let recent_successes =
-            Cache::builder().max_capacity(LOGIN_CACHE_ENTRIES).time_to_live(LOGIN_CACHE_TTL).build();
+        let successes = || Cache::builder().max_capacity(LOGIN_CACHE_ENTRIES).time_to_idle(config.cache_idle);
         let identity_providers = config.identity_providers.iter().cloned().map(IdentityProvider::new);
         let identity_providers = identity_providers.collect::<Result<Vec<_>, _>>()?;
         let shared = Shared {
@@ -211,7 +214,8 @@ impl Authenticator {
             offers_scram: AtomicBool::new(false),
             throttle: Mutex::new(Throttle::new()),
             recent_logins: RecentLogins::new(config.stored_hints),
-            recent_successes,
+            recent_successes: successes().build(),
+            external_successes: successes().time_to_live(EXTERNAL_LOGIN_CACHE_TTL).build(),
             key: rand::random(),
             shared_sources: config.shared_sources.clone(),
             refusal_interval: LOGIN_REFUSAL_INTERVAL,
@@ -320,7 +324,7 @@ impl Authenticator {
         let login = account.address.to_string();
         if self.has_external_password(account) {
             let attempt = self.login_attempt(&login, password, source).await?;
-            self.shared.recent_successes.invalidate(&attempt.credential_hash);
+            self.shared.successes(&attempt).invalidate(&attempt.credential_hash);
         }
         let confirmed = self.verify_own_password(&login, password, source).await?;
         if confirmed.0.id == account.id { Ok(confirmed) } else { Err(LoginError::Invalid) }
@@ -482,7 +486,7 @@ impl Shared {
             }
             result
         };
-        self.recent_successes.try_load(attempt.credential_hash, check).await.map_err(|error| *error)
+        self.successes(attempt).try_load(attempt.credential_hash, check).await.map_err(|error| *error)
     }
 
     /// Returns which of the account's passwords matches the attempt, if any.
@@ -564,11 +568,17 @@ impl Shared {
         Some(current.unwrap_or(known))
     }
 
+    /// Returns the cache for the attempt's result.
+    fn successes(&self, attempt: &LoginAttempt) -> &Cache<[u8; 32], VerifiedPassword> {
+        let is_stored = attempt.account.as_ref().is_some_and(|account| account.password_hash.is_some());
+        if is_stored { &self.recent_successes } else { &self.external_successes }
+    }
+
     /// Returns which password was correct, if the same credentials were verified recently.
     fn recent_success(&self, attempt: &LoginAttempt) -> Option<VerifiedPassword> {
-        let verified = self.recent_successes.get(&attempt.credential_hash)?;
+        let verified = self.successes(attempt).get(&attempt.credential_hash)?;
         if verified.is_expired() {
-            self.recent_successes.invalidate(&attempt.credential_hash);
+            self.successes(attempt).invalidate(&attempt.credential_hash);
             return None;
         }
         Some(verified)

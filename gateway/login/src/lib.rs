@@ -3,7 +3,7 @@
 //! counted across protocols.
 //!
 //! Reading order: [`sasl`] (turns client lines into credentials), `throttle` (limits on failed logins),
-//! `ranked_slots` and [`password`] (hashing in a bounded pool), [`scram`] (proofs of passwords),
+//! `ranked_slots`, `argon2_memory` and [`password`] (hashing in a bounded pool), [`scram`] (proofs of passwords),
 //! [`app_password`], [`totp`] (codes of authenticator apps), `failover`, `ldap`, `sql` and `external`
 //! (passwords that are kept elsewhere), `provider_client`, `introspection`, `subject`, `token_claims` and
 //! `identity_provider` (tokens), `console_config`, `id_token`, `sign_on_limits` and [`single_sign_on`] (logins
@@ -11,6 +11,7 @@
 //! end), [`RecentLogins`] (the login history that account owners see).
 
 pub mod app_password;
+mod argon2_memory;
 mod authenticator;
 mod console_config;
 mod error;

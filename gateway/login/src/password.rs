@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use argon2::password_hash::{Output, PasswordHash, PasswordHasher, PasswordVerifier, SaltString};
+use argon2::password_hash::{Output, PasswordHash, PasswordHasher, SaltString};
 use argon2::{Algorithm, Argon2, Params, Version};
 use icu_normalizer::ComposingNormalizerBorrowed;
 use sterna_storage_directory::ScramVerifier;
@@ -11,6 +11,7 @@ use sterna_storage_types::{Secret, boxed, spawn_blocking};
 use tokio::sync::Semaphore;
 use zeroize::Zeroizing;
 
+use super::argon2_memory::Argon2Memory;
 use super::foreign_hash::{ForeignHash, decoded, without_prefix};
 use super::ranked_slots::{Rank, RankedSlots};
 use super::scram;
@@ -128,6 +129,7 @@ pub struct PasswordPool {
     /// One permit per hashing thread.
     running: Arc<Semaphore>,
     params: Params,
+    memory: Arc<Argon2Memory>,
     /// Passwords for unknown accounts are checked against this hash, so that the response time does not
     /// reveal whether an account exists.
     dummy_hash: Arc<Secret<String>>,
@@ -145,6 +147,7 @@ impl PasswordPool {
             low_slots: RankedSlots::new(workers.div_ceil(2), PASSWORD_CHECKS_WAITING),
             running: Arc::new(Semaphore::new(workers)),
             dummy_hash: Arc::new(Secret::new(dummy_hash(&params)?)),
+            memory: Argon2Memory::new(&params),
             params,
         })
     }
@@ -201,11 +204,11 @@ impl PasswordPool {
         prepared: Secret<String>,
         priority: CheckPriority,
     ) -> Result<bool, PasswordError> {
-        let dummy_hash = self.dummy_hash.clone();
+        let (dummy_hash, memory) = (self.dummy_hash.clone(), self.memory.clone());
         self.run(priority, move || match &hash {
-            Some(hash) if is_usable_hash(hash.expose()) => is_right(hash, &prepared),
+            Some(hash) if is_usable_hash(hash.expose()) => is_right(hash, &prepared, &memory),
             _ => {
-                is_right(&dummy_hash, &prepared);
+                is_right(&dummy_hash, &prepared, &memory);
                 false
             }
         })
@@ -235,13 +238,13 @@ impl PasswordPool {
     }
 }
 
-fn is_right(hash: &Secret<String>, prepared: &Secret<String>) -> bool {
+fn is_right(hash: &Secret<String>, prepared: &Secret<String>, memory: &Arc<Argon2Memory>) -> bool {
     let hash = decoded(hash.expose());
     if let Some(foreign) = ForeignHash::parse(&hash) {
         return foreign.is_right(prepared.expose());
     }
     let Ok(hash) = PasswordHash::new(without_prefix(&hash)) else { return false };
-    Argon2::default().verify_password(prepared.expose().as_bytes(), &hash).is_ok()
+    memory.verify(prepared.expose().as_bytes(), &hash)
 }
 
 fn salt() -> Result<SaltString, PasswordError> {
@@ -366,13 +369,14 @@ mod tests {
         assert_eq!(place, Some(1), "only the check that already has the low-priority slot runs earlier");
     }
 
-    #[test]
-    fn hashes_of_directories_accept_only_their_password() {
+    #[tokio::test]
+    async fn hashes_of_directories_accept_only_their_password() {
+        let memory = cheap().memory;
         let secret = |text: &str| Secret::new(text.to_owned());
         for hash in include_str!("../tests/data/hashes.txt").lines().skip(1) {
             assert!(is_usable_hash(hash), "{hash}");
-            assert!(is_right(&secret(hash), &secret("correct horse")), "{hash}");
-            assert!(!is_right(&secret(hash), &secret("Correct horse")), "{hash}");
+            assert!(is_right(&secret(hash), &secret("correct horse"), &memory), "{hash}");
+            assert!(!is_right(&secret(hash), &secret("Correct horse"), &memory), "{hash}");
         }
     }
 }

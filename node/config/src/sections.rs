@@ -286,6 +286,8 @@ pub struct LoginSection {
     pub hash_passes: u32,
     /// Threads for password hashing, at most the number of CPU cores.
     pub hash_threads: usize,
+    /// How long after its last use a correct password is accepted without being hashed again.
+    pub cache_seconds: u64,
     /// Minimum length of passwords set through the admin API.
     pub password_characters: usize,
     /// How long a node without quorum accepts logins from its local replica of the directory.
@@ -322,6 +324,7 @@ impl Default for LoginSection {
             hash_memory_kib: cost.memory_kib,
             hash_passes: cost.passes,
             hash_threads: 64,
+            cache_seconds: LoginConfig::default().cache_idle.as_secs(),
             password_characters: 12,
             cut_off_seconds: DirectoryConfig::default().stale_login_limit.as_secs(),
             scram: false,
@@ -346,6 +349,7 @@ impl LoginSection {
             hash_memory_kib: self.hash_memory_kib,
             hash_passes: self.hash_passes,
             hash_threads: self.hash_threads,
+            cache_idle: Duration::from_secs(self.cache_seconds),
             ldap: self.ldap.iter().map(LdapSection::ldap_config).collect(),
             sql: self.sql.iter().map(SqlSection::sql_config).collect(),
             scram: self.scram,

@@ -100,6 +100,7 @@ fn service_numbers(config: &Config) -> Vec<Number> {
         ("login.hash_memory_kib", login.hash_memory_kib.into(), 8 * KIB..=PASSWORD_HASH_MEMORY_KIB.into()),
         ("login.hash_passes", login.hash_passes.into(), 1..=PASSWORD_HASH_PASSES.into()),
         ("login.hash_threads", login.hash_threads as u64, 1..=1024),
+        ("login.cache_seconds", login.cache_seconds, 1..=7 * DAY_SECONDS),
         ("login.password_characters", login.password_characters as u64, 8..=128),
         ("login.cut_off_seconds", login.cut_off_seconds, 0..=7 * DAY_SECONDS),
         ("outbound.port", config.outbound.port.into(), 1..=65_535),
