@@ -11,6 +11,7 @@ use sterna_gateway_net::Connection;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::metrics;
 use sterna_node_driver::{CloseReason, Driver, DriverContext, Flow, Handler, LoginRefusal, run};
+use sterna_node_mailbox::body_stream;
 use sterna_storage_directory::Account;
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_mail::queue::Incarnation;
@@ -21,6 +22,7 @@ use tokio::time::Instant;
 use tracing::Instrument;
 
 use super::codec::{Line, LineDecoder, ResponseCode, Stuffer, TopCutter, err};
+use super::download::Download;
 use super::inbox::{Inbox, POP3_BUDGET_TIMEOUT};
 use super::lock::{MaildropLock, MaildropLocks};
 use super::maildrop::Maildrop;
@@ -88,6 +90,7 @@ struct Pop3Handler<'c> {
 /// State of a session after its login.
 struct OpenMaildrop {
     inbox: Inbox,
+    download: Download,
     lock: MaildropLock,
 }
 
@@ -205,19 +208,25 @@ impl Pop3Handler<'_> {
         let (inbox, maildrop) = Inbox::open(&self.context.store, account.id).await.map_err(unavailable)?;
         driver.log_in(Arc::clone(&account))?;
         tracing::info!(%peer, account = %account.address, messages = maildrop.remaining(), "pop3 login");
-        self.opened = Some(OpenMaildrop { inbox, lock });
+        self.opened = Some(OpenMaildrop { inbox, download: Download::default(), lock });
         Ok(maildrop)
     }
 
     /// Streams a message for RETR or TOP. If reading fails midway, the connection is closed: the protocol
     /// cannot report the error, and a truncated message must not look complete.
     async fn retrieve(&mut self, retrieval: &Retrieval, driver: &mut Driver<'_>) -> io::Result<()> {
-        let Some(opened) = &self.opened else { return Ok(()) };
+        let (Some(opened), Some(maildrop)) = (&mut self.opened, self.session.maildrop()) else {
+            return Ok(());
+        };
         let budget = self.context.budget.clone();
         let reserved = budget.reserve(POP3_RETRIEVAL_OCTETS, POP3_BUDGET_TIMEOUT).await;
-        let begun = match &reserved {
-            Ok(_) => opened.inbox.begin(retrieval.uid, &budget).await,
+        let message = match &reserved {
+            Ok(_) => opened.download.open(&opened.inbox, maildrop, retrieval, &budget).await,
             Err(error) => Err(Error::Overloaded(error.to_string().into())),
+        };
+        let begun = match message {
+            Ok(message) => body_stream::begin(&message, 0..message.len(), &budget).await,
+            Err(error) => Err(error),
         };
         let mut chunks = match begun {
             Ok(chunks) => chunks,
@@ -245,7 +254,7 @@ impl Pop3Handler<'_> {
 
     /// Removes the messages marked by DELE, in the UPDATE state (RFC 1939 §6).
     async fn update(&mut self, messages: &UidSet, driver: &mut Driver<'_>) {
-        let Some(opened) = &self.opened else { return };
+        let Some(opened) = &mut self.opened else { return };
         let removed = opened.inbox.remove(messages).await;
         if let Err(error) = &removed {
             tracing::warn!(peer = %driver.peer(), %error, "cannot remove deleted messages");

@@ -1,13 +1,13 @@
 //! Access to an account's INBOX: lists, reads and removes messages.
 
+use std::collections::VecDeque;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use bytes::Bytes;
-use futures::StreamExt as _;
 use futures::stream::BoxStream;
+use futures::{StreamExt as _, TryStreamExt as _};
 use sterna_gateway_net::budget::{Budget, Reservation};
-use sterna_node_mailbox::body_stream;
-use sterna_storage_mail::mailstore::{FlagChange, MailStore, MailboxName};
+use sterna_storage_mail::mailstore::{FlagChange, MailStore, MailboxName, MessageReader};
 use sterna_storage_types::{AccountId, Error, Flags, MailboxId, Result, SystemFlag, Uid, UidSet};
 
 use super::maildrop::Maildrop;
@@ -57,11 +57,21 @@ impl Inbox {
         Ok((Self { store: store.clone(), account, mailbox: inbox.id, _held: held }, maildrop))
     }
 
-    /// Opens a message for streaming; returns once its first octets are available.
-    pub(super) async fn begin(&self, uid: Uid, budget: &Budget) -> Result<BoxStream<'static, Result<Bytes>>> {
-        let record = self.store.record_with_expunged(self.account, self.mailbox, uid).await?;
-        let message = self.store.read(&record).await?;
-        body_stream::begin(&message, 0..message.len(), budget).await
+    /// Opens a message, also one that was expunged after the login.
+    pub(super) async fn message(&self, uid: Uid) -> Result<MessageReader> {
+        self.store.read(&self.store.record_with_expunged(self.account, self.mailbox, uid).await?).await
+    }
+
+    /// Opens the messages of a short range that are still in INBOX. Returns their UIDs and, in that order,
+    /// the messages.
+    pub(super) async fn messages(
+        &self,
+        uids: RangeInclusive<Uid>,
+        ahead_octets: u64,
+    ) -> Result<(VecDeque<Uid>, BoxStream<'static, Result<MessageReader>>)> {
+        let found: Vec<_> = self.store.records(self.account, self.mailbox, uids).try_collect().await?;
+        let (uids, records): (_, Vec<_>) = found.iter().map(|(uid, record)| (*uid, record)).unzip();
+        Ok((uids, self.store.read_many(&records, ahead_octets).boxed()))
     }
 
     /// Removes messages. It is not an error if another client has already removed some of them.

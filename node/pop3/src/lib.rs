@@ -3,6 +3,7 @@
 //! at QUIT.
 
 pub mod codec;
+mod download;
 mod driver;
 mod inbox;
 mod lock;

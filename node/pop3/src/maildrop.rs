@@ -71,6 +71,11 @@ impl Maildrop {
         Ok(&self.entries[position])
     }
 
+    /// Returns the UID of the message with this number, or of the last message if there are fewer.
+    pub(crate) fn uid_at_most(&self, number: usize) -> Option<Uid> {
+        self.entries[..number.min(self.entries.len())].last().map(|entry| entry.uid)
+    }
+
     /// Finds the first message that is not marked as deleted, starting at `number`. Returns the message's
     /// number and entry.
     pub fn first_from(&self, number: u32) -> Option<(u32, &Entry)> {

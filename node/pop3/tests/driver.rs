@@ -13,12 +13,13 @@ use sterna_node_driver::{DriverConfig, DriverContext};
 use sterna_node_pop3::{self as pop3, POP3_RETRIEVAL_OCTETS, Pop3Context};
 use sterna_storage_bodies::{BODY_READ_AHEAD_OCTETS, BodyStore, BodyStoreConfig};
 use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
+use sterna_storage_kv::testing::distant::DistantEngine;
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_mail::mailstore::{
-    BodySource, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota,
+    BodySource, FlagChange, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota,
 };
 use sterna_storage_mail::queue::{Queue, QueueConfig};
-use sterna_storage_types::{Flags, Secret, Timestamp};
+use sterna_storage_types::{Flags, Secret, SystemFlag, Timestamp, Uid, UidSet};
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufStream};
 use tokio::net::TcpStream;
 
@@ -40,8 +41,11 @@ impl Server {
     }
 
     async fn start_with(idle_timeout: Duration, login_timeout: Duration) -> Self {
+        Self::start_on(Database::new(MemoryEngine::new()), 2 << 20, idle_timeout, login_timeout).await
+    }
+
+    async fn start_on(db: Database, budget: usize, idle_timeout: Duration, login_timeout: Duration) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
-        let db = Database::new(MemoryEngine::new());
         let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
         let config = BodyStoreConfig::default();
         let bodies =
@@ -60,7 +64,7 @@ impl Server {
         new.password_hash = Some(hash);
         let mailboxes = |id, domain| store.init_account(id, domain);
         let account = directory.create_account(new, mailboxes).await.expect("new");
-        let (budget, drain) = (Budget::new(2 << 20), Drain::new());
+        let (budget, drain) = (Budget::new(budget), Drain::new());
         let config = DriverConfig {
             login_timeout,
             idle_timeout,
@@ -296,4 +300,29 @@ async fn busy_client_hits_login_timeout() {
     };
     tokio::time::timeout(Duration::from_secs(60), closed).await.expect("the server closes the connection");
     talking.abort();
+}
+
+#[tokio::test]
+async fn download_reads_many_messages_together() {
+    const MESSAGES: u32 = 300;
+    let (engine, minute) = (DistantEngine::new(), Duration::from_secs(60));
+    let server = Server::start_on(Database::new(engine.clone()), 64 << 20, minute, minute).await;
+    let text = |number: u32| format!("Subject: {number}\r\n\r\ntext\r\n");
+    for number in 1..=MESSAGES {
+        server.deliver(text(number).as_bytes()).await;
+    }
+    let mut client = server.log_in().await;
+    let inbox = server.store.mailbox(server.account.id, &MailboxName::inbox()).await.expect("INBOX");
+    let gone: UidSet = [4, 100].into_iter().filter_map(Uid::new).collect();
+    let deleted = FlagChange::Add(Flags::system(&[SystemFlag::Deleted]));
+    server.store.store_flags(server.account.id, inbox.id, &gone, &deleted, None).await.expect("marked");
+    server.store.expunge(server.account.id, inbox.id, None).await.expect("expunged");
+    engine.take_round_trips();
+    for number in (1..=MESSAGES).chain([7, 8, 9, 2, 299, 300]) {
+        client.send(&format!("RETR {number}\r\n")).await;
+        client.expect("+OK").await;
+        assert_eq!(client.message().await, format!("Return-Path: <>\r\n{}", text(number)).as_bytes());
+    }
+    let round_trips = engine.take_round_trips();
+    assert!(round_trips < MESSAGES / 2, "{round_trips}");
 }

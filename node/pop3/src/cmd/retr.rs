@@ -22,7 +22,12 @@ impl Session {
 
 pub(super) fn retr(maildrop: &Maildrop, message: u32, body_lines: Option<u64>) -> Result<Step, NoMessage> {
     let entry = maildrop.message(message)?;
-    Ok(Step::Retrieve(Retrieval { uid: entry.uid, size_octets: entry.size_octets, body_lines }))
+    Ok(Step::Retrieve(Retrieval {
+        number: message,
+        uid: entry.uid,
+        size_octets: entry.size_octets,
+        body_lines,
+    }))
 }
 
 /// Writes the reply line before the message.

@@ -63,6 +63,11 @@ impl Session {
         self.state = State::Authorization { user: None };
     }
 
+    /// Returns the maildrop, in the TRANSACTION state.
+    pub(crate) fn maildrop(&self) -> Option<&Maildrop> {
+        if let State::Transaction(maildrop) = &self.state { Some(maildrop) } else { None }
+    }
+
     /// Returns whether STLS is possible now.
     pub(crate) fn may_start_tls(&self) -> bool {
         self.info.may_start_tls() && matches!(self.state, State::Authorization { .. })

@@ -47,6 +47,8 @@ pub(crate) enum ListingKind {
 /// A message requested by RETR or TOP.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Retrieval {
+    /// Number in the maildrop.
+    pub number: u32,
     /// UID in INBOX.
     pub uid: Uid,
     /// Size in octets, without byte-stuffing.
