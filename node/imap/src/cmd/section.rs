@@ -88,6 +88,13 @@ pub(super) async fn write(
         }
         Content::Octets(range) => {
             let range = partial_range(range, partial);
+            if let Some([header, body]) =
+                reader.in_memory(range.clone()).filter(|_| range.end <= reader.len())
+            {
+                writer::literal_head(context.out.buffer, range.end - range.start, false);
+                context.out.buffer.extend_from_slice(header);
+                return Ok(context.out.send(body).await?);
+            }
             let octets = body_stream::begin(reader, range.clone(), &context.imap.budget).await?;
             writer::literal_head(context.out.buffer, range.end - range.start, false);
             if range.start < range.end {

@@ -165,6 +165,16 @@ impl MessageReader {
         &self.body
     }
 
+    /// Returns the parts of a range in the local header and in the body, if the body is already in memory.
+    pub fn in_memory(&self, range: Range<u64>) -> Option<[&[u8]; 2]> {
+        fn within<'a>(part: &'a [u8], range: &Range<u64>, offset: usize) -> &'a [u8] {
+            let at = |position: u64| position.saturating_sub(offset as u64).min(part.len() as u64) as usize;
+            &part[at(range.start).min(at(range.end))..at(range.end)]
+        }
+        let body = self.body.in_memory()?;
+        Some([within(&self.prefix, &range, 0), within(body, &range, self.prefix.len())])
+    }
+
     /// Streams the octets of a range in chunks of at most 64 KiB. Ends early if the message is shorter.
     pub fn read(&self, range: Range<u64>) -> BoxStream<'static, Result<Bytes>> {
         let (prefix, body) = self.parts(range, BODY_READ_AHEAD_OCTETS);
