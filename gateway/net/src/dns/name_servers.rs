@@ -15,7 +15,10 @@ use hickory_resolver::net::NetError;
 use hickory_resolver::net::runtime::TokioRuntimeProvider;
 use hickory_resolver::proto::rr::{Name, RecordType};
 use parking_lot::Mutex;
+use rustls::{ClientConfig, RootCertStore};
 use sterna_storage_types::CompactSort;
+
+use crate::tls::crypto_provider;
 
 /// How long the content of `/etc/resolv.conf` is used before the file is read again.
 const DNS_FILE_AGE: Duration = Duration::from_secs(1);
@@ -88,11 +91,22 @@ impl ServerList {
             let config = ResolverConfig::from_parts(None, Vec::new(), vec![name_server(*server)]);
             let mut builder = TokioResolver::builder_with_config(config, TokioRuntimeProvider::default());
             *builder.options_mut() = options.clone();
+            let builder = builder.with_tls_config(unused_tls());
             Ok(NameServer { resolver: builder.build()?, silent_at: Mutex::default() })
         };
         let servers = addresses.iter().map(resolver).collect::<Result<_, NetError>>()?;
         Ok(Self { addresses, servers })
     }
+}
+
+/// Returns settings for TLS, which no query uses. Without them, each resolver would load all of the system's
+/// root certificates.
+fn unused_tls() -> ClientConfig {
+    ClientConfig::builder_with_provider(crypto_provider())
+        .with_safe_default_protocol_versions()
+        .expect("the provider supports the default versions")
+        .with_root_certificates(RootCertStore::empty())
+        .with_no_client_auth()
 }
 
 fn name_server(server: SocketAddr) -> NameServerConfig {
