@@ -173,6 +173,7 @@ pub const PASSWORD_LINKS_BATCH: usize = 100;
 #[serde(deny_unknown_fields)]
 pub struct PasswordLinksRequest {
     /// Addresses of up to 100 accounts.
+    #[schemars(with = "Vec<AddressText>")]
     pub addresses: Vec<Address>,
     /// Whether to include accounts with a link that is still valid. That link then ends.
     #[serde(default)]
