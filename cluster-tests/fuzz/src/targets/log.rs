@@ -268,6 +268,10 @@ impl Story {
         };
         let last = log.last_index();
         assert!(last <= self.entries.len() as u64, "recovered entries that were never appended");
+        // Damage in a finished file is found when that file is read.
+        if let Err(error) = log.read(log.first_index()..=last, usize::MAX) {
+            return assert!(matches!(error, Error::Corrupt(_)), "{error}");
+        }
         self.check_entries(&log, log.first_index(), last);
         let whole = ends.iter().take_while(|end| **end <= first_hit).count() as u64;
         assert!(last + 1 >= first + whole, "entries before the damage are gone: {last}, {first} + {whole}");

@@ -31,6 +31,7 @@ struct State {
     /// Number of operations until the disk fails for good.
     steps_left: Option<usize>,
     is_dead: bool,
+    read_octets: usize,
 }
 
 #[derive(Default, Clone)]
@@ -102,6 +103,11 @@ impl SimulatedDisk {
     /// Removes a file without the log's knowledge.
     pub fn lose_file(&self, path: &Path) {
         self.0.lock().files.remove(path);
+    }
+
+    /// Returns how many octets were read since the last call.
+    pub fn take_read_octets(&self) -> usize {
+        std::mem::take(&mut self.0.lock().read_octets)
     }
 
     /// Changes file contents without the log's knowledge.
@@ -204,6 +210,7 @@ impl FileSystem for SimulatedDisk {
 
 impl File for Handle {
     fn read_at(&self, buffer: &mut [u8], offset: u64) -> io::Result<usize> {
+        self.disk.0.lock().read_octets += buffer.len();
         self.with(|file| {
             let rest = file.octets().get(offset as usize..).unwrap_or_default();
             let count = rest.len().min(buffer.len());

@@ -12,10 +12,10 @@ use sterna_storage_types::{Error, Result};
 
 use super::file_system::{FileSystem, OsFileSystem};
 use super::record::{Entry, HEADER_OCTETS, Position};
-use super::segment_list::{Segment, SegmentList};
+use super::segment_list::{RecordLocation, Segment, SegmentList};
 use super::write_queue::{Job, WriteQueue};
 use super::writer::{self, OnFatal, SharedWriter, Writer};
-use super::{recovery, segment};
+use super::{recovery, scan, segment};
 
 /// Preallocated size of a log segment, in octets. Small enough that purging soon frees space, large enough
 /// that preallocation is rare. A larger entry gets a segment of its own size.
@@ -54,8 +54,7 @@ impl Config {
 pub struct SegmentInfo {
     /// Index of the first entry, which is also the file's name.
     pub first_index: u64,
-    /// Octets in use. After a restart, a file that is kept only for separated values counts with its whole
-    /// length.
+    /// Octets in use. After a restart, a file that has not been scanned counts with its whole length.
     pub octets: u64,
     /// Whether the file is kept only for separated values.
     pub is_value_only: bool,
@@ -72,7 +71,8 @@ pub struct Log {
 }
 
 impl Log {
-    /// Opens and recovers the log. Cuts off a torn tail. Fails with `Corrupt` if synced data is lost.
+    /// Opens and recovers the log. Cuts off a torn tail. Fails with `Corrupt` if synced data of the last
+    /// entries' file is lost. Damage in an earlier file makes the reads of that file fail with `Corrupt`.
     pub fn open(config: Config) -> Result<Self> {
         let Config { folder, segment_octets, first_required: first_needed, files, on_fatal } = config;
         files.create_folder(&folder)?;
@@ -162,7 +162,7 @@ impl Log {
                 break;
             }
             // Appends wait for this lock, so release it before reading from the disk.
-            let record = self.segments.read().locate(index)?;
+            let record = self.locate(index)?;
             let entry = match record.read() {
                 // The log may have been truncated meanwhile, and new entries may have overwritten the record.
                 // So retry while holding the lock, which blocks appends.
@@ -180,8 +180,52 @@ impl Log {
 
     /// Returns the position of an entry's payload.
     pub fn position(&self, index: u64) -> Result<Position> {
-        let record = self.segments.read().locate(index)?;
+        let record = self.locate(index)?;
         Ok(Position { segment: record.segment, offset: record.begin + HEADER_OCTETS as u64 })
+    }
+
+    /// Returns the index and the term of the last entry of each term in the range. Of the finished files, scans
+    /// only those in which a term ends.
+    pub fn term_ends(&self, range: RangeInclusive<u64>) -> Result<Vec<(u64, u64)>> {
+        let (mut index, last) = range.into_inner();
+        let mut ends = Vec::new();
+        while index <= last {
+            let term = self.term(index)?;
+            let mut later = last + 1;
+            while index + 1 < later {
+                let middle = index.midpoint(later);
+                if self.term(middle)? == term {
+                    index = middle;
+                } else {
+                    later = middle;
+                }
+            }
+            ends.push((index, term));
+            index += 1;
+        }
+        Ok(ends)
+    }
+
+    fn term(&self, index: u64) -> Result<u64> {
+        let stored = |index: u64| -> Result<u64> { Ok(self.locate(index)?.read()?.term) };
+        let unscanned = self.segments.read().unscanned_with(index);
+        if let Some((segment, next)) = unscanned {
+            // Terms never descend.
+            let first_term = stored(segment.first_index)?;
+            if first_term == stored(next)? {
+                return Ok(first_term);
+            }
+        }
+        stored(index)
+    }
+
+    fn locate(&self, index: u64) -> Result<RecordLocation> {
+        let known = self.segments.read().locate(index);
+        if known.is_ok() {
+            return known;
+        }
+        scan::scan_segment_of(&self.segments, index)?;
+        self.segments.read().locate(index)
     }
 
     /// Reads `length` octets at a position inside a payload. No checksum is verified here, so the caller must
@@ -221,9 +265,8 @@ impl Log {
             let followers: Vec<u64> = segments.list.iter().skip(1).map(|next| next.first_index).collect();
             let mut removed = Vec::new();
             for (segment, next) in segments.list.iter_mut().zip(&followers) {
-                segment.is_retained |= *next <= index + 1;
-                if segment.is_retained {
-                    segment.offsets = Vec::new();
+                if *next <= index + 1 {
+                    segment.keep_for_values();
                 }
                 if segment.is_retained && removable.contains(&segment.first_index) {
                     removed.push(segment.first_index);

@@ -2,7 +2,8 @@
 //! not wait for an entry to be applied: applying the entries is the caller's job.
 //!
 //! Reading order: `FileSystem` and `File`, the record format, the format and recovery of a segment,
-//! `SegmentList`, recovery of the whole log, `WriteQueue`, `Writer` (which appends and syncs), `Log`.
+//! `SegmentList`, the scan of a file, recovery of the whole log, `WriteQueue`, `Writer` (which appends and syncs),
+//! `Log`.
 
 pub mod file_system;
 pub mod log;
@@ -12,6 +13,7 @@ pub mod segment;
 mod tests;
 
 mod recovery;
+mod scan;
 mod segment_list;
 mod write_queue;
 mod writer;

@@ -1,16 +1,17 @@
-//! Opens a log: reads its segments and cuts off a torn tail. Fails if synced data is lost.
+//! Opens a log: reads its tail, and cuts off what is torn. Fails if synced data of the tail is lost.
 
 use std::path::Path;
-use std::sync::Arc;
 
 use sterna_storage_types::{Error, Result};
 
-use super::file_system::{self, File, FileSystem};
+use super::file_system::{self, FileSystem};
+use super::scan::{first_record, recover};
 use super::segment::{self, Recovered, SEGMENT_HEADER_OCTETS};
 use super::segment_list::{Segment, SegmentList};
 use super::writer::ActiveSegment;
 
-/// Recovers all segments except those that end before the first required entry.
+/// Opens all segments, and recovers the last one that has entries and any that follows it. Segments that end
+/// before the first required entry are not read.
 pub(super) fn recover_all(files: &dyn FileSystem, folder: &Path, first_needed: u64) -> Result<SegmentList> {
     let names = files.list(folder)?;
     let mut firsts: Vec<u64> = names.iter().filter_map(|name| segment::first_index_of(name)).collect();
@@ -27,27 +28,32 @@ pub(super) fn recover_all(files: &dyn FileSystem, folder: &Path, first_needed: u
         last_index: first_needed.saturating_sub(1),
         last_term: 0,
     };
-    for (at, first_index) in firsts.iter().copied().enumerate() {
+    let mut next = None;
+    let mut has_entries = false;
+    for (at, first_index) in firsts.iter().copied().enumerate().rev() {
         let file = files.open(&segment::path(folder, first_index), false)?;
+        let mut opened = Segment::new(first_index, file.clone(), Vec::new(), file.length()?);
         if at < live_from {
-            let offsets = Vec::new();
-            let end = file.length()?;
-            segments.list.push(Segment { first_index, file, offsets, end, is_retained: true });
-            continue;
+            opened.keep_for_values();
+        } else if has_entries && let Some(record) = first_record(&*file, first_index)? {
+            opened.offsets.push(record.start as u32);
+            opened.unscanned = Some(record.end as u64);
+        } else {
+            let Recovered { offsets, end, last_term, .. } = recover(&file, first_index, next)?;
+            if next.is_none() {
+                segments.last_index = (first_index + offsets.len() as u64).saturating_sub(1);
+            }
+            segments.last_term = segments.last_term.max(last_term);
+            has_entries |= !offsets.is_empty();
+            opened = Segment::new(first_index, file, offsets, end);
         }
-        let is_first = at == live_from;
-        if !is_first && first_index != segments.last_index + 1 {
-            let gap = format!("gap in the log: entry {first_index} follows {}", segments.last_index);
-            return Err(Error::Corrupt(gap.into()));
-        }
-        let Recovered { offsets, end, last_term, .. } = recover(&file, first_index, at + 1 == firsts.len())?;
-        if is_first {
+        if at == live_from {
             segments.first_index = first_index;
         }
-        segments.last_index = (first_index + offsets.len() as u64).saturating_sub(1);
-        segments.last_term = segments.last_term.max(last_term);
-        segments.list.push(Segment { first_index, file, offsets, end, is_retained: false });
+        segments.list.push(opened);
+        next = Some(first_index);
     }
+    segments.list.reverse();
     if segments.first_index > first_needed || segments.last_index + 1 < first_needed {
         let text = format!(
             "the log has entries {}..={}, but must contain entry {first_needed} or end directly before it",
@@ -56,18 +62,6 @@ pub(super) fn recover_all(files: &dyn FileSystem, folder: &Path, first_needed: u
         return Err(Error::Corrupt(text.into()));
     }
     Ok(segments)
-}
-
-/// Recovers one segment. Rewrites unsynced records of the last segment, because after a failed sync the
-/// kernel treats their pages as clean and never writes them back. [`reopen_last`] then syncs the records.
-fn recover(file: &Arc<dyn File>, first_index: u64, is_last: bool) -> Result<Recovered> {
-    let mut octets = vec![0; file.length()? as usize];
-    file.read_at(&mut octets, 0)?;
-    let recovered = segment::recover(&octets, first_index, is_last)?;
-    if is_last {
-        file.write_at(&octets[recovered.synced as usize..recovered.end as usize], recovered.synced)?;
-    }
-    Ok(recovered)
 }
 
 /// Reopens the last segment. Before anything is appended, durably clears everything after the last record, so

@@ -1,6 +1,7 @@
 //! One file of the log (segment): a header with the index of its first entry, records, and zeros up to the
 //! preallocated end. Recovery works on byte slices, so that it can be tested and fuzzed without files.
 
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 use sterna_storage_types::{Error, Result};
@@ -89,6 +90,19 @@ pub fn recover(octets: &[u8], first_index: u64, is_last: bool) -> Result<Recover
         return Err(corrupt(first_index, at, "damaged last record"));
     }
     Ok(recovered)
+}
+
+/// Returns where the record of the first entry is, given the first octets of a segment. Returns `None` if they
+/// are damaged or too few. The payload is not checked.
+pub(super) fn first_record(octets: &[u8], first_index: u64) -> Option<Range<usize>> {
+    let mut rest = octets.strip_prefix(&header(first_index)[..])?;
+    while record_at(rest, 0).is_some_and(|header| header.index == SYNC_MARKER) {
+        rest = &rest[HEADER_OCTETS..];
+    }
+    let first = Header::read(rest).filter(|header| header.header_is_valid(rest))?;
+    let begin = octets.len() - rest.len();
+    let is_first = first.index == first_index && first.length <= LOG_ENTRY_OCTETS;
+    is_first.then(|| begin..begin + HEADER_OCTETS + first.length)
 }
 
 /// Handles a segment without a valid header. Its creation is assumed to have been interrupted, unless a

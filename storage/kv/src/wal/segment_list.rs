@@ -29,6 +29,23 @@ pub(super) struct Segment {
     pub(super) end: u64,
     /// Whether the file is kept only for separated values.
     pub(super) is_retained: bool,
+    /// The end of the first record, for a finished file that has not been scanned since the log was opened.
+    /// `offsets` then has only that record, and `end` is the length of the file.
+    pub(super) unscanned: Option<u64>,
+}
+
+impl Segment {
+    /// Returns a file in which the offsets of all records are known.
+    pub(super) fn new(first_index: u64, file: Arc<dyn File>, offsets: Vec<u32>, end: u64) -> Self {
+        Self { first_index, file, offsets, end, is_retained: false, unscanned: None }
+    }
+
+    /// Keeps the file only for its separated values.
+    pub(super) fn keep_for_values(&mut self) {
+        self.is_retained = true;
+        self.offsets = Vec::new();
+        self.unscanned = None;
+    }
 }
 
 /// Location of an entry's record.
@@ -44,15 +61,23 @@ pub(super) struct RecordLocation {
 
 impl SegmentList {
     /// Returns the location of an entry's record. Fails with `NotFound` if it was purged or is not written
-    /// yet.
+    /// yet, or if its file must be scanned first.
     pub(super) fn locate(&self, index: u64) -> Result<RecordLocation> {
         let missing = || Error::NotFound(format!("log entry {index}").into());
         let after = self.list.partition_point(|segment| segment.first_index <= index);
         let segment = after.checked_sub(1).and_then(|at| self.list.get(at)).ok_or_else(missing)?;
         let place = (index - segment.first_index) as usize;
         let begin = u64::from(*segment.offsets.get(place).ok_or_else(missing)?);
-        let end = segment.offsets.get(place + 1).map_or(segment.end, |next| u64::from(*next));
+        let last_end = segment.unscanned.unwrap_or(segment.end);
+        let end = segment.offsets.get(place + 1).map_or(last_end, |next| u64::from(*next));
         Ok(RecordLocation { segment: segment.first_index, begin, index, file: segment.file.clone(), end })
+    }
+
+    /// If the entry's file has not been scanned, returns that file and the first index of the next one.
+    pub(super) fn unscanned_with(&self, index: u64) -> Option<(Segment, u64)> {
+        let after = self.list.partition_point(|segment| segment.first_index <= index);
+        let segment = self.list.get(after.checked_sub(1)?).filter(|segment| segment.unscanned.is_some())?;
+        Some((segment.clone(), self.list.get(after)?.first_index))
     }
 
     /// Returns an entry's term; 0 for the position before the first entry.

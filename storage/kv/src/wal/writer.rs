@@ -11,6 +11,7 @@ use sterna_storage_types::{Error, Result};
 
 use super::file_system::{self, File, FileSystem};
 use super::record::{self, Entry, HEADER_OCTETS, Position};
+use super::scan;
 use super::segment::{self, LOG_ENTRY_OCTETS, SEGMENT_HEADER_OCTETS};
 use super::segment_list::{Segment, SegmentList};
 use super::write_queue::{Callback, Job, WriteQueue};
@@ -220,13 +221,7 @@ impl Writer {
             let size = self.segment_octets.max(octets + SEGMENT_HEADER_OCTETS as u64);
             let created = create(&*self.files, &self.folder, next_index, size)?;
             let mut segments = self.segments.write();
-            segments.list.push(Segment {
-                first_index: next_index,
-                file: created.file.clone(),
-                offsets: Vec::new(),
-                end: created.end,
-                is_retained: false,
-            });
+            segments.list.push(Segment::new(next_index, created.file.clone(), Vec::new(), created.end));
             self.current = Some(created);
         }
         Ok(self.current.as_mut().expect("just created"))
@@ -239,7 +234,9 @@ impl Writer {
         if index + 1 < segments.first_index || index > segments.last_index {
             return Err(Error::Invalid(format!("cannot truncate the log after entry {index}").into()));
         }
+        let new_last = index.max(segments.first_index);
         drop(segments);
+        scan::scan_segment_of(&self.segments, new_last)?;
         self.current = None;
         self.current = self.truncate_segments(index).map_err(|error| self.fail(&error))?;
         Ok(())
@@ -289,17 +286,8 @@ impl Writer {
         }
         let created = self.create_after_gap(index + 1)?;
         let mut segments = self.segments.write();
-        for segment in &mut segments.list {
-            segment.is_retained = true;
-            segment.offsets = Vec::new();
-        }
-        segments.list.push(Segment {
-            first_index: index + 1,
-            file: created.file.clone(),
-            offsets: Vec::new(),
-            end: created.end,
-            is_retained: false,
-        });
+        segments.list.iter_mut().for_each(Segment::keep_for_values);
+        segments.list.push(Segment::new(index + 1, created.file.clone(), Vec::new(), created.end));
         (segments.first_index, segments.last_index, segments.last_term) = (index + 1, index, term);
         self.current = Some(created);
         Ok(())

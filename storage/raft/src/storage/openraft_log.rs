@@ -2,14 +2,14 @@
 
 use std::fmt::Debug;
 use std::io;
-use std::ops::{Bound, RangeBounds};
+use std::ops::{Bound, RangeBounds, RangeInclusive};
 
 use futures::stream::{self, Stream, StreamExt};
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 
 use super::log_store::{LogStore, RAFT_REQUEST_OCTETS, io_error};
-use crate::type_config::{LogEntry, LogId, Types, Vote, wal_index};
+use crate::type_config::{LogEntry, LogId, Types, Vote, log_id, wal_index};
 
 fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
     let begin = match range.start_bound() {
@@ -42,6 +42,14 @@ impl RaftLogReader<Types> for LogStore {
 
     async fn limited_get_log_entries(&mut self, start: u64, end: u64) -> Result<Vec<LogEntry>, io::Error> {
         self.read(start, end, RAFT_REQUEST_OCTETS).map_err(io_error)
+    }
+
+    /// Returns the last entry of each term. openraft asks once, at its start. Its own search would read entries in
+    /// the middle of old files, and so have these files scanned.
+    async fn get_key_log_ids(&mut self, range: RangeInclusive<LogId>) -> Result<Vec<LogId>, io::Error> {
+        let ends =
+            self.log().term_ends(wal_index(range.start())..=wal_index(range.end())).map_err(io_error)?;
+        Ok(ends.into_iter().map(|(index, term)| log_id(term, index - 1)).collect())
     }
 
     /// Streams committed entries in small batches, because after a restart the range may be the whole log.

@@ -1,11 +1,11 @@
 //! Tests recovery from a crash during the installation of a snapshot. The installation changes both the log
-//! and the hard state, and the crash may happen between these changes.
+//! and the hard state, and the crash may happen between these changes. Also counts what a start reads of the log.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use openraft::EntryPayload;
-use openraft::storage::{RaftLogStorage, RaftLogStorageExt};
+use openraft::storage::{RaftLogReader, RaftLogStorage, RaftLogStorageExt};
 use sterna_storage_kv::simulation::disk::SimulatedDisk;
 use sterna_storage_kv::wal;
 use sterna_storage_types::Result;
@@ -84,4 +84,25 @@ async fn restart_completes_interrupted_snapshot_installation() {
         }
         assert!(steps > 3, "log of {reached}: {steps} steps");
     }
+}
+
+#[tokio::test]
+async fn start_scans_only_files_where_terms_end() {
+    const ENTRIES: u64 = 40_000;
+    let disk = SimulatedDisk::default();
+    let mut store = open(&disk).expect("opens");
+    let id = |index: u64| log_id(if index < 12_345 { TERM } else { TERM + 2 }, index);
+    for begin in (0..ENTRIES).step_by(500) {
+        let entry = |index| LogEntry { log_id: id(index), payload: EntryPayload::Blank };
+        store.blocking_append((begin..begin + 500).map(entry)).await.expect("appends");
+    }
+    assert!(store.log().segments().len() > 20);
+    let disk = disk.kill_process();
+    drop(store);
+    let mut store = open(&disk).expect("opens");
+    assert_eq!(store.read(0, 1, 1).expect("reads")[0].log_id, id(0));
+    let terms = store.get_key_log_ids(id(0)..=id(ENTRIES - 1)).await.expect("reads");
+    assert_eq!(terms, [id(12_344), id(ENTRIES - 1)]);
+    let octets = disk.take_read_octets();
+    assert!(octets < 3 * 64 * 1024, "two files and the heads of the others, but read {octets}");
 }

@@ -331,6 +331,21 @@ fn written(entries: u64) -> SimulatedDisk {
     disk
 }
 
+#[test]
+fn damage_in_old_file_fails_its_reads() {
+    let disk = written(200);
+    let firsts: Vec<u64> =
+        open(&disk).expect("opens").segments().iter().map(|file| file.first_index).collect();
+    disk.damage(|files| files[0][4000] ^= 1);
+    disk.lose_file(&segment::path(Path::new("/log"), firsts[2]));
+    let log = open(&disk).expect("opens");
+    for index in [2, firsts[1] - 1, firsts[2]] {
+        assert!(matches!(log.read(index..=index, 1), Err(Error::Corrupt(_))), "{index}");
+        assert!(matches!(truncate(&log, index), Err(Error::Corrupt(_))), "{index}");
+    }
+    assert_eq!(log.read(firsts[3]..=200, usize::MAX).expect("reads").last(), Some(&entry(200, 200)));
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
@@ -358,11 +373,11 @@ proptest! {
             let at = at % file.len();
             file[at] ^= 1 << bit;
         });
-        match open(&disk) {
+        match open(&disk).and_then(|log| Ok((log.last_index(), log.read(1..=80, usize::MAX)?))) {
             Err(error) => prop_assert!(matches!(error, Error::Corrupt(_)), "{error}"),
-            Ok(log) => {
-                prop_assert_eq!(log.last_index(), 80);
-                prop_assert!(read_all(&log).iter().all(|entry| entry.payload == payload(entry.index, 200)));
+            Ok((last_index, entries)) => {
+                prop_assert_eq!(last_index, 80);
+                prop_assert!(entries.iter().all(|entry| entry.payload == payload(entry.index, 200)));
             }
         }
     }

@@ -98,6 +98,25 @@ fn entries_survive_file_change_and_reopening() {
 }
 
 #[test]
+fn opening_reads_only_tail_of_log() {
+    let disk = SimulatedDisk::default();
+    let log = open(&disk).expect("opens");
+    let entries: Vec<Entry> = (1..=99).map(|index| entry(index, 1000)).collect();
+    entries.iter().for_each(|entry| drop(append(&log, vec![entry.clone()]).expect("appends")));
+    let files = log.segments().len();
+    assert!(files > 12);
+    drop(log);
+    disk.take_read_octets();
+    let log = open(&disk).expect("opens");
+    assert_eq!(disk.take_read_octets(), SEGMENT_OCTETS as usize + 512 * (files - 1));
+    assert_eq!(log.read(1..=1, 1).expect("reads"), entries[..1]);
+    assert!(disk.take_read_octets() < 1100, "the first entry of a file needs no scan");
+    truncate(&log, 40).expect("truncates in a file that was not scanned");
+    append(&log, vec![entries[40].clone()]).expect("appends");
+    assert_eq!(read_all(&log), entries[..41]);
+}
+
+#[test]
 fn oversized_entry_gets_its_own_file() {
     let disk = SimulatedDisk::default();
     let log = open(&disk).expect("opens");
