@@ -42,8 +42,11 @@ pub(crate) struct Retentions {
 pub(crate) fn workers(stores: &Stores, kept: Retentions) -> [Worker; 2] {
     let interval = OPERATIONS_TRIM_INTERVAL.min(kept.held_junk);
     [
-        Worker::calling("cleanup", CLEANUP_INTERVAL, stores.clone(), |stores, _| Box::pin(clean_up(stores)))
-            .woken_by(stores.directory.subscribe()),
+        Worker::calling("cleanup", CLEANUP_INTERVAL, stores.clone(), |stores, shards| {
+            Box::pin(clean_up(stores, shards))
+        })
+        .on_duty(Duty::Expiry)
+        .woken_by(stores.directory.subscribe()),
         Worker::calling("expiry", interval, (stores.clone(), kept), |(stores, kept), shards| {
             Box::pin(expire(stores, *kept, shards))
         })
@@ -52,13 +55,21 @@ pub(crate) fn workers(stores: &Stores, kept: Retentions) -> [Worker; 2] {
     ]
 }
 
-/// Runs all steps, even if one fails.
-async fn clean_up(stores: &Stores) -> Result<Outcome> {
-    warn_of("changed accounts", stores.mail.settle_accounts(&stores.directory).await);
-    warn_of("deleted accounts", remove_accounts(stores).await);
+/// Runs all steps of this node's shards, even if one fails.
+async fn clean_up(stores: &Stores, shards: &Shards) -> Result<Outcome> {
+    let owned = shards.owned();
+    warn_of("changed accounts", stores.mail.settle_accounts(&stores.directory, owned).await);
     let remove = async { remove_domains(stores, stores.directory_db.now().await?).await };
-    warn_of("deleted domains", remove.await);
-    warn_of("expired aliases", remove_aliases(stores).await);
+    let jobs = [
+        ("deleted accounts", remove_accounts(stores).boxed()),
+        ("deleted domains", remove.boxed()),
+        ("expired aliases", remove_aliases(stores).boxed()),
+    ];
+    for (what, job) in jobs {
+        if owned.contains(Shard::of_job(what)) {
+            warn_of(what, job.await);
+        }
+    }
     Ok(Outcome::CAUGHT_UP)
 }
 

@@ -12,6 +12,7 @@ use sterna_storage_kv::merge::position;
 use sterna_storage_kv::merge::position::Treatment;
 use sterna_storage_kv::merge::{EraVersion, Unmerged};
 use sterna_storage_kv::moving::DatabaseRole;
+use sterna_storage_kv::shards::ShardSet;
 use sterna_storage_kv::{Database, data_loss};
 use sterna_storage_types::{Result, boxed};
 
@@ -70,7 +71,7 @@ impl FormerChanges<'_> {
         let ranges: [(ComparedRange, &dyn Merger); 1] = [(CONFIG_RANGE, &config)];
         unmerged.extend(self.merge(DatabaseRole::Config, baseline.as_ref(), &ranges).await?);
         if !self.is_dry_run {
-            Box::pin(self.mail.settle_accounts(self.directory)).await?;
+            Box::pin(self.mail.settle_accounts(self.directory, ShardSet::ALL)).await?;
         }
         Ok(unmerged)
     }

@@ -44,7 +44,7 @@ async fn deliver(stores: &Stores, account: &Account) -> Result<()> {
 
 /// Runs the cleanup of accounts, and returns the usage of the account's domain.
 async fn usage_after_cleanup(stores: &Stores, account: &Account) -> u64 {
-    stores.mail.settle_accounts(&stores.directory).await.expect("settled");
+    stores.mail.settle_accounts(&stores.directory, Shards::all().owned()).await.expect("settled");
     remove_accounts(stores).await.expect("removed");
     stores.mail.domain_usage(account.domain).await.expect("reads")
 }

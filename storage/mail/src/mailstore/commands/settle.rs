@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use sterna_storage_directory::{Account, Directory};
+use sterna_storage_kv::shards::ShardSet;
 use sterna_storage_kv::{DataFormat, KeyRange, Page, PageOptions, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 
@@ -52,15 +53,20 @@ impl MailStore {
         Ok(())
     }
 
-    /// Settles the accounts for which that is still due, for example after a crash.
-    pub async fn settle_accounts(&self, directory: &Directory) -> Result<()> {
+    /// Settles the accounts of these shards for which that is still due, for example after a crash.
+    pub async fn settle_accounts(&self, directory: &Directory, shards: ShardSet) -> Result<()> {
+        if shards.is_empty() {
+            return Ok(());
+        }
         let mut after = None;
         loop {
             let accounts = directory.unsettled_accounts(after).await?;
             let Some(last) = accounts.last() else { return Ok(()) };
             after = Some(*last);
             for account in accounts {
-                self.settle_account(directory, account).await?;
+                if shards.has_account(account) {
+                    self.settle_account(directory, account).await?;
+                }
             }
         }
     }
