@@ -49,6 +49,7 @@ fn new_server_finishes_all_conversions() {
         "first_email_index",
         "domain_shards",
         "quarantine_by_account",
+        "referrers",
     ] {
         let line = format!("old data converted conversion={name:?}");
         wait_for(name, || server.log().contains(&line).then_some(()));

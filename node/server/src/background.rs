@@ -64,6 +64,7 @@ fn conversions(stores: &Stores) -> Vec<Conversion> {
         stores.mail.email_index_conversion(),
         stores.directory.domain_shards_conversion(),
         stores.mail.quarantine_conversion(),
+        stores.directory.referrers_conversion(),
     ]
 }
 

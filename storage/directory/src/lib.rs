@@ -9,7 +9,7 @@
 //! - deleted accounts, accounts that change their domain, and what the mail store must learn of both
 //! - what a deleted account could do last, and how a restore from a backup follows that
 //! - DKIM keys with their encryption, states and tasks
-//! - the index of domains by shard
+//! - the index of domains by shard, and that of the records which name an address
 //! - mail filter scripts, and the secret for tokens in mail
 //! - links to the entries of outside sources, and the changes that such a source makes
 //! - roles of administrators, browser sessions, second factors, app passwords, recovery addresses, and their revocation
@@ -23,6 +23,7 @@ mod access;
 mod accounts;
 mod addresses;
 mod age_limit;
+mod batches;
 mod caching;
 mod change_log;
 mod domains;
@@ -39,6 +40,7 @@ mod mail_rule;
 mod merge;
 mod model;
 mod records;
+mod referrers;
 mod reseal;
 mod revision;
 mod scim;

@@ -29,7 +29,7 @@ use crate::tables::{
     ACCOUNTS, BROWSER_SESSIONS, GROUPS, PENDING_RENAMES, address_of, canonical_address, former_address,
 };
 
-/// Renamed accounts for which the groups are read once.
+/// Renamed accounts for which their groups are read together.
 const RENAME_BATCH: usize = 100;
 /// Renamed accounts whose places in groups are updated at the same time.
 const CONCURRENT_RENAMES: usize = 32;

@@ -13,6 +13,7 @@ use crate::change_log;
 use crate::domains::domain::domain_in;
 use crate::model::{Account, Page, ScramKeys};
 use crate::records::{AccountRecord, AddressRecord, CacheKey};
+use crate::referrers;
 use crate::store::{DIRECTORY_IDS_TAKEN, DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
 use crate::tables::{
     ACCOUNTS, ADDRESSES, BROWSER_SESSIONS, DOMAIN_ACCOUNTS, HELD_ACCOUNTS, UNFINISHED_RESTORES, address_of,
@@ -179,6 +180,7 @@ impl Directory {
             account.drop_old_scram_keys();
             check(&account)?;
             account.check_formats(tx)?;
+            referrers::reindex(tx, &ACCOUNTS.key(id), &before.forward, &account.forward);
             tx.set(ACCOUNTS.key(id), encode_bounded(&AccountRecord::from(&account))?);
             change_log::append(tx, vec![CacheKey::Account(id)]).await
         })
@@ -273,6 +275,7 @@ pub(crate) async fn insert_account(tx: &mut Transaction, account: &Account) -> R
     let value = encode_bounded(&AccountRecord::from(account))?;
     let touched = claim_address(tx, domain, &account.address, &AddressRecord::Account(id.0)).await?;
     tx.set(ACCOUNTS.key(id), value);
+    referrers::reindex(tx, &ACCOUNTS.key(id), &[], &account.forward);
     DOMAIN_ACCOUNTS.at(domain, id).set(tx, &());
     Ok([touched, CacheKey::Account(id)])
 }

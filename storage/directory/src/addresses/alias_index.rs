@@ -10,6 +10,7 @@ use sterna_storage_kv::{DataFormat, KeyRange, Pager, RangeOptions, Read, Transac
 use sterna_storage_types::{AccountId, Address, DomainId, Result};
 
 use crate::records::{AddressRecord, CacheKey, NameRecord};
+use crate::referrers;
 use crate::store::{DIRECTORY_PAGE, Directory};
 use crate::tables::{
     ADDRESSES, ALIASES_INDEXED, DOMAIN_NAMES, address_of, alias_by_target, aliases_of_target,
@@ -31,6 +32,7 @@ pub(crate) async fn retarget(
 ) -> Result<Vec<CacheKey>> {
     old.iter().for_each(|target| alias_by_target(target, domain, alias).clear(tx));
     index(tx, domain, alias, new);
+    referrers::reindex(tx, &address_of(domain, alias).key(), old, new);
     let old: HashSet<&Address> = old.iter().collect();
     let new: HashSet<&Address> = new.iter().collect();
     let changed: Vec<&Address> = old.symmetric_difference(&new).take(NOTIFIED_TARGETS).copied().collect();
@@ -45,6 +47,19 @@ fn index(tx: &mut Transaction, domain: DomainId, alias: &Address, targets: &[Add
     for target in targets {
         tx.set(alias_by_target(target, domain, alias).key(), address_of(domain, alias).key());
     }
+}
+
+fn index_record(tx: &mut Transaction, key: &[u8], value: &[u8]) -> Result<usize> {
+    let AddressRecord::Alias(alias, targets) = AddressRecord::decode(value)? else { return Ok(0) };
+    index(tx, ADDRESSES.parse(key)?.0, &alias, &targets);
+    Ok(targets.len())
+}
+
+fn unindex_record(tx: &mut Transaction, key: &[u8], value: &[u8]) -> Result<usize> {
+    let AddressRecord::Alias(alias, targets) = AddressRecord::decode(value)? else { return Ok(0) };
+    let domain = ADDRESSES.parse(key)?.0;
+    targets.iter().for_each(|target| alias_by_target(target, domain, &alias).clear(tx));
+    Ok(targets.len())
 }
 
 async fn account_at(tx: &mut Transaction, address: &Address) -> Result<Option<AccountId>> {
@@ -76,7 +91,7 @@ impl Directory {
             return Ok(None);
         }
         let all = ADDRESSES.all();
-        let next = self.for_some_aliases(KeyRange::new(all.begin.max(cursor), all.end), index).await?;
+        let next = self.for_some_records(KeyRange::new(all.begin.max(cursor), all.end), index_record).await?;
         if next.is_none() {
             let finish = async |tx: &mut Transaction| {
                 ALIASES_INDEXED.at().set(tx, &());
@@ -89,42 +104,7 @@ impl Directory {
 
     /// Removes the aliases of a deleted domain from the index.
     pub(crate) async fn unindex_aliases_of(&self, domain: DomainId) -> Result<()> {
-        let unindex = |tx: &mut Transaction, domain: DomainId, alias: &Address, targets: &[Address]| {
-            targets.iter().for_each(|target| alias_by_target(target, domain, alias).clear(tx));
-        };
-        let mut rest = ADDRESSES.of(domain).range();
-        while let Some(next) = self.for_some_aliases(rest.clone(), unindex).await? {
-            rest.begin = next;
-        }
-        Ok(())
-    }
-
-    /// Calls `write` for the first aliases in a range of addresses, in one transaction. Returns where the rest of the
-    /// range begins, or `None` if the range is empty.
-    async fn for_some_aliases(
-        &self,
-        range: KeyRange,
-        write: fn(&mut Transaction, DomainId, &Address, &[Address]),
-    ) -> Result<Option<Bytes>> {
-        const BATCH_KEYS: usize = 2_000;
-        let step = self.shared.database.run_idempotent(async |tx| {
-            let pairs = tx.page(&range, DIRECTORY_PAGE).await?.pairs;
-            let mut written = 0;
-            let mut next = None;
-            for (key, value) in pairs {
-                if let AddressRecord::Alias(alias, targets) = AddressRecord::decode(&value)? {
-                    tx.add_read_conflict(KeyRange::key(&key));
-                    write(tx, ADDRESSES.parse(&key)?.0, &alias, &targets);
-                    written += targets.len();
-                }
-                next = Some(KeyRange::key(&key).end);
-                if written >= BATCH_KEYS {
-                    break;
-                }
-            }
-            Ok(next)
-        });
-        step.await
+        self.for_all_records(ADDRESSES.of(domain).range(), unindex_record).await
     }
 
     /// Returns the keys of at most about `limit` aliases that may have one of these targets. The aliases of `home`

@@ -13,6 +13,7 @@ use crate::change_log;
 use crate::model::domain::PERSONAL_ALIASES;
 use crate::model::{Account, Alias};
 use crate::records::{AddressRecord, CacheKey, PersonalAliasRecord};
+use crate::referrers;
 use crate::store::Directory;
 use crate::tables::{
     ACCOUNTS, DOMAINS, PERSONAL_ALIAS_OWNERS, PERSONAL_ALIASES_BY_OWNER, PERSONAL_ALIASES_BY_TIME,
@@ -201,6 +202,8 @@ async fn delete_indexed(tx: &mut Transaction, index: Bytes) -> Result<Option<Cac
     }
     address_of(record.domain, &record.address).clear(tx);
     alias_by_target(&record.target, record.domain, &record.address).clear(tx);
+    let alias = address_of(record.domain, &record.address).key();
+    referrers::reindex(tx, &alias, std::slice::from_ref(&record.target), &[]);
     Ok(Some(CacheKey::Address(record.domain, folded(record.address.local_part()))))
 }
 

@@ -1,14 +1,15 @@
 //! Finds what refers to an address: groups, aliases, forwards and settings. Deleting an account ends its
 //! places in groups. Whatever only sends mail to its address stays, and is reported.
 
+use sterna_storage_kv::KeyRange;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{KeyRange, Pager};
 use sterna_storage_types::{Address, DomainId, Result, boxed};
 
 use crate::groups::group_references::{GroupPlaces, Spellings};
 use crate::model::{Account, Domain};
 use crate::records::{AccountRecord, AddressRecord, DomainRecord};
-use crate::store::{DIRECTORY_PAGE, Directory};
+use crate::referrers::Candidates;
+use crate::store::Directory;
 use crate::tables::{ACCOUNTS, ADDRESSES, DOMAINS, PERSONAL_ALIASES_BY_OWNER};
 
 /// Records of each kind that are read in a search for references, which takes a few milliseconds. The
@@ -58,8 +59,8 @@ struct Search<'d> {
 
 #[boxed]
 impl Directory {
-    /// Returns what refers to an address of `domain`. In a large directory, aliases and forwards may be
-    /// missing.
+    /// Returns what refers to an address of `domain`. Aliases and forwards may be missing if there are
+    /// very many, or while a large directory is being indexed.
     pub async fn references_to(&self, domain: DomainId, address: &Address) -> Result<Vec<Reference>> {
         let in_groups = self.places_in_groups(&Spellings::new(self, domain, address)).await?;
         self.with_other_references(in_groups, domain, address).await
@@ -98,11 +99,12 @@ impl Directory {
         let own = ADDRESSES.of(domain).range();
         let before = KeyRange::new(all.begin, own.begin.clone());
         let after = KeyRange::new(own.end.clone(), all.end);
-        for range in [own, before, after] {
-            search.read(range, Stored::Address).await?;
+        let ranges = [own, before, after, ACCOUNTS.all(), DOMAINS.all()];
+        let kinds = [Stored::Address, Stored::Address, Stored::Address, Stored::Account, Stored::Domain];
+        let found = self.referrers(&[(domain, address.local_part())], &ranges, SEARCHED_RECORDS).await?;
+        for (candidates, stored) in found.into_iter().zip(kinds) {
+            search.read(candidates, stored).await?;
         }
-        search.read(ACCOUNTS.all(), Stored::Account).await?;
-        search.read(DOMAINS.all(), Stored::Domain).await?;
         if !search.spellings.among(self.settings().await?.postmaster.as_slice()).await?.is_empty() {
             search.found.push(Reference {
                 kind: ReferenceKind::Postmaster,
@@ -123,14 +125,13 @@ enum Stored {
 }
 
 impl Search<'_> {
-    async fn read(&mut self, range: KeyRange, stored: Stored) -> Result<()> {
-        let mut pager = Pager::new(range, DIRECTORY_PAGE);
+    async fn read(&mut self, mut candidates: Candidates, stored: Stored) -> Result<()> {
         let mut read = 0;
         while read < SEARCHED_RECORDS
-            && let Some(pairs) = pager.next(&self.directory.shared.database).await?
+            && let Some(values) = candidates.next(&self.directory.shared.database).await?
         {
-            read += pairs.len();
-            for (_, value) in pairs {
+            read += values.len();
+            for value in values {
                 self.examine(&value, stored).await?;
             }
         }

@@ -14,6 +14,7 @@ use crate::age_limit::AGE_LIMITS;
 use crate::change_log;
 use crate::model::{AliasDomain, DkimKey, Domain, DomainRelay, Page, QuarantineDigest, ScriptStage};
 use crate::records::{CacheKey, NameRecord, SettingsRecord};
+use crate::referrers;
 use crate::store::{Directory, settings_in};
 use crate::tables::{
     ACTIVE_DOMAIN_SCRIPTS, ADDRESSES, ALIAS_DOMAIN_NAMES, DELETED_DOMAINS, DOMAIN_ACCOUNTS, DOMAIN_NAMES,
@@ -99,7 +100,8 @@ impl Directory {
         let has_keys = domain.dkim_keys().count() > 0;
         self.change(async |tx| {
             claim_name(tx, &domain.name, &NameRecord::Domain(id.0)).await?;
-            tx.set(DOMAINS.key(id), self.shared.encode_domain(tx, &domain, None)?);
+            let record = self.shared.encode_domain(tx, &domain, None)?;
+            referrers::write(tx, DOMAINS.key(id), Some(record)).await?;
             self.note_plaintext_keys(tx, &domain);
             super::domain_shards::add(tx, id).await?;
             if has_keys {
@@ -147,7 +149,8 @@ impl Directory {
                 before.session_epoch.wrapping_add((domain.enabled != before.enabled).into());
             (domain.id, domain.name, domain.created) = (before.id, before.name, before.created);
             check(&domain)?;
-            tx.set(DOMAINS.key(id), self.shared.encode_domain(tx, &domain, Some(&value[..]))?);
+            let record = self.shared.encode_domain(tx, &domain, Some(&value[..]))?;
+            referrers::write(tx, DOMAINS.key(id), Some(record)).await?;
             self.note_plaintext_keys(tx, &domain);
             change_log::append(tx, vec![CacheKey::Domain(id)]).await
         })
@@ -186,7 +189,7 @@ impl Directory {
                 ACTIVE_DOMAIN_SCRIPTS.at(id, stage).clear(tx);
             }
             DOMAIN_NAMES.at(name).clear(tx);
-            DOMAINS.at(id).clear(tx);
+            referrers::write(tx, DOMAINS.key(id), None).await?;
             domain_in_shard(id).clear(tx);
             dkim_tasks::cancel(tx, id).await?;
             let now = tx.now().await?;
@@ -226,15 +229,15 @@ impl Directory {
     }
 
     async fn clear_addresses(&self, id: DomainId) -> Result<()> {
-        let of_groups =
-            [GROUPS.of(id).range(), GROUP_MEMBERSHIPS.of(id).range(), MEMBER_TOKENS.of(id).range()];
-        for range in of_groups.into_iter().chain([PERSONAL_ALIAS_OWNERS.of(id).range()]) {
+        self.delete_referrers(GROUPS.of(id).range()).await?;
+        self.delete_referrers(GROUP_MEMBERSHIPS.of(id).range()).await?;
+        for range in [MEMBER_TOKENS.of(id).range(), PERSONAL_ALIAS_OWNERS.of(id).range()] {
             self.shared.database.clear_range_in_batches(range).await?;
         }
         self.release_groups_of(id).await?;
         self.unindex_aliases_of(id).await?;
         self.shared.database.clear_range_in_batches(SCIM_ENDPOINTS.prefix().sharing(id)).await?;
-        self.shared.database.clear_range_in_batches(ADDRESSES.of(id).range()).await
+        self.delete_referrers(ADDRESSES.of(id).range()).await
     }
 
     /// Lists domains, sorted by name, starting after `after`.

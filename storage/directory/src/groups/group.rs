@@ -2,7 +2,7 @@
 //! accounts may send from the group's address. A mailing list is a group with its own envelope sender.
 
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{DataFormat, Transaction};
+use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Error, Result, Timestamp, boxed};
 
 use crate::accounts::account::claim_address;
@@ -18,7 +18,7 @@ use crate::store::{Directory, PAGE_ADDRESSES, encode_bounded};
 use crate::tables::{
     ACCOUNTS, ADDRESSES, DOMAIN_NAMES, GROUP_MEMBERSHIPS, GROUPS, MEMBER_TOKENS, address_of, folded,
 };
-use crate::{change_log, revision};
+use crate::{change_log, referrers, revision};
 
 /// Longest local part of a mailing list's address, in octets. The limit leaves room for the token that is
 /// added to the local part in the list's return paths.
@@ -206,16 +206,17 @@ impl Directory {
         let id = group.id;
         // Delete the members first. If that fails halfway, the group still exists and the deletion can be
         // repeated.
-        for range in [GROUP_MEMBERSHIPS.of(domain).and(id).range(), MEMBER_TOKENS.of(domain).and(id).range()]
-        {
-            self.shared.database.clear_range_in_batches(range).await?;
-        }
+        let members = GROUP_MEMBERSHIPS.of(domain).and(id).range();
+        self.delete_referrers(members.clone()).await?;
+        self.shared.database.clear_range_in_batches(MEMBER_TOKENS.of(domain).and(id).range()).await?;
         self.change(async |tx| {
             group_in(tx, &group).await?;
-            GROUPS.at(domain, id).clear(tx);
+            referrers::write(tx, GROUPS.key(domain, id), None).await?;
             unlink(tx, Linked::Group(domain, id)).await?;
             // Clear the members that were added meanwhile.
-            tx.clear_range(GROUP_MEMBERSHIPS.of(domain).and(id).range());
+            for (key, _) in tx.range(members.clone(), RangeOptions::default()).collect().await? {
+                referrers::write(tx, key, None).await?;
+            }
             tx.clear_range(MEMBER_TOKENS.of(domain).and(id).range());
             address_of(domain, &group.address).clear(tx);
             let local_part = folded(group.address.local_part());
@@ -319,8 +320,7 @@ async fn put_group(tx: &mut Transaction, group: &AddressGroup) -> Result<()> {
         accounts.push(account_at(tx, address).await?);
     }
     let record = GroupRecord { accounts, ..GroupRecord::from(group) };
-    tx.set(GROUPS.key(group.domain, group.id), encode_bounded(&record)?);
-    Ok(())
+    referrers::write(tx, GROUPS.key(group.domain, group.id), Some(encode_bounded(&record)?)).await
 }
 
 /// Returns the id of the account that has this address, in its domain or in an alias domain.
@@ -334,10 +334,10 @@ pub(crate) async fn account_at(tx: &mut Transaction, address: &Address) -> Resul
     }
 }
 
-/// Writes the number of members.
-pub(crate) fn set_members(tx: &mut Transaction, group: &AddressGroup, members: u32) {
+/// Writes the number of members, and with it the present addresses of the accounts that the group names.
+pub(crate) async fn set_members(tx: &mut Transaction, group: &AddressGroup, members: u32) -> Result<()> {
     let record = GroupRecord { members, ..GroupRecord::from(group) };
-    GROUPS.at(group.domain, group.id).set(tx, &record);
+    referrers::write(tx, GROUPS.key(group.domain, group.id), Some(record.encode())).await
 }
 
 pub(crate) fn check(group: &AddressGroup) -> Result<()> {

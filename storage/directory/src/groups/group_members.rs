@@ -1,5 +1,6 @@
 //! The members of groups, and the tokens that identify members in mail from mailing lists.
 
+use std::slice::from_ref;
 use std::time::Duration;
 
 use parking_lot::Mutex;
@@ -11,6 +12,7 @@ use super::group::{account_at, contains, group_in, set_members};
 use crate::change_log;
 use crate::model::{Account, AddressGroup, Page};
 use crate::records::{CacheKey, GroupMemberRecord};
+use crate::referrers::reindex;
 use crate::store::{Directory, encode_bounded};
 use crate::tables::{ACCOUNTS, GROUP_MEMBERSHIPS, MEMBER_TOKENS};
 
@@ -156,6 +158,7 @@ impl Directory {
                     None => {
                         count += 1;
                         new += 1;
+                        reindex(tx, &key, &[], from_ref(address));
                         let token = MemberToken::new(&secret, &group, address);
                         tx.set(
                             MEMBER_TOKENS.key(group.domain, group.id, token.as_str()),
@@ -178,7 +181,7 @@ impl Directory {
                 return Err(Error::TooLarge(format!("{count} members, at most {most}").into()));
             }
             *added.lock() = new;
-            set_members(tx, &group, count);
+            set_members(tx, &group, count).await?;
             announce_memberships(tx, accounts).await
         });
         write.await?;
@@ -201,12 +204,13 @@ impl Directory {
                 let Some(value) = tx.get(&key).await? else { continue };
                 accounts.extend(GroupMemberRecord::decode(&value)?.account);
                 let token = MemberToken::new(&secret, &group, address);
+                reindex(tx, &key, from_ref(address), &[]);
                 tx.clear(key);
                 MEMBER_TOKENS.at(group.domain, group.id, token.as_str()).clear(tx);
                 count += 1;
             }
             *removed.lock() = count as usize;
-            set_members(tx, &group, group.members.saturating_sub(count));
+            set_members(tx, &group, group.members.saturating_sub(count)).await?;
             if count > 0 {
                 announce_memberships(tx, accounts).await?;
             }
@@ -233,13 +237,14 @@ impl Directory {
             let group = group_in(tx, group).await?;
             let Some(value) = tx.get(&member(old)).await? else { return Ok(()) };
             tx.clear(member(old));
+            reindex(tx, &member(old), from_ref(old), &[]);
             tx.clear(token(old));
             if tx.get(&member(new)).await?.is_some() {
-                set_members(tx, &group, group.members.saturating_sub(1));
-                return Ok(());
+                return set_members(tx, &group, group.members.saturating_sub(1)).await;
             }
             let record = GroupMemberRecord { address: new.clone(), ..GroupMemberRecord::decode(&value)? };
             tx.set(member(new), encode_bounded(&record)?);
+            reindex(tx, &member(new), &[], from_ref(new));
             tx.set(token(new), new.lookup_key().into_bytes());
             Ok(())
         });

@@ -5,14 +5,15 @@
 use std::collections::{BTreeSet, HashSet};
 
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Pager, RangeOptions, Transaction};
+use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{Address, DomainId, Error, Result};
 
 use super::group_members::GroupMember;
 use crate::model::AddressGroup;
 use crate::records::{GroupMemberRecord, GroupRecord};
+use crate::referrers::Candidates;
 use crate::revision::Precondition;
-use crate::store::{DIRECTORY_PAGE, Directory};
+use crate::store::Directory;
 use crate::tables::{GROUP_MEMBERSHIPS, GROUPS, folded};
 
 /// Members of a group that cost as much to read as the search for one address among them.
@@ -28,6 +29,11 @@ pub(crate) struct Spellings<'d> {
 impl<'d> Spellings<'d> {
     pub(crate) fn new(directory: &'d Directory, domain: DomainId, address: &Address) -> Self {
         Self { directory, domain, local_part: folded(address.local_part()) }
+    }
+
+    /// Returns the domain and the case-folded local part.
+    pub(crate) fn parts(&self) -> (DomainId, &str) {
+        (self.domain, &self.local_part)
     }
 
     /// Returns the spellings among `addresses`.
@@ -99,17 +105,19 @@ impl Directory {
         Ok(self.places_of_each(std::slice::from_ref(spellings)).await?.pop().unwrap_or_default())
     }
 
-    /// Like [`Self::places_in_groups`], for each of several addresses. Reads the groups once.
+    /// Like [`Self::places_in_groups`], for each of several addresses. Reads each group once.
     pub(crate) async fn places_of_each(&self, addresses: &[Spellings<'_>]) -> Result<Vec<Vec<GroupPlaces>>> {
         let mut local_parts = HashSet::new();
+        let mut parts = Vec::new();
         let mut found = Vec::new();
         for spellings in addresses {
+            parts.push(spellings.parts());
             local_parts.insert(spellings.local_part.as_str());
             found.push(Vec::new());
         }
-        let mut pager = Pager::new(GROUPS.all(), DIRECTORY_PAGE);
-        while let Some(pairs) = pager.next(&self.shared.database).await? {
-            for (_, value) in pairs {
+        let mut groups = self.groups_naming(&parts).await?;
+        while let Some(values) = groups.next(&self.shared.database).await? {
+            for value in values {
                 let group = AddressGroup::from(GroupRecord::decode(&value)?);
                 let similar =
                     similar_members(&mut self.shared.database.begin(), &group, &local_parts).await?;
@@ -132,6 +140,23 @@ impl Directory {
             }
         }
         Ok(found)
+    }
+
+    /// Returns the groups that may have one of these local parts as an owner, a named sender or a member.
+    async fn groups_naming(&self, addresses: &[(DomainId, &str)]) -> Result<Candidates> {
+        let tables = [GROUPS.all(), GROUP_MEMBERSHIPS.all()];
+        let mut groups = BTreeSet::new();
+        for candidates in self.referrers(addresses, &tables, usize::MAX).await? {
+            // Without the index, the first result has all groups.
+            let Candidates::Indexed(keys) = candidates else { return Ok(candidates) };
+            for key in keys {
+                groups.insert(match GROUP_MEMBERSHIPS.parse(&key) {
+                    Ok((domain, group, _)) => GROUPS.key(domain, group),
+                    Err(_) => key,
+                });
+            }
+        }
+        Ok(Candidates::Indexed(groups))
     }
 
     /// Replaces an address of `domain` in the groups of all domains, or removes it if `new` is `None`.
@@ -172,9 +197,11 @@ impl Directory {
             addresses.iter().map(|(domain, address)| (*domain, folded(address.local_part()))).collect();
         let local_parts: HashSet<&String> = new.iter().map(|(_, local_part)| local_part).collect();
         let lookup = self.lookup();
-        let mut pager = Pager::new(GROUPS.all(), DIRECTORY_PAGE);
-        while let Some(pairs) = pager.next(&self.shared.database).await? {
-            for (_, value) in pairs {
+        let parts: Vec<_> =
+            addresses.iter().map(|(domain, address)| (*domain, address.local_part())).collect();
+        let mut groups = self.groups_naming(&parts).await?;
+        while let Some(values) = groups.next(&self.shared.database).await? {
+            for value in values {
                 let group = AddressGroup::from(GroupRecord::decode(&value)?);
                 let mut left = Vec::new();
                 for address in group.owners.iter().chain(&group.named_senders) {

@@ -24,7 +24,7 @@ use crate::tables::{
     RESTORABLE_ACCOUNTS_BY_TIME, SECOND_FACTORS, UNFINISHED_RESTORES, UNSETTLED_ACCOUNTS, address_of, folded,
     restorable_account, restorable_at, scripts_of,
 };
-use crate::{change_log, links};
+use crate::{change_log, links, referrers};
 
 /// How long a deleted account can be restored: as long as a deleted message.
 pub const ACCOUNT_RETENTION: Duration = Duration::from_secs(14 * 24 * 60 * 60);
@@ -116,6 +116,7 @@ impl Directory {
         }
         let domain = account.domain;
         ACCOUNTS.at(id).clear(tx);
+        referrers::reindex(tx, &ACCOUNTS.key(id), &account.forward, &[]);
         address_of(domain, &account.address).clear(tx);
         DOMAIN_ACCOUNTS.at(domain, id).clear(tx);
         ADMIN_ROLES.at(id).clear(tx);

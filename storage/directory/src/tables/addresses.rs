@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::facts::{Facts, existence};
-use sterna_storage_kv::table::{Fates, Prefix, Row, Text, presets};
-use sterna_storage_kv::{fates, tables};
+use sterna_storage_kv::table::{Fates, Prefix, Rest, Row, Text, presets};
+use sterna_storage_kv::{KeyRange, fates, tables};
 use sterna_storage_types::{AccountId, Address, DomainId, DomainName, Result, Timestamp};
 
 use super::facts;
@@ -38,6 +38,13 @@ tables! {
         key: [b"dM"],
         database: Config, stripe: Subspace, owner: Installation,
         ..presets::INTERNAL
+    }
+    /// The keys of the aliases, accounts, domains, groups and members that name an address; see [`referrer`]. An entry
+    /// is written and deleted with its record, in whichever table that is.
+    pub(crate) REFERRERS: () {
+        key: [b"dC", local_part: Text, labels: Text, record: Rest],
+        database: Config, stripe: Subspace, owner: Domain,
+        ..presets::follows("ADDRESSES")
     }
     /// Owner and expiry of a personal alias. It is deleted with its domain too.
     pub(crate) PERSONAL_ALIAS_OWNERS: PersonalAliasRecord {
@@ -89,13 +96,34 @@ pub(crate) fn address_of(domain: DomainId, address: &Address) -> Row<AddressReco
 
 /// Begins the keys of the aliases that have the target `local_part@name`, in any case and with any `+detail`.
 pub(crate) fn aliases_of_target(local_part: &str, name: &DomainName) -> Prefix<(DomainId, LocalPart), Bytes> {
-    let base = local_part.split_once('+').map_or(local_part, |(base, _)| base);
-    ALIASES_BY_TARGET.of(name).and(&folded(base))
+    ALIASES_BY_TARGET.of(name).and(&base_of(local_part))
 }
 
 /// Returns the row which says that `target` is a target of an alias in `domain`.
 pub(crate) fn alias_by_target(target: &Address, domain: DomainId, alias: &Address) -> Row<Bytes> {
     aliases_of_target(target.local_part(), target.domain()).and(domain).and(alias).row()
+}
+
+/// Returns the row which says that the record under this key names the address.
+pub(crate) fn referrer(address: &Address, record: &[u8]) -> Row<()> {
+    REFERRERS.at(&base_of(address.local_part()), &labels_of(address.domain()), record)
+}
+
+/// Returns the keys of what names `local_part@name`, in any case and with any `+detail`.
+pub(crate) fn referrers_of(local_part: &str, name: &DomainName, with_subdomains: bool) -> KeyRange {
+    let names = REFERRERS.of(&base_of(local_part));
+    let labels = labels_of(name);
+    if with_subdomains { names.starting(&labels) } else { names.and(&labels).range() }
+}
+
+/// Returns a case-folded local part without its `+detail`.
+fn base_of(local_part: &str) -> String {
+    folded(local_part.split_once('+').map_or(local_part, |(base, _)| base))
+}
+
+/// Returns `example.a.` for `a.example`, which is a prefix of the result for each subdomain.
+fn labels_of(name: &DomainName) -> String {
+    name.as_str().rsplit('.').flat_map(|label| [label, "."]).collect()
 }
 
 /// The membership of an account keeps its identity when the account is renamed.

@@ -23,7 +23,8 @@ pub(crate) use accounts::{
 };
 pub(crate) use addresses::{
     ADDRESSES, ALIASES_INDEXED, GROUP_MEMBERSHIPS, GROUPS, MEMBER_TOKENS, PERSONAL_ALIAS_OWNERS,
-    PERSONAL_ALIASES_BY_OWNER, PERSONAL_ALIASES_BY_TIME, address_of, alias_by_target, aliases_of_target,
+    PERSONAL_ALIASES_BY_OWNER, PERSONAL_ALIASES_BY_TIME, REFERRERS, address_of, alias_by_target,
+    aliases_of_target, referrer, referrers_of,
 };
 pub(crate) use credentials::{
     ADMIN_ROLES, API_TOKEN_HASHES, APP_PASSWORD_HASHES, BROWSER_SESSIONS, LOGIN_LINKS, PASSWORD_LINKS,

@@ -52,6 +52,7 @@ fn keys_are_those_of_released_versions() {
         (address_of(HOME, &ann).key(), b"dadomain_1ann+x\0"),
         (alias_by_target(&ann, HOME, &info).key(), b"dLa.example\0ann\0domain_1info\0"),
         (ALIASES_INDEXED.key(), b"dM"),
+        (referrer(&ann, &ACCOUNTS.key(ANN)).key(), b"dCann\0example.a.\0dAaccount1"),
         (PERSONAL_ALIAS_OWNERS.key(HOME, &info), b"dudomain_1info\0"),
         (PERSONAL_ALIASES_BY_OWNER.key(ANN, &info), b"dUaccount1info\0"),
         (PERSONAL_ALIASES_BY_TIME.key(DUE, HOME, &info), b"dzdue_timedomain_1info\0"),

@@ -13,6 +13,7 @@ mod many;
 mod model;
 mod personal_aliases;
 mod recovery;
+mod referrers;
 mod rename;
 mod resolve;
 mod revisions;

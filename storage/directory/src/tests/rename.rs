@@ -39,10 +39,7 @@ async fn rename_replaces_member_of_full_group() {
     let dev = address("dev@b.example");
     let full = GROUP_MEMBERS as u32;
     let group = directory.existing_group(&dev).await.expect("exists");
-    let fill = directory.shared.database.run(async |tx| {
-        set_members(tx, &group, full);
-        Ok(())
-    });
+    let fill = directory.shared.database.run(async |tx| set_members(tx, &group, full).await);
     fill.await.expect("written");
     directory.rename_account(&address("ann@a.example"), &address("anna@a.example")).await.expect("renamed");
     assert_eq!(members(&directory).await, addresses(&["anna@a.example"]));

@@ -78,6 +78,15 @@ impl Conversion {
         tx.clear(marker(name));
     }
 
+    /// Returns whether all data is converted, and no node of an earlier release runs.
+    pub async fn is_done(&self) -> Result<bool> {
+        if !self.may_run() {
+            return Ok(false);
+        }
+        let stored = self.database.begin().get_snapshot(&marker(self.name)).await?;
+        Ok(stored.as_deref() == Some(DONE))
+    }
+
     /// Makes one step. Returns `false` if the conversion is done, or must wait for the upgrade of a node.
     pub async fn advance(&self) -> Result<bool> {
         if !self.may_run() {

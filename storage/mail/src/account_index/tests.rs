@@ -24,6 +24,8 @@ use super::list::SORTED_MATCHES;
 use super::*;
 use crate::mailstore::{LoginHistory, MailStore, MailStoreConfig, NewMessage, Quota, RecentLogin};
 
+mod one_account;
+
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const DOMAINS: [&str; 3] = ["a.example", "b.example", "c.example"];
 const NAMES: [&str; 5] = ["", "Ann Lee", "Anna Long", "Bob Lee", "Lee Leeds"];

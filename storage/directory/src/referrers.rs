@@ -1,0 +1,194 @@
+//! Indexes the records that name an address: aliases, forwarding accounts, domains, groups and their members. The
+//! index gives only candidates, which the reader checks. Until it is complete, all records are candidates.
+
+use std::collections::hash_map::Entry;
+use std::collections::{BTreeSet, HashMap};
+
+use bytes::Bytes;
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::shards::Conversion;
+use sterna_storage_kv::{DataFormat, Database, KeyRange, Pager, Read, Transaction};
+use sterna_storage_types::{Address, DomainId, DomainName, Result};
+
+use crate::model::{Account, Domain};
+use crate::records::{AccountRecord, AddressRecord, DomainRecord, GroupMemberRecord, GroupRecord};
+use crate::store::{DIRECTORY_PAGE, Directory};
+use crate::tables::{
+    ACCOUNTS, ADDRESSES, DOMAINS, GROUP_MEMBERSHIPS, GROUPS, REFERRERS, referrer, referrers_of,
+};
+
+const CONVERSION: &str = "referrers";
+/// Ranges of the index, or records, that one transaction reads. A record can have 64 KiB.
+const READ_BATCH: usize = 64;
+
+/// Writes a record, or deletes it for `None`, and updates the index.
+pub(crate) async fn write(tx: &mut Transaction, key: Bytes, value: Option<Bytes>) -> Result<()> {
+    // A damaged record can still be replaced.
+    let old = tx.get(&key).await?.and_then(|old| addresses_in(&key, &old).ok());
+    let new = value.as_deref().map(|value| addresses_in(&key, value)).transpose()?;
+    reindex(tx, &key, &old.unwrap_or_default(), &new.unwrap_or_default());
+    match value {
+        Some(value) => tx.set(key, value),
+        None => tx.clear(key),
+    }
+    Ok(())
+}
+
+/// Records that the record under `key` now names the addresses `new` instead of `old`.
+pub(crate) fn reindex(tx: &mut Transaction, key: &[u8], old: &[Address], new: &[Address]) {
+    let entries = |addresses: &[Address]| -> BTreeSet<Bytes> {
+        addresses.iter().map(|address| referrer(address, key).key()).collect()
+    };
+    let old = entries(old);
+    let new = entries(new);
+    old.difference(&new).for_each(|entry| tx.clear(entry.clone()));
+    if tx.may_write(DataFormat::LARGE_STORES) {
+        new.difference(&old).for_each(|entry| tx.set(entry.clone(), Bytes::new()));
+    } else if !new.is_subset(&old) {
+        // Another node may already know that all are upgraded.
+        Conversion::restart(tx, CONVERSION);
+    }
+}
+
+/// Returns the addresses that a stored record names.
+fn addresses_in(key: &[u8], value: &[u8]) -> Result<Vec<Address>> {
+    Ok(if ACCOUNTS.has(key) {
+        Account::from(AccountRecord::decode(value)?).forward
+    } else if DOMAINS.has(key) {
+        let Domain { catch_all, contact, journal, .. } = DomainRecord::decode(value)?.into();
+        [catch_all, contact, journal].into_iter().flatten().collect()
+    } else if GROUPS.has(key) {
+        let GroupRecord { owners, named_senders, .. } = GroupRecord::decode(value)?;
+        [owners, named_senders].concat()
+    } else if GROUP_MEMBERSHIPS.has(key) {
+        vec![GroupMemberRecord::decode(value)?.address]
+    } else if let AddressRecord::Alias(_, targets) = AddressRecord::decode(value)? {
+        targets
+    } else {
+        Vec::new()
+    })
+}
+
+fn index_record(tx: &mut Transaction, key: &[u8], value: &[u8]) -> Result<usize> {
+    let addresses = addresses_in(key, value)?;
+    reindex(tx, key, &[], &addresses);
+    Ok(addresses.len())
+}
+
+fn delete_record(tx: &mut Transaction, key: &[u8], value: &[u8]) -> Result<usize> {
+    let addresses = addresses_in(key, value).unwrap_or_default();
+    reindex(tx, key, &addresses, &[]);
+    tx.clear(Bytes::copy_from_slice(key));
+    Ok(addresses.len() + 1)
+}
+
+/// The records of one range that may name an address.
+pub(crate) enum Candidates {
+    /// The keys that the index has.
+    Indexed(BTreeSet<Bytes>),
+    /// The whole range.
+    All(Pager),
+}
+
+impl Candidates {
+    /// Returns the values of the next records, in the order of their keys, or `None` at the end.
+    pub(crate) async fn next(&mut self, database: &Database) -> Result<Option<Vec<Bytes>>> {
+        match self {
+            Self::Indexed(keys) if keys.is_empty() => Ok(None),
+            Self::Indexed(keys) => {
+                let batch: Vec<Bytes> = (0..READ_BATCH).filter_map(|_| keys.pop_first()).collect();
+                let values = database.begin().get_many(&batch, true).await?;
+                Ok(Some(values.into_iter().flatten().collect()))
+            }
+            Self::All(pager) => {
+                let pairs = pager.next(database).await?;
+                Ok(pairs.map(|pairs| pairs.into_iter().map(|(_, value)| value).collect()))
+            }
+        }
+    }
+}
+
+impl Directory {
+    /// Returns, for each range of records, those that may name one of these local parts under any name of its
+    /// domain. Takes at most `limit` of each range from the index.
+    pub(crate) async fn referrers(
+        &self,
+        addresses: &[(DomainId, &str)],
+        records: &[KeyRange],
+        limit: usize,
+    ) -> Result<Vec<Candidates>> {
+        let database = &self.shared.database;
+        if !self.referrers_conversion().is_done().await? {
+            let all = |range: &KeyRange| Candidates::All(Pager::new(range.clone(), DIRECTORY_PAGE));
+            return Ok(records.iter().map(all).collect());
+        }
+        let mut found = vec![BTreeSet::new(); records.len()];
+        let ranges = self.index_ranges(addresses).await?;
+        for batch in ranges.chunks(READ_BATCH) {
+            let mut tx = database.begin();
+            tx.read_ahead(|| batch.iter().cloned().map(Read::range));
+            for range in batch {
+                let mut pager = Pager::new(range.clone(), DIRECTORY_PAGE);
+                while !pager.rest.is_empty()
+                    && let Some(page) = pager.next_in(&mut tx).await?
+                {
+                    for (_, _, key) in REFERRERS.keys(&page)? {
+                        if let Some(at) = records.iter().position(|range| range.contains(&key))
+                            && found[at].len() < limit
+                        {
+                            found[at].insert(key);
+                        }
+                    }
+                    // A long range must not use up the time of one transaction.
+                    if !pager.rest.is_empty() {
+                        tx = database.begin();
+                    }
+                }
+            }
+        }
+        Ok(found.into_iter().map(Candidates::Indexed).collect())
+    }
+
+    /// Returns the ranges of the index that have these local parts, under all names of their domains.
+    async fn index_ranges(&self, addresses: &[(DomainId, &str)]) -> Result<Vec<KeyRange>> {
+        let mut domains: HashMap<DomainId, Vec<DomainName>> = HashMap::new();
+        let mut ranges = Vec::new();
+        for &(id, local_part) in addresses {
+            let Some(domain) = self.domain_by_id(id).await? else { continue };
+            let aliases = match domains.entry(id) {
+                Entry::Occupied(known) => known.into_mut(),
+                Entry::Vacant(new) => new.insert(self.alias_domains_of(id).await?),
+            };
+            ranges.push(referrers_of(local_part, &domain.name, domain.subdomains));
+            ranges.extend(aliases.iter().map(|name| referrers_of(local_part, name, domain.subdomains)));
+        }
+        Ok(ranges)
+    }
+
+    /// Deletes a range of records with their entries in the index, in batches.
+    pub(crate) async fn delete_referrers(&self, range: KeyRange) -> Result<()> {
+        self.for_all_records(range, delete_record).await
+    }
+
+    /// Returns the conversion that indexes the records which earlier releases have stored.
+    pub fn referrers_conversion(&self) -> Conversion {
+        let database = self.shared.database.clone();
+        Conversion::new(CONVERSION, DataFormat::LARGE_STORES, database, self.clone(), |directory, cursor| {
+            Box::pin(directory.index_referrers(cursor))
+        })
+    }
+
+    /// Indexes a batch of records.
+    async fn index_referrers(&self, cursor: Bytes) -> Result<Option<Bytes>> {
+        // In the order of their keys.
+        for table in [ACCOUNTS.all(), DOMAINS.all(), GROUP_MEMBERSHIPS.all(), ADDRESSES.all(), GROUPS.all()] {
+            let rest = KeyRange::new(table.begin.max(cursor.clone()), table.end);
+            if !rest.is_empty()
+                && let Some(next) = self.for_some_records(rest, index_record).await?
+            {
+                return Ok(Some(next));
+            }
+        }
+        Ok(None)
+    }
+}
