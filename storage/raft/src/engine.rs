@@ -21,6 +21,7 @@ use super::group::Group;
 use super::rpc::message::{Request, Response, unexpected_response};
 use super::storage::state_machine::AppliedProgress;
 use crate::config::COMMIT_TIMEOUT;
+use crate::read_index::ask_leader;
 use crate::remote::READ_TIMEOUT;
 use crate::rpc::router::WATCH_POLL_TIMEOUT;
 
@@ -136,15 +137,8 @@ impl Group {
     /// returns the resulting read version. Returns `None` if this member lags.
     pub(super) fn read_version_local(&self) -> BoxFuture<'_, Result<Option<Version>>> {
         let route = self.route.clone();
-        let round = move || {
-            let route = route.clone();
-            async move {
-                match route.call_leader(&Request::ReadIndex(()), READ_TIMEOUT).await? {
-                    Response::ReadIndex(next) => Ok(next),
-                    _ => Err(unexpected_response()),
-                }
-            }
-        };
+        let this = self.this.clone();
+        let round = move || ask_leader(this.clone(), route.clone());
         Box::pin(async move {
             let next = self.reads.call(round).await;
             if matches!(next, Err(Error::Unavailable(_))) && self.remote.knows_voters() {

@@ -53,6 +53,8 @@ pub struct Group {
     /// Sends requests to the other voters while this member cannot serve.
     pub(super) remote: Arc<RemoteEngine>,
     pub(super) reads: Arc<Coalescer<u64>>,
+    /// The voter that this leader asks to confirm reads, and when it was chosen.
+    pub(super) partner: Mutex<Option<(NodeId, Instant)>>,
     pub(super) reception: SnapshotReceiver,
     /// Set if the group has registered this node's id with the incarnation of a different folder.
     pub(super) is_superseded: AtomicBool,

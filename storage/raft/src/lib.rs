@@ -31,7 +31,7 @@
 //! - Snapshots: `SnapshotPart`, `SnapshotPayload`, `SnapshotTransfers`, sender, `SnapshotReceiver`.
 //! - Leader: `Proposer`, leader changes, the leader's health, and the loss of a leader. Then `LogRetention`,
 //!   which runs on every member.
-//! - The engines of `Group` and `RemoteEngine`, membership changes, status and quorum loss.
+//! - The engines of `Group` and `RemoteEngine`, the read index, membership changes, status and quorum loss.
 //! - Watches without a replica: `RecentChanges`, `ChangeFeed`.
 //! - `Group`, which combines all of these and is closed through `Gate` and `OpenFolder`.
 
@@ -48,6 +48,7 @@ mod lease;
 mod local_replica;
 pub mod membership;
 mod open;
+mod read_index;
 mod recent_changes;
 mod remote;
 mod rpc;

@@ -113,6 +113,7 @@ impl Group {
             state,
             log,
             reads: Arc::default(),
+            partner: Mutex::default(),
             is_superseded: AtomicBool::new(false),
             disk_silent_since: Mutex::default(),
             redirect_until: Mutex::default(),

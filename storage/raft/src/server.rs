@@ -232,10 +232,9 @@ impl Group {
             },
             Request::Part(part) => answer(self.receive(part).await, Response::Received),
             Request::Introduce(()) => answer(self.replica_info(), Response::Introduced),
-            Request::ReadIndex(()) => match self.read_index_local().await {
-                Response::ReadIndex(next) => answer(self.check_read_lease(), |()| Response::ReadIndex(next)),
-                refused => refused,
-            },
+            Request::ReadIndex(()) => self.answer_read_index(None).await,
+            Request::ReadIndexWith(stored) => self.answer_read_index(Some(stored)).await,
+            Request::StoredVote(()) => Response::StoredVote(self.stored_vote()),
             Request::Manage(manage) => self.run_as_leader(manage).await,
             Request::Commit(commit) => self.commit_local(commit).await,
             Request::ReadVersion(())
@@ -276,8 +275,8 @@ impl Group {
         self.reception.receive(part).await
     }
 
-    /// Asks a majority to confirm that this node leads, and returns the read index plus one. A member must
-    /// have applied all entries below the returned index before it reads.
+    /// Confirms by a round of heartbeats that this node leads, and returns the read index plus one. A member
+    /// must have applied all entries below the returned index before it reads.
     pub(crate) async fn read_index_local(&self) -> Response {
         if self.check_running().is_err() {
             return Response::NotLeader(None);
@@ -330,7 +329,12 @@ fn answer<T>(outcome: Result<T>, good: impl FnOnce(T) -> Response) -> Response {
 fn is_consensus(call: &Request) -> bool {
     matches!(
         call,
-        Request::Append(_) | Request::Vote(_) | Request::PreVote(_) | Request::Lead(_) | Request::Part(_)
+        Request::Append(_)
+            | Request::Vote(_)
+            | Request::PreVote(_)
+            | Request::Lead(_)
+            | Request::Part(_)
+            | Request::StoredVote(())
     )
 }
 

@@ -68,11 +68,17 @@ pub(crate) enum Request {
     /// Waits for changes after this version, but at most for `WATCH_POLL_TIMEOUT`. Unknown to releases up to
     /// eec89f5c.
     Changes(Version),
+    /// Like `ReadIndex`; the caller's vote counts towards the majority. Unknown to releases before data
+    /// format 14.
+    ReadIndexWith(StoredVote),
+    /// Asks for the vote in the receiver's folder. Unknown to releases before data format 14.
+    StoredVote(()),
 }
 
 wire_variants!(Request {
     0 => Append, 1 => Vote, 2 => PreVote, 3 => Lead, 4 => Part, 5 => Introduce, 6 => ReadIndex, 7 => ReadVersion,
     8 => Get, 9 => Range, 10 => Commit, 11 => Watch, 12 => Manage, 13 => Read, 14 => Changes,
+    15 => ReadIndexWith, 16 => StoredVote,
 });
 
 impl Request {
@@ -82,9 +88,12 @@ impl Request {
             Self::Append(append) if !append.entries.is_empty() => Channel::Log,
             // `Introduce` uses the `Votes` channel because it also goes to nodes that do not know the sender
             // yet.
-            Self::Append(_) | Self::Vote(_) | Self::PreVote(_) | Self::Lead(_) | Self::Introduce(()) => {
-                Channel::Votes
-            }
+            Self::Append(_)
+            | Self::Vote(_)
+            | Self::PreVote(_)
+            | Self::Lead(_)
+            | Self::Introduce(())
+            | Self::StoredVote(()) => Channel::Votes,
             Self::Part(_) => Channel::Snapshots,
             Self::Watch(_) | Self::Changes(_) => Channel::Watches,
             _ => Channel::Transactions,
@@ -118,12 +127,14 @@ pub(crate) enum Response {
     Answers(Answers),
     /// `None` if the voter does not know all changes after the requested version.
     Changes(Option<Vec<ChangedKeys>>),
+    /// `None` if the member is not serving.
+    StoredVote(Option<StoredVote>),
 }
 
 wire_variants!(Response {
     0 => Appended, 1 => Balloted, 2 => Led, 3 => Received, 4 => Introduced, 5 => ReadIndex, 6 => Version, 7 => Value,
     8 => Chunk, 9 => Committed, 10 => Watched, 11 => Managed, 12 => NotLeader, 13 => Stranger, 14 => Failed,
-    15 => Answers, 16 => Changes,
+    15 => Answers, 16 => Changes, 17 => StoredVote,
 });
 
 impl Response {
@@ -164,6 +175,16 @@ impl LeaderTransfer {
         TransferLeaderError::LogNotFlushed { expected: self.last_log_id, actual: None }
     }
 }
+
+/// The vote that a member's folder contains.
+#[derive(Debug, Clone, Copy, PartialEq)]
+pub(crate) struct StoredVote {
+    pub(crate) node: u64,
+    pub(crate) incarnation: u64,
+    pub(crate) vote: Vote,
+}
+
+wire_fields!(StoredVote { node, incarnation, vote });
 
 /// Reads one key at a version.
 #[derive(Debug, Clone, PartialEq)]

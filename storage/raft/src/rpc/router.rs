@@ -148,8 +148,8 @@ impl Router {
         self.call_with_retry(call, timeouts, first, Aim::AnyVoter).await
     }
 
-    /// Like [`Self::call_any`] or [`Self::call_leader_first`], for a request that earlier releases reject as
-    /// invalid. Returns `None` after such a rejection.
+    /// Sends a request that earlier releases reject as invalid, to the leader or any voter as it requires.
+    /// Returns `None` after such a rejection.
     pub(crate) async fn call_if_understood(
         &self,
         call: &Request,
@@ -159,6 +159,7 @@ impl Router {
             return Ok(None);
         }
         let response = match call {
+            Request::ReadIndexWith(_) => self.call_leader(call, timeouts).await,
             Request::Read(batch) if batch.at.is_none() => self.call_leader_first(call, timeouts).await,
             _ => self.call_any(call, timeouts).await,
         };

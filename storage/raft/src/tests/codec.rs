@@ -15,7 +15,7 @@ use sterna_storage_types::Error;
 use crate::codec::wire;
 use crate::fuzzing::CHECKS;
 use crate::rpc::message::{
-    AdminCommand, Get, GetRange, GroupRequest, LeaderTransfer, ReplicaInfo, Request, Response,
+    AdminCommand, Get, GetRange, GroupRequest, LeaderTransfer, ReplicaInfo, Request, Response, StoredVote,
 };
 use crate::storage::member_history::MemberHistory;
 use crate::storage::snapshot::message::{PartReply, SnapshotPart, SnapshotTrailer};
@@ -122,6 +122,14 @@ fn part() -> impl Strategy<Value = SnapshotPart> {
     )
 }
 
+fn stored_vote() -> impl Strategy<Value = StoredVote> {
+    (any::<(u64, u64)>(), vote()).prop_map(|((node, incarnation), vote)| StoredVote {
+        node,
+        incarnation,
+        vote,
+    })
+}
+
 fn call() -> impl Strategy<Value = Request> {
     let ballot = || {
         (vote(), place(), any::<bool>()).prop_map(|(vote, last, leadership_transfer)| VoteRequest {
@@ -145,6 +153,8 @@ fn call() -> impl Strategy<Value = Request> {
         part().prop_map(Request::Part),
         Just(Request::Introduce(())),
         Just(Request::ReadIndex(())),
+        stored_vote().prop_map(Request::ReadIndexWith),
+        Just(Request::StoredVote(())),
         Just(Request::ReadVersion(())),
         get().prop_map(Request::Get),
         (any::<u64>(), range(), limit).prop_map(|(at, range, limit)| Request::Range(GetRange {
@@ -194,6 +204,7 @@ fn answer() -> impl Strategy<Value = Response> {
         any::<(u64, bool)>()
             .prop_map(|(incarnation, is_new)| Response::Introduced(ReplicaInfo { incarnation, is_new })),
         any::<u64>().prop_map(Response::ReadIndex),
+        proptest::option::of(stored_vote()).prop_map(Response::StoredVote),
         any::<u64>().prop_map(|version| Response::Version(Version(version))),
         proptest::option::of(octets()).prop_map(Response::Value),
         chunk.prop_map(|(pairs, more)| Response::Chunk(Chunk { pairs, more })),

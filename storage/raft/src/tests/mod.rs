@@ -9,6 +9,7 @@ mod local_replica;
 mod log;
 mod membership;
 mod network;
+mod read_index;
 mod released;
 mod serving;
 mod snapshots;

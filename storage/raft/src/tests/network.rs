@@ -35,6 +35,10 @@ struct State {
     holds_parts: bool,
     /// Number of pre-vote requests.
     pre_votes: usize,
+    /// Number of all requests.
+    calls: usize,
+    /// Whether requests about stored votes are made undecodable, as they are for earlier releases.
+    rejects_stored_votes: bool,
     /// The node that receives no log entries.
     stalled: Option<NodeId>,
     random: StdRng,
@@ -54,6 +58,8 @@ impl Net {
             transfers: BTreeSet::new(),
             holds_parts: false,
             pre_votes: 0,
+            calls: 0,
+            rejects_stored_votes: false,
             stalled: None,
             random: StdRng::seed_from_u64(seed),
         })))
@@ -100,6 +106,26 @@ impl Net {
 
     pub(super) fn pre_votes(&self) -> usize {
         self.0.lock().pre_votes
+    }
+
+    pub(super) fn calls(&self) -> usize {
+        self.0.lock().calls
+    }
+
+    pub(super) fn reject_stored_votes(&self) {
+        self.0.lock().rejects_stored_votes = true;
+    }
+
+    /// Counts a request, and returns it as its receiver gets it.
+    fn note_call(&self, request: Bytes) -> Bytes {
+        let mut state = self.0.lock();
+        state.calls += 1;
+        let is_rejected = state.rejects_stored_votes
+            && matches!(
+                GroupRequest::decode(&request).map(|request| request.call),
+                Ok(Request::ReadIndexWith(_) | Request::StoredVote(()))
+            );
+        if is_rejected { request.slice(..1) } else { request }
     }
 
     /// Holds back snapshot parts, or releases them.
@@ -160,6 +186,7 @@ impl Transport for Caller {
         timeouts: CallTimeouts,
     ) -> Result<Bytes, CallError> {
         assert!(request.len() <= CALL_OCTETS);
+        let request = self.net.note_call(request);
         let answers = self.net.0.lock().nodes.get(&to).cloned();
         let answers =
             answers.filter(|_| !self.net.is_cut(self.node, to) && !self.net.is_stalled(to, channel));

@@ -1,0 +1,86 @@
+//! The calls that a read version takes, and which votes confirm a leader.
+
+use std::sync::Arc;
+
+use sterna_storage_kv::Engine;
+
+use super::{Cluster, count_surely, counted, wait_until};
+use crate::Group;
+use crate::rpc::message::StoredVote;
+use crate::type_config::Vote;
+
+/// Stops all heartbeats and elections once the members agree. Returns the leader and a follower.
+async fn stop_timers(cluster: &Cluster) -> (Arc<Group>, Arc<Group>) {
+    count_surely(&cluster.database(cluster.leader().await), 0).await;
+    cluster.groups.values().for_each(|group| group.raft.runtime_config().elect(false));
+    let leader = cluster.groups[&cluster.leader().await].clone();
+    let vote = |group: &Arc<Group>| group.stored_vote().map(|stored| stored.vote);
+    wait_until(|| cluster.groups.values().all(|group| vote(group) == vote(&leader))).await;
+    cluster.assert_equal().await;
+    cluster.groups.values().for_each(|group| group.raft.runtime_config().tick(false));
+    (leader, cluster.groups[&cluster.follower().await].clone())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn read_version_takes_one_call() {
+    const READS: usize = 200;
+    let cluster = Cluster::of(3, 1).await;
+    let (leader, follower) = stop_timers(&cluster).await;
+    for group in [leader, follower] {
+        let before = cluster.net.calls();
+        for _ in 0..READS {
+            group.read_version().await.expect("a version");
+        }
+        // Now and then, the leader asks both followers.
+        let calls = cluster.net.calls() - before;
+        assert!((READS..READS + READS / 4).contains(&calls), "{calls} calls");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn only_vote_of_another_voter_confirms_leader() {
+    let mut cluster = Cluster::of(3, 2).await;
+    let learner = cluster.learner().await;
+    let (leader, follower) = stop_timers(&cluster).await;
+    let node = leader.config.node;
+    cluster.net.cut_off(node, &cluster.others(node));
+    let stored = follower.stored_vote().expect("a vote");
+    assert!(leader.confirm_by_votes(Some(stored)).await.is_some());
+    let later = Vote::new(stored.vote.leader_id.term + 1, stored.node);
+    let useless = [
+        None,
+        leader.stored_vote(),
+        learner.stored_vote(),
+        Some(StoredVote { vote: later, ..stored }),
+        Some(StoredVote { incarnation: stored.incarnation ^ 1, ..stored }),
+    ];
+    for caller in useless {
+        assert_eq!(leader.confirm_by_votes(caller).await, None, "{caller:?}");
+    }
+    assert_eq!(follower.confirm_by_votes(leader.stored_vote()).await, None);
+
+    for other in cluster.others(node) {
+        cluster.groups[&other].log.change(move |held| held.vote = Some(later)).await.expect("stores");
+    }
+    cluster.net.heal();
+    assert_eq!(leader.confirm_by_votes(None).await, None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn two_of_four_voters_confirm_nothing() {
+    let cluster = Cluster::of(4, 3).await;
+    let (leader, follower) = stop_timers(&cluster).await;
+    assert_eq!(leader.confirm_by_votes(follower.stored_vote()).await, None);
+    assert_eq!(counted(&cluster.database(follower.config.node)).await, 1);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn old_voters_confirm_by_heartbeats() {
+    let cluster = Cluster::of(3, 4).await;
+    cluster.net.reject_stored_votes();
+    count_surely(&cluster.database(cluster.leader().await), 0).await;
+    for node in cluster.groups.keys() {
+        cluster.groups[node].read_version().await.expect("a version");
+        assert_eq!(counted(&cluster.database(*node)).await, 1);
+    }
+}
