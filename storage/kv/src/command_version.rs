@@ -26,6 +26,8 @@ struct Command {
     newest: Arc<NewestVersion>,
     /// The command's transactions must see all commits that were acknowledged before this time.
     since: Cell<Option<Instant>>,
+    /// Set if the version that the local replica had at `since` suffices instead.
+    follows_replica: Cell<bool>,
 }
 
 /// The newest version that the transactions of a database have seen.
@@ -47,7 +49,30 @@ impl NewestVersion {
         since: Option<Instant>,
         work: F,
     ) -> impl Future<Output = F::Output> + use<F> {
-        COMMAND.scope(Command { newest: self.clone(), since: Cell::new(since) }, work)
+        let follows_replica = Cell::new(false);
+        COMMAND.scope(Command { newest: self.clone(), since: Cell::new(since), follows_replica }, work)
+    }
+
+    /// Runs `work` as one command, which sees at least this version of the local replica. With `None`, it sees all
+    /// commits until now.
+    pub(crate) fn command_at<F: Future>(
+        self: &Arc<Self>,
+        replica: Option<Version>,
+        work: F,
+    ) -> impl Future<Output = F::Output> + use<F> {
+        let since = Cell::new(Some(Instant::now()));
+        let follows_replica = Cell::new(replica.is_some_and(|version| self.raise(version)));
+        COMMAND.scope(Command { newest: self.clone(), since, follows_replica }, work)
+    }
+
+    /// Makes a version of the local replica the newest one, so that other commands find the records of whatever
+    /// is read at it. Returns false if no version or a higher one is known.
+    fn raise(&self, version: Version) -> bool {
+        let mut newest = self.0.lock();
+        let Some(known) = newest.as_mut().filter(|known| known.version <= version) else { return false };
+        known.version = version;
+        known.received = Instant::now();
+        true
     }
 
     /// Records a new read version, or the version of a commit.
@@ -65,8 +90,13 @@ impl NewestVersion {
 
     /// Returns the version for a transaction of the running command, if no new one is needed.
     pub(crate) fn reusable(self: &Arc<Self>) -> Option<SeenVersion> {
-        let since = |command: &Command| Arc::ptr_eq(&command.newest, self).then(|| command.since.get());
-        let since = COMMAND.try_with(since).ok()??;
+        let needs = |command: &Command| {
+            Arc::ptr_eq(&command.newest, self).then(|| (command.since.get(), command.follows_replica.get()))
+        };
+        let (since, follows_replica) = COMMAND.try_with(needs).ok()??;
+        if let Some(requested) = since.filter(|since| follows_replica && since.elapsed() < REUSE_TIME) {
+            return self.0.lock().map(|seen| SeenVersion { requested, ..seen });
+        }
         self.0.lock().filter(|seen| Some(seen.requested) > since && seen.requested.elapsed() < REUSE_TIME)
     }
 }
@@ -75,7 +105,10 @@ impl NewestVersion {
 /// conflicted with.
 pub(crate) fn renew() {
     // Outside of a command, each transaction gets a new version anyway.
-    let _ = COMMAND.try_with(|command| command.since.set(Some(Instant::now())));
+    let _ = COMMAND.try_with(|command| {
+        command.since.set(Some(Instant::now()));
+        command.follows_replica.set(false);
+    });
 }
 
 #[cfg(test)]
@@ -121,6 +154,25 @@ mod tests {
             assert_eq!(get(&here).await, "conflicting");
         };
         here.command(command).await;
+    }
+
+    #[tokio::test]
+    async fn replica_version_serves_only_its_own_command() {
+        let newest = Arc::new(NewestVersion::default());
+        let reused = || async { newest.reusable().map(|seen| seen.version) };
+        assert_eq!(newest.command_at(Some(Version(5)), reused()).await, None);
+        let earlier = Instant::now();
+        newest.record(Version(3), earlier);
+        assert_eq!(newest.command_at(Some(Version(2)), reused()).await, None);
+        assert_eq!(newest.command_at(Some(Version(5)), reused()).await, Some(Version(5)));
+        assert_eq!(newest.command(Some(Instant::now()), reused()).await, None);
+        newest.record(Version(4), earlier);
+        assert_eq!(newest.0.lock().map(|seen| seen.version), Some(Version(5)));
+        let conflicting = async {
+            renew();
+            reused().await
+        };
+        assert_eq!(newest.command_at(Some(Version(6)), conflicting).await, None);
     }
 
     #[test]

@@ -146,6 +146,12 @@ impl Database {
         self.newest.command(None, work)
     }
 
+    /// Like [`Self::command`], for `work` that reads what has just completed a watch. It sees that change, but may
+    /// miss later commits of other nodes, so it must set a new watch. A voter needs no other node for this.
+    pub fn after_watch<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
+        self.newest.command_at(self.engine.replica_version(), work)
+    }
+
     /// See [`Engine::is_external`].
     pub fn is_external(&self) -> bool {
         self.engine.is_external()

@@ -300,6 +300,12 @@ pub trait Engine: Send + Sync + 'static {
         Distance::Local
     }
 
+    /// Returns the newest version that this node can read without asking another one, if it has a replica that
+    /// completes its watches. The version may lack acknowledged commits.
+    fn replica_version(&self) -> Option<Version> {
+        None
+    }
+
     /// Whether watches follow a feed of changes that reports its gaps. No watch is then lost, and callers
     /// need not poll.
     fn has_change_feed(&self) -> bool {

@@ -201,6 +201,11 @@ impl Engine for Group {
         if self.is_serving() && !self.lags() { Distance::Replica } else { Distance::Remote }
     }
 
+    fn replica_version(&self) -> Option<Version> {
+        let is_applying = self.distance() == Distance::Replica && !*self.state.has_stopped.borrow();
+        is_applying.then(|| Version(self.state.store().latest_version()))
+    }
+
     fn has_change_feed(&self) -> bool {
         !self.is_serving() && self.remote.has_change_feed()
     }

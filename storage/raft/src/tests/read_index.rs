@@ -84,3 +84,16 @@ async fn old_voters_confirm_by_heartbeats() {
         assert_eq!(counted(&cluster.database(*node)).await, 1);
     }
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn read_after_watch_takes_no_call() {
+    let cluster = Cluster::of(3, 5).await;
+    let (leader, follower) = stop_timers(&cluster).await;
+    let node = follower.config.node;
+    let database = cluster.database(node);
+    let watch = database.begin().watch(b"count").await.expect("watches");
+    count_surely(&cluster.database(leader.config.node), 1).await;
+    watch.await.expect("completes");
+    cluster.net.cut_off(node, &cluster.others(node));
+    assert_eq!(database.after_watch(counted(&database)).await, 2);
+}

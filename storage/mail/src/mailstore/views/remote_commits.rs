@@ -38,6 +38,7 @@ impl View {
 
 /// Runs until all receivers are dropped or the mailbox is deleted.
 async fn watch_remote_commits(view: Arc<View>) {
+    let mut has_changed = false;
     loop {
         tokio::select! {
             () = view.modseq_updates.closed() => {
@@ -45,11 +46,12 @@ async fn watch_remote_commits(view: Arc<View>) {
                     return;
                 }
             }
-            outcome = update_and_wait(&view) => match outcome {
-                Ok(()) => {}
+            outcome = update_and_wait(&view, has_changed) => match outcome {
+                Ok(changed) => has_changed = changed,
                 Err(Error::NotFound(_)) => return,
                 Err(error) => {
                     tracing::debug!(%error, ?view, "cannot watch for commits of other nodes, will retry");
+                    has_changed = false;
                     tokio::time::sleep(VIEW_WATCH_BACKOFF).await;
                 }
             },
@@ -57,20 +59,23 @@ async fn watch_remote_commits(view: Arc<View>) {
     }
 }
 
-/// Updates the view, then waits until the mailbox may have changed again.
-async fn update_and_wait(view: &View) -> Result<()> {
+/// Updates the view, then waits until the mailbox may have changed again. Returns whether the watch has ended the
+/// wait; `has_changed` is that result of the previous call.
+async fn update_and_wait(view: &View, has_changed: bool) -> Result<bool> {
     let update = async {
         let watch = view.db.begin().watch(&MAILBOX_COUNTERS.key(view.mailbox)).await?;
         view.catch_up().await.map(|()| watch)
     };
     // The future is boxed, because the task spends nearly all its time waiting.
-    let watch = view.db.command(Box::pin(update)).await?;
+    let update = Box::pin(update);
+    let watch =
+        if has_changed { view.db.after_watch(update).await? } else { view.db.command(update).await? };
     if view.db.has_change_feed() {
-        return watch.await;
+        return watch.await.map(|()| true);
     }
     // A watch may be lost, so check after a timeout anyway.
     match tokio::time::timeout(VIEW_WATCH_LONGEST, watch).await {
-        Ok(outcome) => outcome,
-        Err(_) => Ok(()),
+        Ok(outcome) => outcome.map(|()| true),
+        Err(_) => Ok(false),
     }
 }
