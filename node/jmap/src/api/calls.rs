@@ -229,15 +229,15 @@ pub(crate) async fn answer(
             budget.trim().await;
             budget.pause().await;
         }
+        // If the store fails, the state differs from that of the session object, which the client then fetches.
+        session::shares_state(context, user).await.unwrap_or_default()
     };
-    let finished = tokio::time::timeout(JMAP_REQUEST_TIMEOUT, calls).await;
-    finished
+    let finished = tokio::time::timeout(JMAP_REQUEST_TIMEOUT, context.services.store.command(calls)).await;
+    let shares = finished
         .map_err(|_| MethodError::described(ErrorType::ServerUnavailable, "the request took too long"))?;
     if has_created_ids {
         response["createdIds"] = request.created.into_iter().collect();
     }
-    // If the store fails, the state differs from that of the session object, which the client then fetches.
-    let shares = session::shares_state(context, user).await.unwrap_or_default();
     session::add_to_state(&mut response["sessionState"], &shares);
     responses.write(response).await
 }

@@ -101,13 +101,9 @@ impl Method {
 
     /// Runs the method, if the caller has its right.
     pub(crate) async fn call(&self, request: &mut Request<'_>, arguments: Value) -> MethodResult<Responses> {
-        let store = request.store();
-        let call = async move {
-            let named = arguments.get("accountId").and_then(Value::as_str);
-            request.account = accounts::open(request.context, &request.user, self.right, named).await?;
-            (self.run)(request, arguments).await
-        };
-        store.command(call).await
+        let named = arguments.get("accountId").and_then(Value::as_str);
+        request.account = accounts::open(request.context, &request.user, self.right, named).await?;
+        (self.run)(request, arguments).await
     }
 }
 
