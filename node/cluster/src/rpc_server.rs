@@ -27,7 +27,9 @@ use crate::pki::certificate::CertificateInfo;
 use crate::pki::credentials::CurrentCertificate;
 use crate::pki::identity::Incarnation;
 use crate::pki::tls;
-use crate::rpc::connect::{CALL_WINDOW_OCTETS, CONNECTION_WINDOW_OCTETS, PING_INTERVAL, PING_TIMEOUT};
+use crate::rpc::connect::{
+    CALL_WINDOW_OCTETS, CONNECTION_WINDOW_OCTETS, FRAME_OCTETS, PING_INTERVAL, PING_TIMEOUT,
+};
 use crate::rpc::connected_nodes::ConnectedNodes;
 use crate::rpc::connection::{CALLS_IN_FLIGHT, NodeConnection};
 use crate::rpc::handshake::error_chain;
@@ -238,6 +240,7 @@ fn builder() -> Builder<TokioExecutor> {
         .initial_stream_window_size(CALL_WINDOW_OCTETS)
         .initial_connection_window_size(CONNECTION_WINDOW_OCTETS)
         .max_header_list_size(CALL_HEADER_OCTETS)
+        .max_frame_size(FRAME_OCTETS)
         .max_send_buf_size(CALL_WINDOW_OCTETS as usize)
         .auto_date_header(false);
     builder

@@ -31,6 +31,9 @@ use crate::pki::tls;
 pub(crate) const CALL_WINDOW_OCTETS: u32 = 4 << 20;
 /// HTTP/2 connection window in octets.
 pub(crate) const CONNECTION_WINDOW_OCTETS: u32 = 16 << 20;
+/// Largest HTTP/2 frame in octets. Each frame is written on its own, and a call of several frames is copied once
+/// more. A ping waits for at most one frame.
+pub(crate) const FRAME_OCTETS: u32 = 128 << 10;
 /// Interval of HTTP/2 pings between nodes.
 pub(crate) const PING_INTERVAL: Duration = Duration::from_secs(2);
 /// Timeout for the response to a ping. It is longer than a full socket buffer takes to drain on a slow link.
@@ -160,6 +163,7 @@ pub(crate) async fn start_http(stream: TlsStream<TcpStream>) -> Result<Sender, S
         .max_local_error_reset_streams(None)
         .initial_stream_window_size(CALL_WINDOW_OCTETS)
         .initial_connection_window_size(CONNECTION_WINDOW_OCTETS)
+        .max_frame_size(FRAME_OCTETS)
         .max_send_buf_size(CALL_WINDOW_OCTETS as usize);
     let (sender, connection) =
         builder.handshake(TokioIo::new(stream)).await.map_err(|error| error_chain(&error))?;
