@@ -68,7 +68,7 @@ impl DomainChecks {
         let confirmed =
             author_domain.clone().or_else(|| sender_domain.clone().filter(|_| is_sender_confirmed));
         let passed = PassedSenders { sender: sender_domain, confirmed };
-        let mut signs = self.0.inspector.inspect_passed(directory, &domains, &octets, passed).await;
+        let mut signs = self.0.inspector.inspect_passed(directory, &domains, &octets, passed).await?;
         signs.retain(|sign| !is_excused(sign, &advice));
         let senders = Senders {
             envelope: sender,

@@ -1,11 +1,8 @@
 //! Applies the lists of blocked senders of the accounts that a message reaches only after its arrival, by a group or
 //! a script.
 
-use std::time::Duration;
-
 use sterna_storage_auxiliary::spam::SpamStore;
-use sterna_storage_types::{AccountId, Error, boxed};
-use tokio::time::timeout;
+use sterna_storage_types::{AccountId, Result, boxed};
 
 use super::account_verdicts;
 use super::policy::PolicyConfig;
@@ -14,8 +11,6 @@ use super::verdict::{AccountVerdict, Verdict};
 
 /// Number of accounts whose lists are read at once.
 const READ_TOGETHER: usize = 50;
-/// How long a message waits for these lists.
-const LISTS_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Reads only the lists, not the models, so that a large group costs little. Cheap to clone.
 #[derive(Clone)]
@@ -32,27 +27,28 @@ impl BlockedSenders {
     }
 
     /// Returns the verdict for those of the accounts that have blocked the sender, if there are any. `earlier` is
-    /// the verdict on arrival. Lists that cannot be read block nothing.
+    /// the verdict on arrival. Fails if the store does so temporarily. Damaged lists block nothing.
     pub async fn verdict(
         &self,
         sender: &Sender,
         accounts: &[AccountId],
         earlier: Verdict,
-    ) -> Option<AccountVerdict> {
+    ) -> Result<Option<AccountVerdict>> {
         let mut blocking = Vec::new();
         for some in accounts.chunks(READ_TOGETHER) {
-            let read = timeout(LISTS_TIMEOUT, self.store.sender_lists_of(some)).await;
-            match read.unwrap_or_else(|_| Err(Error::Unavailable("the lists of senders are late".into()))) {
+            match self.store.sender_lists_of(some).await {
                 Ok(all) => {
                     blocking
                         .extend(all.iter().filter(|(_, lists)| is_blocked(lists, sender)).map(|(id, _)| *id));
                 }
+                Err(error) if error.is_temporary() => return Err(error),
                 Err(error) => {
                     tracing::warn!(%error, "cannot read the spam filter, judging without it");
                     break;
                 }
             }
         }
-        (!blocking.is_empty()).then(|| account_verdicts::blocked(blocking, earlier, self.junk_score_tenths))
+        Ok((!blocking.is_empty())
+            .then(|| account_verdicts::blocked(blocking, earlier, self.junk_score_tenths)))
     }
 }

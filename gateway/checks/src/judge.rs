@@ -248,12 +248,18 @@ impl Judge {
     }
 
     /// Judges a message. A check that cannot be completed does not count against the message. Fails only if
-    /// the directory cannot return the policy and the rules of a recipient domain.
+    /// the directory cannot return the policy, the rules or the names of a recipient domain, or a recipient's
+    /// lists of senders.
     pub async fn judge(&self, message: MessageToCheck<'_>) -> Result<Judged> {
         let authors = author_domains(message.octets);
         let mut own_domains = Vec::new();
         for author in authors.iter().take(AUTHOR_DOMAINS) {
-            if let Ok(Some(domain)) = self.directory.receiving_domain(author).await {
+            let domain = match self.directory.receiving_domain(author).await {
+                // The replica of a node that is cut off cannot confirm that a domain is foreign.
+                Err(error) if error.is_temporary() && !self.directory.is_cut_off() => return Err(error),
+                found => found.ok().flatten(),
+            };
+            if let Some(domain) = domain {
                 own_domains.push(author.clone());
                 // A forger chooses a subdomain without an SPF record, so that of its domain counts too.
                 if matches!(self.directory.domain(author).await, Ok(None)) {
@@ -262,13 +268,13 @@ impl Judge {
             }
         }
         let inspect = Box::pin(self.inspector.inspect(&self.sources.resolver, &self.directory, message));
-        let (facts, mut signs) =
-            tokio::join!(gather(&self.sources, message, &authors, &own_domains), inspect);
+        let (facts, signs) = tokio::join!(gather(&self.sources, message, &authors, &own_domains), inspect);
+        let mut signs = signs?;
         let is_author_confirmed = is_author_confirmed(&facts, &self.policy);
         if is_author_confirmed {
             phishing::excuse_authenticated(&mut signs);
         }
-        let Consulted { advice, features, features_owner } = Box::pin(self.consult(&facts, message)).await;
+        let Consulted { advice, features, features_owner } = Box::pin(self.consult(&facts, message)).await?;
         let (judgement, domain_verdicts, account_verdicts) =
             self.decide_for(&facts, &signs, message, &advice).await?;
         let header = header_fields::fields(
@@ -299,8 +305,8 @@ impl Judge {
     }
 
     /// Returns the spam filter's advice for each of the message's `accounts`, and the words that weigh most.
-    async fn consult(&self, facts: &Facts, message: MessageToCheck<'_>) -> Consulted {
-        let Some(advisor) = &self.advisor else { return Consulted::default() };
+    async fn consult(&self, facts: &Facts, message: MessageToCheck<'_>) -> Result<Consulted> {
+        let Some(advisor) = &self.advisor else { return Ok(Consulted::default()) };
         let section = &message.octets[..header::length(message.octets)];
         let is_authenticated = is_author_confirmed(facts, &self.policy);
         // No list or forwarder vouches for an author of this system, or for one that it has found to be forged.
@@ -321,7 +327,8 @@ impl Judge {
         let features_owner = consultation.features_owner();
         let of_members = consultation.advise(members).await;
         advice.extend(of_members);
-        Consulted { advice, features, features_owner }
+        consultation.check_reads()?;
+        Ok(Consulted { advice, features, features_owner })
     }
 
     /// Judges the message by the policy and the rules of each recipient domain, and by the advice for each account.

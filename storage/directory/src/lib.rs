@@ -56,6 +56,7 @@ pub use access::web_session::WebSession;
 pub use accounts::account::{NewAccount, check_targets, held_error};
 pub use accounts::create_accounts::ACCOUNTS_BATCH;
 pub use accounts::create_accounts::AccountCreation;
+pub use accounts::recent_changes::LogPosition;
 pub use accounts::tenure::{Standing, Tenure};
 pub use addresses::occupants::{Holder, Occupant};
 pub use addresses::personal_alias::PersonalAlias;

@@ -156,6 +156,11 @@ impl Directory {
         self.shared.cache.age()
     }
 
+    /// Returns whether the database was unavailable at the last attempt, so that lookups read the local replica.
+    pub fn is_cut_off(&self) -> bool {
+        self.shared.cache.is_cut_off()
+    }
+
     /// Subscribes to the version of the latest change that this node has applied.
     pub fn subscribe(&self) -> watch::Receiver<u64> {
         self.shared.version.subscribe()

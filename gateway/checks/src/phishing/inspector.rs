@@ -13,7 +13,7 @@ use sterna_gateway_net::budget;
 use sterna_gateway_net::dns::Resolver;
 use sterna_gateway_smtp::codec::SmtpAddress;
 use sterna_storage_directory::{Directory, Domain};
-use sterna_storage_types::DomainName;
+use sterna_storage_types::{DomainName, Result};
 use tokio::time::Instant;
 
 use super::display_name::person_keys;
@@ -71,10 +71,10 @@ impl Content {
         content
     }
 
-    /// Returns the signs for those of the domains whose names are known.
-    async fn compare(self, domains: Vec<Arc<Domain>>, own_names: Vec<Option<Arc<OwnNames>>>) -> Vec<Sign> {
+    /// Returns the signs for each of the domains.
+    async fn compare(self, domains: Vec<Arc<Domain>>, own_names: Vec<Arc<OwnNames>>) -> Vec<Sign> {
         let compare = move || {
-            let known = domains.iter().zip(own_names).filter_map(|(domain, own)| Some((domain, own?)));
+            let known = domains.iter().zip(own_names);
             known.flat_map(|(domain, own)| self.signs(domain, &own)).collect::<Vec<_>>()
         };
         budget::spawn_compute(compare).await.unwrap_or_default()
@@ -117,32 +117,32 @@ impl Inspector {
         &self.lists
     }
 
-    /// Returns the signs in a message. A check that cannot be completed finds none.
+    /// Returns the signs in a message. A block list that does not answer gives none. Fails if the directory does.
     pub(crate) async fn inspect(
         &self,
         resolver: &Resolver,
         directory: &Directory,
         message: MessageToCheck<'_>,
-    ) -> Vec<Sign> {
+    ) -> Result<Vec<Sign>> {
         let mut domains: Vec<Arc<Domain>> = Vec::new();
         for id in message.domains.iter().take(DOMAIN_VERDICTS) {
-            domains
-                .extend(directory.domain_by_id(*id).await.ok().flatten().filter(|one| one.phishing_checks));
+            domains.extend(directory.domain_by_id(*id).await?.filter(|one| one.phishing_checks));
         }
         if domains.is_empty() && self.lists.is_empty() {
-            return Vec::new();
+            return Ok(Vec::new());
         }
         let sender = message.sender.as_ref().and_then(SmtpAddress::address).map(|one| one.domain().clone());
         let mut content = Content::of(directory, message.octets.clone(), sender).await;
         if let [(_, Some(only))] = message.accounts
-            && let Ok(Some(account)) = directory.account(*only).await
+            && let Some(account) = directory.account(*only).await?
         {
             content.reader.extend(person_keys(&account.name).into_iter().flatten());
         }
         let own_names = join_all(domains.iter().map(|domain| self.own_names.of(directory, domain)));
         let (own_names, mut signs) = tokio::join!(own_names, self.listings(resolver, &content));
+        let own_names = own_names.into_iter().collect::<Result<Vec<_>>>()?;
         signs.extend(content.compare(domains, own_names).await);
-        signs
+        Ok(signs)
     }
 
     /// Returns the signs in a message from another domain of this system. Block lists are not asked.
@@ -152,20 +152,21 @@ impl Inspector {
         domains: &[Arc<Domain>],
         octets: &Bytes,
         senders: PassedSenders,
-    ) -> Vec<Sign> {
+    ) -> Result<Vec<Sign>> {
         let PassedSenders { sender, confirmed } = senders;
         let domains: Vec<_> = domains.iter().filter(|domain| domain.phishing_checks).cloned().collect();
         if domains.is_empty() {
-            return Vec::new();
+            return Ok(Vec::new());
         }
         let content = Content::of(directory, octets.clone(), sender).await;
         let own_names = join_all(domains.iter().map(|domain| self.own_names.of(directory, domain))).await;
+        let own_names = own_names.into_iter().collect::<Result<Vec<_>>>()?;
         let is_authenticated = confirmed.is_some_and(|domain| content.originators.are_at(&domain));
         let mut signs = content.compare(domains, own_names).await;
         if is_authenticated {
             excuse_authenticated(&mut signs);
         }
-        signs
+        Ok(signs)
     }
 
     /// Looks up the sites in the domain block lists, and then the hosts below them.

@@ -110,6 +110,7 @@ impl Advisor {
             deadline: Instant::now() + ADVICE_TIMEOUT,
             content: OnceCell::new(),
             junk_opinion: OnceCell::new(),
+            failure: OnceCell::new(),
         }
     }
 
@@ -133,19 +134,24 @@ impl Advisor {
         Ok(Explanation { sender: consultation.sender, advice, features })
     }
 
-    /// Returns those of the accounts that have blocked the sender.
-    pub async fn blocking(&self, sender: &Sender, accounts: Vec<AccountId>) -> Vec<AccountId> {
-        let deadline = Instant::now() + ADVICE_TIMEOUT;
+    /// Returns those of the accounts that have blocked the sender. Fails if the store does so temporarily.
+    pub async fn blocking(&self, sender: &Sender, accounts: Vec<AccountId>) -> Result<Vec<AccountId>> {
         let check = |account: AccountId| async move {
-            let own = timeout_at(deadline, self.load(Owner::Account(account))).await.ok()??;
-            lists::is_blocked(&own.knowledge.lists, sender).then_some(account)
+            let own = self.load(Owner::Account(account)).await?;
+            let is_blocked = own.is_some_and(|own| lists::is_blocked(&own.knowledge.lists, sender));
+            Ok::<_, Error>(is_blocked.then_some(account))
         };
         let all: Vec<_> = accounts.into_iter().map(check).collect();
-        let found: Vec<_> = stream::iter(all).buffered(ADVICE_CONCURRENCY).collect().await;
-        found.into_iter().flatten().collect()
+        let mut results = stream::iter(all).buffered(ADVICE_CONCURRENCY);
+        let mut found = Vec::new();
+        while let Some(result) = results.next().await {
+            found.extend(result?);
+        }
+        Ok(found)
     }
 
-    async fn load(&self, owner: Owner) -> Option<Arc<Loaded>> {
+    /// Fails only with a temporary error. After any other, returns `None`.
+    async fn load(&self, owner: Owner) -> Result<Option<Arc<Loaded>>> {
         let read = async {
             let loaded = Loaded::new(owner, self.store.knowledge(owner).await?);
             if loaded.models.iter().any(|model| !model.has_languages()) {
@@ -153,12 +159,14 @@ impl Advisor {
             }
             Ok::<_, Error>(Arc::new(loaded))
         };
-        let loaded = self.cache.try_load(owner, Box::pin(read)).await;
-        loaded
-            .inspect_err(
-                |error| tracing::warn!(?owner, %error, "cannot read the spam filter, judging without it"),
-            )
-            .ok()
+        match self.cache.try_load(owner, Box::pin(read)).await {
+            Ok(loaded) => Ok(Some(loaded)),
+            Err(error) if error.is_temporary() => Err(Arc::unwrap_or_clone(error)),
+            Err(error) => {
+                tracing::warn!(?owner, %error, "cannot read the spam filter, judging without it");
+                Ok(None)
+            }
+        }
     }
 }
 
@@ -171,6 +179,8 @@ pub struct Consultation<'c> {
     content: OnceCell<Option<(Content, Features)>>,
     /// The first opinion that has counted against the message, and the recipient for which it was formed.
     junk_opinion: OnceCell<(Opinion, (DomainId, Option<AccountId>))>,
+    /// The first temporary failure of the store.
+    failure: OnceCell<Error>,
 }
 
 #[boxed]
@@ -186,6 +196,18 @@ impl Consultation<'_> {
         };
         let all: Vec<_> = recipients.iter().copied().map(advise).collect();
         stream::iter(all).buffered(ADVICE_CONCURRENCY).collect().await
+    }
+
+    /// Fails if the store has failed temporarily, so that the advice may lack a recipient's blocked senders.
+    pub fn check_reads(&self) -> Result<()> {
+        self.failure.get().cloned().map_or(Ok(()), Err)
+    }
+
+    async fn load(&self, owner: Owner) -> Option<Arc<Loaded>> {
+        self.advisor.load(owner).await.unwrap_or_else(|error| {
+            let _ = self.failure.set(error);
+            None
+        })
     }
 
     /// Returns the words that weigh most, if the classifier has counted against the message.
@@ -208,9 +230,9 @@ impl Consultation<'_> {
 
     async fn advise_one(&self, domain: DomainId, account: Option<AccountId>) -> Option<Advice> {
         let recipient = (domain, account);
-        let domain = self.advisor.load(Owner::Domain(domain)).await?;
+        let domain = self.load(Owner::Domain(domain)).await?;
         let own = match account {
-            Some(account) => Some(self.advisor.load(Owner::Account(account)).await?),
+            Some(account) => Some(self.load(Owner::Account(account)).await?),
             None => None,
         };
         let (advice, opinion) = self.weigh(own.as_deref(), &domain).await;
@@ -291,7 +313,7 @@ mod tests {
         let store = SpamStore::new(database.clone(), database, ClusterKey::random());
         let owner = Owner::Domain(DomainId(1));
         store.publish(owner, DomainId(1), &[vec![0; 8 + (1 << 16)]], &Reputation::default()).await.unwrap();
-        assert!(Advisor::new(store.clone(), true).load(owner).await.is_some());
+        assert!(Advisor::new(store.clone(), true).load(owner).await.unwrap().is_some());
         assert_eq!(Vec::from_iter(store.take_outdated()), [owner]);
         assert!(store.take_outdated().is_empty());
     }

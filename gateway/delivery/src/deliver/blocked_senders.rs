@@ -4,6 +4,7 @@ use sterna_gateway_checks::spam::Sender;
 use sterna_gateway_checks::{BlockedSenders, Verdict};
 use sterna_gateway_message::header;
 use sterna_gateway_smtp::codec::{ReversePath, SmtpAddress};
+use sterna_storage_types::Result;
 
 use super::envelope::{DeliveryTarget, Envelope};
 
@@ -19,11 +20,11 @@ pub(crate) async fn apply(
     original: Original<'_>,
     envelope: &mut Envelope,
     first: usize,
-) {
+) -> Result<()> {
     // The lists apply only to mail that was judged or submitted.
     let Some(lists) = lists.filter(|_| envelope.verdict.is_some() || envelope.origin.account.is_some())
     else {
-        return;
+        return Ok(());
     };
     let mut accounts = Vec::new();
     for recipient in &envelope.recipients[first..] {
@@ -36,7 +37,7 @@ pub(crate) async fn apply(
         }
     }
     if accounts.is_empty() {
-        return;
+        return Ok(());
     }
     let sender = Sender {
         // An allowed author is only exempt from a wider block here, and keeps the verdict on arrival.
@@ -45,8 +46,9 @@ pub(crate) async fn apply(
         ..Sender::claimed(&original.octets[..header::length(original.octets)])
     };
     let earlier = envelope.verdict.clone().unwrap_or_else(Verdict::of_submitted);
-    if let Some(verdict) = lists.verdict(&sender, &accounts, earlier).await {
+    if let Some(verdict) = lists.verdict(&sender, &accounts, earlier).await? {
         // The first verdict that names an account counts.
         envelope.account_verdicts.insert(0, verdict);
     }
+    Ok(())
 }

@@ -4,7 +4,7 @@ use sterna_gateway_checks::spam::{Advisor, Sender};
 use sterna_gateway_checks::{Action, Judged, PolicyConfig};
 use sterna_gateway_message::header;
 use sterna_gateway_smtp::codec::SmtpAddress;
-use sterna_storage_types::AccountId;
+use sterna_storage_types::{AccountId, Result};
 
 use super::receive::PendingMessage;
 
@@ -14,7 +14,7 @@ pub(super) async fn apply(
     policy: &PolicyConfig,
     is_author_confirmed: bool,
     message: &mut PendingMessage,
-) {
+) -> Result<()> {
     let mut accounts: Vec<AccountId> = Vec::new();
     // A user's list must not replace the verdict of a domain, which may put the message into quarantine.
     let is_ruled = |domain| {
@@ -29,7 +29,7 @@ pub(super) async fn apply(
     // Users may block their own domain and still write to themselves.
     accounts.retain(|id| message.submitter.is_none_or(|submitter| submitter.account != *id));
     if accounts.is_empty() {
-        return;
+        return Ok(());
     }
     accounts.sort_unstable();
     accounts.dedup();
@@ -38,8 +38,9 @@ pub(super) async fn apply(
         envelope: message.transaction.sender.as_ref().and_then(SmtpAddress::address),
         ..Sender::claimed(&message.octets[..header::length(&message.octets)])
     };
-    let blocking = advisor.blocking(&sender, accounts).await;
+    let blocking = advisor.blocking(&sender, accounts).await?;
     if !blocking.is_empty() {
         message.judged = Some(Judged::blocked(message.judged.take(), blocking, policy));
     }
+    Ok(())
 }

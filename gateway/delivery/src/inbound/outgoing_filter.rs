@@ -49,7 +49,7 @@ impl OutgoingFilter {
     /// # Errors
     ///
     /// The error is the reply to the client: `550` for spam and malware, `450` if the account has sent too
-    /// much spam or malware, and `451` if a filter defers the message.
+    /// much spam or malware, and `451` if a filter defers the message or the account's counter cannot be read.
     pub(super) async fn check(
         &self,
         acceptor: &Acceptor,
@@ -62,7 +62,10 @@ impl OutgoingFilter {
         match counters.total(counter(account.id)).await {
             Ok(count) if count >= OUTGOING_SPAM => return Err(SUSPENDED),
             Ok(_) => {}
-            Err(error) => tracing::debug!(%error, "cannot read the account's spam counter"),
+            Err(error) => {
+                tracing::debug!(%error, "cannot read the account's spam counter");
+                return Err(TRY_AGAIN);
+            }
         }
         let Some(found) = self.scan(peer, account, message).await? else { return Ok(()) };
         let id = message.id;

@@ -119,7 +119,7 @@ impl RecipientResolver {
             }
             ForwardPath::Mailbox(mailbox) => match mailbox.address() {
                 // A domain that receives the mail of its subdomains must not get that of the server's postmaster.
-                Some(_) if self.is_host_role_address(mailbox) && !self.is_host_a_domain().await => {
+                Some(_) if self.is_host_role_address(mailbox) && !self.is_host_a_domain().await? => {
                     (mailbox.clone(), Resolution::NotLocal { is_current: true })
                 }
                 Some(address) => {
@@ -156,8 +156,12 @@ impl RecipientResolver {
         Ok(self.directory.receiving_domain(name).await.map_err(lookup_failed)?.is_some())
     }
 
-    async fn is_host_a_domain(&self) -> bool {
-        matches!(self.directory.domain(&self.host).await, Ok(Some(_)))
+    async fn is_host_a_domain(&self) -> Result<bool, Reply> {
+        match self.directory.domain(&self.host).await {
+            // The replica lacks the name. Mail for the server's postmaster is still accepted.
+            Err(Error::Unavailable(_)) if self.directory.is_cut_off() => Ok(false),
+            found => Ok(found.map_err(lookup_failed)?.is_some()),
+        }
     }
 
     /// Returns whether the address is postmaster, abuse or mailer-daemon at this server's host name. People

@@ -400,7 +400,8 @@ impl SubmissionPolicy {
         }
         if let Some(advisor) = &self.shared.advisor {
             let is_confirmed = !author.names_other_domain;
-            blocked_senders::apply(advisor, &self.shared.policy, is_confirmed, &mut message).boxed().await;
+            let apply = blocked_senders::apply(advisor, &self.shared.policy, is_confirmed, &mut message);
+            apply.boxed().await.map_err(|_| TRY_AGAIN)?;
         }
         remove_forged_results(&mut message.octets, std::slice::from_ref(self.shared.recipients.host()));
         apply_cleanup(&mut message, &self.host);

@@ -227,8 +227,7 @@ impl Worker {
         let octets = async { Ok((mailing.message.clone(), ())) };
         further_domains::check(parts.deliverer.domain_checks(), &parts.directory, envelope, octets).await?;
         let arrived = Original { sender: &original.sender, octets: &mailing.arrived };
-        blocked_senders::apply(parts.deliverer.blocked_senders(), arrived, envelope, 0).await;
-        Ok(())
+        blocked_senders::apply(parts.deliverer.blocked_senders(), arrived, envelope, 0).await
     }
 
     /// Loads the message in the form that members get.

@@ -198,7 +198,7 @@ impl MailFilter {
                     &mut message.envelope,
                     before,
                 )
-                .await;
+                .await?;
             }
             waiting.extend(before..message.envelope.recipients.len());
         }
