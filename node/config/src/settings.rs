@@ -213,7 +213,8 @@ impl Config {
 
     /// Returns the settings of the body store.
     pub fn body_store(&self) -> BodyStoreConfig {
-        self.bodies.store_config(self.has_separate_bodies())
+        let folder = self.bodies.bucket().is_none().then(|| self.bodies.folder(&self.server.data));
+        BodyStoreConfig { folder, ..self.bodies.store_config(self.has_separate_bodies()) }
     }
 
     /// Returns the secret files in the configuration, as pairs of setting name and path.

@@ -34,6 +34,8 @@ pub struct BodyStoreConfig {
     pub cache_octets: u64,
     /// The cache of sealed frames on the local disk, if there is one.
     pub disk_cache: Option<DiskCacheConfig>,
+    /// The folder of the objects, unless they are in a bucket. Repacking leaves space on its disk.
+    pub folder: Option<PathBuf>,
     /// How long requests to the object store are retried before they fail with `Unavailable`.
     pub retry_timeout: Duration,
     /// How long an unreferenced object is kept before it is deleted. Must exceed the time that the slowest
@@ -76,6 +78,7 @@ impl Default for BodyStoreConfig {
             upload_octets: 128 << 20,
             cache_octets: 48 << 20,
             disk_cache: None,
+            folder: None,
             retry_timeout: Duration::from_secs(10),
             deletion_delay: Duration::from_secs(60 * 60),
             upload_timeout: Duration::from_secs(4 * 60 * 60),

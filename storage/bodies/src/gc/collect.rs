@@ -25,7 +25,7 @@ impl BodyStore {
         let mut memory = self.inner.collecting.lock().await;
         let mut collected = GcTotals::default();
         let unreferenced = self.collect_candidates(&mut collected).await;
-        let rewritten = self.collect_segments(&mut collected).await;
+        let rewritten = self.collect_segments(&mut memory, &mut collected).await;
         // Objects are deleted even if the earlier steps failed, because a full disk or object store accepts
         // no writes until something is deleted. For the same reason, the store clock is read from memory:
         // syncing it with the stored time may need a write. The time in memory may lag behind the stored

@@ -1,4 +1,4 @@
-//! Deletes unreferenced bodies and objects; repacks segments that are mostly garbage.
+//! Deletes unreferenced bodies and objects; repacks segments that have much garbage.
 
 pub(crate) mod collect;
 pub(crate) mod deletion;
@@ -6,3 +6,4 @@ mod lost_uploads;
 pub(crate) mod objects;
 pub(crate) mod repack;
 pub(crate) mod unreferenced;
+mod waste;

@@ -1,6 +1,7 @@
 //! Garbage collection of segments: schedules segments without live bodies for deletion, and repacks segments
-//! in which less than half of the data is live.
+//! in which less than half of the data is live, and as many partly empty ones as `waste` demands.
 
+use std::collections::HashMap;
 use std::time::Duration;
 
 use futures::{StreamExt, stream};
@@ -9,8 +10,9 @@ use sterna_storage_types::{BodyId, CompactSort, Error, Result};
 use tokio::time::Instant;
 
 use super::unreferenced::schedule_deletion;
+use super::waste::is_partly_empty;
 use crate::config::BODIES_BATCH;
-use crate::gc_state::GcTotals;
+use crate::gc_state::{GcState, GcTotals, Waste};
 use crate::packing::pack::{
     BODIES_BATCH_TIME, PackableBody, PackedFrom, SegmentDraft, owners, read_owners_ahead,
 };
@@ -21,6 +23,8 @@ use crate::store::BodyStore;
 
 /// Segments whose live data is measured at the same time.
 const LOOKS_CONCURRENCY: usize = 8;
+/// Time after which a run repacks no further partly empty segment, so that it does not hold up deletions.
+const REPACK_TIME: Duration = Duration::from_secs(60);
 
 /// What to do with a segment.
 enum SegmentLiveness {
@@ -30,21 +34,63 @@ enum SegmentLiveness {
     PendingDeletion,
     /// Repack the segment: only these bodies are live.
     Sparse(Vec<BodyId>),
+    /// Repack the segment only if the store wastes too much.
+    PartlyEmpty(Waste, Vec<BodyId>),
+}
+
+/// The repacking of one run.
+struct Repacking {
+    draft: SegmentDraft,
+    /// The segments from which bodies were copied.
+    replaced: Vec<SegmentId>,
 }
 
 impl BodyStore {
-    /// Checks all segments that have lost bodies since the last run.
-    pub(crate) async fn collect_segments(&self, collected: &mut GcTotals) -> Result<()> {
-        let mut left = GARBAGE_OCTETS.all();
-        let mut sparse = Vec::new();
+    /// Checks all segments that have lost bodies since the last run, and repacks segments.
+    pub(crate) async fn collect_segments(
+        &self,
+        memory: &mut GcState,
+        collected: &mut GcTotals,
+    ) -> Result<()> {
+        let mut repacking = Repacking { draft: SegmentDraft::new(), replaced: Vec::new() };
+        self.check_segments(memory, &mut repacking, collected).await?;
+        let repacked = self.repack_excess(memory, &mut repacking).await;
+        self.write_segment(repacking.draft).await?;
+        for segment in repacking.replaced {
+            collected.rewritten += 1;
+            if let SegmentLiveness::PendingDeletion = self.look(segment).await? {
+                collected.pending_deletion += 1;
+            }
+        }
+        repacked
+    }
 
-        let mut draft = SegmentDraft::new();
+    /// Repacks the sparse segments, and notes the partly empty ones in `memory`. These stay in `GARBAGE_OCTETS`, so
+    /// they are found again after a restart, and by the next owner of their shard.
+    async fn check_segments(
+        &self,
+        memory: &mut GcState,
+        repacking: &mut Repacking,
+        collected: &mut GcTotals,
+    ) -> Result<()> {
+        let mut left = GARBAGE_OCTETS.all();
+        let mut partly_empty = HashMap::new();
         while !left.is_empty() {
             let page = self.collected_page(&mut left).await?;
-            let segments = GARBAGE_OCTETS.keys(&page)?;
-            let looks: Vec<_> = segments.iter().map(|segment| self.look(*segment)).collect();
+            let mut changed = Vec::new();
+            for (key, counter) in &page {
+                let segment = GARBAGE_OCTETS.parse(key)?;
+                let counter = counter.to_vec();
+                if let Some((_, waste)) = memory.partly_empty.get(&segment).filter(|known| known.0 == counter)
+                {
+                    partly_empty.insert(segment, (counter, *waste));
+                } else {
+                    changed.push((segment, counter));
+                }
+            }
+            let looks: Vec<_> = changed.iter().map(|(segment, _)| self.look(*segment)).collect();
             let looks: Vec<_> = stream::iter(looks).buffered(LOOKS_CONCURRENCY).collect().await;
-            for (segment, look) in segments.into_iter().zip(looks) {
+            for ((segment, counter), look) in changed.into_iter().zip(looks) {
                 let look = match look {
                     Err(error @ Error::Corrupt(_)) => {
                         tracing::error!(segment = %ObjectName::Segment(segment).path(), %error, "corrupt segment skipped by garbage collection");
@@ -53,30 +99,52 @@ impl BodyStore {
                     look => look?,
                 };
                 match look {
-                    SegmentLiveness::Nothing => {}
                     SegmentLiveness::PendingDeletion => collected.pending_deletion += 1,
-                    // Repacking is skipped while the object store is unavailable: each run would read the
-                    // bodies again, but could not write them.
-                    SegmentLiveness::Sparse(_) if self.inner.objects.is_away() => {}
-                    SegmentLiveness::Sparse(_) if self.has_lagging_standby().await? => {}
-                    SegmentLiveness::Sparse(bodies) => {
-                        sparse.push(segment);
-                        if let Err(error) = self.copy_live_bodies(segment, &bodies, &mut draft).await {
-                            tracing::error!(segment = %ObjectName::Segment(segment).path(), %error, "repacking a segment failed");
-                        }
+                    SegmentLiveness::PartlyEmpty(waste, _) => {
+                        partly_empty.insert(segment, (counter, waste));
                     }
+                    SegmentLiveness::Sparse(bodies) if self.may_repack().await? => {
+                        self.repack(segment, &bodies, repacking).await;
+                    }
+                    SegmentLiveness::Sparse(_) | SegmentLiveness::Nothing => {}
                 }
             }
         }
+        memory.partly_empty = partly_empty;
+        Ok(())
+    }
 
-        self.write_segment(draft).await?;
-        for segment in sparse {
-            collected.rewritten += 1;
-            if let SegmentLiveness::PendingDeletion = self.look(segment).await? {
-                collected.pending_deletion += 1;
+    /// Repacks partly empty segments, as far as the store wastes too much.
+    async fn repack_excess(&self, memory: &mut GcState, repacking: &mut Repacking) -> Result<()> {
+        let begun = Instant::now();
+        let excess = self.excess_segments(memory).await?;
+        for segment in excess {
+            if begun.elapsed() >= REPACK_TIME
+                || !self.may_repack().await?
+                || !self.has_space_to_repack(memory).await?
+            {
+                break;
+            }
+            memory.partly_empty.remove(&segment);
+            let look = self.look(segment).await?;
+            if let SegmentLiveness::Sparse(bodies) | SegmentLiveness::PartlyEmpty(_, bodies) = look {
+                self.repack(segment, &bodies, repacking).await;
             }
         }
         Ok(())
+    }
+
+    /// Returns `false` while the object store is unavailable or a standby lags. Each run would then read the bodies
+    /// again, but could not move them.
+    async fn may_repack(&self) -> Result<bool> {
+        Ok(!self.inner.objects.is_away() && !self.has_lagging_standby().await?)
+    }
+
+    async fn repack(&self, segment: SegmentId, bodies: &[BodyId], repacking: &mut Repacking) {
+        repacking.replaced.push(segment);
+        if let Err(error) = self.copy_live_bodies(segment, bodies, &mut repacking.draft).await {
+            tracing::error!(segment = %ObjectName::Segment(segment).path(), %error, "repacking a segment failed");
+        }
     }
 
     /// Measures the live data in the segment. Schedules the segment for deletion if it has none.
@@ -92,12 +160,37 @@ impl BodyStore {
         bodies: &[BodyId],
         draft: &mut SegmentDraft,
     ) -> Result<()> {
+        let living = self.live_bodies(segment, bodies).await?;
+        let end_of = |offset: u64, record: &BodyRecord| offset + record.header.sealed_octets();
+        let Some(begin) = living.first().map(|(offset, _)| *offset) else { return Ok(()) };
+        let span =
+            begin..living.iter().map(|(offset, body)| end_of(*offset, &body.record)).fold(begin, u64::max);
+        // The garbage between the bodies is read too, because a bucket charges for each request.
+        let octets = self.inner.objects.get(ObjectName::Segment(segment), span).await?;
+        for (offset, mut body) in living {
+            tokio::task::coop::consume_budget().await;
+            let sealed =
+                octets.slice((offset - begin) as usize..(end_of(offset, &body.record) - begin) as usize);
+            if !self.is_intact(body.id, &body.record, &sealed).await? {
+                continue;
+            }
+            body.parts.push(sealed);
+            draft.push(PackedFrom::Packed(segment, offset), body);
+            if self.is_full(draft) {
+                self.write_segment(std::mem::replace(draft, SegmentDraft::new())).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns those of the bodies that are still in the segment, without their octets, by ascending offset.
+    async fn live_bodies(&self, segment: SegmentId, bodies: &[BodyId]) -> Result<Vec<(u64, PackableBody)>> {
+        let mut living = Vec::with_capacity(bodies.len());
         for ids in bodies.chunks(BODIES_BATCH) {
             let mut tx = self.inner.db.begin();
             let mut begun = Instant::now();
             Self::read_records_ahead(&mut tx, ids.iter().copied());
             read_owners_ahead(&mut tx, ids);
-            let mut living = Vec::with_capacity(ids.len());
             for id in ids {
                 if begun.elapsed() >= BODIES_BATCH_TIME {
                     (tx, begun) = (self.inner.db.begin(), Instant::now());
@@ -106,25 +199,13 @@ impl BodyStore {
                 if let BodyLocation::Segment(at, offset) = record.place
                     && at == segment
                 {
-                    living.push((offset, *id, record, owners(&mut tx, *id).await?));
-                }
-            }
-            living.compact_sort_by_key(|(offset, ..)| *offset);
-            let range = |offset: u64, record: &BodyRecord| offset..offset + record.header.sealed_octets();
-            let ranges: Vec<_> = living.iter().map(|(offset, _, record, _)| range(*offset, record)).collect();
-            let sealed = self.inner.objects.get_ranges(ObjectName::Segment(segment), &ranges).await?;
-            for ((offset, id, record, owners), sealed) in living.into_iter().zip(sealed) {
-                if !self.is_intact(id, &record, &sealed).await? {
-                    continue;
-                }
-                let body = PackableBody { id, record, owners, parts: vec![sealed] };
-                draft.push(PackedFrom::Packed(segment, offset), body);
-                if self.is_full(draft) {
-                    self.write_segment(std::mem::replace(draft, SegmentDraft::new())).await?;
+                    let owners = owners(&mut tx, *id).await?;
+                    living.push((offset, PackableBody { id: *id, record, owners, parts: Vec::new() }));
                 }
             }
         }
-        Ok(())
+        living.compact_sort_by_key(|(offset, _)| *offset);
+        Ok(living)
     }
 
     /// Returns whether `sealed` can be decrypted. This check prevents a corrupted read from replacing good
@@ -170,8 +251,12 @@ async fn look(tx: &mut Transaction, segment: SegmentId, delay: Duration) -> Resu
         return Ok(SegmentLiveness::PendingDeletion);
     }
     let record = SegmentRecord::decode(&value)?;
+    let waste =
+        Waste { octets: record.body_octets.saturating_sub(live_octets), segment_octets: record.body_octets };
     Ok(if live_octets * 2 < record.body_octets {
         SegmentLiveness::Sparse(bodies)
+    } else if is_partly_empty(waste) {
+        SegmentLiveness::PartlyEmpty(waste, bodies)
     } else {
         // The next deletion of a body lists the segment again.
         GARBAGE_OCTETS.at(segment).clear(tx);

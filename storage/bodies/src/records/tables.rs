@@ -64,7 +64,8 @@ tables! {
         database: Mail, stripe: Part("segment"), owner: Installation,
         ..presets::follows("BODIES")
     }
-    /// The octets of the bodies that have left a segment since garbage collection has checked it.
+    /// The octets of the bodies that have left a segment since garbage collection has checked it and found
+    /// little garbage.
     pub(crate) GARBAGE_OCTETS: Counter {
         key: [b"bw", segment: SegmentId],
         database: Mail, stripe: Part("segment"), owner: Installation,

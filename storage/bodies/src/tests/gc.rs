@@ -138,6 +138,67 @@ async fn checked_segment_is_not_checked_again() {
     assert_eq!(known().await, 0);
 }
 
+/// Settings with which six bodies of [`fill_segments`] make a segment.
+fn small_segments() -> BodyStoreConfig {
+    BodyStoreConfig { segment_octets: 240_000, ..config() }
+}
+
+/// Writes a segment of six bodies for each number, and drops as many of them. Returns the remaining bodies.
+async fn fill_segments(fixture: &Fixture, dropped: &[u32]) -> Vec<BodyId> {
+    let mut kept = Vec::new();
+    for count in dropped {
+        let mut ids = Vec::new();
+        for _ in 0..6 {
+            ids.push(fixture.put(&noise(1, 40_000), owner(1)).await);
+        }
+        assert_eq!(fixture.bodies.pack_once().await.expect("packs").segments, 1);
+        for id in ids.drain(..*count as usize) {
+            fixture.drop_reference(id, owner(1)).await;
+        }
+        kept.extend(ids);
+    }
+    kept
+}
+
+#[tokio::test]
+async fn space_returns_after_a_third_is_deleted() {
+    let (fixture, switch) = Fixture::with_faults(small_segments()).await;
+    let kept = fill_segments(&fixture, &[2; 24]).await;
+    switch.ranges.lock().clear();
+    assert_eq!(fixture.bodies.run_gc().await.expect("collects").rewritten, 19, "five may stay as they are");
+    let requests = switch.ranges.lock().iter().filter(|range| range.end - range.start > 40_000).count();
+    assert_eq!(requests, 19, "each segment is read with one request");
+    assert_eq!(fixture.bodies.run_gc().await.expect("collects").rewritten, 0);
+    assert_eq!(fixture.files().len(), 5 + 13);
+    assert_eq!(fixture.verify().await, []);
+    for id in kept {
+        assert_eq!(read(&fixture.bodies, id).await.expect("reads"), noise(1, 40_000));
+    }
+}
+
+#[tokio::test]
+async fn emptiest_segments_are_repacked_first() {
+    let fixture = Fixture::with(small_segments()).await;
+    fill_segments(&fixture, &[0; 12]).await;
+    fill_segments(&fixture, &[2, 3, 2]).await;
+    assert_eq!(fixture.bodies.run_gc().await.expect("collects").rewritten, 0, "the store wastes little");
+    fill_segments(&fixture, &[2, 2]).await;
+    // Eleven bodies are garbage, and eight are tolerated. A restart forgets none of them.
+    let restarted = Fixture::open(&fixture.db, &fixture.objects, small_segments()).await;
+    assert_eq!(restarted.run_gc().await.expect("collects").rewritten, 1);
+    assert_eq!(restarted.run_gc().await.expect("collects").rewritten, 0);
+}
+
+#[tokio::test]
+async fn partly_empty_segments_wait_for_free_space() {
+    // A folder that does not exist has no free space.
+    let parent = tempfile::tempdir().expect("a temporary folder");
+    let folder = Some(parent.path().join("missing"));
+    let fixture = Fixture::with(BodyStoreConfig { folder, ..small_segments() }).await;
+    fill_segments(&fixture, &[3, 3, 3, 4]).await;
+    assert_eq!(fixture.bodies.run_gc().await.expect("collects").rewritten, 1, "only the sparse segment");
+}
+
 #[tokio::test]
 async fn body_is_shared_or_deleted_never_both() {
     let fixture = Fixture::new().await;
