@@ -12,7 +12,7 @@ use super::acceptor::Acceptor;
 use crate::backup_mx::Primary;
 use crate::deliver::expand::ResolvedRecipient;
 use crate::deliver::storage_reply;
-use crate::scripts::MailFilter;
+use crate::scripts::{MailFilter, ScriptCache};
 
 /// Reply to a remote recipient if the client may not relay.
 pub const RELAYING_DENIED: Reply = Reply::new(550, EnhancedCode(5, 7, 1), "Relaying denied");
@@ -23,6 +23,7 @@ pub struct RecipientResolver {
     directory: Directory,
     quotas: QuotaSource,
     host: DomainName,
+    scripts: ScriptCache,
 }
 
 /// The store that is asked whether an account has free quota.
@@ -77,7 +78,7 @@ pub struct Admission {
 impl RecipientResolver {
     /// Creates a resolver that uses this node's directory. `host` is the name in this server's greeting.
     pub fn new(directory: Directory, quotas: impl Into<QuotaSource>, host: DomainName) -> Self {
-        Self { directory, quotas: quotas.into(), host }
+        Self { directory, quotas: quotas.into(), host, scripts: ScriptCache::default() }
     }
 
     /// Returns the directory of domains and accounts.
@@ -106,7 +107,7 @@ impl RecipientResolver {
         };
         let directory = self.directory.clone();
         let host = self.host.clone();
-        Some(MailFilter::new(directory, mail.clone(), deliverer.clone(), host))
+        Some(MailFilter::with_cache(directory, mail.clone(), deliverer.clone(), host, self.scripts.clone()))
     }
 
     /// Resolves a recipient for a message of `size_octets`. Fails with `550 5.1.1` if the recipient does not

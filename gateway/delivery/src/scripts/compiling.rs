@@ -34,7 +34,7 @@ pub(super) async fn reserve(reservation: &mut Option<Reservation>, octets: usize
 
 /// Compiled scripts by the hash of their text. Cheap to clone; clones share the entries.
 #[derive(Clone)]
-pub(super) struct ScriptCache(Cache<[u8; 32], Compiled>);
+pub(crate) struct ScriptCache(Cache<[u8; 32], Compiled>);
 
 impl Default for ScriptCache {
     fn default() -> Self {

@@ -55,7 +55,18 @@ pub struct MailFilter {
 impl MailFilter {
     /// Creates a filter. `host` is this server's name.
     pub fn new(directory: Directory, mail: MailStore, deliverer: Deliverer, host: DomainName) -> Self {
-        Self { directory, mail, deliverer, host, cache: ScriptCache::default() }
+        Self::with_cache(directory, mail, deliverer, host, ScriptCache::default())
+    }
+
+    /// Like [`Self::new`], with compiled scripts that outlast the filter.
+    pub(crate) fn with_cache(
+        directory: Directory,
+        mail: MailStore,
+        deliverer: Deliverer,
+        host: DomainName,
+        cache: ScriptCache,
+    ) -> Self {
+        Self { directory, mail, deliverer, host, cache }
     }
 
     /// Runs the scripts of all local recipients, including the recipients that a script forwards to.

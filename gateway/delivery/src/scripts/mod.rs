@@ -24,6 +24,7 @@ mod rejection;
 mod results;
 pub mod return_path;
 
+pub(crate) use compiling::ScriptCache;
 pub use compiling::parse_within_budget;
 pub use follow_up::FollowUp;
 pub use mail_filter::MailFilter;
