@@ -4,31 +4,34 @@ use std::collections::HashSet;
 
 use sterna_node_api::finding::{Finding, State};
 use sterna_node_api::text;
-use sterna_storage_directory::{AddressGroup, DIRECTORY_PAGE_ITEMS, Directory, GroupSenders};
+use sterna_storage_directory::{AddressGroup, Directory, GroupSenders};
 use sterna_storage_types::{DomainName, Result, boxed};
 
 /// Members from which a group counts as large, with those of the groups in it.
 const LARGE_GROUP_MEMBERS: usize = 20;
+/// Groups that are read at once.
+const READ_GROUPS: usize = 100;
 /// Groups that the finding names.
 const NAMED_GROUPS: usize = 20;
 
 /// Returns a finding if the domain has large groups that anyone may write to.
 #[boxed]
 pub async fn check_open_groups(directory: &Directory, domain: &DomainName) -> Result<Option<Finding>> {
+    let Some(id) = directory.domain(domain).await?.map(|domain| domain.id) else { return Ok(None) };
     let mut open = Vec::new();
-    let mut after: Option<String> = None;
+    let mut after = None;
     loop {
-        let page = directory.groups(domain, after.as_deref(), DIRECTORY_PAGE_ITEMS).await?;
-        for group in page.items {
+        let groups = directory.groups_by_id(id, after, READ_GROUPS).await?;
+        let Some(last) = groups.last() else { break };
+        after = Some(last.id);
+        for group in groups {
             if group.senders == GroupSenders::Anyone && is_large(directory, group.clone()).await? {
                 open.push(group.address.to_string());
             }
         }
-        after = page.next;
-        if after.is_none() {
-            return Ok(finding(domain, &open));
-        }
     }
+    open.sort_by_cached_key(|address| address.to_lowercase());
+    Ok(finding(domain, &open))
 }
 
 async fn is_large(directory: &Directory, group: AddressGroup) -> Result<bool> {

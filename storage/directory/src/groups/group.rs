@@ -273,6 +273,17 @@ impl Directory {
         Ok(Page { items: groups, next })
     }
 
+    /// Lists the groups of a domain, lowest id first, starting after `after`. Unlike [`Self::groups`], reads no other
+    /// addresses, and gives owners and named senders as they are stored.
+    pub async fn groups_by_id(
+        &self,
+        domain: DomainId,
+        after: Option<u64>,
+        limit: usize,
+    ) -> Result<Vec<AddressGroup>> {
+        self.records::<GroupRecord, _>(GROUPS.of(domain).after(after), limit).await
+    }
+
     /// Returns the group with this address. Fails with `NotFound` if there is none.
     pub(crate) async fn existing_group(&self, address: &Address) -> Result<AddressGroup> {
         self.group(address).await?.ok_or_else(|| missing(address))

@@ -9,10 +9,20 @@ use crate::lifecycle::last_access;
 use crate::model::Account;
 use crate::records::{AccountRecord, Fate};
 use crate::store::DIRECTORY_PAGE;
-use crate::tables::RESTORABLE_ACCOUNTS_BY_TIME;
+use crate::tables::{LAST_ACCESSES, RESTORABLE_ACCOUNTS_BY_TIME};
 
-/// Returns the key of a closed account's record. Searches the index of all closed accounts.
+/// Returns the key of a closed account's record. Searches the index of all closed accounts, unless the account's
+/// last access names its place there.
 pub(super) async fn key_of(database: &Database, id: AccountId) -> Result<Option<Bytes>> {
+    let mut tx = database.begin();
+    let accesses = tx.page(&LAST_ACCESSES.of(id).range(), DIRECTORY_PAGE).await?.pairs;
+    for last in LAST_ACCESSES.values(&accesses)? {
+        if let Fate::Closed(due) = last.fate
+            && let Some(key) = RESTORABLE_ACCOUNTS_BY_TIME.at(due, id).get_snapshot(&mut tx).await?
+        {
+            return Ok(Some(key));
+        }
+    }
     let mut pager = Pager::new(RESTORABLE_ACCOUNTS_BY_TIME.all(), DIRECTORY_PAGE);
     while let Some(page) = pager.next(database).await? {
         let entries = RESTORABLE_ACCOUNTS_BY_TIME.entries(&page)?;

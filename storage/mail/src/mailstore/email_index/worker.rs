@@ -46,6 +46,9 @@ impl MailStore {
 
     /// Works on each account that is due for one time slice.
     pub(in crate::mailstore) async fn index_due_accounts(&self, shards: &Shards) -> Result<Outcome> {
+        if shards.owned().is_empty() {
+            return Ok(Outcome::CAUGHT_UP);
+        }
         let mut pager = Pager::new(DUE_EMAIL_INDEXES.all(), LISTED_KEYS);
         let mut has_more = false;
         let mut has_failed = false;
