@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use serde_json::Value;
 use sterna_gateway_checks::filters::learning::FilterTrainer;
 use sterna_gateway_delivery::inbound::submission::Submission;
 use sterna_gateway_login::Authenticator;
@@ -13,7 +14,7 @@ use sterna_node_mailbox::context::MailboxContext;
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::{MailStore, max_stored_octets};
-use sterna_storage_types::AccountId;
+use sterna_storage_types::{AccountId, Cache};
 use tokio::sync::OwnedSemaphorePermit;
 
 use crate::domain_states::DomainStates;
@@ -29,6 +30,8 @@ pub(crate) const JMAP_CONCURRENT_REQUESTS: usize = 8;
 pub(crate) const JMAP_CONCURRENT_UPLOADS: usize = 4;
 /// Maximum number of WebSockets of one account on one node.
 const JMAP_SOCKETS: usize = 32;
+/// Number of states of session objects that a node caches. Each takes about 200 octets.
+const CACHED_SESSION_STATES: u64 = 10_000;
 
 /// JMAP settings. Their ranges are checked when the configuration is loaded.
 #[derive(Debug, Clone)]
@@ -80,6 +83,8 @@ pub struct JmapContext {
     pub(crate) services: JmapServices,
     pub(crate) config: JmapConfig,
     pub(crate) domain_states: DomainStates,
+    /// The states of session objects, by a hash of their inputs.
+    pub(crate) session_states: Cache<[u8; 32], Value>,
     requests: Permits<AccountId>,
     uploads: Permits<AccountId>,
     sockets: Permits<AccountId>,
@@ -92,6 +97,7 @@ impl JmapContext {
             services,
             config,
             domain_states: DomainStates::default(),
+            session_states: Cache::new(CACHED_SESSION_STATES),
             requests: Permits::new(JMAP_CONCURRENT_REQUESTS),
             uploads: Permits::new(JMAP_CONCURRENT_UPLOADS),
             sockets: Permits::new(JMAP_SOCKETS),

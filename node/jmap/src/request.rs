@@ -19,6 +19,7 @@ use crate::protocol::request_budget::RequestBudget;
 use crate::store::blobs::BlobReader;
 use crate::store::emails::{EmailFinder, Mail};
 use crate::store::folders::{Folders, Viewer};
+use crate::store::passed_mail::PassedMail;
 
 /// The capability of RFC 8621, to which the types Email, Mailbox and Thread belong.
 pub(crate) const MAIL: &str = "urn:ietf:params:jmap:mail";
@@ -40,6 +41,8 @@ pub(crate) struct Request<'c> {
     pub(crate) budget: RequestBudget,
     /// Octets that `Blob/get` and `Blob/upload` have read from stored files.
     pub(crate) read_octets: AtomicU64,
+    /// A call that only reads leaves the result of [`Self::mail`] here for the next one.
+    pub(crate) passed: PassedMail,
 }
 
 impl<'c> Request<'c> {
@@ -83,7 +86,7 @@ impl<'c> Request<'c> {
     /// Opens the mailboxes and Emails of the account that the user may see.
     pub(crate) async fn mail(&self) -> MethodResult<Mail> {
         self.budget.pause().await;
-        Ok(Mail::open(self.store(), self.viewer()).await?)
+        Ok(self.passed.open(self.store(), self.viewer()).await?)
     }
 
     /// Like [`Self::mail`], for the states after a change. Does not fail if the change was too large to be

@@ -214,6 +214,7 @@ pub(crate) async fn answer(
         created,
         budget: budget.clone(),
         read_octets: 0.into(),
+        passed: Default::default(),
     };
     let mut responses = ResponseList {
         list: Vec::new(),

@@ -70,6 +70,11 @@ fn attachments_octets(message_octets: u64) -> u64 {
     message_octets.saturating_sub(text_octets) / 78 * 57
 }
 
+/// Returns the time on which the capabilities of an account depend.
+pub(super) fn start_of_day() -> Timestamp {
+    Day::from_timestamp(Timestamp::now()).start()
+}
+
 /// Returns the capabilities of an account.
 pub(crate) fn account(message_octets: u64) -> Value {
     json!({
@@ -89,7 +94,7 @@ pub(crate) fn account(message_octets: u64) -> Value {
                 "DSN": [],
                 "REQUIRETLS": [],
                 // Counted from the start of the day, so that the session object changes only once a day.
-                "FUTURERELEASE": hold::limits(Day::from_timestamp(Timestamp::now()).start()),
+                "FUTURERELEASE": hold::limits(start_of_day()),
             },
         },
         VACATION: {},

@@ -101,6 +101,7 @@ impl Method {
 
     /// Runs the method, if the caller has its right.
     pub(crate) async fn call(&self, request: &mut Request<'_>, arguments: Value) -> MethodResult<Responses> {
+        request.passed.begin_call(self.right.allows_changes());
         let named = arguments.get("accountId").and_then(Value::as_str);
         request.account = accounts::open(request.context, &request.user, self.right, named).await?;
         (self.run)(request, arguments).await

@@ -34,7 +34,7 @@ use sterna_storage_types::{Credential, Error, Secret};
 use super::calls::{self, Caller, Failure, RequestError, RequestErrorType, RequestObject};
 use super::capabilities::JMAP_REQUEST_OCTETS;
 use super::cross_site::{self, OtherSites};
-use super::session::{add_shared_accounts, session};
+use super::session::{add_shared_accounts, session, session_state};
 use super::websocket;
 use crate::accounts;
 use crate::context::JmapContext;
@@ -285,7 +285,7 @@ async fn call(
             return discard(&mut pieces, JMAP_REQUEST_OCTETS as u64, unavailable(&error)).await;
         }
     };
-    let state = session(&context, &account, &base(&context, is_public, &parts.headers))["state"].take();
+    let state = session_state(&context, &account, &base(&context, is_public, &parts.headers));
     let peer = Peer { address: client.peer, tls: None };
     let context = &*context;
     let caller = Caller { account, credential, peer: &peer };
@@ -540,7 +540,7 @@ async fn open_socket(
     let Some(permit) = context.socket_permit(account.id) else {
         return problem(StatusCode::TOO_MANY_REQUESTS, "the account has too many WebSockets");
     };
-    let state = session(&context, &account, &base)["state"].take();
+    let state = session_state(&context, &account, &base);
     let session = websocket::Session {
         context,
         account,

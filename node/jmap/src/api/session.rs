@@ -45,6 +45,15 @@ pub(crate) fn session(context: &JmapContext, account: &Account, base: &str) -> V
     session
 }
 
+/// Returns the `state` of [`session`]. Each response has it, so it is cached by all its inputs that can change.
+pub(super) fn session_state(context: &JmapContext, account: &Account, base: &str) -> Value {
+    let push_key = context.services.push.as_ref().map(|push| push.public_key());
+    let day = capabilities::start_of_day().as_secs();
+    let inputs = format!("{}\n{}\n{day}\n{push_key:?}\n{base}", account.id, account.address);
+    let key = *blake3::hash(inputs.as_bytes()).as_bytes();
+    context.session_states.get_with(key, || session(context, account, base)["state"].take())
+}
+
 /// Returns the Account object of the user's own account.
 pub(super) fn own_account(user: &Account, message_octets: u64) -> Value {
     let mut capabilities = capabilities::account(message_octets);

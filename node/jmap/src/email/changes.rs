@@ -14,6 +14,7 @@ use crate::protocol::ids::{self, EmailId, ThreadId};
 use crate::protocol::request_budget::{Held, RequestBudget};
 use crate::request::Request;
 use crate::store::email_state::{EmailState, Page, cannot_calculate};
+use crate::store::emails::Mail;
 
 /// Maximum changes of the log that a call reads. The pages of `/changes` divide these between them, so that
 /// each object appears on one page, with the net effect of its changes.
@@ -79,12 +80,13 @@ async fn respond<Id: Copy + Eq + Hash + ToString>(
     state_of: fn(&EmailIndex) -> EmailState,
     changed: fn(&EmailChange) -> Option<Changed<Id>>,
 ) -> MethodResult {
-    let mut index = request.mail().await?.index;
+    let Mail { folders, mut index } = request.mail().await?;
     let current = state_of(&index);
     let (mut state, view) = EmailState::resolve(&since_state, &index)?;
     let last = current.end_since(&state, &index);
     let end = state.page.map_or(last, |page| page.end).min(state.position + JMAP_LOGGED_CHANGES);
     let (changes, _held) = read_log(&mut index, &request.budget, &view, state.position..end).await?;
+    request.passed.leave(Mail { folders, index });
     let all = net_effects(changes.iter().filter_map(changed));
     let first = state.page.map_or(0, |page| page.reported as usize).min(all.len());
     let page = &all[first..all.len().min(first + most)];

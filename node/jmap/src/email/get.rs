@@ -55,7 +55,8 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
             None => not_found.push(id.clone()),
         }
     }
-    let emails = request.finder().in_index(index).find(&known).await?;
+    let mut finder = request.finder().in_index(index);
+    let emails = finder.find(&known).await?;
     let missing =
         known.iter().zip(&emails).filter(|(_, email)| email.is_none()).map(|(id, _)| id.to_string());
     not_found.extend(missing);
@@ -65,6 +66,9 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     for step in emails.chunks(JMAP_PARALLEL_READS) {
         let step = step.iter().map(|email| object(request, &properties, &folders, email, &output));
         list.extend(try_join_all(step).await?);
+    }
+    if let Some(index) = finder.into_index() {
+        request.passed.leave(Mail { folders, index });
     }
     Ok(object_of([
         ("accountId", ids::account(request.id()).into()),

@@ -94,6 +94,7 @@ pub(crate) async fn query(request: &mut Request<'_>, given: Value) -> MethodResu
     if mail.index.is_mixed() {
         state.push_str(".mixed");
     }
+    request.passed.leave(mail);
     let total = counted.unwrap_or(found.len());
     Ok(window.page(&ids::account(request.id()), &state, ResultPage { start: wanted.start, ids, total }))
 }

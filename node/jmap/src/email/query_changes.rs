@@ -85,6 +85,7 @@ pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
             .collect(),
         total: total.filter(|_| given.calculate_total),
     };
+    request.passed.leave(mail);
     changes.response(request.id(), given.max_changes)
 }
 

@@ -42,5 +42,7 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
     };
     let objects =
         threads.into_iter().zip(emails).filter(|(_, emails)| !emails.is_empty()).map(object).collect();
-    Ok(given.select(&ids::account(request.id()), &mail.thread_state(), objects))
+    let state = mail.thread_state();
+    request.passed.leave(mail);
+    Ok(given.select(&ids::account(request.id()), &state, objects))
 }

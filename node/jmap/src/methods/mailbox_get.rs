@@ -74,6 +74,7 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
         objects.push(object);
     }
     let state = mail.mailbox_state().encode();
+    request.passed.leave(mail);
     Ok(given.select(&ids::account(request.id()), &state, objects))
 }
 
@@ -114,12 +115,11 @@ pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
     let old = MailboxState::decode(&since_state).ok_or_else(cannot)?;
     let mail = request.mail().await?;
     let current = mail.mailbox_state();
-    let folders = mail.folders;
     let new = old.towards(&current, most);
     let mut created = Vec::new();
     let mut updated = Vec::new();
     let mut only_counts = true;
-    for folder in &folders.list {
+    for folder in &mail.folders.list {
         let uid_validity = folder.mailbox.uid_validity;
         match (old.mailbox(uid_validity), new.mailbox(uid_validity)) {
             (None, Some(_)) => created.push(folder.id.clone()),
@@ -130,6 +130,7 @@ pub(crate) async fn changes(request: &mut Request<'_>, given: Value) -> MethodRe
             _ => {}
         }
     }
+    request.passed.leave(mail);
     let id = |uid_validity| sterna_gateway_message::mailbox_id(request.id(), uid_validity);
     let gone = old.iter().filter(|known| new.mailbox(known.uid_validity).is_none());
     let destroyed: Vec<String> = gone.map(|known| id(known.uid_validity)).collect();

@@ -153,6 +153,11 @@ impl<'s> EmailFinder<'s> {
         Self { index: Some(Box::new(index)), ..self }
     }
 
+    /// Returns the index, if it is open.
+    pub(crate) fn into_index(self) -> Option<EmailIndex> {
+        self.index.map(|index| *index)
+    }
+
     /// Returns the Emails in the same order as `ids`, with `None` for each Email that does not exist.
     pub(crate) async fn find(&mut self, ids: &[EmailId]) -> MethodResult<Vec<Option<Email>>> {
         let mut found = Vec::with_capacity(ids.len());
