@@ -1,6 +1,7 @@
 //! Checks that random searches find the same messages in four situations: with the index, without the index,
 //! after index parts were merged, and after the index's objects were lost.
 
+mod partial_search;
 mod renewal;
 
 use std::path::{Path, PathBuf};
@@ -71,8 +72,11 @@ async fn open(db: &Database, folder: &Path) -> (BodyStore, MailStore) {
 
 impl TestMailbox {
     async fn create(folder: &Path) -> Self {
+        Self::create_in(Database::new(MemoryEngine::new()), folder).await
+    }
+
+    async fn create_in(db: Database, folder: &Path) -> Self {
         let seed = rand::random();
-        let db = Database::new(MemoryEngine::new());
         let (bodies, store) = open(&db, folder).await;
         store.init_account(ACCOUNT, DomainId(1)).await.expect("commits");
         let inbox = store.mailbox(ACCOUNT, &MailboxName::inbox()).await.expect("exists").id;

@@ -1,11 +1,12 @@
-//! Tests Emails against a filter. Searches a mailbox, or reads a Thread, only once an Email needs that.
+//! Tests Emails against a filter. Searches a mailbox, reads a message, or reads a Thread, only once an Email
+//! needs that.
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 
 use sterna_node_mailbox::message_loader::MessageLoader;
-use sterna_node_mailbox::progress::Progress;
-use sterna_node_mailbox::query::MailboxSearch;
-use sterna_storage_mail::mailstore::{EmailIndex, EmailKey, IndexedEmail};
+use sterna_node_mailbox::query::{CompiledQuery, MailboxSearch, PartialResult};
+use sterna_storage_mail::mailstore::{EmailIndex, EmailKey, IndexedEmail, Snapshot};
 use sterna_storage_types::{Error, MailboxId, Uid, UidSet};
 
 use super::filter::{Condition, Filter, Quantity};
@@ -21,6 +22,36 @@ pub(super) const MEMBER_OCTETS: usize = 64;
 const SEARCHED_OCTETS: usize = 32;
 /// Memory for a Thread in [`Matcher::threads`], without its counts.
 const THREAD_OCTETS: usize = 128;
+/// Maximum messages that the searches of a call leave open until their Emails are needed. If all are needed, each
+/// costs two more reads of the index.
+const OPEN_MESSAGES: u64 = 4_096;
+
+/// What a search knows of the messages of one mailbox.
+struct Searched {
+    found: UidSet,
+    /// The messages that are not decided yet.
+    open: UidSet,
+    /// Whether open messages were decided before.
+    is_continued: bool,
+}
+
+impl Searched {
+    /// Returns whether a message matches, or `None` if it is open.
+    fn of(&self, uid: Uid) -> Option<bool> {
+        (!self.open.contains(uid)).then(|| self.found.contains(uid))
+    }
+
+    /// Removes and returns the open messages that are decided next: at first only the wanted ones, and then all, so
+    /// that a search returns to a mailbox at most twice.
+    fn take_open(&mut self, wanted: UidSet) -> UidSet {
+        let open = std::mem::take(&mut self.open);
+        if std::mem::replace(&mut self.is_continued, true) {
+            return open;
+        }
+        self.open = open.iter().filter(|uid| !wanted.contains(*uid)).collect();
+        wanted
+    }
+}
 
 /// The keywords of a Thread.
 struct ThreadKeywords {
@@ -34,8 +65,10 @@ pub(super) struct Matcher<'m, 'c> {
     pub(super) request: &'m Request<'c>,
     pub(super) index: &'m mut EmailIndex,
     pub(super) filter: &'m Filter,
-    /// The messages that each search has found in each mailbox.
-    found: HashMap<(usize, MailboxId), UidSet>,
+    /// The state of each search in each mailbox.
+    searched: HashMap<(usize, MailboxId), Searched>,
+    /// What is left of [`OPEN_MESSAGES`].
+    most_open: u64,
     /// The keywords for which the filter or the sort tests whole Threads.
     thread_flags: Vec<Flag>,
     threads: HashMap<u64, ThreadKeywords>,
@@ -44,6 +77,25 @@ pub(super) struct Matcher<'m, 'c> {
 
 pub(super) fn has_flag(email: &IndexedEmail, flag: &Flag) -> bool {
     email.copies.iter().any(|copy| flag.is_in(&copy.flags))
+}
+
+/// Returns the messages of a mailbox, or `None` if it was deleted.
+async fn snapshot(request: &Request<'_>, mailbox: MailboxId) -> MethodResult<Option<Arc<Snapshot>>> {
+    match request.store().open(request.id(), mailbox).await {
+        Ok(view) => Ok(Some(view.snapshot())),
+        Err(Error::NotFound(_)) => Ok(None),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn mailbox_search<'s>(
+    request: &'s Request<'_>,
+    mailbox: MailboxId,
+    known: &'s Snapshot,
+    query: &'s CompiledQuery,
+) -> MailboxSearch<'s> {
+    let loader = MessageLoader { context: request.context.mailboxes(), account: request.id(), mailbox };
+    MailboxSearch { loader, known, query }
 }
 
 impl<'m, 'c> Matcher<'m, 'c> {
@@ -67,7 +119,8 @@ impl<'m, 'c> Matcher<'m, 'c> {
             request,
             index,
             filter,
-            found: HashMap::new(),
+            searched: HashMap::new(),
+            most_open: OPEN_MESSAGES,
             thread_flags,
             threads: HashMap::new(),
             held,
@@ -81,15 +134,10 @@ impl<'m, 'c> Matcher<'m, 'c> {
         if self.filter.uses_threads() {
             self.read_threads(&emails).await?;
         }
-        let mailbox = self.filter.mailbox();
-        for email in &emails {
-            for search in 0..self.filter.searches.len() {
-                if self.matches(email).is_none() && self.is_found(search, email).is_none() {
-                    self.search(search, mailbox.unwrap_or(email.copies[0].mailbox)).await?;
-                }
-            }
-            self.request.budget.pause().await;
+        for search in 0..self.filter.searches.len() {
+            Box::pin(self.search_for(search, &emails)).await?;
         }
+        self.request.budget.pause().await;
         emails.retain(|email| self.matches(email) == Some(true));
         Ok((emails, held))
     }
@@ -114,35 +162,76 @@ impl<'m, 'c> Matcher<'m, 'c> {
         })
     }
 
-    /// All copies of an Email have the same text, so any searched copy decides.
+    /// All copies of an Email have the same text, so any decided copy decides.
     fn is_found(&self, search: usize, email: &IndexedEmail) -> Option<bool> {
-        let searched =
-            email.copies.iter().filter_map(|copy| Some((self.found.get(&(search, copy.mailbox))?, copy)));
-        searched.map(|(found, copy)| found.contains(copy.uid)).max()
+        email.copies.iter().filter_map(|copy| self.searched.get(&(search, copy.mailbox))?.of(copy.uid)).max()
     }
 
-    async fn search(&mut self, search: usize, mailbox: MailboxId) -> MethodResult<()> {
-        if self.found.contains_key(&(search, mailbox)) {
-            return Ok(());
-        }
-        let account = self.request.id();
-        let found = match self.request.store().open(account, mailbox).await {
-            Ok(view) => {
-                let known = view.snapshot();
-                let _lists = self.request.budget.hold(known.len() as usize * SEARCHED_OCTETS).await?;
-                let loader = MessageLoader { context: self.request.context.mailboxes(), account, mailbox };
-                let search = MailboxSearch { loader, known: &known, query: &self.filter.searches[search] };
-                Box::pin(search.all(&mut Progress::unreported())).await?
+    /// Returns a copy that a search has left open, unless another copy decides the Email.
+    fn open_copy(&self, search: usize, email: &IndexedEmail) -> Option<(MailboxId, Uid)> {
+        let copy = email.copies.iter().find(|copy| self.searched.contains_key(&(search, copy.mailbox)))?;
+        self.is_found(search, email).is_none().then_some((copy.mailbox, copy.uid))
+    }
+
+    /// Runs a search as far as these Emails need it.
+    async fn search_for(&mut self, search: usize, emails: &[IndexedEmail]) -> MethodResult<()> {
+        let only = self.filter.mailbox();
+        let mut wanted: BTreeMap<MailboxId, UidSet> = BTreeMap::new();
+        for email in emails {
+            if self.matches(email).is_some() || self.is_found(search, email).is_some() {
+                continue;
             }
-            Err(Error::NotFound(_)) => UidSet::new(),
-            Err(error) => return Err(error.into()),
-        };
-        self.held.add((found.ranges().count() + 8) * 2 * size_of::<[Uid; 2]>()).await?;
-        self.found.insert((search, mailbox), found);
+            if self.open_copy(search, email).is_none() {
+                self.begin_search(search, only.unwrap_or(email.copies[0].mailbox)).await?;
+            }
+            if let Some((mailbox, uid)) = self.open_copy(search, email) {
+                wanted.entry(mailbox).or_default().insert(uid);
+            }
+            self.request.budget.pause().await;
+        }
+        for (mailbox, uids) in wanted {
+            self.continue_search(search, mailbox, uids).await?;
+        }
         Ok(())
     }
 
-    /// Returns the keys of the Emails that a search finds in the mailboxes in which the filter allows results.
+    /// Searches a mailbox, unless that was done. Messages that would have to be read may stay open.
+    async fn begin_search(&mut self, search: usize, mailbox: MailboxId) -> MethodResult<()> {
+        if self.searched.contains_key(&(search, mailbox)) {
+            return Ok(());
+        }
+        let request = self.request;
+        let mut result = PartialResult::default();
+        if let Some(known) = snapshot(request, mailbox).await? {
+            let _lists = request.budget.hold(known.len() as usize * SEARCHED_OCTETS).await?;
+            let search = mailbox_search(request, mailbox, &known, &self.filter.searches[search]);
+            result = search.begin(self.most_open).await?;
+        }
+        let PartialResult { found, open } = result;
+        self.most_open -= open.len();
+        // Each open message can become a range of its own, in either set.
+        let ranges = found.ranges().count() + 2 * open.len() as usize + 8;
+        self.held.add(ranges * 2 * size_of::<[Uid; 2]>()).await?;
+        self.searched.insert((search, mailbox), Searched { found, open, is_continued: false });
+        Ok(())
+    }
+
+    /// Decides open messages of a mailbox.
+    async fn continue_search(&mut self, search: usize, mailbox: MailboxId, uids: UidSet) -> MethodResult<()> {
+        let request = self.request;
+        let query = &self.filter.searches[search];
+        let Some(searched) = self.searched.get_mut(&(search, mailbox)) else { return Ok(()) };
+        let wanted = searched.take_open(uids);
+        if let Some(known) = snapshot(request, mailbox).await? {
+            let _lists = request.budget.hold(wanted.len() as usize * SEARCHED_OCTETS).await?;
+            let search = mailbox_search(request, mailbox, &known, query);
+            let found = search.among(&wanted).await?;
+            searched.found.extend(found.iter());
+        }
+        Ok(())
+    }
+
+    /// Returns the keys of the Emails that a search may find in the mailboxes in which the filter allows results.
     pub(super) async fn all_found(&mut self, search: usize) -> MethodResult<Vec<EmailKey>> {
         let only = self.filter.mailbox();
         let excluded = self
@@ -157,9 +246,10 @@ impl<'m, 'c> Matcher<'m, 'c> {
         let mailboxes: Vec<_> = mailboxes.filter(|mailbox| self.index.counts(*mailbox).emails > 0).collect();
         let mut keys = Vec::new();
         for mailbox in mailboxes {
-            self.search(search, mailbox).await?;
-            self.held.add(self.found[&(search, mailbox)].len() as usize * MEMBER_OCTETS).await?;
-            let uids: Vec<Uid> = self.found[&(search, mailbox)].iter().collect();
+            self.begin_search(search, mailbox).await?;
+            let Searched { found, open, .. } = &self.searched[&(search, mailbox)];
+            self.held.add((found.len() + open.len()) as usize * MEMBER_OCTETS).await?;
+            let uids: Vec<Uid> = found.iter().chain(open.iter()).collect();
             for step in uids.chunks(4 * INDEX_READS) {
                 self.request.budget.pause().await;
                 keys.extend(self.index.keys_of_messages(mailbox, step).await?.into_iter().flatten());
@@ -206,5 +296,21 @@ impl<'m, 'c> Matcher<'m, 'c> {
             Quantity::Some => count > 0,
             Quantity::None => count == 0,
         })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn search_returns_to_mailbox_at_most_twice() {
+        let uids = |numbers: std::ops::Range<u32>| numbers.filter_map(Uid::new).collect::<UidSet>();
+        let mut searched = Searched { found: uids(1..2), open: uids(3..9), is_continued: false };
+        let known: Vec<_> = uids(1..4).iter().map(|uid| searched.of(uid)).collect();
+        assert_eq!(known, [Some(true), Some(false), None]);
+        assert_eq!(searched.take_open(uids(7..9)), uids(7..9));
+        assert_eq!(searched.take_open(uids(6..7)), uids(3..7));
+        assert!(searched.open.is_empty());
     }
 }

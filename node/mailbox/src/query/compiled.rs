@@ -162,6 +162,16 @@ impl CompiledQuery {
         }
     }
 
+    /// Returns whether only messages that contain one of the texts can match.
+    pub(super) fn needs_text(&self) -> bool {
+        self.expression.evaluate(&|key| matches!(key, Key::Text(_)).then_some(false)) == Some(false)
+    }
+
+    /// Returns whether the view alone may decide a message.
+    pub(super) fn uses_view(&self) -> bool {
+        self.expression.has_test(&Key::is_in_view) || self.expression.evaluate(&|_| None).is_some()
+    }
+
     /// Returns whether the message matches, or `None` if the data known so far is not enough to decide.
     pub(super) fn matches(&self, of: &KnownData<'_>) -> Option<bool> {
         self.expression.evaluate(&|key| key.matches(of))
@@ -298,6 +308,13 @@ pub(super) fn is_in_envelope(needle: &Needle, field: EnvelopeField, summary: &Su
 }
 
 impl Key {
+    fn is_in_view(&self) -> bool {
+        matches!(
+            self,
+            Self::Sequences(_) | Self::Uids(_) | Self::System(_) | Self::Keyword(_) | Self::ModSeq(_)
+        )
+    }
+
     /// Returns the column from which this key can be evaluated.
     fn column(&self) -> Option<ColumnKind> {
         match self {

@@ -72,6 +72,13 @@ impl IndexedTexts {
         self.answer.covered.contains(uid).then(contain).filter(is_final)
     }
 
+    /// Returns whether the index shows that the message contains none of the strings.
+    fn lacks_all(&self, uid: Uid) -> bool {
+        self.answer.covered.contains(uid)
+            && !self.rechecked.contains(uid)
+            && !self.answer.matches.iter().any(|matches| matches.contains(uid))
+    }
+
     /// Adds to the strings that reading a message has found those that only an index knows: the outdated one, or
     /// that of the mailbox from which the message came.
     pub(super) fn complete(&self, record: &MessageMetadata, found: &mut [bool]) {
@@ -101,8 +108,12 @@ impl IndexedTexts {
         }
         let mut undecided = UidSet::new();
         let mut pacer = Pacer::new();
+        let needs_text = query.needs_text();
         for message in known.messages_in(open) {
             pacer.spend(query.keys).await;
+            if needs_text && self.lacks_all(message.uid) {
+                continue;
+            }
             let texts = self.of(message.uid);
             let evidence = KnownData { texts: texts.as_deref(), ..query.evidence(message) };
             query.decide(&evidence, found, &mut undecided);

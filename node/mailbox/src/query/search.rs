@@ -29,21 +29,41 @@ pub struct MailboxSearch<'s> {
     pub query: &'s CompiledQuery,
 }
 
+/// The result of [`MailboxSearch::begin`].
+#[derive(Debug, Default)]
+pub struct PartialResult {
+    /// Messages that match.
+    pub found: UidSet,
+    /// Messages that may match; [`MailboxSearch::among`] decides them. All others do not match.
+    pub open: UidSet,
+}
+
 #[boxed]
 impl MailboxSearch<'_> {
     /// Returns all messages that match. The caller reserves the memory for the lists of UIDs.
     pub async fn all(&self, progress: &mut Progress<'_>) -> MailboxResult<UidSet> {
-        let mut found = UidSet::new();
-        let mut open = UidSet::new();
-        let mut pacer = Pacer::new();
-        for message in self.known.messages() {
-            pacer.spend(self.query.keys).await;
-            self.query.decide(&self.query.evidence(message), &mut found, &mut open);
-        }
+        let PartialResult { mut found, open } = self.match_in_view().await;
         if !open.is_empty() {
             self.match_in_store(&open, &mut found, progress).await?;
         }
         Ok(found)
+    }
+
+    /// Like [`Self::all`], for a caller that may need only some results. If a search for a text would have to read
+    /// at most `most_open` messages, it leaves them open.
+    pub async fn begin(&self, most_open: u64) -> MailboxResult<PartialResult> {
+        let Self { loader, known, query } = *self;
+        let PartialResult { mut found, open } = self.match_in_view().await;
+        if open.is_empty() {
+            return Ok(PartialResult { found, open });
+        }
+        let indexed = IndexedTexts::look_up(loader, query, &open).await?;
+        let open = indexed.decide(query, known, &open, &mut found).await;
+        if query.needs_text() && open.len() <= most_open {
+            return Ok(PartialResult { found, open });
+        }
+        self.match_in_messages(&indexed, &open, &mut found, &mut Progress::unreported()).await?;
+        Ok(PartialResult { found, open: UidSet::new() })
     }
 
     /// Returns the messages of `wanted` that match. Use it for queries that the snapshot alone cannot decide.
@@ -51,6 +71,21 @@ impl MailboxSearch<'_> {
         let mut found = UidSet::new();
         self.match_in_store(wanted, &mut found, &mut Progress::unreported()).await?;
         Ok(found)
+    }
+
+    /// Evaluates the search on the view alone.
+    async fn match_in_view(&self) -> PartialResult {
+        let mut result = PartialResult::default();
+        if !self.query.uses_view() {
+            self.known.collect_uids(1..=self.known.len(), &mut result.open);
+            return result;
+        }
+        let mut pacer = Pacer::new();
+        for message in self.known.messages() {
+            pacer.spend(self.query.keys).await;
+            self.query.decide(&self.query.evidence(message), &mut result.found, &mut result.open);
+        }
+        result
     }
 
     /// Evaluates the search on `open`, the messages that the view alone could not decide. Adds the matches to
@@ -63,8 +98,20 @@ impl MailboxSearch<'_> {
     ) -> MailboxResult<()> {
         let Self { loader, known, query } = *self;
         let indexed = IndexedTexts::look_up(loader, query, open).await?;
-        let open = &indexed.decide(query, known, open, found).await;
-        let open = &self.match_in_columns(&indexed, open, found, progress).await?;
+        let open = indexed.decide(query, known, open, found).await;
+        self.match_in_messages(&indexed, &open, found, progress).await
+    }
+
+    /// Evaluates the search on `open`, the messages that the index could not decide. Adds the matches to `found`.
+    async fn match_in_messages(
+        &self,
+        indexed: &IndexedTexts,
+        open: &UidSet,
+        found: &mut UidSet,
+        progress: &mut Progress<'_>,
+    ) -> MailboxResult<()> {
+        let Self { loader, known, query } = *self;
+        let open = &self.match_in_columns(indexed, open, found, progress).await?;
         let reads_texts = !query.texts.is_empty() && !indexed.covers(open);
         let wanted = RequiredData { records: true, summaries: query.summaries || reads_texts };
         let reads_octets = query.headers || reads_texts;
@@ -90,7 +137,7 @@ impl MailboxSearch<'_> {
             for candidate in unsure {
                 pacer.step().await;
                 let Some(reader) = readers.next().await else { break };
-                if Box::pin(matches(loader, query, &indexed, &candidate, &reader?)).await? {
+                if Box::pin(matches(loader, query, indexed, &candidate, &reader?)).await? {
                     found.insert(candidate.records.uid);
                 }
             }
