@@ -7,7 +7,7 @@ use sterna_storage_mail::mailstore::{EmailFacts, MessageMetadata};
 use crate::body_lists::has_attachment;
 use crate::columns::sent_date;
 use crate::object_id;
-use crate::topic::{Marks, topic};
+use crate::topic::{Marks, topics};
 
 /// Maximum identifiers of In-Reply-To that count. The summary limits those of References.
 const REPLIED_IDS: usize = 8;
@@ -54,8 +54,8 @@ fn thread_hashes(summary: &Summary<'_>) -> Option<(Vec<u64>, u64)> {
     // The message's own identifier comes first, then its parent, and the beginning of the Thread last.
     let ids: Vec<&str> = own.iter().chain(&replied).map(String::as_str).chain(referenced.rev()).collect();
     let subject = envelope.subject.as_deref().unwrap_or_default();
-    let [former, guessed, known] = [Marks::Former, Marks::Guessed, Marks::Known]
-        .map(|marks| hash(&[topic(subject, marks).as_bytes()]).to_be_bytes());
+    let [former, guessed, known] = topics(subject, [Marks::Former, Marks::Guessed, Marks::Known])
+        .map(|topic| hash(&[topic.as_bytes()]).to_be_bytes());
     // The former reading finds the Threads that are stored. The known one gives the last hash, which must not rest on
     // a guess: for other users it alone is the Thread.
     let mut hashes = Vec::new();

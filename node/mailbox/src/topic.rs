@@ -73,9 +73,13 @@ fn plain(mark: &str) -> String {
     mark.trim().trim_end_matches(is_counter).to_owned()
 }
 
-/// Returns a subject without marks of replies, tags of lists, white space and case.
-pub(crate) fn topic(subject: &[u8], marks: Marks) -> String {
-    let mut text = BaseSubject::new(subject).text.to_lowercase();
+/// Returns a subject without marks of replies, tags of lists, white space and case, for each kind of marks.
+pub(crate) fn topics<const N: usize>(subject: &[u8], kinds: [Marks; N]) -> [String; N] {
+    let base = BaseSubject::new(subject).text.to_lowercase();
+    kinds.map(|marks| without_marks(base.clone(), marks))
+}
+
+fn without_marks(mut text: String, marks: Marks) -> String {
     for _ in 0..REMOVED_MARKS {
         let Some(rest) = marks.strip(&text) else { break };
         let rest = if marks == Marks::Former { rest } else { rest.trim_start() };
@@ -98,9 +102,10 @@ mod tests {
             "Balas: Plan",
             "Automatic reply: Plan",
         ] {
-            assert_eq!(topic(subject.as_bytes(), Marks::Known), "plan", "{subject}");
-            assert_ne!(topic(subject.as_bytes(), Marks::Former), "plan", "{subject}");
+            let [known, former] = topics(subject.as_bytes(), [Marks::Known, Marks::Former]);
+            assert_eq!(known, "plan", "{subject}");
+            assert_ne!(former, "plan", "{subject}");
         }
-        assert_eq!(topic(b"*New* Plan", Marks::Known), "*new*plan");
+        assert_eq!(topics(b"*New* Plan", [Marks::Known]), ["*new*plan"]);
     }
 }
