@@ -11,7 +11,7 @@ use sterna_gateway_message::{authors, header};
 use sterna_gateway_smtp::codec::{EnhancedCode as E, Reply, ReversePath};
 use sterna_storage_directory::{Account, Directory, Resolution};
 use sterna_storage_mail::mailstore::{MailStore, MailboxName, Rights};
-use sterna_storage_types::{Address, DomainName, Error, Result as StorageResult, boxed};
+use sterna_storage_types::{AccountId, Address, DomainName, Error, Result as StorageResult, boxed};
 
 use super::{group_rules, resent};
 use crate::deliver::storage_reply::TRY_AGAIN;
@@ -148,6 +148,8 @@ pub struct SendingAddress {
     pub address: Address,
     /// The display name of the account or group that it belongs to.
     pub name: String,
+    /// The account that it belongs to, if that account was ever renamed.
+    pub renamed_owner: Option<AccountId>,
 }
 
 /// Returns at most `limit` addresses from which the account may send: its own first, then those of the shared mailboxes,
@@ -160,10 +162,14 @@ pub async fn sending_addresses(
     account: &Account,
     limit: usize,
 ) -> StorageResult<Vec<SendingAddress>> {
-    let named = |addresses: Vec<Address>, name: &str| -> Vec<SendingAddress> {
-        addresses.into_iter().map(|address| SendingAddress { address, name: name.to_owned() }).collect()
+    let named = |addresses: Vec<Address>, owner: &Account| -> Vec<SendingAddress> {
+        let renamed_owner = owner.address_since.is_some().then_some(owner.id);
+        addresses
+            .into_iter()
+            .map(|address| SendingAddress { address, name: owner.name.clone(), renamed_owner })
+            .collect()
     };
-    let mut found = named(directory.addresses_of(account, limit).await?, &account.name);
+    let mut found = named(directory.addresses_of(account, limit).await?, account);
     let mut has_persons = false;
     for owner in mail.accounts_shared_with(account.id).await? {
         let owner = directory.account(owner).await?;
@@ -172,7 +178,7 @@ pub async fn sending_addresses(
         let Some(team) = team.filter(|_| found.len() < limit) else { continue };
         match mail.rights(account.id, team.id, &MailboxName::inbox()).await {
             Ok(rights) if rights.contains(Rights::POST) => {
-                found.extend(named(directory.addresses_of(&team, limit - found.len()).await?, &team.name));
+                found.extend(named(directory.addresses_of(&team, limit - found.len()).await?, &team));
             }
             Ok(_) | Err(Error::NotFound(_)) => {}
             Err(error) => return Err(error),
@@ -180,13 +186,13 @@ pub async fn sending_addresses(
     }
     if has_persons {
         for person in represented_persons(directory, mail, account).await? {
-            found.extend(named(vec![person.address.clone()], &person.name));
+            found.extend(named(vec![person.address.clone()], &person));
         }
         found.truncate(limit);
     }
     for group in directory.groups_with_senders(account.domain).await? {
         if found.len() < limit && group_rules::may_send_as(directory, &group, &account.address).await? {
-            found.push(SendingAddress { address: group.address, name: group.name });
+            found.push(SendingAddress { address: group.address, name: group.name, renamed_owner: None });
         }
     }
     let mut seen = HashSet::new();

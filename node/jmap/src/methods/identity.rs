@@ -2,7 +2,7 @@
 //! has an identity that cannot be destroyed. The user can change those, and create further ones. After a rename,
 //! the identity of the new address begins with the settings of the old one.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -74,19 +74,16 @@ fn id_of(address: &Address) -> IdentityId {
 /// Returns, for each listed address that has replaced others in a rename of the account or of a team, the ids of those
 /// others, the latest first.
 async fn predecessors(
-    store: &MailStore,
     directory: &Directory,
-    account: &Account,
     listed: &[SendingAddress],
 ) -> MethodResult<BTreeMap<IdentityId, Vec<IdentityId>>> {
     let positions: BTreeMap<IdentityId, usize> =
         listed.iter().enumerate().map(|(at, one)| (id_of(&one.address), at)).collect();
-    let mut owners = vec![account.id];
-    owners.extend(store.accounts_shared_with(account.id).await?);
+    let owners: BTreeSet<_> = listed.iter().filter_map(|one| one.renamed_owner).collect();
     let mut found = BTreeMap::new();
     for owner in owners {
         let Some(owner) = directory.account(owner).await? else { continue };
-        if owner.address_since.is_none() || !positions.contains_key(&id_of(&owner.address)) {
+        if !positions.contains_key(&id_of(&owner.address)) {
             continue;
         }
         let mut former = directory.former_addresses(&owner).await?;
@@ -120,7 +117,7 @@ impl Identities {
         }
         let mut list = Vec::new();
         let addresses = Box::pin(sending_addresses(directory, store, account, LISTED_ADDRESSES)).await?;
-        let predecessors = Box::pin(predecessors(store, directory, account, &addresses)).await?;
+        let predecessors = Box::pin(predecessors(directory, &addresses)).await?;
         let own = id_of(&account.address);
         let mut inherited = Vec::new();
         for (id, former) in &predecessors {
@@ -137,7 +134,7 @@ impl Identities {
         if let Some(held) = &mut memory {
             held.shrink_to(stored.len() * IDENTITY_OCTETS);
         }
-        for SendingAddress { address, name } in addresses {
+        for SendingAddress { address, name, .. } in addresses {
             let id = id_of(&address);
             let stored = stored.remove(&id).unwrap_or_default();
             let is_successor = predecessors.contains_key(&id);
