@@ -287,6 +287,25 @@ async fn index_finds_what_direct_search_finds() {
 }
 
 #[tokio::test]
+async fn index_shrinks_after_a_third_is_purged() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut mailbox = TestMailbox::create(folder.path()).await;
+    mailbox.add(400).await;
+    mailbox.add(400).await;
+    mailbox.index().await;
+    for due in mailbox.store.due_for_indexing(10, false).await.expect("reads") {
+        mailbox.store.indexing_finished(&due, 801).await.expect("commits");
+    }
+    mailbox.expunge(1..271).await;
+    assert!(mailbox.store.due_for_indexing(10, false).await.expect("reads").is_empty());
+    let later = Timestamp::now().plus(Duration::from_secs(61 * 24 * 60 * 60));
+    mailbox.store.run_due_tasks(later).await.expect("runs");
+    assert_eq!(mailbox.store.due_for_indexing(10, false).await.expect("reads").len(), 1);
+    mailbox.index().await;
+    assert_eq!(mailbox.indexed().await, 530);
+}
+
+#[tokio::test]
 async fn index_of_earlier_text_version_is_rebuilt() {
     let folder = tempfile::tempdir().expect("a folder");
     let mut test = TestMailbox::create(folder.path()).await;

@@ -12,7 +12,7 @@ use sterna_storage_bodies::BODY_LOADED_OCTETS;
 use sterna_storage_kv::shards::Duty;
 use sterna_storage_mail::mailstore::{
     DueMailbox, INDEX_DUE_MESSAGES, INDEX_PART_MESSAGES, IndexPart, IndexPartWriter, IndexReason, MailStore,
-    MessageMetadata, MessageReader,
+    MessageMetadata, MessageReader, is_index_sparse,
 };
 use sterna_storage_types::{Error, MailboxKey, Result, Uid, boxed};
 
@@ -119,10 +119,13 @@ impl Indexer {
 
     /// Like [`Self::index_mailbox`], but stops once the slice is over and something has been written.
     async fn index_within(&self, mailbox: MailboxKey, reason: IndexReason, slice: &TimeSlice) -> Sliced<u32> {
-        let uid_next = self.store.status(mailbox.account, mailbox.mailbox).await?.uid_next;
+        let counters = self.store.status(mailbox.account, mailbox.mailbox).await?;
+        let uid_next = counters.uid_next;
         let text_version = self.text_version();
-        for part in self.store.index_parts(mailbox).await? {
-            if reason == IndexReason::ExpungedText && self.remove_expunged(&part).await? && slice.is_over() {
+        let parts = self.store.index_parts(mailbox).await?;
+        let is_sparse = is_index_sparse(parts.iter().map(IndexPart::messages).sum(), counters.messages);
+        for part in parts {
+            if self.remove_expunged(&part, reason, is_sparse).await? && slice.is_over() {
                 return Ok(Err(Interruption::Slice));
             }
         }
@@ -313,10 +316,17 @@ impl Indexer {
         Ok(Ok(Some((header, body))))
     }
 
-    /// Rewrites an index part that has kept the text of expunged messages for too long. Removes the part if
-    /// it is damaged. Returns whether it has done either.
-    async fn remove_expunged(&self, part: &IndexPart) -> Result<bool> {
-        let changed = match self.store.has_expired_text(part).await {
+    /// Rewrites an index part that has kept the text of expunged messages for too long, or that is a sparse part of
+    /// a sparse index. Removes the part if it is damaged. Returns whether it has done either.
+    async fn remove_expunged(&self, part: &IndexPart, reason: IndexReason, is_sparse: bool) -> Result<bool> {
+        let is_due = if is_sparse && self.store.is_part_sparse(part).await? {
+            Ok(true)
+        } else if reason == IndexReason::ExpungedText {
+            self.store.has_expired_text(part).await
+        } else {
+            Ok(false)
+        };
+        let changed = match is_due {
             Ok(true) => self.store.merge_index_parts(std::slice::from_ref(part)).await,
             Ok(false) => return Ok(false),
             Err(Error::Corrupt(_) | Error::NotFound(_)) => self.store.remove_index_part(part).await,

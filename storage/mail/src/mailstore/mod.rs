@@ -98,7 +98,7 @@ pub use records::message::internal_date;
 pub use recovery::AccountAfterLoss;
 pub use search_index::records::IndexPart;
 pub use search_index::schedule::INDEX_DUE_MESSAGES;
-pub use search_index::schedule::{DueMailbox, IndexReason};
+pub use search_index::schedule::{DueMailbox, IndexReason, is_index_sparse};
 pub use search_index::search::INDEX_READS_CONCURRENCY;
 pub use search_index::search::{IndexAnswer, TextQuery};
 pub use search_index::write::INDEX_PART_MESSAGES;

@@ -10,6 +10,8 @@ use crate::mailstore::word_tables::word_table::IndexedMessage;
 
 /// A purged message's text must be removed from the search index within this many days.
 pub(super) const INDEX_EXPUNGED_DAYS: u32 = 30;
+/// An index is rewritten sooner if one in this many of its messages is gone.
+pub(super) const SPARSE_INDEX_DIVISOR: u32 = 4;
 
 #[boxed]
 impl MailStore {
@@ -44,6 +46,13 @@ impl MailStore {
         let present = self.uids(part.mailbox, part.first..=part.last()).await?;
         let table = self.word_table(part).await?;
         Ok(table.messages.iter().any(|message| !present.contains(message.uid)))
+    }
+
+    /// Returns whether so many of the part's messages are expunged that a rewrite frees much of its space.
+    pub async fn is_part_sparse(&self, part: &IndexPart) -> Result<bool> {
+        let present = self.uids(part.mailbox, part.first..=part.last()).await?;
+        let gone = u64::from(part.messages()).saturating_sub(present.len());
+        Ok(gone >= u64::from(part.messages().div_ceil(SPARSE_INDEX_DIVISOR).max(1)))
     }
 
     async fn copy_texts(

@@ -10,9 +10,9 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{KeyRange, Page, PageOptions, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, MailboxKey, Result, boxed};
 
-use super::merge::INDEX_EXPUNGED_DAYS;
+use super::merge::{INDEX_EXPUNGED_DAYS, SPARSE_INDEX_DIVISOR};
 use super::records::{
-    COPY_ORIGINS, DUE_DOCUMENTS, DUE_INDEXES, FORMER_INDEX_LEASE, INDEX_PARTS, INDEX_SCHEDULE,
+    COPY_ORIGINS, DUE_DOCUMENTS, DUE_INDEXES, FORMER_INDEX_LEASE, INDEX_PARTS, INDEX_SCHEDULE, PartRecord,
     ScheduledRecord, Urgency,
 };
 use super::write::{DEFERRED_STEP_MESSAGES, read_parts};
@@ -40,7 +40,7 @@ pub struct DueMailbox {
 /// Why a mailbox is due for indexing.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum IndexReason {
-    /// Enough messages were added.
+    /// Enough messages were added, or purged.
     NewMessages,
     /// The text of expunged messages must be removed from the index, or indexing was postponed. The mailbox
     /// may also contain documents that are not indexed.
@@ -74,17 +74,31 @@ pub(in crate::mailstore) fn schedule_copied_documents(tx: &mut Transaction, mail
 }
 
 /// Schedules the removal of purged messages' text from the index: the mailbox becomes due in
-/// [`INDEX_EXPUNGED_DAYS`] days. Does nothing if the mailbox has no index.
+/// [`INDEX_EXPUNGED_DAYS`] days, and at once if its index is sparse. Does nothing if the mailbox has no index.
 pub(in crate::mailstore) async fn schedule_after_purge(
     tx: &mut Transaction,
     mailbox: MailboxKey,
 ) -> Result<()> {
-    let options = RangeOptions { limit: Some(1), reverse: false, snapshot: true };
-    if !tx.range(INDEX_PARTS.of(mailbox).range(), options).collect().await?.is_empty() {
-        let day = tx.now().await?.day() + INDEX_EXPUNGED_DAYS;
-        DUE_INDEXES.at(day, mailbox).set(tx, &());
+    let parts = tx.range(INDEX_PARTS.of(mailbox).range(), RangeOptions::SNAPSHOT).collect().await?;
+    if parts.is_empty() {
+        return Ok(());
+    }
+    let day = tx.now().await?.day() + INDEX_EXPUNGED_DAYS;
+    DUE_INDEXES.at(day, mailbox).set(tx, &());
+    // A damaged record must not stop the purge.
+    let indexed: u32 =
+        parts.iter().map(|(_, value)| PartRecord::decode(value).map_or(0, |part| part.messages)).sum();
+    let counters = tx.get_snapshot(&MAILBOX_COUNTERS.key(mailbox)).await?;
+    let counters = counters.and_then(|value| CountersRecord::decode(&value).ok());
+    if counters.is_some_and(|record| is_index_sparse(indexed, record.counters.messages)) {
+        DUE_INDEXES.at(0, mailbox).set(tx, &());
     }
     Ok(())
+}
+
+/// Returns whether an index of `indexed` messages is worth rewriting for a mailbox that has `present` ones.
+pub fn is_index_sparse(indexed: u32, present: u32) -> bool {
+    indexed.saturating_sub(present) >= INDEX_DUE_MESSAGES.max(indexed.div_ceil(SPARSE_INDEX_DIVISOR))
 }
 
 #[boxed]
