@@ -33,6 +33,12 @@ use crate::write::writer::BODY_PIECES_BATCH;
 /// longer than `TRANSACTION_LIFETIME`.
 pub(crate) const BODIES_BATCH_TIME: Duration = Duration::from_millis(if cfg!(test) { 20 } else { 2_000 });
 
+/// Commits in which the records of a segment with many bodies are changed. An import commits thousands of bodies
+/// at once, and packing waits for each of its own commits just as long, so with small ones it would fall behind.
+const SEGMENT_COMMITS: usize = 4;
+/// Maximum bodies in one of these commits, which has about 500 octets for each.
+const POINTED_BODIES: usize = 2_048;
+
 /// After this many long bodies have failed to upload, the remaining long bodies wait for the next run. Each
 /// failed attempt is costly: a delayed request may still create the object, so garbage collection has to
 /// delete the object repeatedly for a day.
@@ -260,15 +266,18 @@ impl BodyStore {
         let total: u64 = entries.iter().map(|entry| entry.header.sealed_octets()).sum();
         let record = SegmentRecord { octets, body_octets: total };
         let mut packed = PackTotals { segments: 1, ..PackTotals::default() };
+        let most = self.inner.db.batch_limit(POINTED_BODIES);
+        let batch = entries.len().div_ceil(SEGMENT_COMMITS).min(most).max(BODIES_BATCH);
         let mut switched = 0;
         while switched < entries.len() {
             let entries_left = &entries[switched..];
+            let next = &entries_left[..batch.min(entries_left.len())];
             let sources_left = &sources[switched..];
             let (pointed, count) = self
                 .inner
                 .db
                 .run(async |tx| {
-                    let (pointed, count) = point_batch(tx, segment, entries_left, sources_left).await?;
+                    let (pointed, count) = point_batch(tx, segment, next, sources_left).await?;
                     SEGMENTS.at(segment).set(tx, &record);
                     if count == entries_left.len() {
                         PENDING_OBJECTS.at(ObjectName::Segment(segment)).clear(tx);
@@ -308,7 +317,7 @@ pub(crate) fn read_owners_ahead(tx: &mut Transaction, ids: &[BodyId]) {
     tx.read_ahead(|| ids.iter().map(|id| Read::first(REFERENCES.of(*id).range(), BODY_OWNERS_LISTED)));
 }
 
-/// Takes one batch of bodies from the start of `entries`, and changes their records to point to the segment.
+/// Changes the records of the bodies in `entries` to point to the segment, as far as `BODIES_BATCH_TIME` allows.
 /// Skips any body that is no longer at the location from which it was read. Returns the totals and the number
 /// of entries processed.
 async fn point_batch(
@@ -318,14 +327,15 @@ async fn point_batch(
     sources: &[PackedFrom],
 ) -> Result<(PackTotals, usize)> {
     let begun = Instant::now();
-    BodyStore::read_records_ahead(tx, entries.iter().take(BODIES_BATCH).map(|entry| entry.id));
+    BodyStore::read_records_ahead(tx, entries.iter().map(|entry| entry.id));
     // If packing took too long, the upload was abandoned and its object may already be deleted.
     if !is_uploading(tx, ObjectName::Segment(segment)).await? {
         return Err(Error::Unavailable("packing took too long, and its segment was abandoned".into()));
     }
     let mut packed = PackTotals::default();
     let mut count = 0;
-    for (entry, source) in entries.iter().zip(sources).take(BODIES_BATCH) {
+    for (entry, source) in entries.iter().zip(sources) {
+        tokio::task::coop::consume_budget().await;
         if count > 0 && begun.elapsed() >= BODIES_BATCH_TIME {
             break;
         }

@@ -309,3 +309,24 @@ async fn open_reader_survives_packing_and_rewriting() {
     assert!(matches!(read(&fixture.reopened().await, gone).await, Err(Error::NotFound(_))));
     assert_eq!(fixture.verify().await, []);
 }
+
+/// The clock is paused, so no batch ends for lack of time.
+#[tokio::test(start_paused = true)]
+async fn many_short_bodies_take_few_commits() {
+    let commits = Arc::<AtomicUsize>::default();
+    let counted = commits.clone();
+    let engine = InterceptedEngine::with_sync_hook(MemoryEngine::new(), move |call| {
+        counted.fetch_add(usize::from(call == EngineCall::Commit), Ordering::SeqCst);
+        Ok(())
+    });
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let fixture = Fixture::over(Database::new(engine), folder, config()).await;
+    for uid in 1..=2_400 {
+        fixture.put(b"short", owner(uid)).await;
+    }
+    commits.store(0, Ordering::SeqCst);
+    let packed = fixture.bodies.pack_once().await.expect("packs");
+    assert_eq!((packed.bodies, packed.segments), (2_400, 1));
+    let commits = commits.load(Ordering::SeqCst);
+    assert!(commits <= 7, "four for the records, and a few for the segment and the key, but {commits}");
+}
