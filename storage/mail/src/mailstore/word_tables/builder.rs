@@ -65,17 +65,23 @@ struct Postings {
 impl Postings {
     fn add(&mut self, doc: u32, section: u8) {
         if self.sections != 0 && self.last != doc {
-            self.end();
+            let posting = self.last_posting();
+            varint::put(&mut self.encoded, posting);
+            self.previous = self.last;
+            self.sections = 0;
         }
         self.last = doc;
         self.sections |= section;
     }
 
-    fn end(&mut self) {
-        let distance = u64::from(self.last - self.previous);
-        varint::put(&mut self.encoded, distance << 2 | u64::from(self.sections));
-        (self.previous, self.sections) = (self.last, 0);
+    fn last_posting(&self) -> u64 {
+        u64::from(self.last - self.previous) << 2 | u64::from(self.sections)
     }
+}
+
+/// Returns the first octets of a word as a number that sorts like them, and is faster to compare.
+fn sort_prefix(word: &[u8]) -> u64 {
+    u64::from_be_bytes(std::array::from_fn(|at| word.get(at).copied().unwrap_or(0)))
 }
 
 impl WordTableBuilder {
@@ -117,13 +123,13 @@ impl WordTableBuilder {
     }
 
     /// Returns the word table.
-    pub(in crate::mailstore) fn finish(mut self) -> Vec<u8> {
-        let short = self.short_words.iter_mut().map(|(word, postings)| (word.octets(), postings));
-        let long = self.long_words.iter_mut().map(|(word, postings)| (word.as_bytes(), postings));
-        let mut words: Vec<_> = short.chain(long).collect();
-        words.sort_unstable_by_key(|(word, _)| *word);
+    pub(in crate::mailstore) fn finish(self) -> Vec<u8> {
+        let short = self.short_words.iter().map(|(word, postings)| (word.octets(), postings));
+        let long = self.long_words.iter().map(|(word, postings)| (word.as_bytes(), postings));
+        let mut words: Vec<_> = short.chain(long).map(|(word, one)| (sort_prefix(word), word, one)).collect();
+        words.sort_unstable_by_key(|(prefix, word, _)| (*prefix, *word));
         let mut out = vec![b'\n'];
-        for (word, _) in &words {
+        for (_, word, _) in &words {
             out.extend_from_slice(word);
             out.push(b'\n');
         }
@@ -134,11 +140,13 @@ impl WordTableBuilder {
             text_octets: self.text_octets,
             ..Trailer::default()
         };
-        let mut postings = Vec::new();
-        for (_, one) in words {
-            one.end();
-            varint::put(&mut out, one.encoded.len() as u64);
+        let mut postings: Vec<u8> = Vec::new();
+        for (_, _, one) in words {
+            // Most words occur in one message, and so never allocate a buffer of their own.
+            let start = postings.len();
             postings.extend_from_slice(&one.encoded);
+            varint::put(&mut postings, one.last_posting());
+            varint::put(&mut out, (postings.len() - start) as u64);
         }
         trailer.length_octets = out.len() as u32 - trailer.word_octets;
         trailer.posting_octets = postings.len() as u32;
