@@ -18,7 +18,7 @@ use sterna_storage_types::{Error, MailboxKey, Result, Uid, boxed};
 
 use super::document_text::{has_documents, push_documents};
 use super::message_text::{MessageText, TextSection, simplified};
-use super::pace::paced;
+use super::pace::Pace;
 use super::time_slice::{DocumentTimes, TimeSlice};
 
 /// Number of messages that the indexer reads before it pauses.
@@ -65,6 +65,7 @@ struct Job<'a> {
 pub struct Indexer {
     pub(super) store: MailStore,
     documents: Option<DocumentConverter>,
+    pace: Pace,
 }
 
 #[boxed]
@@ -72,7 +73,7 @@ impl Indexer {
     /// Creates an indexer of this store's mailboxes. Without a converter it leaves out the text of PDF files
     /// and office documents.
     pub fn new(store: MailStore, documents: Option<DocumentConverter>) -> Self {
-        Self { store, documents }
+        Self { store, documents, pace: Pace::default() }
     }
 
     /// Returns the text version of new parts. Nodes of the former release would remove parts of the current one.
@@ -157,7 +158,9 @@ impl Indexer {
             }
         }
         while let Some(merged) = to_merge(&self.store.index_parts(mailbox).await?) {
-            paced(|| self.store.messages_stored(), Box::pin(self.store.merge_index_parts(merged))).await?;
+            self.pace
+                .run(|| self.store.messages_stored(), Box::pin(self.store.merge_index_parts(merged)))
+                .await?;
             if slice.is_over() {
                 return Ok(Err(Interruption::Slice));
             }
@@ -194,7 +197,7 @@ impl Indexer {
             // Waiting for the stores takes no processor time, so it earns no pause.
             let batch = self.store.command(Box::pin(self.load(mailbox, batch))).await?;
             let add = Box::pin(self.add(&job, batch, &mut writer, &mut end));
-            let added = paced(|| self.store.messages_stored(), add).await?;
+            let added = self.pace.run(|| self.store.messages_stored(), add).await?;
             if let Err(interruption) = added
                 && end != Some(last)
             {
@@ -204,7 +207,8 @@ impl Indexer {
                 return Ok(Err(interruption));
             }
             if let Some(end) = end.take_if(|end| writer.is_full() && *end < last) {
-                paced(|| self.store.messages_stored(), Box::pin(writer.commit(first..=end, replaced)))
+                self.pace
+                    .run(|| self.store.messages_stored(), Box::pin(writer.commit(first..=end, replaced)))
                     .await?;
                 if job.replaced.is_some() {
                     return Ok(Ok(()));

@@ -1,31 +1,58 @@
 //! Limits the CPU time of the indexer, so that it does not slow down deliveries.
 
+use std::sync::Arc;
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use tokio::time::{Instant, sleep};
 
 /// While a node stores more messages a second than this, its indexer makes longer pauses.
 const INDEXER_BURST_MESSAGES_PER_SECOND: u32 = 500;
 /// Longest time by which a burst of mail extends one pause of the indexer.
 const INDEXER_BURST_PAUSE: Duration = Duration::from_secs(2);
+/// How long the indexer gives way to a burst. A longer one, such as an import, must share the processor with it.
+const INDEXER_BURST_PATIENCE: Duration = Duration::from_secs(5 * 60);
+/// Bursts with less time between them count as one.
+const BURST_GAP: Duration = Duration::from_secs(60);
 
 /// How often a pause checks whether a burst of mail has ended.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Runs `work`, and then pauses for as long as the work took. During a burst of mail, the pause is extended
-/// until the burst ends, by at most [`INDEXER_BURST_PAUSE`]. `stored` returns the number of messages that
-/// this node has stored so far.
-pub(super) async fn paced<T>(stored: impl Fn() -> u64, work: impl Future<Output = T>) -> T {
-    let mut since = Instant::now();
-    let mut before = stored();
-    let result = work.await;
-    sleep(since.elapsed()).await;
-    let deadline = Instant::now() + INDEXER_BURST_PAUSE;
-    while is_burst(stored() - before, since.elapsed()) && Instant::now() < deadline {
-        (since, before) = (Instant::now(), stored());
-        sleep(CHECK_INTERVAL).await;
+/// The pace of a node's indexer. Clones share their state.
+#[derive(Clone, Default)]
+pub(super) struct Pace {
+    /// When the latest burst of mail was first and last noticed.
+    burst: Arc<Mutex<Option<(Instant, Instant)>>>,
+}
+
+impl Pace {
+    /// Runs `work`, and then pauses for as long as the work took. At the beginning of a burst of mail, the pause is
+    /// extended until the burst ends, by at most [`INDEXER_BURST_PAUSE`]. `stored` returns the number of messages
+    /// that this node has stored so far.
+    pub(super) async fn run<T>(&self, stored: impl Fn() -> u64, work: impl Future<Output = T>) -> T {
+        let mut since = Instant::now();
+        let mut before = stored();
+        let result = work.await;
+        sleep(since.elapsed()).await;
+        let deadline = Instant::now() + INDEXER_BURST_PAUSE;
+        while is_burst(stored() - before, since.elapsed())
+            && self.note_burst() < INDEXER_BURST_PATIENCE
+            && Instant::now() < deadline
+        {
+            (since, before) = (Instant::now(), stored());
+            sleep(CHECK_INTERVAL).await;
+        }
+        result
     }
-    result
+
+    /// Notes that there is a burst now, and returns how long it has lasted.
+    fn note_burst(&self) -> Duration {
+        let now = Instant::now();
+        let mut burst = self.burst.lock();
+        let began = burst.filter(|(_, seen)| now - *seen < BURST_GAP).map_or(now, |(began, _)| began);
+        *burst = Some((began, now));
+        now - began
+    }
 }
 
 fn is_burst(messages: u64, time: Duration) -> bool {
@@ -43,7 +70,7 @@ mod tests {
     async fn pause_under(rate: u32, load: Duration) -> Duration {
         let began = Instant::now();
         let stored = || (began.elapsed().min(load) * rate).as_secs();
-        paced(stored, sleep(WORK)).await;
+        Pace::default().run(stored, sleep(WORK)).await;
         began.elapsed() - WORK
     }
 
@@ -63,5 +90,21 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn endless_burst_does_not_stop_indexing() {
         assert_eq!(pause_under(BURST, Duration::MAX).await, WORK + INDEXER_BURST_PAUSE);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn long_burst_shares_processor_with_indexer() {
+        let pace = Pace::default();
+        let began = Instant::now();
+        let stored = || (began.elapsed() * BURST).as_secs();
+        while began.elapsed() < INDEXER_BURST_PATIENCE + INDEXER_BURST_PAUSE {
+            pace.run(stored, sleep(WORK)).await;
+        }
+        for (gap, pause) in [(Duration::ZERO, WORK), (BURST_GAP, WORK + INDEXER_BURST_PAUSE)] {
+            sleep(gap).await;
+            let start = Instant::now();
+            pace.run(stored, sleep(WORK)).await;
+            assert_eq!(start.elapsed() - WORK, pause);
+        }
     }
 }
