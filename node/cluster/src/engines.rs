@@ -4,12 +4,18 @@ use std::path::Path;
 use std::sync::Arc;
 
 use sterna_node_config::{Config, MetadataEngine, MetadataSection};
+use sterna_storage_kv::lsm::resources;
 use sterna_storage_kv::moving::{DatabaseRole, MovingEngine};
 use sterna_storage_kv::{Engine, LocalConfig, LocalEngine, MemoryEngine};
 use sterna_storage_transfer::migrate::online::OnlineMove;
 use sterna_storage_types::{Error, Result};
 
 use crate::groups::Groups;
+use crate::machine::memory_octets;
+
+/// By default a single server's cache exceeds this size only if its store needs more. The blocks of replaced
+/// tables would otherwise fill the memory of a large machine with a small store.
+const SMALL_STORE_CACHE_OCTETS: u64 = 128 << 20;
 
 /// The databases of an installation.
 pub(crate) struct Engines {
@@ -66,14 +72,7 @@ impl Engines {
                     groups.ok_or(Error::Invalid("this machine is not a node of a cluster".into()))?;
                 Self { config: groups.config.clone(), ..both(groups.mail.clone()) }
             }
-            MetadataEngine::Local => {
-                let usual = LocalConfig::default();
-                let cache_octets = section.cache_octets.unwrap_or(usual.cache_octets);
-                both(
-                    LocalEngine::open(LocalConfig { path: data.join("metadata"), cache_octets, ..usual })
-                        .await?,
-                )
-            }
+            MetadataEngine::Local => both(LocalEngine::open(local_config(section, data)).await?),
             MetadataEngine::FoundationDb => {
                 let engine = connect(section).await?;
                 Self { external: vec![(section.prefix.clone(), engine.clone())], ..both(engine) }
@@ -86,6 +85,20 @@ impl Engines {
         if let Some(moving) = self.moving.as_ref().filter(|moving| !moving.has_moved()) {
             moving.switch_if_arrived().await;
         }
+    }
+}
+
+/// Returns the settings of the local engine for this machine and its store.
+fn local_config(section: &MetadataSection, data: &Path) -> LocalConfig {
+    let usual = LocalConfig { path: data.join("metadata"), ..LocalConfig::default() };
+    let memory = memory_octets().unwrap_or(0);
+    // Blocks are cached without their compression.
+    let by_store = SMALL_STORE_CACHE_OCTETS.max(2 * usual.table_octets());
+    let by_machine = usual.cache_octets.max(resources::cache_octets(memory));
+    LocalConfig {
+        cache_octets: section.cache_octets.unwrap_or(by_machine.min(by_store)),
+        max_memtable_octets: resources::max_memtable_octets(memory),
+        ..usual
     }
 }
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use anyhow::Context;
 use sterna_node_config::Config;
 use sterna_storage_kv::Database;
+use sterna_storage_kv::lsm::resources;
 use sterna_storage_raft::{Group, GroupConfig, GroupRegistry, NodeId};
 
 use super::rpc::client::RpcClient;
@@ -18,8 +19,6 @@ pub const MAIL_GROUP: &str = "mail";
 
 /// Folder of the Raft groups in the data folder.
 pub(super) const GROUPS: &str = "groups";
-/// A voter caches the metadata in this part of its memory. The operating system caches the compressed tables.
-const CACHED_MEMORY_DIVISOR: u64 = 16;
 
 /// The Raft groups of a node.
 pub(crate) struct Groups {
@@ -48,8 +47,10 @@ impl Groups {
 pub(super) fn group_config(config: &Config, name: &str, node: NodeId) -> GroupConfig {
     let mut group = GroupConfig::new(name, config.server.data.join(GROUPS).join(name), node);
     if name == MAIL_GROUP {
-        let by_machine = || group.cache_octets.max(memory_octets().unwrap_or(0) / CACHED_MEMORY_DIVISOR);
-        group.cache_octets = config.metadata.cache_octets.unwrap_or_else(by_machine);
+        let memory = memory_octets().unwrap_or(0);
+        let by_machine = group.cache_octets.max(resources::cache_octets(memory));
+        group.cache_octets = config.metadata.cache_octets.unwrap_or(by_machine);
+        group.max_memtable_octets = resources::max_memtable_octets(memory);
     }
     group
 }

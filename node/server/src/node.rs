@@ -42,7 +42,7 @@ use super::context::{NodeContext, SessionResources};
 use super::listeners::{self, BoundListener};
 use super::monitoring::MonitoringPorts;
 use super::services;
-use super::{core_dumps, formerly_held, mail_delivery, recovery, tls_files};
+use super::{core_dumps, formerly_held, mail_delivery, open_files, recovery, tls_files};
 use crate::background;
 
 /// A running node.
@@ -96,6 +96,7 @@ impl Node {
     /// `None` if a signal ends the process before the stores are open.
     pub async fn start(config: &Config) -> anyhow::Result<Option<Self>> {
         core_dumps::prevent();
+        open_files::raise();
         let mut signals = Signals::listen()?;
         let readiness = Readiness::default();
         let monitoring = MonitoringPorts::open(config, &readiness)?;

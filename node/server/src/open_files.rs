@@ -4,19 +4,24 @@
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use sterna_gateway_delivery::outbound::OUTBOUND_IDLE_CONNECTIONS;
 use sterna_node_config::Config;
+use sterna_storage_kv::lsm::resources::{OPEN_TABLES_MIN, open_tables};
 
 /// Number of file descriptors that are reserved for logs, tables, bodies, DNS lookups and the admin API.
 /// Connections cannot use these descriptors.
 const DESCRIPTORS_RESERVED: usize = 1_024;
 
-/// Raises the process's open-file limit to the system's maximum, and returns the new limit.
-fn raise() -> usize {
+/// Raises the process's open-file limit to the system's maximum. Stores read the limit when they open.
+pub(crate) fn raise() {
     let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
     if current != maximum
         && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
     {
         tracing::warn!(%error, "cannot raise the open-file limit");
     }
+}
+
+/// Returns the process's open-file limit.
+fn allowed() -> usize {
     // `None` means unlimited.
     let now = getrlimit(Resource::Nofile).current;
     now.map_or(usize::MAX, |now| usize::try_from(now).unwrap_or(usize::MAX))
@@ -24,8 +29,9 @@ fn raise() -> usize {
 
 /// Returns the maximum number of client connections of all listeners together.
 pub(crate) fn connection_limit(config: &Config) -> usize {
-    let allowed = raise();
-    let connections = left_for_connections(allowed, config.outbound.connections + OUTBOUND_IDLE_CONNECTIONS);
+    let allowed = allowed();
+    let outbound = config.outbound.connections + OUTBOUND_IDLE_CONNECTIONS;
+    let connections = left_for_connections(allowed, outbound + open_tables() - OPEN_TABLES_MIN);
     let wanted = configured_connections(config);
     if wanted > connections {
         tracing::warn!(
@@ -40,11 +46,11 @@ pub(crate) fn connection_limit(config: &Config) -> usize {
 }
 
 /// Returns how many descriptors are left for clients after reserving some for the stores, outbound deliveries
-/// and the admin API.
-fn left_for_connections(allowed: usize, outbound: usize) -> usize {
+/// and the admin API. `further` are reserved beyond [`DESCRIPTORS_RESERVED`].
+fn left_for_connections(allowed: usize, further: usize) -> usize {
     // At most half of the descriptors are reserved, so that some remain for clients even if the limit is very
     // low.
-    let reserved = DESCRIPTORS_RESERVED.saturating_add(outbound).min(allowed / 2);
+    let reserved = DESCRIPTORS_RESERVED.saturating_add(further).min(allowed / 2);
     allowed - reserved
 }
 

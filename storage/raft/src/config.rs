@@ -34,6 +34,8 @@ pub struct GroupConfig {
     pub cache_octets: u64,
     /// Size of one memtable. Under load several exist at once.
     pub memtable_octets: u64,
+    /// If this is larger, memtables grow with the store up to this size.
+    pub max_memtable_octets: u64,
     /// Size at which each log segment is preallocated.
     pub log_segment_octets: u64,
     /// Size of the log that is kept for lagging voters. A voter that lags further receives a snapshot.
@@ -79,6 +81,7 @@ impl GroupConfig {
             node,
             cache_octets: 24 * 1024 * 1024,
             memtable_octets: 16 * 1024 * 1024,
+            max_memtable_octets: 0,
             log_segment_octets: LOG_SEGMENT_OCTETS,
             log_retention_octets: RAFT_LOG_RETENTION_OCTETS,
             transaction_life: TRANSACTION_LIFETIME,

@@ -167,7 +167,7 @@ impl OpenedGroup {
         let trees = TreeOpener {
             folder: config.path.clone(),
             cache_octets: config.cache_octets,
-            memtable_octets: config.memtable_octets,
+            memtable_bounds: config.memtable_octets..=config.max_memtable_octets,
             reserve_octets: config.log_segment_octets * REOPEN_FREE_SEGMENTS,
             care,
         };

@@ -47,6 +47,7 @@ impl Task {
             path: self.folder.join("metadata"),
             cache_octets: 1 << 20,
             memtable_octets: pick(0, [4, 8, 16, 32]) << 10,
+            max_memtable_octets: 0,
             log_segment_octets: pick(2, [8, 16, 32, 64]) << 10,
             transaction_life: Duration::from_millis(30),
             value_look: Duration::from_millis(1),

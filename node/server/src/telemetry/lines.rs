@@ -16,7 +16,8 @@ use super::{SpanExport, former_targets};
 /// every failed heartbeat to a node that is down. The callers of openraft log the failures that matter.
 /// So is the DNS library, because it logs the names of queries, which may contain the key of a block list.
 /// The target `sterna_spans` is turned off, because its spans are meant for [`SpanExport`], not for the log.
-const QUIET: &str = "openraft=error,hickory=error,sterna_spans=off";
+/// So is the compaction of `lsm_tree`, which logs a shutdown as an error. Its caller logs real failures.
+const QUIET: &str = "openraft=error,hickory=error,lsm_tree::compaction=off,sterna_spans=off";
 
 /// Starts logging for this process. `RUST_LOG` takes precedence over the configured level.
 pub fn start(config: &LogSection, spans: Option<&SpanExport>) -> anyhow::Result<()> {

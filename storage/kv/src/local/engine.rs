@@ -36,6 +36,8 @@ pub struct LocalConfig {
     pub cache_octets: u64,
     /// Size at which a memtable is flushed. Under load, memtables take a few times this much memory in total.
     pub memtable_octets: u64,
+    /// If this is larger, memtables grow with the store up to this size.
+    pub max_memtable_octets: u64,
     /// Preallocated size of a log segment.
     pub log_segment_octets: u64,
     /// How long a read version can be used.
@@ -52,10 +54,19 @@ impl Default for LocalConfig {
             path: PathBuf::from("data"),
             cache_octets: 24 * 1024 * 1024,
             memtable_octets: 16 * 1024 * 1024,
+            max_memtable_octets: 0,
             log_segment_octets: LOG_SEGMENT_OCTETS,
             transaction_life: TRANSACTION_LIFETIME,
             value_look: Duration::from_secs(60),
         }
+    }
+}
+
+impl LocalConfig {
+    /// Returns the size of the tables that the folder has now.
+    pub fn table_octets(&self) -> u64 {
+        let files = fs::read_dir(self.path.join("tree").join("tables")).into_iter().flatten();
+        files.filter_map(|file| Some(file.ok()?.metadata().ok()?.len())).sum()
     }
 }
 
@@ -103,7 +114,8 @@ impl LocalEngine {
         let first_needed = tree.applied.index + 1;
         let on_fatal = log.on_fatal.clone();
         let log = Arc::new(Log::open(wal::Config { first_required: first_needed, ..log })?);
-        let store = Arc::new(LsmStore::new(tree, log, on_fatal, config.memtable_octets));
+        let memtable_bounds = config.memtable_octets..=config.max_memtable_octets;
+        let store = Arc::new(LsmStore::new(tree, log, on_fatal, memtable_bounds));
         let inbox = Arc::<CommitQueue<AppendResult>>::default();
         let watches = Arc::<WatchRegistry>::default();
         let care = WorkerConfig {

@@ -15,6 +15,8 @@ use super::worker_signal::{TICK, WorkerSignal};
 
 /// Maximum octets of memtables kept for readers of old versions. Beyond it old versions expire early.
 const RETAINED_MEMTABLE_OCTETS: u64 = 48 * 1024 * 1024;
+/// That limit is raised to the size of this many memtables.
+const RETAINED_MEMTABLES: u64 = 3;
 
 /// State of the flush thread.
 pub(super) struct FlushWorker<E> {
@@ -57,7 +59,8 @@ impl<E> FlushWorker<E> {
             self.version_times.push_back((now, visible));
         }
         let memory = self.store.tree.version_memtable_size_sum();
-        let life = if memory > RETAINED_MEMTABLE_OCTETS { TICK } else { self.life };
+        let retained = RETAINED_MEMTABLE_OCTETS.max(RETAINED_MEMTABLES * self.store.memtable_octets());
+        let life = if memory > retained { TICK } else { self.life };
         // A version's age is measured from the moment when a newer version was first sampled.
         while let Some((since, next)) = self.version_times.get(1).copied()
             && now.duration_since(since) > life
@@ -88,6 +91,7 @@ impl<E> FlushWorker<E> {
         drop(lock);
         self.persisted = sealed;
         self.store.set_persisted(persisted);
+        self.store.resize_memtables();
         self.signal.wake_compaction();
         Ok(())
     }

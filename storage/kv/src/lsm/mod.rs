@@ -2,20 +2,26 @@
 //! batches, which are applied to the tree.
 //!
 //! Reading order: [`write_batch`] (encoding of a log entry), `values` (encoding of values in the tree),
-//! [`store`] (applies entries), [`read`] with `value_cache` (reads at versions), [`commit_queue`] and
-//! [`resolver`] (turn queued transactions into a log entry), `conflict_window` with `written_keys` (finds
-//! conflicts), `flush` with `value_gc` and `compaction` (maintenance), [`workers`] (the maintenance
-//! threads), [`bulk_load`] (fills a tree from another store).
+//! [`store`] (applies entries), [`read`] with `value_cache` and `disk_waits` (reads at versions),
+//! [`commit_queue`] and [`resolver`] (turn queued transactions into a log entry), `conflict_window` with
+//! `written_keys` (finds conflicts), `flush` with `value_gc` (maintenance), `compaction` with
+//! `compaction_plan`, `reclaim` and `interrupt`, [`workers`] (the maintenance threads), [`bulk_load`] (fills a
+//! tree from another store), [`resources`] (sizes for a machine).
 
 pub mod bulk_load;
 pub mod commit_queue;
 mod compaction;
+mod compaction_plan;
 pub(crate) mod conflict_window;
+mod disk_waits;
 mod flush;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
+mod interrupt;
 pub mod read;
+mod reclaim;
 pub mod resolver;
+pub mod resources;
 pub mod scan;
 pub mod store;
 mod value_cache;
@@ -25,3 +31,6 @@ mod worker_signal;
 pub mod workers;
 pub mod write_batch;
 mod written_keys;
+
+#[cfg(test)]
+mod tests;

@@ -22,7 +22,9 @@ impl LsmStore {
         match self.stored(at, key)? {
             None => Ok(None),
             Some(StoredValue::Inline(value)) => Ok(Some(value)),
-            Some(StoredValue::Place(place)) => self.value_read_at(at, place).map(Some),
+            Some(StoredValue::Place(place)) => {
+                self.disk_waits.read(|| self.value_read_at(at, place)).map(Some)
+            }
         }
     }
 
@@ -41,12 +43,16 @@ impl LsmStore {
     }
 
     fn load(&self, at: u64, key: &[u8]) -> Result<Option<StoredValue>> {
-        let value = self.tree.get(key, snapshot_seqno(at)).map_err(tree_error)?;
+        let value = self.disk_waits.read(|| self.tree.get(key, snapshot_seqno(at))).map_err(tree_error)?;
         value.map(|value| values::decode(&value)).transpose()
     }
 
     /// Returns the next pairs of a range at a version.
     pub fn range(&self, Version(at): Version, range: &KeyRange, limit: ChunkLimit) -> Result<Chunk> {
+        self.disk_waits.read(|| self.read_chunk(at, range, limit))
+    }
+
+    fn read_chunk(&self, at: u64, range: &KeyRange, limit: ChunkLimit) -> Result<Chunk> {
         let mut chunk = Chunk::default();
         let mut octets = 0;
         let mut pairs = self.pairs(at, range)?;
@@ -69,7 +75,8 @@ impl LsmStore {
 
     /// Counts the keys in a range, up to `most`.
     pub(crate) fn count(&self, range: &KeyRange, most: usize) -> Result<usize> {
-        Ok(self.pairs(self.latest_version(), range)?.take(most).count())
+        self.disk_waits
+            .read(|| self.pairs(self.latest_version(), range).map(|pairs| pairs.take(most).count()))
     }
 
     /// Fails if a `clear_range` would delete more than `CLEAR_RANGE_KEYS` keys.

@@ -11,17 +11,23 @@
 use std::collections::BTreeSet;
 use std::fs;
 use std::io;
+use std::ops::RangeInclusive;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 
 use bytes::Bytes;
 use lsm_tree::config::{BlockSizePolicy, CompressionPolicy, PinningPolicy};
-use lsm_tree::{AbstractTree, AnyTree, Cache, CompressionType, Guard, SequenceNumberCounter};
+use lsm_tree::{
+    AbstractTree, AnyTree, Cache, CompressionType, DescriptorTable, Guard, SequenceNumberCounter,
+};
 use parking_lot::{Mutex, RwLock};
 use sterna_storage_types::{Error, Result};
 
 use super::commit_queue::{Maintenance, WRITE_BATCH_OCTETS};
+use super::disk_waits::DiskWaits;
+use super::interrupt::Interrupt;
+use super::resources;
 use super::value_cache::ValueCache;
 use super::values::{self, ValuePointer};
 use super::write_batch::{WriteBatch, WriteOp};
@@ -35,6 +41,8 @@ pub const VALUE_SEPARATION_OCTETS: usize = 2048;
 /// The memtable is rotated once the log has grown by this many octets since the last rotation. A restart
 /// replays about three times as much, because it also replays the memtables that were being flushed.
 const MEMTABLE_LOG_OCTETS: u64 = 64 * 1024 * 1024;
+/// A memtable grows to this part of the tables' size, so that a large tree is compacted less often.
+const MEMTABLE_TREE_DIVISOR: u64 = 8;
 
 /// Base-2 logarithm of the number of sequence numbers per version.
 const SEQNO_GAP_BITS: u32 = 4;
@@ -61,9 +69,16 @@ pub struct TreeConfig {
 impl TreeConfig {
     fn apply(self, config: lsm_tree::Config) -> lsm_tree::Config {
         let config = config.use_cache(Arc::new(Cache::with_capacity_bytes(self.cache_octets)));
-        // The filter of a table with millions of short keys is too large for a shard of the cache, so each lookup would
-        // read it from the disk. Large trees have partitioned filters in their lower levels, which stay in the cache.
-        let config = config.filter_block_pinning_policy(PinningPolicy::all(true));
+        let config =
+            config.use_descriptor_table(Some(Arc::new(DescriptorTable::new(resources::open_tables()))));
+        // The whole filter or index of a table can be too large for a shard of the cache, so each lookup would read
+        // it from the disk. Below level 0 they are therefore written in partitions, which pass through the cache.
+        // Whole ones, also those of earlier releases, stay in memory.
+        let config = config
+            .filter_block_partitioning_policy(PinningPolicy::new([false, true]))
+            .index_block_partitioning_policy(PinningPolicy::new([false, true]))
+            .filter_block_pinning_policy(PinningPolicy::all(true))
+            .index_block_pinning_policy(PinningPolicy::all(true));
         if !self.compresses {
             return config.data_block_compression_policy(CompressionPolicy::disabled());
         }
@@ -81,7 +96,15 @@ pub struct LsmStore {
     /// Called after an error that leaves the state on disk unknown.
     pub(crate) on_fatal: OnFatal,
     pub(super) cache: ValueCache,
-    memtable_octets: u64,
+    pub(super) disk_waits: DiskWaits,
+    pub(super) interrupt: Interrupt,
+    // Size at which a memtable is rotated, and the bounds of that size.
+    memtable_octets: AtomicU64,
+    memtable_bounds: RangeInclusive<u64>,
+    // Number of keys deleted since a memtable was last sealed.
+    unsealed_deletions: AtomicU64,
+    // Held while an entry is applied, so that no other thread rotates the memtable in the middle of it.
+    applying: Mutex<()>,
     // Source of sequence numbers for flush and compaction. Its value stays above the sequence number of the
     // last applied version and below that of the next version.
     counter: SequenceNumberCounter,
@@ -137,6 +160,7 @@ pub struct OpenedTree {
     pub(super) tree: AnyTree,
     /// Assigns sequence numbers to the tree's items and files.
     pub(super) counter: SequenceNumberCounter,
+    interrupt: Interrupt,
     /// Position in the log up to which the tree's files contain all entries.
     pub(crate) applied: AppliedPosition,
 }
@@ -161,9 +185,11 @@ impl LsmStore {
         durable_fs::create_folder(path)?;
         durable_fs::sync_folder(path)?;
         let mut tries = 1..OPENINGS;
+        let interrupt = Interrupt::default();
         let (tree, counter) = loop {
             let counter = SequenceNumberCounter::default();
             let config = lsm_tree::Config::new(path, counter.clone(), SequenceNumberCounter::default());
+            let config = config.with_compaction_filter_factory(Some(Arc::new(interrupt.clone())));
             match settings.apply(config).open() {
                 Ok(tree) => break (tree, counter),
                 Err(lsm_tree::Error::Io(error))
@@ -175,12 +201,18 @@ impl LsmStore {
             None => AppliedPosition::default(),
             Some(octets) => decode_applied(&octets)?,
         };
-        Ok(OpenedTree { tree, counter, applied })
+        Ok(OpenedTree { tree, counter, interrupt, applied })
     }
 
-    /// Creates a store from an open tree and its log.
-    pub fn new(opened: OpenedTree, log: Arc<Log>, on_fatal: OnFatal, memtable_octets: u64) -> Self {
-        let OpenedTree { tree, counter, applied } = opened;
+    /// Creates a store from an open tree and its log. Memtables have the first size of `memtable_bounds`, and
+    /// grow with the tree if the second one is larger.
+    pub fn new(
+        opened: OpenedTree,
+        log: Arc<Log>,
+        on_fatal: OnFatal,
+        memtable_bounds: RangeInclusive<u64>,
+    ) -> Self {
+        let OpenedTree { tree, counter, interrupt, applied } = opened;
         let visible = AtomicU64::new(applied.version);
         let floor = RwLock::new(applied.version);
         let purgeable = AtomicU64::new(u64::MAX);
@@ -192,7 +224,12 @@ impl LsmStore {
             log,
             on_fatal,
             cache: ValueCache::new(),
-            memtable_octets,
+            disk_waits: DiskWaits::default(),
+            interrupt,
+            memtable_octets: AtomicU64::new(0),
+            memtable_bounds,
+            unsealed_deletions: AtomicU64::new(0),
+            applying: Mutex::new(()),
             counter,
             applied,
             persisted,
@@ -203,7 +240,24 @@ impl LsmStore {
             oldest_version: floor,
         };
         store.reset_seqno();
+        store.resize_memtables();
         store
+    }
+
+    /// Adapts the size of memtables to that of the tables.
+    pub(super) fn resize_memtables(&self) {
+        let octets = (self.tree.disk_space() / MEMTABLE_TREE_DIVISOR).min(*self.memtable_bounds.end());
+        self.memtable_octets.store(octets.max(*self.memtable_bounds.start()), Ordering::Relaxed);
+    }
+
+    /// Returns the size at which a memtable is rotated.
+    pub(super) fn memtable_octets(&self) -> u64 {
+        self.memtable_octets.load(Ordering::Relaxed)
+    }
+
+    /// Returns how many keys were deleted since a memtable was last sealed.
+    pub(super) fn unsealed_deletions(&self) -> u64 {
+        self.unsealed_deletions.load(Ordering::Relaxed)
     }
 
     /// Applies the log entries that the tree does not have yet. Calls `after_each` after each entry.
@@ -230,6 +284,7 @@ impl LsmStore {
     /// Applies an entry. Readers see it when this returns.
     pub fn apply(&self, entry: EntryToApply<'_>) -> Result<WriteBatch> {
         let batch = WriteBatch::decode(entry.batch)?;
+        let _applying = self.applying.lock();
         let mut memtable = 0;
         for (version, writes) in (batch.first.0..).zip(&batch.transactions) {
             for write in writes {
@@ -248,7 +303,7 @@ impl LsmStore {
         self.tree.insert(values::APPLIED, encode_applied(&applied), item_seqno(last));
         // Long values stay in the log and do not fill the memtable. The memtable is therefore also rotated
         // after a certain number of log octets, which limits how much a restart has to replay.
-        let is_full = memtable >= self.memtable_octets || applied.unsealed_octets >= MEMTABLE_LOG_OCTETS;
+        let is_full = memtable >= self.memtable_octets() || applied.unsealed_octets >= MEMTABLE_LOG_OCTETS;
         if is_full {
             self.rotate(&mut applied);
         }
@@ -265,11 +320,13 @@ impl LsmStore {
             applied.sealed = applied.index;
             applied.sealed_term = applied.term;
             applied.unsealed_octets = 0;
+            self.unsealed_deletions.store(0, Ordering::Relaxed);
         }
     }
 
     /// Rotates the memtable whatever its size.
     pub fn rotate_now(&self) {
+        let _applying = self.applying.lock();
         self.rotate(&mut self.applied.lock());
     }
 
@@ -368,7 +425,8 @@ impl LsmStore {
     }
 
     /// Deletes the tables written by a failed compaction, which the `lsm_tree` crate would leave on disk
-    /// until the tree is opened again. `before` lists the files that existed when the compaction started.
+    /// until the tree is opened again. `before` lists files that the compaction did not write. No
+    /// other compaction may be running.
     pub(crate) fn remove_orphan_tables(&self, before: &BTreeSet<u64>) -> Result<()> {
         // Wait for a running flush. Its tables are not in the manifest yet, so they would be mistaken for
         // orphans.
@@ -433,6 +491,7 @@ impl LsmStore {
     fn clear(&self, version: u64, key: &[u8]) -> u64 {
         let memtable = self.tree.remove(key, item_seqno(version)).1;
         self.cache.write(version, key, None);
+        self.unsealed_deletions.fetch_add(1, Ordering::Relaxed);
         memtable
     }
 }

@@ -9,7 +9,7 @@ use parking_lot::Mutex;
 use sterna_storage_types::Result;
 
 use super::commit_queue::CommitQueue;
-use super::compaction::compact;
+use super::compaction::Compactor;
 use super::flush::FlushWorker;
 use super::store::LsmStore;
 use super::value_gc::ValueGc;
@@ -57,19 +57,21 @@ impl TreeWorkers {
             store.replay(|| flusher.flush_while_replaying())?;
         }
         flusher.version_times.push_back((Instant::now(), store.latest_version()));
-        let compacted = store.clone();
-        let compaction_inbox = inbox;
-        let compaction_bell = signal.clone();
-        let threads = vec![
-            spawn("kv-upkeep", move || flusher.run())?,
-            spawn("kv-compact", move || compact(&compacted, &compaction_inbox, &compaction_bell))?,
-        ];
-        Ok(Self { store, signal, threads: Mutex::new(threads) })
+        let compactor = Arc::new(Compactor::new(store.clone(), inbox, signal.clone()));
+        let threads = Mutex::new(vec![spawn("kv-upkeep", move || flusher.run())?]);
+        let workers = Self { store, signal, threads };
+        for _ in 0..compactor.threads {
+            let compactor = compactor.clone();
+            let thread = spawn("kv-compact", move || compactor.run())?;
+            workers.threads.lock().push(thread);
+        }
+        Ok(workers)
     }
 
     /// Stops the threads, and blocks until they have ended.
     pub fn stop(&self) {
         self.signal.close();
+        self.store.interrupt.raise();
         self.threads.lock().drain(..).for_each(join);
     }
 }

@@ -1,6 +1,7 @@
 //! Trees in a group's folder: the current tree, the tree that an incoming snapshot fills, and replaced trees
 //! that still have readers.
 
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::sync::{Arc, Weak};
 
@@ -21,7 +22,7 @@ use crate::type_config::wal_index;
 pub(crate) struct TreeOpener {
     pub(crate) folder: PathBuf,
     pub(crate) cache_octets: u64,
-    pub(crate) memtable_octets: u64,
+    pub(crate) memtable_bounds: RangeInclusive<u64>,
     /// Free space that a snapshot leaves for the log, in octets.
     pub(crate) reserve_octets: u64,
     pub(crate) care: WorkerConfig,
@@ -64,7 +65,8 @@ impl TreeOpener {
         inbox: &Arc<CommitQueue<Event>>,
     ) -> Result<TreeWorkers> {
         let tree = LsmStore::open_tree(&self.path(number), self.config())?;
-        let store = Arc::new(LsmStore::new(tree, log.log().clone(), log.on_fatal(), self.memtable_octets));
+        let store =
+            Arc::new(LsmStore::new(tree, log.log().clone(), log.on_fatal(), self.memtable_bounds.clone()));
         store.set_purge_limit(log.held().purged.map_or(0, |purged| wal_index(&purged)));
         TreeWorkers::start(store, inbox.clone(), self.care)
     }
