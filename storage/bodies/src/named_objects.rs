@@ -91,9 +91,11 @@ pub async fn oldest_body_in(tx: &mut Transaction, name: ObjectName) -> Result<Op
     first.map(|(key, _)| Ok(SEGMENT_BODIES.parse(&key)?.1)).transpose()
 }
 
-/// If the key is that of a body's record, returns the body.
-pub fn recorded_body(key: &[u8]) -> Option<BodyId> {
-    key.starts_with(BODIES.schema().prefix).then(|| BODIES.parse(key).ok()).flatten()
+/// If the pair is the record of a new body, returns the body. A record that places its body in a segment does
+/// not count, because packing writes it long after the body got its id.
+pub fn recorded_body(key: &[u8], value: &[u8]) -> Option<BodyId> {
+    let is_new = key.starts_with(BODIES.schema().prefix) && !BodyRecord::is_packed(value);
+    is_new.then(|| BODIES.parse(key).ok()).flatten()
 }
 
 /// If the key records that a body is in a segment, returns both.

@@ -248,6 +248,11 @@ impl BodyRecord {
         out.into()
     }
 
+    /// Returns whether an encoded record places its body in a segment.
+    pub(crate) fn is_packed(value: &[u8]) -> bool {
+        value.starts_with(&[BODY_VERSION, Self::SEGMENT])
+    }
+
     /// Decodes a record. Inline octets remain a slice of `value`.
     pub(crate) fn decode(value: &Bytes) -> Result<Self> {
         let mut from: &[u8] = value;

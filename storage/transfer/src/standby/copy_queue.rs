@@ -301,7 +301,7 @@ impl CopyQueue {
                 .into_iter()
                 .for_each(|name| self.waiting.lock().drop_object(name));
         };
-        if let Some(body) = recorded_body(key) {
+        if let Some(body) = recorded_body(key, value) {
             self.waiting.lock().note_body(body);
         }
         // Corrupt records are ignored here, because the full comparison reports them.
@@ -395,6 +395,16 @@ mod tests {
         assert!(queue.state().1.is_some_and(|age| age < minute));
         queue.add(Wanted { name: body(minute * 4), octets: None, origin: Origin::Committed });
         assert!(queue.state().1.is_some_and(|age| age > minute && age < minute * 3));
+    }
+
+    #[test]
+    fn packing_does_not_set_clock_back() {
+        let age = Duration::from_secs(240);
+        let queue = CopyQueue::default();
+        let old = ObjectName::Body(BodyId::new(Timestamp::now().minus(age)));
+        queue.written(&sterna_storage_bodies::naming_key(old), Some(&Bytes::from_static(&[1, 2])));
+        pack(&queue, age);
+        assert!(queue.state().1 > Some(age / 2));
     }
 
     #[test]
