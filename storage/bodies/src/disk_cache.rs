@@ -1,10 +1,13 @@
 //! Cache of sealed frames on the local disk, in front of the bucket. Each frame is a file in one of 256
 //! subfolders, which share the size limit equally. So the cache needs no index and no scan at the start.
 //!
+//! The files with the oldest times are evicted first. A frame gets the present time only within the allowance of
+//! the account that reads it (`cache_allowance`). Other frames are backdated, so they displace each other.
+//!
 //! Nothing is synced, and any file may be lost or damaged: a frame counts only if it can be decrypted.
 
 use std::fs::{self, File};
-use std::io::{self, Read};
+use std::io::{self, Read, Write};
 use std::ops::Range;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,9 +17,10 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_storage_kv::cache_requests::CacheRequests;
 use sterna_storage_kv::durable_fs;
-use sterna_storage_types::{BodyId, spawn_blocking, spawn_detached};
+use sterna_storage_types::{AccountId, BodyId, spawn_blocking, spawn_detached};
 use tokio::sync::Semaphore;
 
+use super::cache_allowance::{ALLOWANCE_PERIOD, Allowances};
 use super::config::DiskCacheConfig;
 
 const FOLDERS: usize = 256;
@@ -36,6 +40,7 @@ pub(super) struct DiskCache {
     config: DiskCacheConfig,
     /// Octets in each subfolder; `None` until they are counted.
     used: [Mutex<Option<u64>>; FOLDERS],
+    allowances: Mutex<Allowances>,
     waiting: Arc<Semaphore>,
     writers: Semaphore,
     requests: CacheRequests,
@@ -44,6 +49,7 @@ pub(super) struct DiskCache {
 impl DiskCache {
     pub(super) fn new(config: DiskCacheConfig) -> Arc<Self> {
         Arc::new(Self {
+            allowances: Mutex::new(Allowances::new(config.octets, SystemTime::now())),
             config,
             used: std::array::from_fn(|_| Mutex::default()),
             waiting: Arc::new(Semaphore::new(WAITING_OCTETS)),
@@ -53,10 +59,15 @@ impl DiskCache {
     }
 
     /// Returns the wanted frames of each body, up to the first one that is missing.
-    pub(super) async fn read(self: &Arc<Self>, wanted: Vec<(BodyId, Range<u32>)>) -> Vec<Vec<Bytes>> {
+    pub(super) async fn read(
+        self: &Arc<Self>,
+        wanted: Vec<(BodyId, Range<u32>)>,
+        reader: Option<AccountId>,
+    ) -> Vec<Vec<Bytes>> {
         let cache = self.clone();
         let read = move || {
-            let frame = |id, number| cache.requests.count(read_file(&cache.path(id, number)).ok());
+            let frame =
+                |id, number| cache.requests.count(cache.read_file(&cache.path(id, number), reader).ok());
             wanted
                 .into_iter()
                 .map(|(id, frames)| frames.map_while(|number| frame(id, number)).collect())
@@ -66,14 +77,14 @@ impl DiskCache {
     }
 
     /// Adds a frame in the background, unless too many wait.
-    pub(super) fn offer(self: &Arc<Self>, id: BodyId, number: u32, sealed: Bytes) {
+    pub(super) fn offer(self: &Arc<Self>, id: BodyId, number: u32, sealed: Bytes, reader: Option<AccountId>) {
         let octets = on_disk(sealed.len() as u64) as u32;
         let Ok(memory) = self.waiting.clone().try_acquire_many_owned(octets) else { return };
         let cache = self.clone();
         spawn_detached(async move {
             let _permits = (memory, cache.writers.acquire().await);
             let writer = cache.clone();
-            if let Ok(Err(error)) = spawn_blocking(move || writer.write(id, number, &sealed)).await {
+            if let Ok(Err(error)) = spawn_blocking(move || writer.write(id, number, &sealed, reader)).await {
                 tracing::debug!(%error, "cannot write to the cache of bodies");
             }
         });
@@ -85,7 +96,32 @@ impl DiskCache {
         drop(self.waiting.acquire_many(WAITING_OCTETS as u32).await);
     }
 
-    fn write(&self, id: BodyId, number: u32, sealed: &[u8]) -> io::Result<()> {
+    fn read_file(&self, path: &Path, reader: Option<AccountId>) -> io::Result<Bytes> {
+        let file = File::open(path)?;
+        let facts = file.metadata()?;
+        let modified = facts.modified()?;
+        if modified.elapsed().map_or(true, |age| age > RENEWAL_AGE) {
+            let time = self.file_time(reader, on_disk(facts.len()), Some(modified));
+            // A time in the future is replaced too, because it would never be the oldest.
+            if time > modified || modified > SystemTime::now() {
+                // Without the renewal the file is only evicted earlier.
+                let _ = file.set_modified(time);
+            }
+        }
+        let mut sealed = vec![0; facts.len().min(FILE_OCTETS) as usize];
+        (&file).read_exact(&mut sealed)?;
+        Ok(sealed.into())
+    }
+
+    /// Returns the time for a file that `reader` has used. `modified` is its time so far.
+    fn file_time(&self, reader: Option<AccountId>, octets: u64, modified: Option<SystemTime>) -> SystemTime {
+        let mut allowances = self.allowances.lock();
+        let now = SystemTime::now();
+        let is_allowed = reader.is_some_and(|account| allowances.charge(account, octets, modified, now));
+        if is_allowed { now } else { now - ALLOWANCE_PERIOD }
+    }
+
+    fn write(&self, id: BodyId, number: u32, sealed: &[u8], reader: Option<AccountId>) -> io::Result<()> {
         let path = self.path(id, number);
         let folder = durable_fs::parent(&path);
         fs::create_dir_all(folder)?;
@@ -99,7 +135,10 @@ impl DiskCache {
             _ => evict(folder, (limit - limit / 8).saturating_sub(octets))?,
         };
         if octets <= limit {
-            fs::write(&path, sealed)?;
+            let mut file = File::create(&path)?;
+            file.write_all(sealed)?;
+            // If this fails, the file is only evicted later.
+            let _ = file.set_modified(self.file_time(reader, octets, None));
             *used = Some(before + octets);
         }
         Ok(())
@@ -117,18 +156,6 @@ fn folder_of(id: BodyId, number: u32) -> usize {
 
 fn on_disk(octets: u64) -> u64 {
     octets.max(1).next_multiple_of(BLOCK_OCTETS)
-}
-
-fn read_file(path: &Path) -> io::Result<Bytes> {
-    let file = File::open(path)?;
-    let facts = file.metadata()?;
-    if facts.modified()?.elapsed().map_or(true, |age| age > RENEWAL_AGE) {
-        // Without the renewal the file is only evicted earlier.
-        let _ = file.set_modified(SystemTime::now());
-    }
-    let mut sealed = vec![0; facts.len().min(FILE_OCTETS) as usize];
-    (&file).read_exact(&mut sealed)?;
-    Ok(sealed.into())
 }
 
 /// Removes the least recently used files of a folder until at most `kept_octets` are left. Returns their size.

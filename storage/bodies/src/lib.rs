@@ -10,6 +10,7 @@
 
 mod all_tables;
 mod background;
+mod cache_allowance;
 mod config;
 mod disk_cache;
 mod domain_keys;

@@ -6,8 +6,9 @@ use std::sync::{Arc, OnceLock};
 
 use object_store::ObjectStore;
 use sterna_storage_kv::Database;
+use sterna_storage_kv::priority::is_background;
 use sterna_storage_kv::shards::{Duty, ShardSet, WorkSharing};
-use sterna_storage_types::{ClusterKey, DomainId, Error, Result, boxed};
+use sterna_storage_types::{AccountId, ClusterKey, DomainId, Error, Result, boxed};
 use tokio::sync::Semaphore;
 
 use super::config::BodyStoreConfig;
@@ -24,6 +25,8 @@ use super::pack_trigger::PackTrigger;
 #[derive(Clone)]
 pub struct BodyStore {
     pub(super) inner: Arc<Inner>,
+    /// The account for which this handle reads; see [`BodyStore::for_account`].
+    pub(super) reader: Option<AccountId>,
 }
 
 pub(super) struct Inner {
@@ -98,7 +101,14 @@ impl BodyStore {
             db,
             config,
         };
-        Ok(Self { inner: Arc::new(inner) })
+        Ok(Self { inner: Arc::new(inner), reader: None })
+    }
+
+    /// Returns a handle that reads for a user of this account. The cache on the disk prefers such bodies, up to
+    /// the account's allowance. It does not prefer what other handles, scans and background work read.
+    #[must_use]
+    pub fn for_account(&self, account: AccountId) -> Self {
+        Self { inner: self.inner.clone(), reader: (!is_background()).then_some(account) }
     }
 
     /// Fails with `Invalid` if the store was created with another cluster key.

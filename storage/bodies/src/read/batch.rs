@@ -25,7 +25,8 @@ use crate::store::BodyStore;
 /// with small batches the first one is sent while another thread decodes the second.
 const BODIES_LOCAL_BATCH: usize = 64;
 /// A read of at least this many bodies counts as a scan. If the bodies are on the local disk, a scan adds a
-/// body to the cache only if that body was also read a short time ago.
+/// body to the cache only if that body was also read a short time ago. The cache on the disk evicts
+/// the bodies of a scan first.
 const BODIES_SCAN: usize = 32;
 /// Longest body that is loaded together with others, in octets. Longer ones are streamed one by one.
 pub const BODY_LOADED_OCTETS: u64 = 128 * 1024;
@@ -85,9 +86,9 @@ impl Sealed {
     fn decode(&self, bodies: &BodyStore) -> Indexed {
         let Self { body, octets } = self;
         let reader = match octets {
-            Some(octets) => bodies
-                .decode_sealed(body, octets)
-                .inspect(|_| body.stored.offer_sealed(body.id, body.stored.frames(), octets.clone())),
+            Some(octets) => bodies.decode_sealed(body, octets).inspect(|_| {
+                body.stored.offer_sealed(body.id, body.stored.frames(), octets.clone(), bodies.reader)
+            }),
             // The reader fetches the body separately, and then either finds its new location or fails with
             // the read error.
             None => Ok(BodyReader::stored_with(bodies.clone(), body.id, Arc::clone(&body.stored))),
@@ -183,15 +184,15 @@ impl BodyStore {
         ahead_octets: u64,
     ) -> impl Stream<Item = Result<BodyReader>> + Send + use<> {
         let is_local = !self.inner.objects.is_remote();
-        let is_cheap_scan = is_local && ids.len() >= BODIES_SCAN;
-        let admission = if is_cheap_scan { Admission::SecondRead } else { Admission::Always };
+        let is_scan = ids.len() >= BODIES_SCAN;
+        let admission = if is_local && is_scan { Admission::SecondRead } else { Admission::Always };
         // A batch has at least one body, so each of two batches needs room for the longest one.
         let overlaps = ahead_octets >= 2 * BODY_LOADED_OCTETS;
         let limit = BatchLimit {
             bodies: if is_local { BODIES_LOCAL_BATCH } else { BODIES_BATCH },
             octets: if overlaps { ahead_octets / 2 } else { ahead_octets },
         };
-        let bodies = self.clone();
+        let bodies = Self { inner: self.inner.clone(), reader: self.reader.filter(|_| !is_scan) };
         let ready = Vec::new().into_iter();
         let read = BatchRead { bodies, ids, started: 0, limit, admission, overlaps, ready, following: None };
         stream::unfold(read, |mut read| async move { read.next().await.map(|outcome| (outcome, read)) })
@@ -250,7 +251,7 @@ impl BodyStore {
         let mut loaded = Vec::new();
         let Some(cache) = &self.inner.disk_cache else { return loaded };
         let wanted = packed.values().flatten().map(|body| (body.id, body.stored.frames())).collect();
-        let mut cached = cache.read(wanted).await.into_iter();
+        let mut cached = cache.read(wanted, self.reader).await.into_iter();
         let mut is_missing = |body: &Opened| {
             let sealed = cached.next().unwrap_or_default().concat();
             if sealed.len() as u64 == body.stored.header.sealed_octets()

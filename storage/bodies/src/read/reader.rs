@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use futures::stream::{self, BoxStream, StreamExt, TryStreamExt};
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{BodyId, Error, Result, boxed};
+use sterna_storage_types::{AccountId, BodyId, Error, Result, boxed};
 
 use crate::disk_cache::DiskCache;
 use crate::encryption::frame;
@@ -147,10 +147,17 @@ impl BodyDecoder {
     }
 
     /// Offers frames that were read from the bucket to the cache on the disk.
-    pub(crate) fn offer_sealed(&self, id: BodyId, frames: Range<u32>, mut sealed: Bytes) {
+    pub(crate) fn offer_sealed(
+        &self,
+        id: BodyId,
+        frames: Range<u32>,
+        mut sealed: Bytes,
+        reader: Option<AccountId>,
+    ) {
         if let Some(cache) = &self.disk_cache {
             for number in frames {
-                cache.offer(id, number, sealed.split_to(self.header.frames[number as usize] as usize));
+                let frame = sealed.split_to(self.header.frames[number as usize] as usize);
+                cache.offer(id, number, frame, reader);
             }
         }
     }
@@ -339,7 +346,7 @@ impl RangeRead {
             self.push(number, &frame.plain);
             self.bodies.inner.cache.insert(self.id, number, frame);
         }
-        self.stored.offer_sealed(self.id, first..until, sealed);
+        self.stored.offer_sealed(self.id, first..until, sealed, self.bodies.reader);
         Ok(())
     }
 
@@ -347,7 +354,7 @@ impl RangeRead {
     async fn fill_from_disk(&mut self, until: u32) {
         let Some(cache) = &self.stored.disk_cache else { return };
         let frames = self.frames.start..until;
-        let cached = cache.read(vec![(self.id, frames.clone())]).await;
+        let cached = cache.read(vec![(self.id, frames.clone())], self.bodies.reader).await;
         for (number, sealed) in frames.zip(cached.into_iter().flatten()) {
             let Ok(frame) = self.stored.open_frame(number, &sealed) else { return };
             self.push(number, &frame.plain);

@@ -3,9 +3,13 @@
 use std::fs;
 use std::path::PathBuf;
 
+use bytes::Bytes;
 use futures::TryStreamExt;
-use sterna_storage_types::{BodyId, Result};
+use sterna_storage_kv::in_background;
+use sterna_storage_types::{AccountId, BodyId, Result};
 
+use crate::cache_allowance::ALLOWANCE_PERIOD;
+use crate::disk_cache::DiskCache;
 use crate::testing::{Fixture, config, noise, owner, read_whole};
 use crate::{BodyStore, BodyStoreConfig, DiskCacheConfig};
 
@@ -66,4 +70,62 @@ async fn cache_keeps_limit_and_yields_full_disk() {
     assert!((200..=512).contains(&files), "{files}");
     assert!(read_all(restart(&fixture, 1 << 30, u64::MAX).await, &ids).await.expect("reads") == texts);
     assert!(cached(&fixture).len() < files / 4);
+}
+
+/// Reads the bodies one by one, as a client that fetches single messages does.
+async fn read_each(bodies: BodyStore, ids: &[BodyId]) {
+    for id in ids {
+        read_all(bodies.clone(), &[*id]).await.expect("reads");
+    }
+}
+
+#[tokio::test]
+async fn heavy_reader_leaves_entries_of_others() {
+    // Each subfolder has room for 8 files, and each account has an allowance of 128.
+    const OCTETS: u64 = 256 * 8 * 4096;
+    let folder = tempfile::tempdir().expect("a folder");
+    let cache =
+        DiskCache::new(DiskCacheConfig { folder: folder.path().into(), octets: OCTETS, reserve_octets: 0 });
+    // All frames are in one subfolder, except those with which the heavy reader uses up its allowance.
+    let id = |number: u128, folder: u128| BodyId(((number << 8) | folder).to_be_bytes());
+    let offer = async |id: BodyId, reader: Option<AccountId>| {
+        cache.offer(id, 0, Bytes::from_static(b"sealed"), reader);
+        cache.settle().await;
+    };
+    let hot = [1, 2, 3, 4].map(|number| id(number, 0));
+    for id in hot {
+        offer(id, Some(AccountId(1))).await;
+    }
+    for folder in 1..=128 {
+        offer(id(0, folder), Some(AccountId(2))).await;
+    }
+    for reader in [Some(AccountId(2)), None] {
+        for number in 10..50 {
+            offer(id(number, 0), reader).await;
+            let again = cache.read(vec![(id(number, 0), 0..1)], reader).await;
+            assert_eq!(again.concat().len(), 1, "the heavy reader still uses the rest");
+        }
+        let found = cache.read(hot.iter().map(|id| (*id, 0..1)).collect(), None).await;
+        assert_eq!(found.concat().len(), hot.len());
+    }
+}
+
+#[tokio::test]
+async fn only_single_reads_of_users_are_preferred() {
+    let fixture = Fixture::new().await;
+    let texts: Vec<_> = (0..40).map(|seed| noise(seed, 100)).collect();
+    let ids = store(&fixture, &texts).await;
+    let is_recent = |file: &&PathBuf| {
+        let modified = fs::metadata(file).and_then(|facts| facts.modified()).expect("a time");
+        modified.elapsed().unwrap_or_default() < ALLOWANCE_PERIOD / 2
+    };
+    let preferred = || cached(&fixture).iter().filter(is_recent).count();
+    let bodies = restart(&fixture, 1 << 30, 0).await;
+    read_all(bodies.for_account(AccountId(1)), &ids[..34]).await.expect("reads");
+    read_each(bodies.clone(), &ids[34..36]).await;
+    read_each(in_background(async { bodies.for_account(AccountId(1)) }).await, &ids[36..38]).await;
+    assert_eq!((cached(&fixture).len(), preferred()), (38, 0));
+    // A later read by a user renews a file of the scan.
+    read_each(restart(&fixture, 1 << 30, 0).await.for_account(AccountId(1)), &ids[37..]).await;
+    assert_eq!((cached(&fixture).len(), preferred()), (40, 3));
 }

@@ -24,8 +24,15 @@ impl MailStore {
     /// retained.
     pub async fn read(&self, record: &MessageMetadata) -> Result<MessageReader> {
         let prefix = self.prefix(LocalHeaderKey::of(record)).await?;
-        let body = self.inner.bodies.open_body(record.body).await?;
+        let body = self.inner.bodies.for_account(record.account).open_body(record.body).await?;
         Ok(MessageReader { prefix, body })
+    }
+
+    /// Like [`Self::read`], for work that reads many messages once each, such as an export. The cache on the
+    /// disk evicts these bodies first.
+    pub async fn read_once(&self, record: &MessageMetadata) -> Result<MessageReader> {
+        let prefix = self.prefix(LocalHeaderKey::of(record)).await?;
+        Ok(MessageReader { prefix, body: self.inner.bodies.open_body(record.body).await? })
     }
 
     /// Returns the local header of a message.
@@ -43,7 +50,8 @@ impl MailStore {
     ) -> impl Stream<Item = Result<MessageReader>> + Send + use<> {
         let bodies = records.iter().map(|record| record.body).collect();
         let places = records.iter().map(|record| LocalHeaderKey::of(record)).collect();
-        let bodies = self.inner.bodies.read_many(bodies, ahead_octets);
+        let own = records.first().map(|record| self.inner.bodies.for_account(record.account));
+        let bodies = own.as_ref().unwrap_or(&self.inner.bodies).read_many(bodies, ahead_octets);
         bodies
             .zip(self.prefixes(places))
             .map(|(body, prefix)| Ok(MessageReader { prefix: prefix?, body: body? }))

@@ -188,7 +188,7 @@ impl MailStore {
         if texts.is_empty() {
             return Ok(());
         }
-        let body = self.inner.bodies.open_body(part.record.body).await?;
+        let body = self.inner.bodies.for_account(part.mailbox.account).open_body(part.record.body).await?;
         let finder = memmem::Finder::new(needle);
         let batches = batches(texts);
         let reads = batches.into_iter().map(|texts| read_batch(&body, texts));
@@ -211,7 +211,7 @@ impl MailStore {
     pub(super) async fn word_table(&self, part: &IndexPart) -> Result<Arc<WordTable>> {
         let id = part.record.body;
         let load = async {
-            let body = self.inner.bodies.open_body(id).await?;
+            let body = self.inner.bodies.for_account(part.mailbox.account).open_body(id).await?;
             let octets = read_parallel(&body, part.record.text_octets..part.record.octets).await?;
             let decoded = spawn_blocking(move || WordTable::decode(&octets)).await;
             decoded.map_err(std::io::Error::other)?

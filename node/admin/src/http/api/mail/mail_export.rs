@@ -61,7 +61,7 @@ async fn open(
     let loaded = record.size_octets.min(BODY_LOADED_OCTETS) as usize;
     let held = state.budget.reserve(loaded, IMPORT_MEMORY_TIMEOUT).await;
     let held = held.map_err(|error| error.to_string())?;
-    let reader = state.mail.read(record).await.map_err(|error| error.to_string())?;
+    let reader = state.mail.read_once(record).await.map_err(|error| error.to_string())?;
     let text = body_stream::begin(&reader, 0..reader.len(), &state.budget).await;
     let hold = move |_: &Result<Bytes>| {
         let _until_the_end = &held;
