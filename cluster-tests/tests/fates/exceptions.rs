@@ -39,6 +39,7 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
         "a server trims this log only after it has run for ten minutes",
         &["DIRECTORY_LOG_START"],
     ),
+    (Filled::Sometimes, "it exists only while a standby is stopped", &["OUTSTANDING_OBJECTS"]),
     (Filled::Sometimes, "a move has to fail", &["MOVE_PROBLEM"]),
     (
         Filled::Sometimes,

@@ -328,9 +328,12 @@ impl ClusterNode {
             self.leave().await;
         }
         if let Some(standby) = &self.standby {
-            standby.close().await;
+            standby.stop().await;
         }
         futures::join!(self.engines.mail.close(), self.engines.config.close());
+        if let Some(standby) = &self.standby {
+            standby.close().await;
+        }
         for group in self.raft.iter().flat_map(Groups::both) {
             self.answers.remove(group.name());
         }

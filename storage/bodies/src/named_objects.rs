@@ -54,6 +54,10 @@ pub fn naming_key(name: ObjectName) -> Bytes {
 /// earlier and is unknown now has been deleted.
 #[boxed]
 pub async fn is_known(tx: &mut Transaction, name: ObjectName) -> Result<bool> {
+    // A replica may change between two reads. They follow the life of an object, so they cannot all miss it.
+    if tx.get_snapshot(&PENDING_OBJECTS.key(name)).await?.is_some() {
+        return Ok(true);
+    }
     let record = naming_key(name);
     if let Some(value) = tx.get_snapshot(&record).await?
         && (matches!(name, ObjectName::DomainKey(_)) || object_named_by(&record, &value)?.is_some())

@@ -16,6 +16,7 @@ static TABLES: Tables = Tables::Joined(&[
     &migrate::online::phases::TABLES,
     &standby::hand_over_tables::TABLES,
     &standby::held_mail::TABLES,
+    &standby::outstanding::TABLES,
 ]);
 
 #[cfg(test)]
@@ -33,7 +34,7 @@ mod tests {
     use crate::backup::{request, state};
     use crate::migrate::markers;
     use crate::migrate::online::phases;
-    use crate::standby::{hand_over_tables, held_mail};
+    use crate::standby::{hand_over_tables, held_mail, outstanding};
 
     #[test]
     fn keys_are_those_of_released_versions() {
@@ -49,6 +50,7 @@ mod tests {
                 (state::BACKUP_UPLOADS.key(body), b"km\x000123456789abcdef"),
                 (state::FORMER_IDS.key(one.0), b"kf0123456789abcdef"),
                 (state::STANDBY_OBJECTS.key(ObjectName::DomainKey(DomainId(1))), b"ko\x02\0\0\0\0\0\0\0\x01"),
+                (outstanding::OUTSTANDING_OBJECTS.key(), b"kq"),
                 (markers::SOURCE_MARKER.key(), b"ws"),
                 (markers::TARGET_MARKER.key(), b"wt"),
                 (markers::MIGRATED_OBJECTS.key(body), b"wo\x000123456789abcdef"),

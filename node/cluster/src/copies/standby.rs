@@ -144,6 +144,10 @@ impl Standby {
         let is_current = self.mail.as_ref().is_some_and(|mail| mail.status().version >= committed);
         let Some(replica) = self.replica().filter(|_| is_current) else { return Ok(false) };
         let Some(copy) = self.bodies.get() else { return Ok(self.own.is_none()) };
+        if let Some(has_copied) = copy.copy.has_copied(committed).await? {
+            return Ok(has_copied);
+        }
+        tracing::debug!("the outstanding objects are not known, reading the records of all bodies");
         Ok(standby::missing_bodies(&mut read_replica(replica).begin(), &copy.records).await?.missing_objects
             == 0)
     }
@@ -233,13 +237,21 @@ impl Standby {
     }
 
     /// Stops copying bodies. Copying continues at the next start.
-    pub(crate) async fn close(&self) {
-        let Some(RunningCopy { records, task, .. }) = self.bodies.get() else { return };
+    pub(crate) async fn stop(&self) {
+        let Some(RunningCopy { task, .. }) = self.bodies.get() else { return };
         let task = task.lock().take();
         if let Some(task) = task {
             task.abort();
             // The task was cancelled, so its result does not matter.
             let _ = task.await;
+        }
+    }
+
+    /// Saves what is left to copy, and closes the records. Must follow [`Self::stop`] and the closing of the groups.
+    pub(crate) async fn close(&self) {
+        let Some(RunningCopy { copy, records, .. }) = self.bodies.get() else { return };
+        if let Err(error) = copy.save_outstanding().await {
+            tracing::debug!(%error, "cannot save which objects are outstanding");
         }
         records.close().await;
     }

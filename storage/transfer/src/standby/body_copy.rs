@@ -13,13 +13,14 @@ use sterna_storage_bodies::objects::{BucketOwnerId, ExpectedOwner, ObjectClient,
 use sterna_storage_bodies::{
     BODIES_BATCH, Bucket, announce_standby, confirm_copy, is_known, naming_ranges, object_named_by,
 };
-use sterna_storage_kv::{Database, PageOptions, Pager, RangeOptions, read_replica};
+use sterna_storage_kv::{Database, PageOptions, Pager, RangeOptions, Version, read_replica};
 use sterna_storage_raft::Group;
 use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::copy_queue::{CopyQueue, Origin, Wanted};
 use super::journal_reader::{JOURNAL_INTERVAL, catch_up};
+use super::outstanding::Outstanding;
 use crate::backup::state::STANDBY_OBJECTS;
 use crate::backup::{CopiedObject, RecordedCopier};
 use crate::migrate::retry::MIGRATION_TIMEOUT;
@@ -111,7 +112,16 @@ impl BodyCopy {
             "the standby's copy of bodies",
         );
         let queue = Arc::<CopyQueue>::default();
-        group.iter().for_each(|group| group.observe(queue.clone()));
+        if let Some(group) = &group {
+            group.observe(queue.clone());
+            // The version is read afterwards, so the queue sees every later write.
+            let version = group.status().version;
+            let saved = Outstanding::take(&records).await.unwrap_or_else(|error| {
+                tracing::debug!(%error, "cannot read which objects were outstanding");
+                None
+            });
+            queue.observes_after(version, saved);
+        }
         let (is_compared, copied, problem) = Default::default();
         Ok(Self { queue, metadata, group, node, copier, target, records, is_compared, copied, problem })
     }
@@ -125,6 +135,29 @@ impl BodyCopy {
             waiting_objects: waiting as u64,
             copied_objects: self.copied.load(Ordering::Relaxed),
             problem: self.problem.lock().clone(),
+        }
+    }
+
+    /// Returns whether all objects are copied that the metadata refers to at `version`. Reads only the records
+    /// of the waiting objects. Returns `None` if only [`super::missing_bodies`] can answer, as after a crash.
+    pub async fn has_copied(&self, version: Version) -> Result<Option<bool>> {
+        let Some(outstanding) = self.queue.outstanding().filter(|it| it.version >= version) else {
+            return Ok(None);
+        };
+        for name in outstanding.objects {
+            if !is_copied(&self.records, name).await? {
+                return Ok(Some(false));
+            }
+        }
+        Ok(Some(true))
+    }
+
+    /// Saves the waiting objects for [`Self::has_copied`] of the next process. That process can use them only if
+    /// its replica begins at no later version, so the group should be closed first.
+    pub async fn save_outstanding(&self) -> Result<()> {
+        match self.queue.outstanding().filter(|_| self.group.is_some()) {
+            Some(outstanding) => outstanding.save(&self.records).await,
+            None => Ok(()),
         }
     }
 
@@ -217,7 +250,7 @@ impl BodyCopy {
     /// more. Otherwise the bucket may be lost with its region, and the age must go on showing the missing mail.
     async fn retry_missing(&self, name: ObjectName) {
         if self.queue.is_overdue(name) && is_known(&mut self.metadata.begin(), name).await.is_ok() {
-            self.queue.done(name);
+            self.queue.give_up(name);
         } else {
             self.queue.retry(name);
         }
@@ -298,6 +331,7 @@ impl BodyCopy {
                         Ok(_) => {}
                         Err(error) => {
                             tracing::error!(key = %key.escape_ascii(), %error, "corrupt record of a body");
+                            self.queue.skipped_record();
                         }
                     }
                 }

@@ -10,11 +10,14 @@ use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::{
     object_dropped_with, object_named_by, recorded_body, segment_body, uploading_segment,
 };
+use sterna_storage_kv::Version;
 use sterna_storage_kv::lsm::write_batch::{WriteBatch, WriteOp};
 use sterna_storage_kv::replica_observer::ReplicaObserver;
 use sterna_storage_types::{Backoff, BodyId, Timestamp};
 use tokio::sync::Notify;
 use tokio::time::Instant;
+
+use super::outstanding::Outstanding;
 
 /// Maximum objects queued for copying to a standby's own bucket. If the queue overflows, the standby compares
 /// all objects again.
@@ -52,6 +55,12 @@ struct Waiting {
     has_missed: bool,
     /// Whether the running comparison makes up for missed changes.
     is_catching_up: bool,
+    /// Version of the replica up to which all writes were seen.
+    version: Version,
+    /// Whether `objects` has every object that the metadata refers to at `version`, and that is not copied.
+    is_complete: bool,
+    /// Whether an uncopied object may have been left out of `objects` since the last comparison began.
+    has_gap: bool,
     /// The time in the id of a body, and when this node has seen it. The primary region's wall clock showed at
     /// least that time then. Of all bodies, this one puts that clock furthest ahead.
     primary_clock: Option<(Timestamp, Instant)>,
@@ -117,6 +126,7 @@ impl CopyQueue {
         }
         if waiting.objects.len() >= STANDBY_QUEUE_OBJECTS && !waiting.objects.contains_key(&wanted.name) {
             waiting.has_missed = true;
+            waiting.note_gap();
             self.room.notify_one();
             return;
         }
@@ -179,6 +189,20 @@ impl CopyQueue {
         self.remove(name, &mut self.waiting.lock());
     }
 
+    /// Removes an object that cannot be copied.
+    pub(super) fn give_up(&self, name: ObjectName) {
+        let mut waiting = self.waiting.lock();
+        if waiting.objects.get(&name).is_some_and(|object| object.origin != Origin::Uploading) {
+            waiting.note_gap();
+        }
+        self.remove(name, &mut waiting);
+    }
+
+    /// Records that a comparison has skipped a record, which may refer to an object.
+    pub(super) fn skipped_record(&self) {
+        self.waiting.lock().note_gap();
+    }
+
     /// Removes a segment that was copied while it was being uploaded.
     pub(super) fn early_done(&self, name: ObjectName) {
         let mut waiting = self.waiting.lock();
@@ -228,11 +252,35 @@ impl CopyQueue {
         let mut waiting = self.waiting.lock();
         let has_missed = std::mem::take(&mut waiting.has_missed);
         waiting.is_catching_up |= has_missed;
+        waiting.has_gap = false;
     }
 
     /// Records that all objects found by the comparison have been copied.
     pub(super) fn comparison_succeeded(&self) {
-        self.waiting.lock().is_catching_up = false;
+        let mut waiting = self.waiting.lock();
+        waiting.is_catching_up = false;
+        waiting.is_complete = !waiting.has_gap;
+    }
+
+    /// Records that the queue sees all writes after `version`. Continues the list of the last process unless the
+    /// replica has applied a write in between.
+    pub(super) fn observes_after(&self, version: Version, saved: Option<Outstanding>) {
+        let mut waiting = self.waiting.lock();
+        waiting.version = waiting.version.max(version);
+        let Some(saved) = saved.filter(|saved| version <= saved.version) else { return };
+        // The age of these objects is not known, so the first comparison must wait for them.
+        for name in saved.objects {
+            waiting.insert(Wanted { name, octets: None, origin: Origin::Backlog });
+        }
+        waiting.is_complete = !waiting.has_gap;
+    }
+
+    /// Returns the objects that are not copied yet, or `None` if only a full comparison can find them all.
+    pub(super) fn outstanding(&self) -> Option<Outstanding> {
+        let waiting = self.waiting.lock();
+        let named = waiting.objects.iter().filter(|(_, object)| object.origin != Origin::Uploading);
+        let objects = named.map(|(name, _)| *name).collect();
+        waiting.is_complete.then_some(Outstanding { version: waiting.version, objects })
     }
 
     /// Counts the waiting objects that the metadata refers to. Also returns the age of the oldest message in
@@ -248,6 +296,11 @@ impl CopyQueue {
 }
 
 impl Waiting {
+    fn note_gap(&mut self) {
+        self.has_gap = true;
+        self.is_complete = false;
+    }
+
     fn note_body(&mut self, body: BodyId) {
         if self.primary_clock.is_none_or(|(time, seen)| time.plus(seen.elapsed()) < body.time()) {
             self.primary_clock = Some((body.time(), Instant::now()));
@@ -326,11 +379,13 @@ impl ReplicaObserver for CopyQueue {
                 WriteOp::ClearRange(_) | WriteOp::Add(..) | WriteOp::Max(..) | WriteOp::Min(..) => {}
             }
         }
+        self.waiting.lock().version = batch.last();
     }
 
     fn replaced(&self) {
         let mut waiting = self.waiting.lock();
         waiting.has_missed = true;
+        waiting.note_gap();
         waiting.early.clear();
         self.room.notify_one();
     }
@@ -428,6 +483,35 @@ mod tests {
         assert_eq!(queue.state().1, None);
         queue.comparison_succeeded();
         assert_eq!(queue.state().1, Some(Duration::ZERO));
+    }
+
+    #[test]
+    fn any_gap_voids_list_of_outstanding_objects() {
+        let gaps: [fn(&CopyQueue); 4] = [
+            |queue| queue.replaced(),
+            |queue| queue.give_up(segment()),
+            |queue| queue.skipped_record(),
+            |queue| {
+                for _ in 0..STANDBY_QUEUE_OBJECTS {
+                    let name = ObjectName::Body(BodyId::random());
+                    queue.add(Wanted { name, octets: None, origin: Origin::Committed });
+                }
+            },
+        ];
+        for gap in gaps {
+            let queue = CopyQueue::default();
+            let saved = Outstanding { version: Version(7), objects: vec![segment()] };
+            queue.observes_after(Version(7), Some(saved.clone()));
+            queue.comparison_begins();
+            assert_eq!(queue.outstanding(), Some(saved));
+            gap(&queue);
+            assert_eq!(queue.outstanding(), None);
+            queue.comparison_succeeded();
+            assert_eq!(queue.outstanding(), None, "the gap came during the comparison");
+            queue.comparison_begins();
+            queue.comparison_succeeded();
+            assert!(queue.outstanding().is_some());
+        }
     }
 
     #[tokio::test]

@@ -2,6 +2,7 @@
 //! standby can take over without the primary region's bucket (`docs/develop/decisions/0021`).
 //!
 //! Reading order: `copy_queue` (the objects to copy, as found in the node's replica of the metadata),
+//! `outstanding` (keeps them across a restart),
 //! `body_copy` (copies objects and deletes copies), `hand_overs` (confirms held mail to the backup nodes) with
 //! `hand_over_tables` and `derived` (further bodies of such mail), `held_mail` (what those nodes store),
 //! `missing` (messages that would lack their bodies if the
@@ -21,6 +22,7 @@ mod journal_reader;
 mod merge;
 mod merge_accounts;
 mod missing;
+pub(crate) mod outstanding;
 mod refill;
 mod rehearsal;
 mod takeover;

@@ -3,12 +3,14 @@
 use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::TryStreamExt;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, announce_standby};
+use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_kv::{Database, Engine, MemoryEngine, read_replica};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig, NewMessage, Quota};
 use sterna_storage_raft::membership::survivor_data::SurvivorData;
@@ -239,4 +241,46 @@ async fn copy_serves_after_loss_of_primary_bucket() {
         };
         assert_eq!(read.await.is_ok(), is_there, "{uid:?}");
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn restarted_standby_reads_only_outstanding_objects() {
+    let reads = Arc::new(AtomicUsize::new(0));
+    let counted = reads.clone();
+    let records = InterceptedEngine::new(MemoryEngine::new(), move |call| {
+        counted
+            .fetch_add(usize::from(matches!(call, EngineCall::Get | EngineCall::Range)), Ordering::Relaxed);
+        Box::pin(async { Ok(()) })
+    });
+    let region = Region { records: Database::new(records), ..Region::new().await };
+    for received in 1..=5 {
+        region.append(LONG, received).await;
+    }
+    let first = region.copy().await;
+    tokio::select! {
+        () = first.run() => {}
+        () = wait_for("copy", async || first.status().age == Some(Duration::ZERO)) => {}
+    }
+    region.append(LONG, 6).await;
+    let version = region.group.status().version;
+    wait_for("the queue", async || first.has_copied(version).await.expect("reads") == Some(false)).await;
+    first.save_outstanding().await.expect("saved");
+
+    let second = region.copy().await;
+    reads.store(0, Ordering::Relaxed);
+    assert_eq!(second.has_copied(version).await.expect("reads"), Some(false));
+    assert_eq!(reads.load(Ordering::Relaxed), 1);
+    assert_eq!(second.status().age, None);
+    tokio::select! {
+        () = second.run() => {}
+        () = wait_for("copy", async || second.has_copied(version).await.expect("reads") == Some(true)) => {}
+    }
+    assert_eq!(region.objects("north"), region.objects("south"));
+
+    let after_crash = region.copy().await;
+    assert_eq!(after_crash.has_copied(version).await.expect("reads"), None);
+    second.save_outstanding().await.expect("saved");
+    region.append(LONG, 7).await;
+    let after_unseen_commit = region.copy().await;
+    assert_eq!(after_unseen_commit.has_copied(version).await.expect("reads"), None);
 }
