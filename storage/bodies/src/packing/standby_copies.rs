@@ -8,7 +8,8 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use sterna_storage_kv::{Database, RangeOptions, Transaction};
+use bytes::Bytes;
+use sterna_storage_kv::{DataFormat, Database, RangeOptions, Transaction};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 use tokio::time::Instant;
 
@@ -100,8 +101,7 @@ impl BodyStore {
 async fn standbys(tx: &mut Transaction) -> Result<Vec<(u64, Duration)>> {
     let mut found = Vec::new();
     for (key, seen) in tx.range(COPYING_STANDBYS.all(), RangeOptions::SNAPSHOT).collect().await? {
-        let seen = seen.first_chunk().map_or(0, |millis| i64::from_be_bytes(*millis));
-        let silence = tx.now().await?.since(Timestamp::from_millis(seen));
+        let silence = tx.now().await?.since(announced_at(&seen));
         if silence < FORGOTTEN_AFTER {
             found.push((COPYING_STANDBYS.parse(&key)?, silence));
         }
@@ -109,17 +109,36 @@ async fn standbys(tx: &mut Transaction) -> Result<Vec<(u64, Duration)>> {
     Ok(found)
 }
 
+fn announced_at(announcement: &[u8]) -> Timestamp {
+    Timestamp::from_millis(announcement.first_chunk().map_or(0, |millis| i64::from_be_bytes(*millis)))
+}
+
+/// Returns the standbys that copy to the bucket with this owner id. Leaves out those that were silent at the
+/// latest announcement of any standby, so `db` may be a replica, which has no clock.
+#[boxed]
+pub async fn standbys_copying_to(db: &Database, bucket: [u8; 16]) -> Result<Vec<u64>> {
+    let mut pairs = db.begin().range(COPYING_STANDBYS.all(), RangeOptions::SNAPSHOT).collect().await?;
+    let Some(latest) = pairs.iter().map(|(_, seen)| announced_at(seen)).max() else { return Ok(Vec::new()) };
+    pairs.retain(|(_, seen)| {
+        seen.get(8..24) == Some(&bucket[..]) && latest.since(announced_at(seen)) < SILENT_AFTER
+    });
+    COPYING_STANDBYS.keys(&pairs)
+}
+
 /// Records that `node` is no longer a standby.
 pub fn withdraw_standby(tx: &mut Transaction, node: u64) {
     COPYING_STANDBYS.at(node).clear(tx);
 }
 
-/// Records that the standby `node` is running and copies segments.
+/// Records that the standby `node` is running, and copies segments to the bucket with this owner id.
 #[boxed]
-pub async fn announce_standby(db: &Database, node: u64) -> Result<()> {
+pub async fn announce_standby(db: &Database, node: u64, bucket: [u8; 16]) -> Result<()> {
     let run = db.run_idempotent(async |tx| {
-        let now = tx.now().await?.as_millis().cast_unsigned();
-        COPYING_STANDBYS.at(node).set(tx, &now);
+        let mut announcement = tx.now().await?.as_millis().to_be_bytes().to_vec();
+        if tx.may_write(DataFormat::LARGE_STORES) {
+            announcement.extend_from_slice(&bucket);
+        }
+        COPYING_STANDBYS.at(node).set(tx, &Bytes::from(announcement));
         Ok(())
     });
     run.await

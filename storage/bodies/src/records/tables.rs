@@ -129,8 +129,9 @@ tables! {
         database: Mail, stripe: Kind, owner: Installation,
         ..presets::OF_NODES
     }
-    /// The standbys that copy segments, each with its last announcement, in milliseconds of the store clock.
-    pub(crate) COPYING_STANDBYS: u64 {
+    /// The standbys that copy segments, each with its last announcement, in eight octets, as milliseconds of
+    /// the store clock. The owner id of the standby's bucket may follow.
+    pub(crate) COPYING_STANDBYS: Bytes {
         key: [b"by", node: u64],
         database: Mail, stripe: Kind, owner: Installation,
         ..presets::INTERNAL

@@ -48,6 +48,11 @@ impl ShardSet {
     /// All shards.
     pub const ALL: Self = Self([u64::MAX; 4]);
 
+    /// Returns the shards that `node` owns if it shares them with `others`, which may include it.
+    pub fn of_node(node: u64, others: &[u64]) -> Self {
+        Shard::all().filter(|shard| shard.owner(others.iter().copied().chain([node])) == Some(node)).collect()
+    }
+
     /// Returns whether the shard is in the set.
     pub fn contains(self, Shard(number): Shard) -> bool {
         self.0[usize::from(number / 64)] >> (number % 64) & 1 == 1

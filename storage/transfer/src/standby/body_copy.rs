@@ -1,5 +1,8 @@
 //! Copies the objects with message bodies to the standby's own bucket, as soon as the metadata refers to
 //! them. When the primary region deletes an object, its copy is deleted too.
+//!
+//! Standbys with the same bucket divide the transfers by shards. Each still tracks every object, and counts it as
+//! copied only once it has found it in the bucket. So a wrong division costs time, but no safety.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -12,7 +15,9 @@ use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::{BucketOwnerId, ExpectedOwner, ObjectClient, TransferRate};
 use sterna_storage_bodies::{
     BODIES_BATCH, Bucket, announce_standby, confirm_copy, is_known, naming_ranges, object_named_by,
+    standbys_copying_to,
 };
+use sterna_storage_kv::shards::{Shard, ShardSet};
 use sterna_storage_kv::{Database, PageOptions, Pager, RangeOptions, Version, read_replica};
 use sterna_storage_raft::Group;
 use sterna_storage_types::{Error, Result, boxed};
@@ -66,6 +71,9 @@ pub struct BodyCopy {
     metadata: Database,
     group: Option<Arc<Group>>,
     node: u64,
+    owner: [u8; 16],
+    /// The shards of the objects that this node copies without waiting for another standby.
+    shards: Mutex<ShardSet>,
     copier: RecordedCopier,
     target: Arc<ObjectClient>,
     records: Database,
@@ -100,8 +108,8 @@ impl BodyCopy {
         let BodyCopyConfig { node, source, target, owner, records, octets_per_second } = config;
         let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
         let is_used = !records.begin().range(STANDBY_OBJECTS.all(), one).collect().await?.is_empty();
-        let owner = ExpectedOwner { cluster: BucketOwnerId(owner), is_placed: is_used, is_used };
-        let target = ObjectClient::new(target, MIGRATION_TIMEOUT, Some(owner));
+        let expected = ExpectedOwner { cluster: BucketOwnerId(owner), is_placed: is_used, is_used };
+        let target = ObjectClient::new(target, MIGRATION_TIMEOUT, Some(expected));
         let source = ObjectClient::new(source, MIGRATION_TIMEOUT, None);
         let rate = TransferRate::new(octets_per_second);
         let copier = RecordedCopier::new(
@@ -123,7 +131,21 @@ impl BodyCopy {
             queue.observes_after(version, saved);
         }
         let (is_compared, copied, problem) = Default::default();
-        Ok(Self { queue, metadata, group, node, copier, target, records, is_compared, copied, problem })
+        let shards = Mutex::new(ShardSet::ALL);
+        Ok(Self {
+            queue,
+            metadata,
+            group,
+            node,
+            owner,
+            shards,
+            copier,
+            target,
+            records,
+            is_compared,
+            copied,
+            problem,
+        })
     }
 
     /// Returns how complete the copy is.
@@ -168,6 +190,7 @@ impl BodyCopy {
             self.note_problem(&error);
             tokio::time::sleep(STANDBY_RETRY_INTERVAL).await;
         }
+        self.update_shards().await;
         futures::join!(
             self.copy_added(),
             self.follow_journal(),
@@ -188,15 +211,34 @@ impl BodyCopy {
     /// the segment. Announcements continue after a failed copy, because the next copy may succeed.
     async fn announce(&self) {
         loop {
-            let pause = match announce_standby(&self.metadata, self.node).await {
+            let pause = match announce_standby(&self.metadata, self.node, self.owner).await {
                 Ok(()) => STANDBY_ANNOUNCE_INTERVAL,
                 Err(error) => {
                     tracing::debug!(%error, "cannot announce this standby, trying again later");
                     STANDBY_RETRY_INTERVAL
                 }
             };
+            self.update_shards().await;
             tokio::time::sleep(pause).await;
         }
+    }
+
+    /// Divides the shards among the standbys that copy to the same bucket.
+    async fn update_shards(&self) {
+        let standbys = match self.replica() {
+            Ok(replica) => standbys_copying_to(&replica, self.owner).await.unwrap_or_default(),
+            Err(_) => Vec::new(),
+        };
+        *self.shards.lock() = ShardSet::of_node(self.node, &standbys);
+    }
+
+    /// Returns whether an object is in another standby's shard, and not in the bucket yet. Errors are left for
+    /// the copy to report.
+    async fn awaits_other_standby(&self, name: ObjectName) -> bool {
+        let is_own = self.shards.lock().contains(Shard::of_id(&name.key()));
+        !is_own
+            && matches!(is_copied(&self.records, name).await, Ok(false))
+            && matches!(self.target.size(name).await, Ok(None))
     }
 
     async fn follow_journal(&self) {
@@ -227,6 +269,9 @@ impl BodyCopy {
     }
 
     async fn copy(&self, Wanted { name, octets, origin }: Wanted) {
+        if self.awaits_other_standby(name).await && self.queue.defer(name) {
+            return;
+        }
         let copied = async {
             let is_copied = self.copy_once(name, octets, origin).await?;
             if let (true, Origin::Uploading, ObjectName::Segment(segment)) = (is_copied, origin, name) {

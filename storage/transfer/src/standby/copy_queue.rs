@@ -32,6 +32,12 @@ const LARGEST_CLOCK_LEAD: Duration = Duration::from_secs(5 * 60);
 /// Delays before an object is tried again.
 const BACKOFF: Backoff = Backoff::new(Duration::from_millis(200), Duration::from_secs(30)).with_jitter(0.5);
 
+/// How long a standby leaves an object to the standby that owns its shard, before it copies the object itself.
+/// Packing waits ten seconds for all standbys.
+const STANDBY_PATIENCE: Duration = Duration::from_secs(if cfg!(test) { 20 } else { 3 });
+/// First pause before a standby looks again for such an object. The pauses double.
+const STANDBY_LOOK_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 20 } else { 200 });
+
 /// Shared by the observer of the replica and the tasks that copy.
 #[derive(Default)]
 pub(super) struct CopyQueue {
@@ -94,6 +100,8 @@ struct WaitingObject {
     /// Time in the id of the oldest body that a commit has placed in the object. It is by the wall clock.
     oldest_body: Option<Timestamp>,
     is_running: bool,
+    /// When the object was first left to another standby.
+    deferred_since: Option<Instant>,
     retry_at: Option<Instant>,
     backoff: Backoff,
 }
@@ -232,6 +240,21 @@ impl CopyQueue {
         }
     }
 
+    /// Leaves an object to another standby for a moment. It goes on waiting, and counts towards the age. Returns
+    /// `false` if this node must copy it now.
+    pub(super) fn defer(&self, name: ObjectName) -> bool {
+        let mut waiting = self.waiting.lock();
+        let Some(object) = waiting.objects.get_mut(&name) else { return false };
+        let now = Instant::now();
+        let waited = now - *object.deferred_since.get_or_insert(now);
+        if waited >= STANDBY_PATIENCE {
+            return false;
+        }
+        object.is_running = false;
+        object.retry_at = Some(now + waited.max(STANDBY_LOOK_INTERVAL).min(STANDBY_PATIENCE - waited));
+        true
+    }
+
     /// Returns whether an object has been tried for about a minute.
     pub(super) fn is_overdue(&self, name: ObjectName) -> bool {
         self.waiting.lock().objects.get(&name).is_some_and(|object| object.backoff.is_at_max())
@@ -323,6 +346,7 @@ impl Waiting {
             since,
             oldest_body: None,
             is_running: false,
+            deferred_since: None,
             retry_at: None,
             backoff: BACKOFF,
         });
@@ -483,6 +507,17 @@ mod tests {
         assert_eq!(queue.state().1, None);
         queue.comparison_succeeded();
         assert_eq!(queue.state().1, Some(Duration::ZERO));
+    }
+
+    #[test]
+    fn deferred_object_counts_and_is_taken_over() {
+        let queue = CopyQueue::default();
+        pack(&queue, HOUR * 2);
+        assert!(queue.next().is_some() && queue.defer(segment()));
+        assert!(queue.next_retry().is_some() && queue.state().1 > Some(HOUR));
+        let long_ago = Instant::now().checked_sub(STANDBY_PATIENCE);
+        queue.waiting.lock().objects.get_mut(&segment()).expect("waits").deferred_since = long_ago;
+        assert!(!queue.defer(segment()));
     }
 
     #[test]

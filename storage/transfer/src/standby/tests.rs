@@ -9,9 +9,9 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::TryStreamExt;
-use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, announce_standby};
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, announce_standby, standbys_copying_to};
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
-use sterna_storage_kv::{Database, Engine, MemoryEngine, read_replica};
+use sterna_storage_kv::{Database, Engine, MemoryEngine, RangeOptions, read_replica};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig, NewMessage, Quota};
 use sterna_storage_raft::membership::survivor_data::SurvivorData;
 use sterna_storage_raft::{
@@ -22,6 +22,7 @@ use tempfile::TempDir;
 use tokio::time::Instant;
 
 use super::*;
+use crate::backup::state::STANDBY_OBJECTS;
 
 const NODE: NodeId = NodeId(4);
 const ACCOUNT: AccountId = AccountId(1);
@@ -99,17 +100,13 @@ impl Region {
     }
 
     async fn copy(&self) -> Arc<BodyCopy> {
+        self.copy_on(NODE.0, self.records.clone()).await
+    }
+
+    async fn copy_on(&self, node: u64, records: Database) -> Arc<BodyCopy> {
         let source = bucket(&self.folder, "south").await;
         let target = bucket(&self.folder, "north").await;
-        let records = self.records.clone();
-        let config = BodyCopyConfig {
-            node: self.group.config().node.0,
-            source,
-            target,
-            owner: OWNER,
-            records,
-            octets_per_second: None,
-        };
+        let config = BodyCopyConfig { node, source, target, owner: OWNER, records, octets_per_second: None };
         Arc::new(BodyCopy::open(Some(self.group.clone()), self.db.clone(), config).await.expect("opens"))
     }
 
@@ -183,12 +180,12 @@ async fn copy_follows_commits_and_deletions() {
 async fn packing_waits_again_when_standby_returns() {
     let region = Region::new().await;
     // The link between the regions is cut right after an announcement.
-    announce_standby(&region.db, NODE.0).await.expect("announced");
+    announce_standby(&region.db, NODE.0, OWNER).await.expect("announced");
     region.append(1000, 1).await;
     region.bodies.pack_once().await.expect("packs without the standby");
     assert_eq!(region.objects("north"), BTreeSet::new());
 
-    announce_standby(&region.db, NODE.0).await.expect("announced");
+    announce_standby(&region.db, NODE.0, OWNER).await.expect("announced");
     region.append(1000, 2).await;
     let copy = region.copy().await;
     tokio::select! {
@@ -283,4 +280,35 @@ async fn restarted_standby_reads_only_outstanding_objects() {
     region.append(LONG, 7).await;
     let after_unseen_commit = region.copy().await;
     assert_eq!(after_unseen_commit.has_copied(version).await.expect("reads"), None);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn standbys_transfer_each_object_once() {
+    const OBJECTS: usize = 8;
+    let region = Region::new().await;
+    for received in 1..=OBJECTS {
+        region.append(LONG, received as i64).await;
+    }
+    for (node, bucket) in [(1, OWNER), (2, OWNER), (3, [8; 16])] {
+        announce_standby(&region.db, node, bucket).await.expect("announced");
+    }
+    assert_eq!(standbys_copying_to(&region.db, OWNER).await.expect("reads"), [1, 2]);
+    let records = [(); 2].map(|()| Database::new(MemoryEngine::new()));
+    let one = region.copy_on(1, records[0].clone()).await;
+    let two = region.copy_on(2, records[1].clone()).await;
+    let is_done = async || [&one, &two].iter().all(|copy| copy.status().age == Some(Duration::ZERO));
+    tokio::select! {
+        () = one.run() => {}
+        () = two.run() => {}
+        () = wait_for("both copies", is_done) => {}
+    }
+    assert_eq!(region.objects("north"), region.objects("south"));
+    let mut copied = Vec::new();
+    for records in &records {
+        let all = records.begin().range(STANDBY_OBJECTS.all(), RangeOptions::SNAPSHOT).collect().await;
+        copied.push(all.expect("reads"));
+    }
+    // The node that has transferred an object records its hash, and the other one a placeholder.
+    let once = copied[0].iter().zip(&copied[1]).filter(|(one, two)| one.0 == two.0 && one.1 != two.1);
+    assert_eq!(once.count(), OBJECTS);
 }
