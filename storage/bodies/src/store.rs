@@ -4,6 +4,7 @@ use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 
+use futures::future::join_all;
 use object_store::ObjectStore;
 use sterna_storage_kv::Database;
 use sterna_storage_kv::priority::is_background;
@@ -20,6 +21,9 @@ use super::gc_state::GcState;
 use super::objects::capabilities::ABANDONED_OBJECT_CLEANUP;
 use super::objects::{self, Bucket, BucketReport, ExpectedOwner, ObjectClient};
 use super::pack_trigger::PackTrigger;
+
+/// Domains of which a rotation copies the keys to the object store in parallel.
+const KEY_COPIES_CONCURRENCY: usize = 16;
 
 /// The body store; cheap to clone.
 #[derive(Clone)]
@@ -159,11 +163,17 @@ impl BodyStore {
 
     /// Replaces the object store's copies of these domains' keys, if they are from before the last rotation.
     pub async fn copy_domain_keys(&self, domains: &[DomainId]) -> Result<()> {
-        for domain in domains {
-            match self.inner.domains.back_up(&self.inner.objects, *domain).await {
-                // The keys were erased meanwhile.
-                Ok(()) | Err(Error::NotFound(_)) => {}
-                Err(error) => return Err(error),
+        for domains in domains.chunks(KEY_COPIES_CONCURRENCY) {
+            let copies: Vec<_> = domains
+                .iter()
+                .map(|domain| self.inner.domains.back_up(&self.inner.objects, *domain))
+                .collect();
+            for copied in join_all(copies).await {
+                match copied {
+                    // The keys were erased meanwhile.
+                    Ok(()) | Err(Error::NotFound(_)) => {}
+                    Err(error) => return Err(error),
+                }
             }
         }
         Ok(())

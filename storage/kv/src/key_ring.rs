@@ -16,8 +16,8 @@ use crate::transaction::Transaction;
 const CACHED_DOMAINS: u64 = 10_000;
 /// How long a node may still use a key that another node has erased.
 const KEY_LIFETIME: Duration = Duration::from_secs(60);
-/// Domains that a rotation reads at once.
-const RENEWAL_BATCH: usize = 256;
+/// The rings that a rotation renews in one transaction.
+const RENEWAL_PAGE: PageOptions = PageOptions::new(256, 1 << 20);
 
 /// A key of a domain.
 pub type PlainKey = Secret<[u8; 32]>;
@@ -107,13 +107,7 @@ impl KeyRings {
     pub async fn renew(&self, key: Bytes, domain: DomainId) -> Result<()> {
         let renew = async |tx: &mut Transaction| {
             let stored = tx.get(&key).await?;
-            if let Some(value) = &stored
-                && self.format.rotations(domain, value)? >= self.cluster_key.rotations()
-            {
-                return Ok(());
-            }
-            self.renew_in(tx, &key, domain, stored).await?;
-            Ok(())
+            self.renew_if_old(tx, &key, domain, stored).await
         };
         self.db.run_idempotent(renew).await
     }
@@ -124,20 +118,42 @@ impl KeyRings {
         let mut domains = Vec::new();
         let mut rest = self.format.all();
         while !rest.is_empty() {
-            let page =
-                self.db.run(async |tx| tx.page(&rest, PageOptions::pairs(RENEWAL_BATCH)).await).await?;
-            rest = page.rest;
-            for (key, _) in page.pairs {
-                let id = key.last_chunk::<8>().ok_or_else(|| Error::Corrupt("key of a key ring".into()))?;
-                let domain = DomainId(u64::from_be_bytes(*id));
-                match self.renew(key, domain).await {
-                    Ok(()) => domains.push(domain),
-                    Err(Error::NotFound(_)) => {}
-                    Err(error) => return Err(error),
-                }
-            }
+            let (renewed, next) = self.db.run_idempotent(async |tx| self.renew_page(tx, &rest).await).await?;
+            domains.extend(renewed);
+            rest = next;
         }
         Ok(domains)
+    }
+
+    /// Renews the first rings of a range. Returns their domains, and the rest of the range.
+    async fn renew_page(&self, tx: &mut Transaction, range: &KeyRange) -> Result<(Vec<DomainId>, KeyRange)> {
+        let page = tx.page(range, RENEWAL_PAGE.conflicting()).await?;
+        let mut domains = Vec::new();
+        for (key, value) in page.pairs {
+            let id = key.last_chunk::<8>().ok_or_else(|| Error::Corrupt("key of a key ring".into()))?;
+            let domain = DomainId(u64::from_be_bytes(*id));
+            match self.renew_if_old(tx, &key, domain, Some(value)).await {
+                Ok(()) => domains.push(domain),
+                Err(Error::NotFound(_)) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok((domains, page.rest))
+    }
+
+    async fn renew_if_old(
+        &self,
+        tx: &mut Transaction,
+        key: &Bytes,
+        domain: DomainId,
+        stored: Option<Bytes>,
+    ) -> Result<()> {
+        if let Some(value) = &stored
+            && self.format.rotations(domain, value)? >= self.cluster_key.rotations()
+        {
+            return Ok(());
+        }
+        self.renew_in(tx, key, domain, stored).await.map(drop)
     }
 
     async fn renew_in(
@@ -179,8 +195,11 @@ impl KeyRings {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
     use super::*;
     use crate::memory::MemoryEngine;
+    use crate::testing::intercepted::{EngineCall, InterceptedEngine};
 
     /// Stores the number of rotations, then the plain keys. An empty value marks erased keys.
     struct Unwrapped;
@@ -232,6 +251,27 @@ mod tests {
         assert_eq!(second.keys[1].expose(), first.keys[0].expose());
         assert!(matches!(writer.for_writing(DomainId(2)).await, Err(Error::NotFound(_))));
         assert!(writer.load(&db, DomainId(3)).await.unwrap().is_none());
+    }
+
+    #[tokio::test]
+    async fn rotation_commits_many_rings_at_once() {
+        let commits = Arc::new(AtomicUsize::new(0));
+        let counted = commits.clone();
+        let db = Database::new(InterceptedEngine::new(MemoryEngine::new(), move |call| {
+            counted.fetch_add(usize::from(call == EngineCall::Commit), Ordering::Relaxed);
+            Box::pin(async { Ok(()) })
+        }));
+        let cluster_key = ClusterKey::random();
+        let rings = KeyRings::new(db, cluster_key.clone(), &Unwrapped);
+        for domain in 0..600 {
+            rings.for_writing(DomainId(domain)).await.unwrap();
+        }
+        cluster_key.adopt(&cluster_key.rotated().unwrap(), || Ok(())).unwrap();
+        for expected in [3, 0] {
+            commits.store(0, Ordering::Relaxed);
+            assert_eq!(rings.renew_all().await.unwrap().len(), 600);
+            assert_eq!(commits.load(Ordering::Relaxed), expected);
+        }
     }
 
     #[tokio::test]
