@@ -40,6 +40,7 @@ const UNFILLED: &[(Filled, &str, &[&str])] = &[
         &["DIRECTORY_LOG_START"],
     ),
     (Filled::Sometimes, "it exists only while a standby is stopped", &["OUTSTANDING_OBJECTS"]),
+    (Filled::Sometimes, "it exists only while a rotation runs", &["UNFINISHED_ROTATION"]),
     (Filled::Sometimes, "a move has to fail", &["MOVE_PROBLEM"]),
     (
         Filled::Sometimes,

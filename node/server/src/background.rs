@@ -14,6 +14,7 @@ use sterna_gateway_delivery::scripts::Notices;
 use sterna_gateway_delivery::withheld::Digests;
 use sterna_node_admin::http::{ApiState, CheckedInstallation, provisioner};
 use sterna_node_admin::metrics;
+use sterna_node_cluster::keys::key_rotation::KeyRotation;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{Config, LdapSection, MetadataEngine};
 use sterna_node_jmap::push_worker;
@@ -144,6 +145,7 @@ fn primary_workers(config: &Config, context: &NodeContext) -> Vec<Worker> {
         context.webhooks.clone().worker(owners),
         mailbox_upkeep::worker(context.stores.clone(), config.retention, notices),
         digests(config, context).worker(),
+        KeyRotation::new(config, context.stores.clone(), context.cluster.clone()).worker(),
     ]
 }
 

@@ -45,6 +45,7 @@ mod tests {
                 (commit_journal::MOVE_JOURNAL_START.key(), b"wJ"),
                 (key_arrival::CONFIG_ANNOUNCEMENT.key(), b"dK"),
                 (key_arrival::MAIL_ANNOUNCEMENT.key(), b"br"),
+                (key_arrival::UNFINISHED_ROTATION.key(), b"Wk"),
                 (baseline::BASELINES.key(1), b"cMb\0\0\0\0\0\0\0\x01"),
                 (baseline::BASELINE_DIGESTS.key(1, id), b"cMe\0\0\0\0\0\0\0\x010123456789abcdef"),
                 (position::row(DatabaseRole::Mail, 2).key(), b"cMp\x01\0\0\0\0\0\0\0\x02"),

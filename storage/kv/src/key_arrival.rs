@@ -29,6 +29,13 @@ tables! {
         rotation: By("KeyDistribution::receive"),
         ..presets::INTERNAL
     }
+    /// Exists while a rotation is not finished. Its value is the last time at which a node worked on it, in
+    /// milliseconds of the store clock.
+    pub UNFINISHED_ROTATION: u64 {
+        key: [b"Wk"],
+        database: Mail, stripe: Subspace, owner: Installation,
+        ..presets::OF_NODES
+    }
 }
 
 /// Waits until `cluster_key` has been rotated so often. Fails with `Unavailable` after a few seconds.

@@ -1,23 +1,25 @@
 //! `sterna cluster key rotate`: makes a new cluster key, brings it to the nodes, and wraps all stored keys with
-//! it. Replaced keys still decrypt, so an interruption at any step leaves everything readable
-//! (`docs/develop/decisions/0029`).
+//! it. Replaced keys still decrypt, so an interruption at any step leaves everything readable, and a
+//! worker finishes the wrapping (`docs/develop/decisions/0029`).
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use sterna_node_config::Config;
 use sterna_storage_kv::reseal::reseal;
+use sterna_storage_kv::shards::{Duty, Outcome, Shard, Shards, Worker};
 use sterna_storage_kv::{DataFormat, RangeOptions, Transaction};
 use sterna_storage_mail::queue::HEARTBEATS;
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{Roster, key_holders};
-use sterna_storage_types::{ClusterKey, Error, Result, boxed};
+use sterna_storage_types::{Backoff, ClusterKey, Error, Result, boxed};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
 use crate::ClusterNode;
 use crate::keys::key_distribution::public_keys;
 use crate::keys::key_file::KeyFile;
+use crate::keys::rotation_marker::{self, INTERRUPTED_AFTER};
 use crate::propagation::PROPAGATION_TIMEOUT;
 use crate::stores::Stores;
 
@@ -25,6 +27,10 @@ use crate::stores::Stores;
 const NODES_TIMEOUT: Duration = Duration::from_secs(10);
 /// Interval at which a rotation looks at the nodes during those waits.
 const NODES_INTERVAL: Duration = Duration::from_millis(200);
+/// Name of the worker that finishes an interrupted rotation. It also selects the worker's shard.
+const RESUMING_JOB: &str = "key_rotation";
+/// Pauses after that worker has failed. Each attempt reads all records with secrets.
+const RESUMING_BACKOFF: Backoff = Backoff::new(INTERRUPTED_AFTER, Duration::from_secs(60 * 60));
 
 /// Returns a key that continues the given one.
 pub(crate) type NextKey<'a> = dyn Fn(&ClusterKey) -> Result<ClusterKey> + Sync + 'a;
@@ -80,10 +86,57 @@ impl KeyRotation {
             }
             sleep(NODES_INTERVAL).await;
         }
+        rotation_marker::set(&stores.mail_db).await?;
         let pending_nodes = match cluster {
             Some(cluster) => self.distribute(cluster, next).await?,
             None => file.adopt(next(&file.key)?).await.map(|()| Vec::new())?,
         };
+        Ok(RotationReport { pending_nodes, ..self.finish().await? })
+    }
+
+    /// Returns the worker that finishes an interrupted rotation, without a further key.
+    pub fn worker(self) -> Worker {
+        Worker::calling(RESUMING_JOB, INTERRUPTED_AFTER, self, |rotation, shards| {
+            Box::pin(rotation.resume(shards))
+        })
+        .on_duty(Duty::Expiry)
+        .in_background()
+        .with_backoff(RESUMING_BACKOFF)
+    }
+
+    async fn resume(&self, shards: &Shards) -> Result<Outcome> {
+        let Inner { stores, file, cluster, .. } = &*self.0;
+        if file.key.rotations() > 0
+            && shards.owned().contains(Shard::of_job(RESUMING_JOB))
+            && rotation_marker::is_interrupted(&stores.mail_db).await?
+        {
+            if let Some(cluster) = cluster {
+                cluster.key_distribution().receive().await?;
+            }
+            self.finish().await?;
+        }
+        Ok(Outcome::CAUGHT_UP)
+    }
+
+    /// Wraps all stored keys with this node's newest key, and then removes the marker.
+    #[boxed]
+    async fn finish(&self) -> Result<RotationReport> {
+        let Inner { stores, file, .. } = &*self.0;
+        let rotations = file.key.rotations();
+        let report = tokio::select! {
+            report = self.wrap_all() => report?,
+            () = rotation_marker::keep(&stores.mail_db) => unreachable!("the renewal never ends"),
+        };
+        // Otherwise the marker is that of a later rotation.
+        if file.key.rotations() == rotations {
+            rotation_marker::clear(&stores.mail_db).await?;
+        }
+        Ok(report)
+    }
+
+    /// Skips what is wrapped already, so a second call commits only what the first has left.
+    async fn wrap_all(&self) -> Result<RotationReport> {
+        let Inner { stores, file, .. } = &*self.0;
         let domains = stores.bodies.renew_domain_keys().await?;
         let mut secrets = stores.directory.reseal().await?;
         secrets += reseal(&stores.mail_db, &stores.cluster_key, &sterna_storage_auxiliary::TABLES).await?;
@@ -98,7 +151,7 @@ impl KeyRotation {
             secrets,
             "all keys wrapped with the new cluster key"
         );
-        Ok(RotationReport { rotations, domains: domains.len() as u64, secrets, pending_nodes })
+        Ok(RotationReport { rotations, domains: domains.len() as u64, secrets, pending_nodes: Vec::new() })
     }
 
     /// Fails with `Invalid` unless every node can receive and use a new key.

@@ -3,3 +3,4 @@
 pub(crate) mod key_distribution;
 pub(crate) mod key_file;
 pub mod key_rotation;
+mod rotation_marker;
