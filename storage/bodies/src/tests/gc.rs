@@ -190,6 +190,17 @@ async fn emptiest_segments_are_repacked_first() {
 }
 
 #[tokio::test]
+async fn repacking_adds_little_during_deletion_delay() {
+    let deletion_delay = Duration::from_secs(30 * 24 * 60 * 60);
+    let fixture = Fixture::with(BodyStoreConfig { deletion_delay, ..small_segments() }).await;
+    fill_segments(&fixture, &[2; 40]).await;
+    // At any time it is the turn of one segment in 128.
+    assert!(fixture.bodies.run_gc().await.expect("collects").rewritten <= 6);
+    assert!(fixture.count(GARBAGE_OCTETS.all()).await <= 32, "the list of waiting segments has a limit");
+    assert_eq!(fixture.verify().await, []);
+}
+
+#[tokio::test]
 async fn partly_empty_segments_wait_for_free_space() {
     // A folder that does not exist has no free space.
     let parent = tempfile::tempdir().expect("a temporary folder");
