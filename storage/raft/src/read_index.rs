@@ -54,6 +54,11 @@ impl Leading {
         })
     }
 
+    /// Returns whether the leader is the only voter.
+    fn is_majority(&self) -> bool {
+        self.has_majority_with(self.vote.leader_id.voted_for)
+    }
+
     fn is_confirmed_by(&self, stored: &StoredVote) -> bool {
         let member = self.members.get_node(&stored.node);
         stored.vote == self.vote
@@ -117,7 +122,8 @@ impl Group {
         let inspect = move |state: &RaftState<Types>| drop(answer.send(Leading::of(state)));
         self.raft.external_request(inspect).await.ok()?;
         let leading = answered.await.ok()??;
-        let is_confirmed = caller.is_some_and(|caller| leading.is_confirmed_by(&caller));
+        let is_confirmed =
+            leading.is_majority() || caller.is_some_and(|caller| leading.is_confirmed_by(&caller));
         (is_confirmed || self.ask_partner(&leading).await).then_some(leading.next)
     }
 

@@ -67,6 +67,15 @@ async fn only_vote_of_another_voter_confirms_leader() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn only_voter_asks_no_learner() {
+    let mut cluster = Cluster::of(1, 6).await;
+    cluster.learner().await;
+    let (leader, learner) = stop_timers(&cluster).await;
+    cluster.net.cut_off(leader.config.node, &[learner.config.node]);
+    assert!(leader.confirm_by_votes(None).await.is_some());
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn two_of_four_voters_confirm_nothing() {
     let cluster = Cluster::of(4, 3).await;
     let (leader, follower) = stop_timers(&cluster).await;
