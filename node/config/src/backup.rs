@@ -15,6 +15,8 @@ section_with_bucket! {
         pub store: BackupStore,
         /// Time between two automatic backups. With 0, no automatic backups are made.
         pub interval_seconds: u64 = 60 * 60,
+        /// Time between two restore points, which hold the changes between backups. With 0, there are none.
+        pub point_interval_seconds: u64 = 0,
         /// Rate limit for reading and writing, in octets per second; 0 means no limit.
         pub octets_per_second: u64 = 50_000_000,
         /// Number of most recent backups to keep.

@@ -108,6 +108,7 @@ fn storage(config: &Config) -> Vec<Rule> {
                 *backup
                     != BackupSection {
                         interval_seconds: backup.interval_seconds,
+                        point_interval_seconds: backup.point_interval_seconds,
                         ..BackupSection::default()
                     },
             )],

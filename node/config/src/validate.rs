@@ -147,6 +147,7 @@ fn storage_numbers(config: &Config) -> Vec<Number> {
         ("standby.octets_per_second", config.standby.octets_per_second, 0..=1024 * GIB),
         ("failover.max_lag_seconds", config.failover.max_lag_seconds, 30..=DAY_SECONDS),
         ("backup.interval_seconds", config.backup.interval_seconds, 0..=365 * DAY_SECONDS),
+        ("backup.point_interval_seconds", config.backup.point_interval_seconds, 0..=DAY_SECONDS),
         ("backup.octets_per_second", config.backup.octets_per_second, 0..=1024 * GIB),
         ("backup.keep_last", config.backup.keep_last as u64, 1..=100_000),
         ("backup.keep_daily", config.backup.keep_daily as u64, 0..=100_000),

@@ -53,6 +53,7 @@ pub use named_objects::last_body;
 pub use named_objects::naming_key;
 pub use named_objects::naming_ranges;
 pub use named_objects::object_dropped_with;
+pub use named_objects::object_keys_named_in;
 pub use named_objects::object_named_by;
 pub use named_objects::oldest_body_in;
 pub use named_objects::owners_of;

@@ -33,6 +33,21 @@ pub fn naming_ranges() -> [KeyRange; 2] {
     [SEGMENTS.all(), BODIES.all()]
 }
 
+/// Returns the ranges of [`ObjectName::key`] for the objects that the records in `range` can refer to.
+pub fn object_keys_named_in(range: &KeyRange) -> Vec<KeyRange> {
+    let of_kind = |sample: ObjectName| {
+        // Both keys end with the id.
+        let [naming, object] = [naming_key(sample), sample.key()].map(|key| key.slice(..key.len() - 16));
+        let part = range.intersection(&KeyRange::prefix(&naming))?;
+        let moved =
+            |key: &[u8]| key.strip_prefix(&naming[..]).map(|id| Bytes::from([&object[..], id].concat()));
+        let end = moved(&part.end[..]).unwrap_or_else(|| KeyRange::prefix(&object).end);
+        Some(KeyRange::new(moved(&part.begin[..])?, end))
+    };
+    let kinds = [ObjectName::Body(BodyId([0; 16])), ObjectName::Segment(SegmentId([0; 16]))];
+    kinds.into_iter().filter_map(of_kind).collect()
+}
+
 /// Returns the object that a key of a pending upload or of an unreferenced object names; `None` for other
 /// keys. Garbage collection clears such a key when it deletes the object. The key is also cleared when the
 /// object comes into use, so the caller must check whether the object is gone.

@@ -1,10 +1,13 @@
 //! The list of this crate's tables.
 
 use crate::table::Tables;
-use crate::{clock_sync, commit_journal, data_loss, idempotency, key_arrival, merge, moving, shards};
+use crate::{
+    bookmark, clock_sync, commit_journal, data_loss, idempotency, key_arrival, merge, moving, shards,
+};
 
 /// The tables of this crate.
 pub static TABLES: Tables = Tables::Joined(&[
+    &bookmark::TABLES,
     &clock_sync::TABLES,
     &data_loss::TABLES,
     &idempotency::TABLES,
@@ -36,6 +39,7 @@ mod tests {
         assert_keys(
             &TABLES,
             &[
+                (bookmark::BOOKMARK.key(), b"wb"),
                 (clock_sync::CLOCK.key(), b"t"),
                 (data_loss::DATA_LOSSES.key(), b"l"),
                 (data_loss::SKIP_PROGRESS.key(IdAllocator::Cluster), b"ln"),

@@ -10,11 +10,12 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{Error, Result, boxed};
 
+use crate::bookmark::Bookmark;
 use crate::engine::{ChunkLimit, CommitRequest, Engine, Mutation, Version, Versionstamp};
 use crate::key::subspace;
 use crate::range::KeyRange;
 use crate::record::Record;
-use crate::table::presets;
+use crate::table::{Value, presets};
 use crate::tables;
 
 tables! {
@@ -39,6 +40,8 @@ const EXPIRED: u8 = b'J';
 const PART_OCTETS: usize = 64_000;
 /// For how many versions FoundationDB's journal is kept: about an hour.
 const KEPT_VERSIONS: u64 = 3_600_000_000;
+/// For how many versions it is kept at most if the next backup needs it: enough for daily backups.
+const BOOKMARK_VERSIONS: u64 = 30 * KEPT_VERSIONS;
 
 #[derive(Default, Serialize, Deserialize)]
 pub(crate) struct Entry {
@@ -128,7 +131,10 @@ impl CommitJournal {
     /// Deletes the old entries of an engine's own journal.
     pub async fn expire(&self) -> Result<()> {
         let now = self.engine.read_version().await?;
-        self.expire_before(now, JournalPosition::after(Version(now.0.saturating_sub(KEPT_VERSIONS)))).await
+        let bookmark = self.engine.get(now, &Bookmark::key()).await?;
+        let bookmark = bookmark.and_then(|value| Bookmark::from_value(&value).ok());
+        let expired = self.engine.get(now, &[self.subspace, EXPIRED]).await?;
+        self.expire_before(now, first_kept(now, bookmark, &expired.unwrap_or_default())).await
     }
 
     /// Deletes the entries before `kept`. `now` is a new read version.
@@ -149,6 +155,16 @@ impl CommitJournal {
     fn key(&self, position: &JournalPosition) -> Bytes {
         entries_before(self.subspace, position).end
     }
+}
+
+/// Returns the position from which an engine's own journal is kept. The entries before `expired` are gone, so a
+/// bookmark before that position must not make them count as present.
+fn first_kept(now: Version, bookmark: Option<Bookmark>, expired: &[u8]) -> JournalPosition {
+    let usual = JournalPosition::after(Version(now.0.saturating_sub(KEPT_VERSIONS)));
+    let needed = bookmark
+        .filter(|bookmark| now.0.saturating_sub(bookmark.version) <= BOOKMARK_VERSIONS)
+        .map(|bookmark| JournalPosition::after(Version(bookmark.version)));
+    needed.filter(|needed| *needed < usual && needed.0.as_slice() >= expired).unwrap_or(usual)
 }
 
 /// Returns the keys of the entries before a position, in the journal of a move.
@@ -213,4 +229,22 @@ fn decode(value: &[u8], written: &mut Vec<KeyRange>) -> Result<()> {
         written.push(if end.is_empty() { KeyRange::key(&key) } else { KeyRange::new(key.clone(), end) });
     }
     Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn journal_is_kept_for_recent_bookmark() {
+        let hour = |hour: u64| JournalPosition::after(Version(hour * KEPT_VERSIONS));
+        let kept = |bookmark: u64, expired: u64| {
+            let bookmark = Bookmark { id: [0; 16], version: bookmark * KEPT_VERSIONS };
+            first_kept(Version(100 * KEPT_VERSIONS), Some(bookmark), &hour(expired).0)
+        };
+        assert_eq!(kept(100, 98), hour(99));
+        assert_eq!(kept(76, 76), hour(76));
+        assert_eq!(kept(60, 60), hour(99), "backups have stopped");
+        assert_eq!(kept(97, 98), hour(99), "deleted entries do not return");
+    }
 }

@@ -5,6 +5,7 @@
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::{Result, boxed};
 
+use super::bookmark::BOOKMARK;
 use super::database::Database;
 use super::engine::Mutation;
 use super::record::Record;
@@ -52,6 +53,8 @@ pub fn data_loss_mutation() -> Mutation {
 pub async fn record_data_loss(database: &Database) -> Result<()> {
     let note = async |tx: &mut Transaction| {
         DATA_LOSSES.at().add(tx, 1);
+        // A database that FoundationDB's tools have restored may have other versions.
+        BOOKMARK.at().clear(tx);
         Ok(())
     };
     database.run_idempotent(note).await

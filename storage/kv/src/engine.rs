@@ -10,7 +10,6 @@ use futures::future::try_join_all;
 use sterna_storage_types::Result;
 
 use super::range::KeyRange;
-use super::write_tracker::WriteTracker;
 
 /// Maximum time from a transaction's read version to its commit. FoundationDB's own limit.
 pub const TRANSACTION_LIFETIME: Duration = Duration::from_secs(5);
@@ -248,13 +247,31 @@ pub enum Distance {
 /// no time limit.
 pub type PairScan = Box<dyn Scan>;
 
+/// Keys and cleared ranges, in pages and in no order. A page may be empty. Fails with `TooOld` at a gap in the
+/// list. The iterator blocks the thread while it reads.
+pub type WrittenRanges = Box<dyn Iterator<Item = Result<Vec<KeyRange>>> + Send>;
+
 /// See [`PairScan`].
 pub trait Scan: Iterator<Item = Result<(Bytes, Bytes)>> + Send {
     /// Continues with the pairs of this range, at the same version. It must not include the engine's keys.
     fn seek(&mut self, range: &KeyRange);
 
-    /// Returns the tracker of all writes after the scan's version.
-    fn later_writes(&self) -> Arc<WriteTracker>;
+    /// Returns the values of at most [`READ_BATCH`] keys. Afterwards, the scan needs a [`Self::seek`].
+    fn values(&mut self, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
+        let mut values = Vec::with_capacity(keys.len());
+        for key in keys {
+            self.seek(&KeyRange::key(key));
+            values.push(self.next().transpose()?.map(|(_, value)| value));
+        }
+        Ok(values)
+    }
+
+    /// Returns the scan's version.
+    fn version(&self) -> Version;
+
+    /// Returns what was written after `since`, up to the scan's version. The engine keeps this list only since
+    /// the database's [`crate::bookmark::Bookmark`], and not without limit.
+    fn written_since(&self, since: Version) -> WrittenRanges;
 
     /// Returns whether all pairs so far were those of the scan's version. Otherwise some were newer.
     fn is_exact(&self) -> bool {

@@ -15,7 +15,8 @@
 //!    [`lease`] elects a node for undivided work.
 //! 9. The engines implement [`engine`].
 //! 10. `replica_database` reads the local replica like a database. `replica_observer` reports its changes.
-//! 11. [`commit_journal`] lists written keys, and [`moving`] changes the engine of a running node.
+//! 11. [`commit_journal`] lists written keys, [`bookmark`] says since when a backup needs them, and [`moving`]
+//!     changes the engine of a running node.
 //! 12. [`table`] declares what is stored. [`Pager`], [`mark`] and [`reseal`] work on any table.
 
 mod all_tables;
@@ -45,8 +46,8 @@ pub mod replica_observer;
 mod retry;
 pub mod validation;
 pub mod watches;
-pub mod write_tracker;
 
+pub mod bookmark;
 pub mod clock;
 mod command_version;
 mod commit_activity;

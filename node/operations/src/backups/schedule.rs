@@ -1,4 +1,5 @@
-//! Makes backups when they are due, and exports the time of the last successful backup as a metric.
+//! Makes backups and restore points when they are due, and exports the time of the last successful backup as a
+//! metric.
 
 use std::time::Duration;
 
@@ -36,7 +37,8 @@ pub fn workers(backups: BackupService) -> Vec<Worker> {
     if !backups.is_configured() {
         return Vec::new();
     }
-    let schedule = Schedule { backups: backups.clone(), failed: None, was_due: false };
+    let schedule =
+        Schedule { backups: backups.clone(), failed: None, was_due: false, next_point: Instant::now() };
     vec![
         Worker::new("backup", BACKUP_CHECK_INTERVAL, Box::new(schedule))
             .on_duty(Duty::Backup)
@@ -58,12 +60,28 @@ async fn serve_request(backups: &BackupService, shards: &Shards) -> Result<Outco
     Ok(Outcome::CAUGHT_UP)
 }
 
-/// The same node makes all scheduled backups, because it knows what has changed since its last one. After a
-/// failure, it leaves them to the others for a while.
+/// One node makes the scheduled backups and the restore points. After a failed backup, it leaves them to the
+/// others for a while.
 struct Schedule {
     backups: BackupService,
     failed: Option<Instant>,
     was_due: bool,
+    next_point: Instant,
+}
+
+impl Schedule {
+    /// Adds a restore point if one is due.
+    async fn add_point(&mut self) {
+        let now = Instant::now();
+        let Some(interval) = self.backups.point_interval().filter(|_| now >= self.next_point) else { return };
+        // The round that is nearest to the end of the interval makes the next one.
+        self.next_point = now + interval.saturating_sub(BACKUP_CHECK_INTERVAL / 2);
+        match self.backups.add_point().await {
+            Ok(()) => {}
+            Err(Error::Overloaded(reason)) => tracing::debug!(%reason, "no restore point made by this node"),
+            Err(error) => tracing::warn!(%error, "restore point failed"),
+        }
+    }
 }
 
 #[async_trait]
@@ -78,7 +96,13 @@ impl Work for Schedule {
         // If no voter has begun the backup for a whole check interval, perhaps only frontends have `[backup]`.
         let stands_in = std::mem::replace(&mut self.was_due, due.is_some()) && !backups.is_near_metadata();
         let is_responsible = stands_in || shards.owned().contains(Shard::of_job("backup"));
-        let Some(interval) = due.filter(|_| is_responsible) else { return Ok(Outcome::CAUGHT_UP) };
+        if !is_responsible {
+            return Ok(Outcome::CAUGHT_UP);
+        }
+        let Some(interval) = due else {
+            self.add_point().await;
+            return Ok(Outcome::CAUGHT_UP);
+        };
         if !may_retry {
             return Ok(Outcome::BEHIND);
         }

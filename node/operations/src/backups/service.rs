@@ -32,6 +32,8 @@ struct Inner {
     single_node: bool,
     target: OnceCell<BackupTarget>,
     running: Mutex<()>,
+    /// Held by a backup and by a restore point, so that a backup waits for the latter instead of failing.
+    writing: Mutex<()>,
     restoring: Mutex<()>,
 }
 
@@ -54,6 +56,7 @@ impl BackupService {
             single_node,
             target: OnceCell::new(),
             running: Mutex::default(),
+            writing: Mutex::default(),
             restoring: Mutex::default(),
         }))
     }
@@ -62,6 +65,13 @@ impl BackupService {
     pub(crate) fn interval(&self) -> Option<Duration> {
         let seconds = self.0.config.interval_seconds;
         (self.is_configured() && seconds > 0).then(|| Duration::from_secs(seconds))
+    }
+
+    /// Returns the time between two restore points, or `None` if none are made. Only automatic backups delete them.
+    pub(super) fn point_interval(&self) -> Option<Duration> {
+        let config = &self.0.config;
+        let is_on = self.interval().is_some() && config.point_interval_seconds > 0 && !config.is_read_only;
+        is_on.then(|| Duration::from_secs(config.point_interval_seconds))
     }
 
     /// Returns whether a bucket or folder for backups is configured.
@@ -114,20 +124,18 @@ impl BackupService {
         {
             return Ok(Some(summary));
         }
+        let _writing = self.0.writing.lock().await;
         let lease = BackupLease::acquire(&stores.mail_db, *node_id, *single_node).await?;
-        let databases =
-            InstallationDatabases { mail: stores.mail_db.clone(), config: stores.directory_db.clone() };
-        let source = BackupSource { databases, bodies: stores.bodies.bucket().clone() };
-        let keep = config.keep_rule();
-        let octets_per_second = self.octets_per_second();
+        let source = self.source();
         let work = async {
             if let Some(interval) = min_interval
                 && !is_interval_over(&self.state().await?, interval)
             {
                 return Ok(None);
             }
-            let target = self.target().await?;
-            let run = BackupRun { source: &source, target, octets_per_second, keep, is_new_target, progress };
+            let scheduled = self.scheduled_run(&source, self.target().await?);
+            let run =
+                BackupRun { is_new_target, is_scheduled: min_interval.is_some(), progress, ..scheduled };
             match run.run().await {
                 Err(error @ Error::Unavailable(_)) => Err(with_cause(config, error).await),
                 outcome => outcome.map(Some),
@@ -143,6 +151,38 @@ impl BackupService {
             }
         }
         outcome
+    }
+
+    /// Adds a restore point, unless this node is making a backup. Fails with `Overloaded` if another node is.
+    pub(super) async fn add_point(&self) -> Result<()> {
+        let Inner { stores, node_id, single_node, writing, .. } = &*self.0;
+        let Ok(_writing) = writing.try_lock() else { return Ok(()) };
+        let source = self.source();
+        let run = self.scheduled_run(&source, self.target().await?);
+        let lease = BackupLease::acquire(&stores.mail_db, *node_id, *single_node).await?;
+        match lease.hold(Box::pin(in_background(run.add_point()))).await? {
+            Some(at) => tracing::debug!(at = at.as_secs(), "restore point complete"),
+            None => tracing::info!("no restore point until the next backup, which reads all metadata"),
+        }
+        Ok(())
+    }
+
+    fn source(&self) -> BackupSource {
+        let Stores { mail_db, directory_db, bodies, .. } = &self.0.stores;
+        let databases = InstallationDatabases { mail: mail_db.clone(), config: directory_db.clone() };
+        BackupSource { databases, bodies: bodies.bucket().clone() }
+    }
+
+    fn scheduled_run<'a>(&self, source: &'a BackupSource, target: &'a BackupTarget) -> BackupRun<'a> {
+        BackupRun {
+            source,
+            target,
+            octets_per_second: self.octets_per_second(),
+            keep: self.0.config.keep_rule(),
+            is_new_target: false,
+            is_scheduled: true,
+            progress: &|_| {},
+        }
     }
 
     /// Makes the backup that a node without a replica has asked for, if there is one. Other voters can take
@@ -178,8 +218,8 @@ impl BackupService {
         }
     }
 
-    /// Restores an account's missing data from the last backup made at or before `at`. Returns the time of
-    /// that backup and the totals.
+    /// Restores an account's missing data from the last backup or restore point at or before `at`. Returns its
+    /// time and the totals.
     pub async fn restore(
         &self,
         at: Option<Timestamp>,

@@ -14,12 +14,11 @@ use tokio::runtime::Handle;
 use tokio::time::Instant;
 
 use crate::commit_journal::{CommitJournal, JournalPosition};
-use crate::engine::{ChunkLimit, Engine, PairScan, READ_BATCH, Scan, Version};
+use crate::engine::{ChunkLimit, Engine, PairScan, READ_BATCH, Scan, Version, WrittenRanges};
 use crate::key::subspace;
 use crate::range::{KeyRange, key_after};
-use crate::write_tracker::{WriteTracker, WriteTrackers};
 
-/// Interval at which the journal is read during a scan and until the next one.
+/// Interval at which the journal is read during a scan.
 const FOLLOW_INTERVAL: Duration = Duration::from_millis(500);
 /// Memory for the former values of one scan, in octets: those of about 100,000 deliveries.
 const FORMER_OCTETS: usize = 256 << 20;
@@ -42,12 +41,11 @@ struct FormerValues {
 #[derive(Clone, Default)]
 pub(super) struct LongScans(Arc<tokio::sync::Mutex<Option<Follower>>>);
 
-/// Follows the journal while a scan or its tracker exists.
+/// Follows the journal while a scan needs former values.
 struct Follower {
     engine: Arc<dyn Engine>,
     /// All writes up to this version are recorded.
     version: Version,
-    trackers: WriteTrackers,
     scans: Vec<Weak<SharedValues>>,
 }
 
@@ -60,12 +58,7 @@ impl LongScans {
             None => {
                 let version = engine.read_version().await?;
                 spawn_detached(self.clone().follow());
-                slot.insert(Follower {
-                    engine: engine.clone(),
-                    version,
-                    trackers: WriteTrackers::new(),
-                    scans: Vec::new(),
-                })
+                slot.insert(Follower { engine: engine.clone(), version, scans: Vec::new() })
             }
         };
         follower.advance().await?;
@@ -75,7 +68,7 @@ impl LongScans {
             engine,
             scans: self.clone(),
             former,
-            later_writes: follower.trackers.start(),
+            version: follower.version,
             unread: KeyRange::new("", vec![subspace::ENGINE]),
             pairs: VecDeque::new(),
             runtime: Handle::current(),
@@ -88,7 +81,7 @@ impl LongScans {
             let mut slot = self.0.lock().await;
             let Some(follower) = &mut *slot else { return };
             // After other errors, the next run reads the same entries again.
-            if !follower.trackers.is_tracking() || matches!(follower.advance().await, Err(Error::Closed)) {
+            if follower.scans.is_empty() || matches!(follower.advance().await, Err(Error::Closed)) {
                 *slot = None;
                 return;
             }
@@ -107,11 +100,9 @@ impl Follower {
         let scans: Vec<_> = self.scans.iter().filter_map(Weak::upgrade).collect();
         while position != end {
             let Some(page) = journal.read(&position, &end).await? else {
-                self.trackers = WriteTrackers::new();
                 scans.iter().for_each(|former| *former.lock() = None);
                 break;
             };
-            self.trackers.mark(page.written.iter().map(|range| (&range.begin[..], Some(&range.end[..]))));
             for former in &scans {
                 for ranges in page.written.chunks(READ_BATCH) {
                     let saves: Vec<_> = ranges.iter().map(|range| self.save(range.clone(), former)).collect();
@@ -167,18 +158,35 @@ struct LongScan {
     engine: Arc<dyn Engine>,
     scans: LongScans,
     former: Arc<SharedValues>,
-    later_writes: Arc<WriteTracker>,
+    version: Version,
     unread: KeyRange,
     pairs: VecDeque<Pair>,
     runtime: Handle,
 }
 
 impl LongScan {
+    /// Returns a version that can be read, and up to which the former values are saved.
+    async fn readable_version(&self) -> Result<Version> {
+        let followed = self.scans.0.lock().await.as_ref().map(|follower| follower.version);
+        if self.is_exact() { followed.ok_or(Error::Closed) } else { self.engine.read_version().await }
+    }
+
+    async fn fetch_values(&self, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
+        let at = self.readable_version().await?;
+        let reads: Vec<_> = keys.iter().map(|key| self.engine.get(at, key)).collect();
+        let mut values = try_join_all(reads).await?;
+        if let Some(former) = &*self.former.lock() {
+            for (key, value) in keys.iter().zip(&mut values) {
+                if let Some(saved) = former.values.get(key) {
+                    value.clone_from(saved);
+                }
+            }
+        }
+        Ok(values)
+    }
+
     async fn fetch(&mut self) -> Result<()> {
-        let at = match self.is_exact() {
-            true => self.scans.0.lock().await.as_ref().ok_or(Error::Closed)?.version,
-            false => self.engine.read_version().await?,
-        };
+        let at = self.readable_version().await?;
         let begin = self.unread.begin.clone();
         let mut pairs = BTreeMap::from_iter(step(&*self.engine, at, &mut self.unread).await?);
         if let Some(former) = &*self.former.lock() {
@@ -192,18 +200,19 @@ impl LongScan {
         self.pairs.extend(pairs);
         Ok(())
     }
+}
 
-    async fn fetch_with_retries(&mut self) -> Result<()> {
-        let deadline = Instant::now() + RETRY_TIMEOUT;
-        loop {
-            match self.fetch().await {
-                Err(Error::TooOld | Error::Unavailable(_) | Error::Overloaded(_))
-                    if Instant::now() < deadline =>
-                {
-                    tokio::time::sleep(FOLLOW_INTERVAL).await;
-                }
-                outcome => return outcome,
+/// Repeats a read while the database is unavailable. Blocks the thread.
+fn with_retries<T>(runtime: &Handle, mut read: impl FnMut() -> Result<T>) -> Result<T> {
+    let deadline = Instant::now() + RETRY_TIMEOUT;
+    loop {
+        match read() {
+            Err(Error::TooOld | Error::Unavailable(_) | Error::Overloaded(_))
+                if Instant::now() < deadline =>
+            {
+                runtime.block_on(async { tokio::time::sleep(FOLLOW_INTERVAL).await });
             }
+            outcome => return outcome,
         }
     }
 }
@@ -213,7 +222,8 @@ impl Iterator for LongScan {
 
     fn next(&mut self) -> Option<Self::Item> {
         while self.pairs.is_empty() && !self.unread.is_empty() {
-            if let Err(error) = self.runtime.clone().block_on(self.fetch_with_retries()) {
+            let runtime = self.runtime.clone();
+            if let Err(error) = with_retries(&runtime, || runtime.block_on(self.fetch())) {
                 return Some(Err(error));
             }
         }
@@ -227,8 +237,29 @@ impl Scan for LongScan {
         self.pairs.clear();
     }
 
-    fn later_writes(&self) -> Arc<WriteTracker> {
-        self.later_writes.clone()
+    fn values(&mut self, keys: &[Bytes]) -> Result<Vec<Option<Bytes>>> {
+        with_retries(&self.runtime, || self.runtime.block_on(self.fetch_values(keys)))
+    }
+
+    fn version(&self) -> Version {
+        self.version
+    }
+
+    fn written_since(&self, since: Version) -> WrittenRanges {
+        let journal = CommitJournal::of_engine(self.engine.clone());
+        let runtime = self.runtime.clone();
+        let end = JournalPosition::after(self.version);
+        let mut position = JournalPosition::after(since);
+        Box::new(std::iter::from_fn(move || {
+            if position == end {
+                return None;
+            }
+            let page = with_retries(&runtime, || runtime.block_on(journal.read(&position, &end)));
+            Some(page.and_then(|page| page.ok_or(Error::TooOld)).map(|page| {
+                position = page.next;
+                page.written
+            }))
+        }))
     }
 
     fn is_exact(&self) -> bool {

@@ -6,7 +6,7 @@
 //! [`commit_queue`] and [`resolver`] (turn queued transactions into a log entry), `conflict_window` with
 //! `written_keys` (finds conflicts), `flush` with `value_gc` (maintenance), `compaction` with
 //! `compaction_plan`, `reclaim` and `interrupt`, [`workers`] (the maintenance threads), [`bulk_load`] (fills a
-//! tree from another store), [`resources`] (sizes for a machine).
+//! tree from another store), [`resources`] (sizes for a machine), [`scan`] with `key_journal` (for backups).
 
 pub mod bulk_load;
 pub mod commit_queue;
@@ -18,6 +18,7 @@ mod flush;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub mod fuzzing;
 mod interrupt;
+mod key_journal;
 pub mod read;
 mod reclaim;
 pub mod resolver;

@@ -8,13 +8,13 @@ use bytes::Bytes;
 use lsm_tree::{AbstractTree, InternalValue, Tree};
 use sterna_storage_types::{Error, Result};
 
+use super::key_journal::{entries_after, read_entry};
 use super::store::{LsmStore, snapshot_seqno, tree_error};
 use super::values::{self, StoredValue};
 use crate::durable_fs;
-use crate::engine::{Scan, Version};
+use crate::engine::{Scan, Version, WrittenRanges};
 use crate::key::subspace;
 use crate::range::KeyRange;
-use crate::write_tracker::WriteTracker;
 
 type Items = Box<dyn Iterator<Item = lsm_tree::Result<InternalValue>> + Send>;
 
@@ -24,10 +24,10 @@ impl LsmStore {
     pub fn full_scan(self: &Arc<Self>) -> Result<FullScan> {
         self.full_scans.fetch_add(1, Ordering::AcqRel);
         let held = ScanGuard(self.clone());
-        let mut trackers = self.trackers.lock();
+        let journal = self.journal.lock();
         let at = self.latest_version();
-        let later_writes = trackers.start();
-        drop(trackers);
+        let unsaved = journal.unsaved(at);
+        drop(journal);
         let floor = self.oldest_version.read();
         if at < *floor {
             return Err(Error::TooOld);
@@ -38,7 +38,7 @@ impl LsmStore {
             Box::new(Tree::create_internal_range(files.clone(), &bounds, snapshot_seqno(at), None).fuse())
         });
         let pairs = open(&KeyRange::new(Bytes::new(), Bytes::from_static(&[subspace::ENGINE])));
-        Ok(FullScan { pairs, open, later_writes, version: Version(at), held, reserve_octets: 0, read: 0 })
+        Ok(FullScan { pairs, open, unsaved, version: Version(at), held, reserve_octets: 0, read: 0 })
     }
 }
 
@@ -47,7 +47,8 @@ pub struct FullScan {
     pairs: Items,
     /// Reads a range. It keeps the tree's files and memtables of the scan's version.
     open: Box<dyn Fn(&KeyRange) -> Items + Send>,
-    later_writes: Arc<WriteTracker>,
+    /// The last entry of the journal, which the tree does not have.
+    unsaved: (Bytes, Bytes),
     /// Version at which all pairs are read.
     pub version: Version,
     held: ScanGuard,
@@ -110,7 +111,18 @@ impl Scan for FullScan {
         self.pairs = if range.is_empty() { Box::new(std::iter::empty()) } else { (self.open)(range) };
     }
 
-    fn later_writes(&self) -> Arc<WriteTracker> {
-        self.later_writes.clone()
+    fn version(&self) -> Version {
+        self.version
+    }
+
+    fn written_since(&self, Version(since): Version) -> WrittenRanges {
+        let mut saved = (self.open)(&entries_after(since));
+        let mut unsaved = Some(self.unsaved.clone());
+        let mut covered = since;
+        Box::new(std::iter::from_fn(move || match saved.next() {
+            Some(Ok(entry)) => Some(read_entry(&entry.key.user_key, &entry.value, &mut covered)),
+            Some(Err(error)) => Some(Err(tree_error(error))),
+            None => unsaved.take().map(|(key, value)| read_entry(&key, &value, &mut covered)),
+        }))
     }
 }

@@ -27,13 +27,15 @@ use sterna_storage_types::{Error, Result};
 use super::commit_queue::{Maintenance, WRITE_BATCH_OCTETS};
 use super::disk_waits::DiskWaits;
 use super::interrupt::Interrupt;
+use super::key_journal::KeyJournal;
 use super::resources;
 use super::value_cache::ValueCache;
 use super::values::{self, ValuePointer};
 use super::write_batch::{WriteBatch, WriteOp};
+use crate::bookmark::Bookmark;
 use crate::durable_fs;
+use crate::table::Value;
 use crate::wal::{Entry, Log, OnFatal, Position};
-use crate::write_tracker::WriteTrackers;
 
 /// Values of at least this many octets are stored only in the log; the tree holds a pointer. Smaller values
 /// are stored in the tree, where a range read fetches them together with their neighbours.
@@ -116,9 +118,9 @@ pub struct LsmStore {
     purge_limit: AtomicU64,
     // Number of running full scans. No log segment is deleted while a full scan runs.
     pub(super) full_scans: AtomicUsize,
-    // Held while a version is published and while a scan chooses its version. So a write that the scan sees
-    // is in all earlier trackers, and any other one will be in the scan's tracker.
-    pub(super) trackers: Mutex<WriteTrackers>,
+    // Held while a version is published and while a scan chooses its version, so the journal ends at that
+    // version. Locked before `applied`.
+    pub(super) journal: Mutex<KeyJournal>,
     // Oldest readable version. A reader holds this lock while it acquires the tree's files for its version.
     // Otherwise the oldest version could advance meanwhile, and those files could be freed.
     pub(super) oldest_version: RwLock<u64>,
@@ -218,6 +220,7 @@ impl LsmStore {
         let purgeable = AtomicU64::new(u64::MAX);
         let copies = AtomicUsize::new(0);
         let persisted = Mutex::new((applied.index, applied.term));
+        let journal = Mutex::new(KeyJournal::new(applied.version));
         let applied = Mutex::new(applied);
         let store = Self {
             tree,
@@ -236,7 +239,7 @@ impl LsmStore {
             latest_version: visible,
             purge_limit: purgeable,
             full_scans: copies,
-            trackers: Mutex::new(WriteTrackers::new()),
+            journal,
             oldest_version: floor,
         };
         store.reset_seqno();
@@ -295,6 +298,14 @@ impl LsmStore {
         if let Some((key, value)) = &entry.internal_pair {
             self.set_inline(last, key, value);
         }
+        let mut journal = self.journal.lock();
+        if let Some(key) = journal.bookmark_to_read(&batch) {
+            // Without a readable bookmark the journal has a gap, and the next backup reads everything.
+            let stored = self.stored_unchecked(last, &key).ok().flatten();
+            let bookmark = stored.and_then(|value| Bookmark::from_value(&value).ok());
+            journal.follow(bookmark.map(|bookmark| bookmark.version));
+        }
+        journal.add(&batch, &self.tree, item_seqno(last));
         let mut applied = self.applied.lock();
         applied.index = entry.index;
         applied.term = entry.term;
@@ -305,17 +316,16 @@ impl LsmStore {
         // after a certain number of log octets, which limits how much a restart has to replay.
         let is_full = memtable >= self.memtable_octets() || applied.unsealed_octets >= MEMTABLE_LOG_OCTETS;
         if is_full {
-            self.rotate(&mut applied);
+            self.rotate(&mut journal, &mut applied);
         }
         self.counter.set(item_seqno(last) + 1);
         drop(applied);
-        let mut trackers = self.trackers.lock();
-        trackers.mark(batch.transactions.iter().flatten().map(WriteOp::target));
         self.latest_version.store(last, Ordering::Release);
         Ok(batch)
     }
 
-    fn rotate(&self, applied: &mut AppliedPosition) {
+    fn rotate(&self, journal: &mut KeyJournal, applied: &mut AppliedPosition) {
+        journal.save(applied.version, &self.tree, item_seqno(applied.version));
         if self.tree.rotate_memtable().is_some() {
             applied.sealed = applied.index;
             applied.sealed_term = applied.term;
@@ -327,7 +337,7 @@ impl LsmStore {
     /// Rotates the memtable whatever its size.
     pub fn rotate_now(&self) {
         let _applying = self.applying.lock();
-        self.rotate(&mut self.applied.lock());
+        self.rotate(&mut self.journal.lock(), &mut self.applied.lock());
     }
 
     /// Returns how far the log has been applied.

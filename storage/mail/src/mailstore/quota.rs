@@ -2,7 +2,7 @@
 
 use sterna_storage_directory::{Account, Directory};
 use sterna_storage_kv::table::{Counter, presets};
-use sterna_storage_kv::{RangeOptions, Read, Transaction, tables};
+use sterna_storage_kv::{KeyRange, RangeOptions, Read, Transaction, tables};
 use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 
 use super::fates::beside;
@@ -49,6 +49,16 @@ pub struct Usage {
 }
 
 impl Usage {
+    /// Returns a range that contains the counters of all accounts, among other records.
+    pub fn counter_range() -> KeyRange {
+        USED_MESSAGES.all()
+    }
+
+    /// Returns the number of an account's messages if the pair is its counter, and otherwise 0.
+    pub fn messages_in(key: &[u8], value: &[u8]) -> u64 {
+        if USED_MESSAGES.has(key) { number(value).max(0) as u64 } else { 0 }
+    }
+
     pub(super) async fn read(tx: &mut Transaction, account: AccountId) -> Result<Self> {
         tx.read_ahead(|| [USED_MESSAGES.key(account)]);
         let octets = read_number(tx, &USED_OCTETS.key(account)).await?;

@@ -51,18 +51,24 @@ impl BackupTarget {
         Ok(summaries)
     }
 
-    /// Opens the newest backup that was taken at or before `at`, or the newest of all if `at` is `None`.
-    /// Fails with `NotFound` if there is none.
+    /// Opens the newest backup or restore point that was taken at or before `at`, or the newest of all if `at`
+    /// is `None`. Fails with `NotFound` if there is none.
     pub async fn open(&self, at: Option<Timestamp>) -> Result<BackupContents> {
-        let times = self.times().await?;
-        let found = times.into_iter().rfind(|time| at.is_none_or(|at| time.as_secs() <= at.as_secs()));
+        let moments = self.moments().await?;
+        let found =
+            moments.into_iter().rfind(|moment| at.is_none_or(|at| moment.at.as_secs() <= at.as_secs()));
         let found = found.ok_or_else(|| Error::NotFound("a backup from that time or earlier".into()))?;
-        let manifest = self.manifest(found).await?;
+        let mut manifest = self.manifest_of(found).await?;
         if manifest.data_format > DataFormat::CURRENT {
             return Err(Error::Invalid("the backup was made by a newer release: use that release".into()));
         }
-        let mail = Database::new(BackupEngine::open(self, manifest.mail).await?);
-        let config = Database::new(BackupEngine::open(self, manifest.directory).await?);
+        if found.is_point {
+            // Its writer has not counted them. Damage in the counters must not keep other mail from returning.
+            let counted = BackupEngine::count_messages(self, &manifest).await;
+            manifest.summary.messages = counted.unwrap_or(manifest.summary.messages);
+        }
+        let mail = Database::new(BackupEngine::open(self, manifest.mail, &manifest.layers).await?);
+        let config = Database::new(BackupEngine::open(self, manifest.directory, &[]).await?);
         let settings = BodyStoreConfig { cache_octets: CACHE_OCTETS, ..BodyStoreConfig::default() };
         let bodies =
             BodyStore::open_copy(mail.clone(), self.bucket.clone(), self.cluster_key.clone(), settings)

@@ -6,18 +6,23 @@ use std::sync::Arc;
 use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::ObjectClient;
-use sterna_storage_kv::Database;
+use sterna_storage_kv::{Database, Engine, Version};
 use sterna_storage_types::{Error, Result};
 
+use super::engine::BackupEngine;
 use super::foreign_message::is_damage;
+use super::patch::Patch;
 use super::recorded_copier::{BACKUP_TARGET, RecordedCopier};
-use super::records::CopiedObject;
+use super::records::{CopiedObject, Manifest};
 use super::sealing::BlobId;
 use super::table::{Chunker, Pair, decode_pairs};
 use super::target::{BACKUP_CONCURRENCY, BackupTarget, TableWriter, WrittenBlobs};
 
 /// A running backup saves its progress each time it has copied this many objects.
 const BACKUP_PROGRESS_OBJECTS: usize = if cfg!(test) { 2 } else { 64 };
+
+/// Objects that a backup needs, each with its length if that is known.
+type Wanted = BTreeMap<ObjectName, Option<u64>>;
 
 /// Objects that exist in the target, with the hashes of their content.
 pub(super) struct CopiedObjects {
@@ -28,9 +33,8 @@ pub(super) struct CopiedObjects {
 }
 
 impl CopiedObjects {
-    /// Reads which objects were copied by the last backup and, if there is one, by an unfinished backup.
-    /// Aborts the multipart uploads of the unfinished backup.
-    pub(super) async fn load(
+    /// Aborts the multipart uploads of an unfinished backup. No object is known yet.
+    pub(super) async fn open(
         source: Arc<ObjectClient>,
         target: &BackupTarget,
         db: Database,
@@ -38,6 +42,13 @@ impl CopiedObjects {
     ) -> Result<Self> {
         let rate = written.rate.clone();
         let copier = RecordedCopier::new(source, target.objects.clone(), rate, db, BACKUP_TARGET);
+        copier.abort_uploads().await?;
+        Ok(Self { copier, known: HashMap::new(), octets: 0 })
+    }
+
+    /// Reads which objects were copied by the last backup and, if there is one, by an unfinished backup. Only those
+    /// that the target still has become known.
+    pub(super) async fn list(&mut self, target: &BackupTarget, written: &WrittenBlobs) -> Result<()> {
         let recorded = read_lists(target, written).await?;
         let mut known = HashMap::new();
         for folder in &ObjectName::FOLDERS[..2] {
@@ -49,8 +60,36 @@ impl CopiedObjects {
                 }
             }
         }
-        copier.abort_uploads().await?;
-        Ok(Self { copier, known, octets: 0 })
+        self.known = known;
+        Ok(())
+    }
+
+    /// Makes those objects known that are wanted and in a backup's list, without a look at the objects.
+    pub(super) async fn look_up(
+        &mut self,
+        wanted: &Wanted,
+        list: BlobId,
+        target: &BackupTarget,
+    ) -> Result<()> {
+        let list = BackupEngine::open(target, list, &[]).await?;
+        for name in wanted.keys() {
+            if let Some(entry) = list.get(Version::default(), &name.key()).await? {
+                self.known.insert(*name, CopiedObject::decode(&entry)?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns whether all objects in a backup's list are known.
+    pub(super) async fn has_all_of(&self, list: BlobId, target: &BackupTarget) -> Result<bool> {
+        for chunk in target.table(list).await?.chunks {
+            for (key, _) in target.pairs(chunk.id).await? {
+                if !self.known.contains_key(&ObjectName::of_key(&key)?) {
+                    return Ok(false);
+                }
+            }
+        }
+        Ok(true)
     }
 
     /// Copies the body objects again that a verification has marked as damaged. Removes damaged pieces of
@@ -85,7 +124,7 @@ impl CopiedObjects {
     /// source no longer has them.
     pub(super) async fn add_missing(
         &mut self,
-        wanted: &BTreeMap<ObjectName, Option<u64>>,
+        wanted: &Wanted,
         target: &BackupTarget,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<BTreeSet<ObjectName>> {
@@ -133,23 +172,48 @@ impl CopiedObjects {
         outcome.map(|()| gone)
     }
 
-    /// Writes a list of the objects in `names` to the target. Returns the list's id and the objects' total
+    /// Returns the entries of a list for those wanted objects that are known.
+    pub(super) fn entries(&self, wanted: &Wanted) -> Vec<Pair> {
+        wanted.keys().filter_map(|name| Some(pair(&(*name, *self.known.get(name)?)))).collect()
+    }
+
+    /// Writes a list of those wanted objects that are known. Returns the list's id and the objects' total
     /// length in octets.
     pub(super) async fn write_list(
         &self,
-        names: impl Iterator<Item = ObjectName>,
+        wanted: &Wanted,
         target: &BackupTarget,
         written: &WrittenBlobs,
     ) -> Result<(BlobId, u64)> {
         let mut table = TableWriter::default();
         let mut octets = 0;
-        let copied: Vec<_> = names.filter_map(|name| Some((name, *self.known.get(&name)?))).collect();
+        let copied: Vec<_> = wanted.keys().filter_map(|name| Some((*name, *self.known.get(name)?))).collect();
         for part in copied.chunks(BACKUP_PROGRESS_OBJECTS) {
             octets += part.iter().map(|(_, copied)| copied.octets).sum::<u64>();
             table.add(target, &part.iter().map(pair).collect::<Vec<_>>(), written).await?;
         }
         Ok((table.finish(target, written).await?, octets))
     }
+}
+
+/// Changes the list of objects in a manifest, and the totals in its summary.
+pub(super) async fn patch_list(
+    manifest: &mut Manifest,
+    patch: &Patch<'_>,
+    target: &BackupTarget,
+    written: &WrittenBlobs,
+) -> Result<()> {
+    let (list, former) = patch.apply(manifest.objects, target, written).await?;
+    manifest.objects = list;
+    let summary = &mut manifest.summary;
+    summary.objects = (summary.objects + patch.pairs.len() as u64).saturating_sub(former.len() as u64);
+    summary.object_octets =
+        (summary.object_octets + octets_of(patch.pairs)?).saturating_sub(octets_of(&former)?);
+    Ok(())
+}
+
+fn octets_of(entries: &[Pair]) -> Result<u64> {
+    entries.iter().map(|(_, entry)| CopiedObject::decode(entry).map(|copied| copied.octets)).sum()
 }
 
 /// Reads the object lists of unfinished backups and of the last readable backup. Objects in a damaged part of
@@ -162,8 +226,8 @@ async fn read_lists(
         written.known.lock().remove(&id);
     };
     let mut recorded = HashMap::new();
-    for at in target.times().await?.into_iter().rev() {
-        let Some(manifest) = skip_damage(target.manifest(at).await)? else { continue };
+    for moment in target.moments().await?.into_iter().rev() {
+        let Some(manifest) = skip_damage(target.manifest_of(moment).await)? else { continue };
         let Some(table) = skip_damage(target.table(manifest.objects).await)? else {
             forget(manifest.objects);
             continue;
@@ -184,7 +248,7 @@ async fn read_lists(
 }
 
 /// Returns `None` if an object of the target is damaged or missing.
-fn skip_damage<T>(read: Result<T>) -> Result<Option<T>> {
+pub(super) fn skip_damage<T>(read: Result<T>) -> Result<Option<T>> {
     match read {
         Err(error) if is_damage(&error) => {
             tracing::warn!(%error, "earlier backup is damaged, run `sterna backup verify`");

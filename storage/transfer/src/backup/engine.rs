@@ -1,5 +1,5 @@
-//! Implements the transaction interface over a table of a backup, so that the stores can open the table like
-//! a database.
+//! Implements the transaction interface over a table of a backup and its layers, so that the stores can open
+//! them like a database.
 
 use std::sync::Arc;
 
@@ -7,9 +7,11 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_kv::engine::{Chunk, ChunkLimit, CommitRequest, Committed, Engine, Version, Watch};
 use sterna_storage_kv::range::KeyRange;
+use sterna_storage_mail::mailstore::Usage;
 use sterna_storage_types::{Cache, Error, Result};
 
-use super::records::ChunkEntry;
+use super::layers::{Layers, Step};
+use super::records::{ChunkEntry, Layer, Manifest};
 use super::sealing::BlobId;
 use super::table::Pair;
 use super::target::BackupTarget;
@@ -22,13 +24,69 @@ pub(super) struct BackupEngine {
     target: BackupTarget,
     chunks: Vec<ChunkEntry>,
     cache: Cache<BlobId, Arc<Vec<Pair>>>,
+    layers: Layers,
+}
+
+/// One step of a range read, while it is collected.
+struct Collected {
+    chunk: Chunk,
+    octets: usize,
+    limit: ChunkLimit,
+}
+
+impl Collected {
+    /// Adds a pair, or sets `more` if the limit is reached.
+    fn push(&mut self, pair: &Pair) {
+        if self.chunk.pairs.len() >= self.limit.pairs || (self.octets >= self.limit.octets && self.octets > 0)
+        {
+            self.chunk.more = true;
+        } else {
+            self.octets += pair.0.len() + pair.1.len();
+            self.chunk.pairs.push(pair.clone());
+        }
+    }
 }
 
 impl BackupEngine {
-    pub(super) async fn open(target: &BackupTarget, table: BlobId) -> Result<Arc<Self>> {
+    pub(super) async fn open(target: &BackupTarget, table: BlobId, layers: &[Layer]) -> Result<Arc<Self>> {
         let chunks = target.table(table).await?.chunks;
         let cache = Cache::new(BACKUP_CHUNKS_CACHED);
-        Ok(Arc::new(Self { target: target.clone(), chunks, cache }))
+        let layers = Layers::open(target, layers).await?;
+        Ok(Arc::new(Self { target: target.clone(), chunks, cache, layers }))
+    }
+
+    /// Returns the number of messages in a backup, from the counters of its accounts.
+    pub(super) async fn count_messages(target: &BackupTarget, manifest: &Manifest) -> Result<u64> {
+        let engine = Self::open(target, manifest.mail, &manifest.layers).await?;
+        let mut rest = Usage::counter_range();
+        let mut messages = 0;
+        loop {
+            let Chunk { pairs, more } =
+                engine.range(Version::default(), rest.clone(), ChunkLimit::FULL).await?;
+            messages += pairs.iter().map(|(key, value)| Usage::messages_in(key, value)).sum::<u64>();
+            let Some((last, _)) = pairs.last().filter(|_| more) else { return Ok(messages) };
+            rest = rest.after(Some(&last[..]));
+        }
+    }
+
+    /// Adds the pairs that the base has in a range.
+    async fn collect_base(&self, range: &KeyRange, collected: &mut Collected) -> Result<()> {
+        let reverse = collected.limit.reverse;
+        let first = self.chunks.partition_point(|chunk| chunk.first[..] <= range.begin[..]).saturating_sub(1);
+        let end = self.chunks.partition_point(|chunk| chunk.first[..] < range.end[..]);
+        for number in 0..end - first {
+            let pairs =
+                self.pairs(&self.chunks[if reverse { end - 1 - number } else { first + number }]).await?;
+            let from = pairs.partition_point(|(key, _)| *key < range.begin);
+            let within = &pairs[from..pairs.partition_point(|(key, _)| *key < range.end)];
+            for at in 0..within.len() {
+                collected.push(&within[if reverse { within.len() - 1 - at } else { at }]);
+                if collected.chunk.more {
+                    return Ok(());
+                }
+            }
+        }
+        Ok(())
     }
 
     async fn pairs(&self, chunk: &ChunkEntry) -> Result<Arc<Vec<Pair>>> {
@@ -44,6 +102,10 @@ impl Engine for BackupEngine {
     }
 
     async fn get(&self, _: Version, key: &[u8]) -> Result<Option<Bytes>> {
+        let mut range = KeyRange::key(key);
+        if let Step::Changed(span) = self.layers.step(&mut range, false).await? {
+            return Ok(span.value);
+        }
         let after = self.chunks.partition_point(|chunk| &chunk.first[..] <= key);
         let Some(chunk) = after.checked_sub(1).map(|at| &self.chunks[at]) else { return Ok(None) };
         let pairs = self.pairs(chunk).await?;
@@ -52,33 +114,15 @@ impl Engine for BackupEngine {
     }
 
     async fn range(&self, _: Version, range: KeyRange, limit: ChunkLimit) -> Result<Chunk> {
-        let mut result = Chunk::default();
-        if range.is_empty() {
-            return Ok(result);
-        }
-        let first = self.chunks.partition_point(|chunk| chunk.first[..] <= range.begin[..]).saturating_sub(1);
-        let end = self.chunks.partition_point(|chunk| chunk.first[..] < range.end[..]);
-        let mut order: Vec<_> = (first..end).collect();
-        if limit.reverse {
-            order.reverse();
-        }
-        let mut octets = 0;
-        for at in order {
-            let pairs = self.pairs(&self.chunks[at]).await?;
-            let begin = pairs.partition_point(|(key, _)| *key < range.begin);
-            let end = pairs.partition_point(|(key, _)| *key < range.end);
-            let within = &pairs[begin..end];
-            for number in 0..within.len() {
-                if result.pairs.len() >= limit.pairs || (octets >= limit.octets && octets > 0) {
-                    result.more = true;
-                    return Ok(result);
-                }
-                let pair = &within[if limit.reverse { within.len() - 1 - number } else { number }];
-                octets += pair.0.len() + pair.1.len();
-                result.pairs.push(pair.clone());
+        let mut rest = range;
+        let mut collected = Collected { chunk: Chunk::default(), octets: 0, limit };
+        while !rest.is_empty() && !collected.chunk.more {
+            match self.layers.step(&mut rest, limit.reverse).await? {
+                Step::Changed(span) => span.pair().iter().for_each(|pair| collected.push(pair)),
+                Step::Unchanged(part) => self.collect_base(&part, &mut collected).await?,
             }
         }
-        Ok(result)
+        Ok(collected.chunk)
     }
 
     async fn commit(&self, _: CommitRequest) -> Result<Committed> {

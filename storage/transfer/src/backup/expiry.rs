@@ -17,24 +17,31 @@ struct Needed {
     objects: HashSet<ObjectName>,
 }
 
-/// Deletes the backups that the retention rule `keep` does not retain. Then deletes the objects that were
-/// needed only by deleted or unfinished backups. Must not run while a backup is being made. If a remaining
-/// backup cannot be read, nothing that it may need is deleted.
+/// Deletes the manifests of the backups that `keep` does not retain, and of the restore points before the oldest
+/// of the `keep.last` latest backups.
 pub(super) async fn expire(target: &BackupTarget, keep: KeepRule) -> Result<()> {
-    let times = target.times().await?;
+    let moments = target.moments().await?;
+    let times: Vec<_> = moments.iter().filter(|moment| !moment.is_point).map(|moment| moment.at).collect();
     let kept = keep.select(&times);
-    for at in times.iter().filter(|at| !kept.contains(at)) {
-        target.delete_manifest(*at).await?;
+    let Some(&recent) = times.get(times.len().saturating_sub(keep.last.max(1))) else { return Ok(()) };
+    for moment in moments {
+        let is_kept = if moment.is_point { moment.at > recent } else { kept.contains(&moment.at) };
+        if !is_kept {
+            target.delete_manifest(moment).await?;
+        }
     }
+    Ok(())
+}
+
+/// Deletes the objects that were needed only by deleted or unfinished backups. Must not run while a backup is
+/// being made. If a remaining backup cannot be read, nothing is deleted.
+pub(super) async fn delete_unneeded(target: &BackupTarget) -> Result<()> {
     let mut needed = Needed::default();
-    for at in &kept {
-        let manifest = target.manifest(*at).await?;
-        needed.add_table(target, manifest.mail, false).await?;
-        needed.add_table(target, manifest.directory, false).await?;
-        needed.add_table(target, manifest.objects, true).await?;
-    }
-    for list in target.unfinished().await? {
-        target.objects.delete_named(&list).await?;
+    for moment in target.moments().await? {
+        let manifest = target.manifest_of(moment).await?;
+        for id in manifest.tables() {
+            needed.add_table(target, id, id == manifest.objects).await?;
+        }
     }
     let blobs = target.blobs().await?.into_iter().filter(|id| !needed.blobs.contains(id));
     let deletions = blobs.map(|id| target.delete_blob(id));

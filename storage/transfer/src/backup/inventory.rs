@@ -20,14 +20,6 @@ pub(super) struct Inventory {
 }
 
 impl Inventory {
-    /// Adds the content of another part of the snapshot.
-    pub(super) fn merge(&mut self, other: &Self) {
-        self.objects.extend(&other.objects);
-        self.accounts += other.accounts;
-        self.messages += other.messages;
-        self.octets += other.octets;
-    }
-
     pub(super) fn add(&mut self, (key, value): &Pair) {
         self.octets += (key.len() + value.len()) as u64;
         match key.first() {

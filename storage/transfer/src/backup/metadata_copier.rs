@@ -1,126 +1,213 @@
-//! Copies a database into tables of a backup. Pieces of the last copy are reused without reading the database
-//! if none of their keys was written since.
+//! Copies the databases into tables of a backup: whole, or only what was written since an earlier backup.
 
-use std::sync::Arc;
+use std::collections::VecDeque;
 
 use bytes::Bytes;
-use sterna_storage_kv::KeyRange;
-use sterna_storage_kv::key::subspace;
+use sterna_storage_bodies::object_keys_named_in;
+use sterna_storage_directory::is_account_key;
+use sterna_storage_kv::engine::WrittenRanges;
 use sterna_storage_kv::moving::DatabaseRole;
-use sterna_storage_types::Result;
+use sterna_storage_kv::range::key_after;
+use sterna_storage_kv::{KeyRange, Version};
+use sterna_storage_types::{Error, Result, spawn_blocking};
 
 use super::inventory::Inventory;
+use super::layers::{LayerWriter, Span};
 use super::metadata_reader::MetadataReader;
+use super::patch::{Patch, coalesce};
+use super::records::{BackupProgress, Manifest};
 use super::sealing::BlobId;
-use super::target::{BackupTarget, Piece, TableCopy, TableWriter, WrittenBlobs};
+use super::table::Pair;
+use super::target::{BackupTarget, TableWriter, WrittenBlobs};
 use crate::migrate::backed_up_ranges;
 
-const END: Bytes = Bytes::from_static(&[subspace::ENGINE]);
+/// Written keys that a backup sorts in memory, about 100 octets each. Each such batch becomes a layer.
+const BACKUP_BATCH_KEYS: usize = if cfg!(test) { 50 } else { 250_000 };
+/// Single keys that a backup reads at once.
+const BACKUP_READ_KEYS: usize = 128;
 
 /// Copies one snapshot of the metadata.
 pub(super) struct MetadataCopier<'a> {
-    pub(super) target: &'a BackupTarget,
-    pub(super) written: &'a WrittenBlobs,
-    /// Receives the number of keys that were read so far.
-    pub(super) progress: &'a (dyn Fn(u64) + Send + Sync),
-    /// Content of the copied tables.
+    target: &'a BackupTarget,
+    written: &'a WrittenBlobs,
+    progress: &'a (dyn Fn(BackupProgress) + Send + Sync),
+    /// Content of the copied pairs.
     pub(super) inventory: Inventory,
-    pub(super) read_keys: u64,
+    /// The keys in the list of objects that the copied changes may have added or removed.
+    pub(super) object_keys: Vec<KeyRange>,
+    read_keys: u64,
     pub(super) read_octets: u64,
 }
 
-impl MetadataCopier<'_> {
-    /// Copies the mail database, and returns the id of its table.
-    pub(super) async fn copy_mail(&mut self, reader: &mut MetadataReader) -> Result<BlobId> {
-        let later_writes = reader.later_writes();
-        let mut last = self.target.last_copy.lock().clone();
-        last.take_if(|last| later_writes.as_ref().is_none_or(|later| !last.later_writes.reaches(later)));
-        if let Some((later_writes, last)) = later_writes.as_ref().zip(last.as_ref()) {
-            later_writes.divide(boundaries(&last.pieces));
-        }
-        let mut table = self.copy(reader, DatabaseRole::Mail, last.as_deref()).await?;
-        let id = self.finish(&mut table).await?;
-        *self.target.last_copy.lock() = later_writes.map(|later_writes| {
-            later_writes.divide(boundaries(&table.pieces));
-            Arc::new(TableCopy { pieces: table.pieces, later_writes })
-        });
-        Ok(id)
+impl<'a> MetadataCopier<'a> {
+    pub(super) fn new(
+        target: &'a BackupTarget,
+        written: &'a WrittenBlobs,
+        progress: &'a (dyn Fn(BackupProgress) + Send + Sync),
+    ) -> Self {
+        let inventory = Inventory::default();
+        Self { target, written, progress, inventory, object_keys: Vec::new(), read_keys: 0, read_octets: 0 }
     }
 
-    /// Copies the directory, which is small enough to be read whole. Returns the id of its table.
-    pub(super) async fn copy_directory(&mut self, reader: &mut MetadataReader) -> Result<BlobId> {
-        let mut table = self.copy(reader, DatabaseRole::Config, None).await?;
-        self.finish(&mut table).await
-    }
-
-    async fn copy(
+    /// Copies a whole database, and returns the id of its table.
+    pub(super) async fn copy_all(
         &mut self,
         reader: &mut MetadataReader,
         role: DatabaseRole,
-        last: Option<&TableCopy>,
-    ) -> Result<TableWriter> {
+    ) -> Result<BlobId> {
         let mut table = TableWriter::default();
-        let mut begin = Bytes::new();
-        for (range, piece) in last.map(|last| self.unchanged(last)).unwrap_or_default() {
-            if begin < range.begin {
-                self.read(reader, role, KeyRange::new(begin, range.begin), &mut table).await?;
-                table.cut(self.target, self.written).await?;
-            }
-            table.pieces.push(piece);
-            begin = range.end;
-        }
-        self.read(reader, role, KeyRange::new(begin, END), &mut table).await?;
-        Ok(table)
-    }
-
-    /// Returns the pieces that are intact in the target and still hold all pairs of their ranges.
-    fn unchanged(&self, last: &TableCopy) -> Vec<(KeyRange, Arc<Piece>)> {
-        let known = self.written.known.lock();
-        let ends = boundaries(&last.pieces).skip(1).chain([END]);
-        let pieces = last
-            .pieces
-            .iter()
-            .zip(ends)
-            .map(|(piece, end)| (KeyRange::new(piece.first.clone(), end), piece.clone()));
-        pieces
-            .filter(|(range, piece)| known.contains(&piece.id) && !last.later_writes.is_written(range))
-            .collect()
-    }
-
-    /// Adds the pairs of a range that belong into the table.
-    async fn read(
-        &mut self,
-        reader: &mut MetadataReader,
-        role: DatabaseRole,
-        range: KeyRange,
-        table: &mut TableWriter,
-    ) -> Result<()> {
-        for KeyRange { begin, end } in backed_up_ranges(role) {
-            let wanted = KeyRange::new(begin.max(range.begin.clone()), end.min(range.end.clone()));
-            if wanted.is_empty() {
-                continue;
-            }
-            reader.seek(wanted);
+        for range in backed_up_ranges(role) {
+            reader.seek(range);
             while let page = reader.next().await?
                 && !page.is_empty()
             {
                 table.add(self.target, &page, self.written).await?;
-                self.read_keys += page.len() as u64;
-                self.read_octets +=
-                    page.iter().map(|(key, value)| (key.len() + value.len()) as u64).sum::<u64>();
-                (self.progress)(self.read_keys);
+                page.iter().for_each(|pair| self.inventory.add(pair));
+                self.count(page.len(), page.iter().map(|(key, value)| key.len() + value.len()).sum());
             }
         }
+        table.finish(self.target, self.written).await
+    }
+
+    /// Brings the tables of these roles in `manifest` from the version `since` to that of the reader. Returns
+    /// `false` if the engine cannot list all writes in between; `manifest` is useless then.
+    pub(super) async fn copy_changes(
+        &mut self,
+        reader: &mut MetadataReader,
+        roles: &[DatabaseRole],
+        since: u64,
+        manifest: &mut Manifest,
+    ) -> Result<bool> {
+        let Some(mut journal) = reader.written_since(Version(since)) else { return Ok(false) };
+        self.count(0, 0);
+        loop {
+            let read = spawn_blocking(move || (next_batch(&mut journal), journal)).await;
+            let (batch, rest) = read.map_err(|error| Error::Unavailable(error.to_string().into()))?;
+            journal = rest;
+            let batch = match batch {
+                Err(Error::TooOld) => return Ok(false),
+                batch => batch?,
+            };
+            if batch.is_empty() {
+                return Ok(true);
+            }
+            // All batches are read at the same version, so a key may be in several.
+            for role in roles {
+                let ranges = backed_up_parts(&batch, *role);
+                match role {
+                    _ if ranges.is_empty() => {}
+                    DatabaseRole::Mail => self.add_layer(reader, ranges, manifest).await?,
+                    DatabaseRole::Config => self.patch_directory(reader, ranges, manifest).await?,
+                }
+            }
+        }
+    }
+
+    async fn add_layer(
+        &mut self,
+        reader: &mut MetadataReader,
+        ranges: Vec<KeyRange>,
+        manifest: &mut Manifest,
+    ) -> Result<()> {
+        self.object_keys.extend(ranges.iter().flat_map(object_keys_named_in));
+        let mut layer = LayerWriter::new(self.target, self.written);
+        let mut unread = VecDeque::from(ranges);
+        while !unread.is_empty() {
+            let spans = self.read_spans(reader, &mut unread).await?;
+            spans.iter().filter_map(Span::pair).for_each(|pair| self.inventory.add(&pair));
+            layer.add(&spans).await?;
+        }
+        layer.push_onto(&mut manifest.layers).await
+    }
+
+    async fn patch_directory(
+        &mut self,
+        reader: &mut MetadataReader,
+        ranges: Vec<KeyRange>,
+        manifest: &mut Manifest,
+    ) -> Result<()> {
+        let mut pairs = Vec::new();
+        let mut unread = VecDeque::from(ranges.clone());
+        while !unread.is_empty() {
+            let spans = self.read_spans(reader, &mut unread).await?;
+            pairs.extend(spans.iter().filter_map(Span::pair));
+        }
+        let patch = Patch { ranges: &ranges, pairs: &pairs };
+        let (directory, former) = patch.apply(manifest.directory, self.target, self.written).await?;
+        manifest.directory = directory;
+        let summary = &mut manifest.summary;
+        summary.accounts = (summary.accounts + accounts(&pairs)).saturating_sub(accounts(&former));
         Ok(())
     }
 
-    async fn finish(&mut self, table: &mut TableWriter) -> Result<BlobId> {
-        let id = table.finish(self.target, self.written).await?;
-        table.pieces.iter().for_each(|piece| self.inventory.merge(&piece.inventory));
-        Ok(id)
+    /// Reads the first keys of `unread`, or a page of its first range, and removes them.
+    async fn read_spans(
+        &mut self,
+        reader: &mut MetadataReader,
+        unread: &mut VecDeque<KeyRange>,
+    ) -> Result<Vec<Span>> {
+        let keys: Vec<Bytes> =
+            unread.iter().take(BACKUP_READ_KEYS).map_while(|range| range.as_key().cloned()).collect();
+        let mut spans = Vec::new();
+        if !keys.is_empty() {
+            let values = reader.values(keys).await?;
+            spans
+                .extend(unread.drain(..values.len()).zip(values).map(|(range, value)| Span { range, value }));
+        } else if let Some(range) = unread.pop_front() {
+            reader.seek(range.clone());
+            let page = reader.next().await?;
+            let end = page.last().map_or_else(|| range.end.clone(), |(key, _)| key_after(key));
+            if end < range.end {
+                unread.push_front(KeyRange::new(end.clone(), range.end));
+            }
+            spans = spans_of(KeyRange::new(range.begin, end), page);
+        }
+        let octets = |span: &Span| span.range.begin.len() + span.value.as_ref().map_or(0, Bytes::len);
+        self.count(spans.len(), spans.iter().map(octets).sum());
+        Ok(spans)
+    }
+
+    fn count(&mut self, keys: usize, octets: usize) {
+        self.read_keys += keys as u64;
+        self.read_octets += octets as u64;
+        (self.progress)(BackupProgress::Keys(self.read_keys));
     }
 }
 
-fn boundaries(pieces: &[Arc<Piece>]) -> impl Iterator<Item = Bytes> {
-    pieces.iter().map(|piece| piece.first.clone())
+/// Returns the next written ranges, in ascending order. The result is empty at the end.
+fn next_batch(journal: &mut WrittenRanges) -> Result<Vec<KeyRange>> {
+    let mut ranges = Vec::new();
+    while ranges.len() < BACKUP_BATCH_KEYS
+        && let Some(page) = journal.next()
+    {
+        ranges.extend(page?.into_iter().filter(|range| !range.is_empty()));
+    }
+    Ok(coalesce(ranges))
+}
+
+/// Returns the parts of ascending ranges that belong into the table of a role.
+fn backed_up_parts(ranges: &[KeyRange], role: DatabaseRole) -> Vec<KeyRange> {
+    let wanted = backed_up_ranges(role);
+    let mut parts = Vec::new();
+    for range in ranges {
+        parts.extend(wanted.iter().filter_map(|wanted| wanted.intersection(range)));
+    }
+    parts
+}
+
+/// Divides a range at each of its pairs.
+fn spans_of(range: KeyRange, pairs: Vec<Pair>) -> Vec<Span> {
+    let mut spans = Vec::with_capacity(pairs.len() + 1);
+    let mut last = Span { range, value: None };
+    for (key, value) in pairs {
+        let end = std::mem::replace(&mut last.range.end, key.clone());
+        spans.push(std::mem::replace(&mut last, Span { range: KeyRange::new(key, end), value: Some(value) }));
+    }
+    spans.push(last);
+    spans.retain(|span| !span.range.is_empty());
+    spans
+}
+
+fn accounts(pairs: &[Pair]) -> u64 {
+    pairs.iter().filter(|(key, _)| is_account_key(key)).count() as u64
 }

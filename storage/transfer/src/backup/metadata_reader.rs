@@ -1,11 +1,13 @@
 //! Reads ranges of a database in key order. It reads at a single version if the engine supports that,
 //! and otherwise in as few transactions as possible.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use sterna_storage_kv::write_tracker::WriteTracker;
-use sterna_storage_kv::{Database, KeyRange, PageOptions, Pager, PairScan, Transaction};
+use bytes::Bytes;
+use sterna_storage_kv::bookmark::Bookmark;
+use sterna_storage_kv::engine::WrittenRanges;
+use sterna_storage_kv::table::Value;
+use sterna_storage_kv::{Database, KeyRange, PageOptions, Pager, PairScan, Transaction, Version};
 use sterna_storage_types::{Backoff, Error, Result, spawn_blocking};
 use tokio::time::Instant;
 
@@ -56,12 +58,30 @@ impl MetadataReader {
         }
     }
 
-    /// Returns the tracker of the writes that this reader does not see, if the engine has one.
-    pub(super) fn later_writes(&self) -> Option<Arc<WriteTracker>> {
-        match self {
-            Self::Scan(scan) => scan.as_ref().map(|scan| scan.later_writes()),
-            Self::Pages(_) => None,
-        }
+    /// Returns the state that is read: the id of the database's bookmark, with the version of this reader. Returns
+    /// `None` if there is no bookmark, or no single version.
+    pub(super) async fn state(&mut self) -> Result<Option<Bookmark>> {
+        let Self::Scan(Some(scan)) = self else { return Ok(None) };
+        let Version(version) = scan.version();
+        let stored = self.values(vec![Bookmark::key()]).await?.pop().flatten();
+        let stored = stored.and_then(|value| Bookmark::from_value(&value).ok());
+        Ok(stored.map(|stored| Bookmark { version, ..stored }))
+    }
+
+    /// Returns what was written between `since` and the version of this reader, if it has one.
+    pub(super) fn written_since(&self, since: Version) -> Option<WrittenRanges> {
+        let Self::Scan(Some(scan)) = self else { return None };
+        Some(scan.written_since(since))
+    }
+
+    /// Returns the values of keys. The reader must have a single version, and needs a [`Self::seek`] afterwards.
+    pub(super) async fn values(&mut self, keys: Vec<Bytes>) -> Result<Vec<Option<Bytes>>> {
+        let Self::Scan(scan) = self else { return Err(Error::Closed) };
+        let mut reader = scan.take().ok_or(Error::Closed)?;
+        let read = spawn_blocking(move || (reader.values(&keys), reader)).await;
+        let (values, rest) = read.map_err(|error| Error::Unavailable(error.to_string().into()))?;
+        *scan = Some(rest);
+        values
     }
 
     /// Returns whether all pairs so far were read at the same version.

@@ -2,12 +2,14 @@
 //!
 //! A backup consists of a snapshot of the metadata, and the body objects that this snapshot refers to. The
 //! metadata is cut into pieces. Each piece is named by a hash of its content, so that a backup writes only
-//! the pieces that have changed. Body objects are immutable, so each is copied only once.
+//! the pieces that have changed. Body objects are immutable, so each is copied only once. Most backups read only
+//! the keys that were written since the last one (`docs/develop/decisions/0044`).
 //!
 //! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `target`
-//! (layout of the bucket or folder), `metadata_reader` and `inventory` (the source), `run` (one backup) with
-//! `metadata_copier`, `recorded_copier`, `copied_objects`, `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a
-//! backup like a database), `foreign_message`, `missing`, `copied_tables` and `restore` (accounts),
+//! (layout of the bucket or folder), `layers` and `patch` (changes of tables), `metadata_reader` and `inventory`
+//! (the source), `run` (one backup) with `snapshot`, `metadata_copier`, `recorded_copier`, `copied_objects`,
+//! `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a backup like a database),
+//! `foreign_message`, `missing`, `copied_tables` and `restore` (accounts),
 //! `restore_objects` (a whole installation); `state`, `lease` and `request` (shared by the nodes).
 
 mod contents;
@@ -20,10 +22,14 @@ pub(crate) mod foreign_message;
 pub(crate) mod fuzzing;
 mod inventory;
 mod keep_rule;
+mod layers;
 mod lease;
 mod metadata_copier;
 mod metadata_reader;
 mod missing;
+#[cfg(test)]
+mod model_tests;
+mod patch;
 mod recorded_copier;
 mod records;
 pub(crate) mod request;
@@ -31,6 +37,7 @@ mod restore;
 mod restore_objects;
 mod run;
 mod sealing;
+mod snapshot;
 pub(crate) mod state;
 mod table;
 mod target;
@@ -42,11 +49,11 @@ pub use contents::BackupContents;
 pub use keep_rule::KeepRule;
 pub use lease::BackupLease;
 pub(crate) use recorded_copier::RecordedCopier;
-pub use records::BackupSummary;
 pub(crate) use records::CopiedObject;
+pub use records::{BackupProgress, BackupSummary};
 pub use request::BackupRequest;
 pub use restore::{AccountRestore, HeaderFilter, RestoreSelection, RestoreTotals, RestoredFolder};
-pub use run::{BackupProgress, BackupRun, BackupSource};
+pub use run::{BackupRun, BackupSource};
 pub use state::{BackupState, FailedBackup};
 pub use target::BackupTarget;
 pub use verify::{BackupProblem, BackupVerification};

@@ -1,8 +1,9 @@
-//! Stored records of backups: the summary, the index of a table's pieces, and the entry for a copied object.
+//! Stored records of backups: manifest, summary and progress, the index of a table's pieces, and the entry for a copied object.
 
 use bytes::{Buf, BufMut, Bytes};
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::DataFormat;
+use sterna_storage_kv::bookmark::Bookmark;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::Value;
 use sterna_storage_types::{Error, Result, Timestamp};
@@ -38,7 +39,7 @@ pub struct BackupSummary {
     pub accounts: u64,
     /// Number of messages in mailboxes.
     pub messages: u64,
-    /// Octets of the metadata.
+    /// Octets of the metadata, including what later changes have replaced.
     pub metadata_octets: u64,
     /// Number of objects with message bodies.
     pub objects: u64,
@@ -55,19 +56,69 @@ pub struct BackupSummary {
     pub is_exact: bool,
 }
 
-/// A complete backup.
+/// Progress of a backup.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub enum BackupProgress {
+    /// Number of metadata keys read so far.
+    Keys(u64),
+    /// Number of objects that exist in the target so far.
+    Objects(u64),
+}
+
+/// Changes of the mail database.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Layer {
+    /// Id of the index of the table that holds them.
+    pub(super) table: BlobId,
+    /// How often they were merged.
+    pub(super) level: u8,
+    pub(super) octets: u64,
+}
+
+/// What a later backup needs to add only its changes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(super) struct Lineage {
+    /// When all metadata was last read.
+    pub(super) base_at: Timestamp,
+    /// Octets of the metadata at that time.
+    pub(super) base_octets: u64,
+    /// The state of the mail database that the backup has.
+    pub(super) mail: Bookmark,
+    /// The state of the directory that the backup has.
+    pub(super) directory: Bookmark,
+}
+
+/// A complete backup or restore point. It needs no other manifest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Manifest {
     /// Newest data format of the release that wrote the backup. Releases that know only older formats cannot
     /// read the backup.
     pub(super) data_format: DataFormat,
     pub(super) summary: BackupSummary,
-    /// Id of the index (a `TableIndex`) of the table that holds the mail database.
+    /// Id of the index (a `TableIndex`) of the table that holds the base of the mail database.
     pub(super) mail: BlobId,
     /// Id of the index of the table that holds the directory database.
     pub(super) directory: BlobId,
     /// Id of the index of the table that lists the body objects.
     pub(super) objects: BlobId,
+    /// The changes since the base, oldest first.
+    #[serde(default)]
+    pub(super) layers: Vec<Layer>,
+    /// `None` if a database had no bookmark, or could not be read at one version.
+    #[serde(default)]
+    pub(super) lineage: Option<Lineage>,
+}
+
+impl Manifest {
+    /// Returns the ids of the indexes of all tables.
+    pub(super) fn tables(&self) -> Vec<BlobId> {
+        let layers = self.layers.iter().map(|layer| layer.table);
+        [self.mail, self.directory, self.objects].into_iter().chain(layers).collect()
+    }
+
+    pub(super) fn layer_octets(&self) -> u64 {
+        self.layers.iter().map(|layer| layer.octets).sum()
+    }
 }
 
 impl Record for Manifest {

@@ -13,8 +13,7 @@ use sterna_storage_types::{Error, OperationId, Result, boxed};
 use tokio::sync::watch;
 use tokio::time::{Instant, sleep};
 
-use super::records::BackupSummary;
-use super::run::BackupProgress;
+use super::records::{BackupProgress, BackupSummary};
 
 tables! {
     /// A node's request for a backup, and how far a voter has come with it.

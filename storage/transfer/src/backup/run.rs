@@ -1,29 +1,30 @@
-//! Makes one backup: copies a snapshot of the metadata, then copies the body objects that the snapshot refers
-//! to, and finally writes the manifest, which completes the backup. If a run is interrupted, the next run
-//! reuses what was copied.
+//! Makes one backup or restore point: decides whether the changes since the last one suffice, takes a snapshot,
+//! and finally writes the manifest. If a run is interrupted, the next run reuses what was copied.
 
 use std::collections::BTreeSet;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
-use serde::{Deserialize, Serialize};
 use sterna_storage_bodies::Bucket;
-use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::{ObjectClient, TransferRate};
-use sterna_storage_kv::DataFormat;
+use sterna_storage_kv::Database;
+use sterna_storage_kv::bookmark::Bookmark;
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
-use super::copied_objects::CopiedObjects;
-use super::expiry::expire;
-use super::inventory::Inventory;
+use super::copied_objects::{CopiedObjects, skip_damage};
+use super::expiry::{delete_unneeded, expire};
 use super::keep_rule::KeepRule;
-use super::metadata_copier::MetadataCopier;
-use super::metadata_reader::MetadataReader;
-use super::records::{BackupSummary, Manifest};
-use super::sealing::BlobId;
+use super::records::{BackupProgress, BackupSummary, Lineage, Manifest};
+use super::snapshot::{Snapshot, SnapshotCopier};
 use super::state::BackupState;
 use super::target::{BackupTarget, WrittenBlobs};
 use crate::migrate::retry::MIGRATION_TIMEOUT;
 use crate::migrate::{InstallationDatabases, identity};
+
+/// Metadata below this size is always read whole, in octets.
+const BACKUP_LAYERS_FROM_OCTETS: u64 = 64 << 10;
+/// Age of a base at which a backup reads all metadata again. Until then, new backups contain deleted metadata.
+const BACKUP_BASE_AGE: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 /// Number of snapshots that a backup tries before it accepts that an object is missing. Garbage collection
 /// may have deleted the object after the snapshot was taken. In that case a newer snapshot no longer refers
@@ -39,15 +40,6 @@ pub struct BackupSource {
     pub bodies: Bucket,
 }
 
-/// Progress of a backup.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-pub enum BackupProgress {
-    /// Number of metadata keys read so far.
-    Keys(u64),
-    /// Number of objects that exist in the target so far.
-    Objects(u64),
-}
-
 /// The parameters of one backup run.
 pub struct BackupRun<'a> {
     /// The installation that is backed up.
@@ -60,17 +52,10 @@ pub struct BackupRun<'a> {
     pub keep: KeepRule,
     /// Whether to accept an empty target even though earlier backups were written to it.
     pub is_new_target: bool,
+    /// Whether no operator has asked for this backup. Only the first such backup of a day lists the target.
+    pub is_scheduled: bool,
     /// Callback that receives progress reports.
     pub progress: &'a (dyn Fn(BackupProgress) + Send + Sync),
-}
-
-/// A snapshot of the metadata that has been copied to the target.
-struct CopiedMetadata {
-    at: Timestamp,
-    inventory: Inventory,
-    mail: BlobId,
-    directory: BlobId,
-    is_exact: bool,
 }
 
 #[boxed]
@@ -79,112 +64,163 @@ impl BackupRun<'_> {
     /// run at a time: see [`super::BackupLease`]. Fails with `Invalid` if the target contains anything other
     /// than this installation's backups.
     pub async fn run(&self) -> Result<BackupSummary> {
-        let db = &self.source.databases.mail;
+        let InstallationDatabases { mail: db, config } = &self.source.databases;
         let target = self.target;
-        let Some(installation) = identity(db).await? else {
-            return Err(Error::Invalid("nothing to back up: this installation has no data yet".into()));
-        };
         let state = BackupState::load(db).await?;
-        let is_known = !self.is_new_target && state.last.is_some() && state.target == target.name();
-        target.claim(db, installation.cluster(), is_known).await?;
-        let rate = TransferRate::new(self.octets_per_second);
-        let bodies = ObjectClient::new(self.source.bodies.clone(), MIGRATION_TIMEOUT, None);
-        let written = WrittenBlobs { known: target.blobs().await?.into(), rate, ..WrittenBlobs::default() };
-        let mut copied = CopiedObjects::load(bodies, target, db.clone(), &written).await?;
-        copied.repair(target, &written).await?;
-        let (metadata, gone) = self.copy(&mut copied, &written).await?;
-        let names = metadata.inventory.objects.keys().copied().filter(|name| !gone.contains(name));
-        let (objects, object_octets) = copied.write_list(names, target, &written).await?;
-        let CopiedMetadata { at, inventory, mail, directory, is_exact } = metadata;
-        let summary = BackupSummary {
-            at,
-            finished: Timestamp::now(),
-            accounts: inventory.accounts,
-            messages: inventory.messages,
-            metadata_octets: inventory.octets,
-            objects: (inventory.objects.len() - gone.len()) as u64,
-            object_octets,
-            written_octets: written.octets.load(Ordering::Relaxed) + copied.octets,
-            missing_objects: gone.len() as u64,
-            is_exact,
-        };
-        let data_format = DataFormat::CURRENT;
-        target.put_manifest(&Manifest { data_format, summary, mail, directory, objects }).await?;
+        let mut copier = self.begin(&state, false).await?;
+        for database in [db, config] {
+            if let Err(error) = database.run_idempotent(async |tx| Bookmark::place(tx).await).await {
+                tracing::debug!(%error, "cannot place the bookmark, the next backup will read all metadata");
+            }
+        }
+        let is_first_of_day = state.last.is_none_or(|last| last.at.day() != Timestamp::now().day());
+        if !self.is_scheduled || is_first_of_day || !target.damaged().await?.is_empty() {
+            copier.list_target().await?;
+        }
+        let last = skip_damage(last_snapshot(&copier).await)?.flatten();
+        let summary = self.complete(&mut copier, last).await?.ok_or(Error::Closed)?;
         BackupState::succeeded(db, summary, target.name()).await?;
-        if let Err(error) = expire(target, self.keep).await {
+        let mut expired = expire(target, self.keep).await;
+        if expired.is_ok() && copier.has_listed {
+            expired = delete_unneeded(target).await;
+        }
+        if let Err(error) = expired {
             tracing::warn!(%error, "deleting old backups failed, will be retried after the next backup");
         }
         Ok(summary)
     }
 
-    /// Copies metadata and objects. If an object that the metadata snapshot refers to has been deleted
-    /// meanwhile, starts again with a new snapshot. Takes at most [`BACKUP_SNAPSHOTS`] snapshots. Returns the
-    /// last snapshot and the objects that are missing for it, which count as permanently lost.
-    async fn copy(
-        &self,
-        copied: &mut CopiedObjects,
-        written: &WrittenBlobs,
-    ) -> Result<(CopiedMetadata, BTreeSet<ObjectName>)> {
-        let mut missing = BTreeSet::new();
-        let mut snapshots = 1;
-        loop {
-            let metadata = self.copy_metadata(written).await?;
-            let done = std::sync::atomic::AtomicU64::new(0);
-            let progress = |more| {
-                let done = done.fetch_add(more, Ordering::Relaxed) + more;
-                (self.progress)(BackupProgress::Objects(done));
-            };
-            let gone = copied.add_missing(&metadata.inventory.objects, self.target, &progress).await?;
-            // The next scan reads only what has changed, so it is more likely to keep its version.
-            let may_become_exact = !metadata.is_exact && self.target.last_copy.lock().is_some();
-            // An object is lost if it was missing for an earlier snapshot and this snapshot still refers to
-            // it. Garbage collection cannot be the cause, because it deletes only unreferenced objects.
-            if gone.is_subset(&missing) && !may_become_exact || snapshots == BACKUP_SNAPSHOTS {
-                for name in &gone {
-                    tracing::error!(object = %name.path(), "object with message bodies is missing, its mail is lost");
-                }
-                return Ok((metadata, gone));
-            }
-            missing.extend(gone);
-            snapshots += 1;
-        }
+    /// Adds a restore point: the changes since the last backup or restore point. Returns its time, or `None` if
+    /// only a backup that reads all metadata can continue. Needs the lease, like [`Self::run`].
+    pub async fn add_point(&self) -> Result<Option<Timestamp>> {
+        let state = BackupState::load(&self.source.databases.mail).await?;
+        let mut copier = self.begin(&state, true).await?;
+        let last = skip_damage(last_snapshot(&copier).await)?.flatten();
+        Ok(self.complete(&mut copier, last).await?.map(|summary| summary.at))
     }
 
-    /// Copies one snapshot of the metadata.
-    async fn copy_metadata(&self, written: &WrittenBlobs) -> Result<CopiedMetadata> {
-        let InstallationDatabases { mail, config } = &self.source.databases;
-        let at = self.free_time().await?;
-        let mut copier = MetadataCopier {
-            target: self.target,
-            written,
-            progress: &|keys| (self.progress)(BackupProgress::Keys(keys)),
-            inventory: Inventory::default(),
-            read_keys: 0,
-            read_octets: 0,
+    /// Claims the target. Lists it if the last run was interrupted, to find what that run has copied.
+    async fn begin(&self, state: &BackupState, is_point: bool) -> Result<SnapshotCopier<'_>> {
+        let databases = &self.source.databases;
+        let target = self.target;
+        let Some(installation) = identity(&databases.mail).await? else {
+            return Err(Error::Invalid("nothing to back up: this installation has no data yet".into()));
         };
-        let mut reader = MetadataReader::open(mail).await?;
-        let mail_table = copier.copy_mail(&mut reader).await?;
-        let is_mail_exact = reader.is_exact();
-        if !mail.same_engine(config) {
-            reader = MetadataReader::open(config).await?;
+        let is_known = !self.is_new_target && state.last.is_some() && state.target == target.name();
+        target.claim(&databases.mail, installation.cluster(), is_known).await?;
+        let bodies = ObjectClient::new(self.source.bodies.clone(), MIGRATION_TIMEOUT, None);
+        let written =
+            WrittenBlobs { rate: TransferRate::new(self.octets_per_second), ..WrittenBlobs::default() };
+        let copied = CopiedObjects::open(bodies, target, databases.mail.clone(), &written).await?;
+        let progress = self.progress;
+        let mut copier =
+            SnapshotCopier { databases, target, progress, written, copied, is_point, has_listed: false };
+        if !target.unfinished().await?.is_empty() {
+            copier.list_target().await?;
         }
-        let directory = copier.copy_directory(&mut reader).await?;
-        let MetadataCopier { inventory, read_octets, .. } = copier;
-        tracing::info!(read_octets, octets = inventory.octets, "metadata copied to the backup");
-        Ok(CopiedMetadata {
-            at,
-            inventory,
-            mail: mail_table,
-            directory,
-            is_exact: is_mail_exact && reader.is_exact(),
-        })
+        Ok(copier)
     }
 
-    /// Returns the time that identifies the new backup: the current time, but at least one second after the
-    /// last backup.
-    async fn free_time(&self) -> Result<Timestamp> {
-        let now = Timestamp::now().as_secs();
-        let last = self.target.times().await?.last().map_or(i64::MIN, |last| last.as_secs());
-        Ok(Timestamp::from_secs(now.max(last.saturating_add(1))))
+    /// Takes a snapshot and writes its manifest. Returns `None` only for a restore point.
+    async fn complete(
+        &self,
+        copier: &mut SnapshotCopier<'_>,
+        last: Option<Snapshot>,
+    ) -> Result<Option<BackupSummary>> {
+        let Some(Snapshot { mut manifest, .. }) = take_snapshot(copier, last).await? else { return Ok(None) };
+        manifest.summary.finished = Timestamp::now();
+        manifest.summary.written_octets =
+            copier.written.octets.load(Ordering::Relaxed) + copier.copied.octets;
+        let read = manifest.lineage;
+        let id: [u8; 16] = rand::random();
+        manifest.lineage = read.map(|read| Lineage {
+            mail: Bookmark { id, ..read.mail },
+            directory: Bookmark { id, ..read.directory },
+            ..read
+        });
+        self.target.put_manifest(&manifest, copier.is_point).await?;
+        if let Some(read) = read {
+            let InstallationDatabases { mail, config } = &self.source.databases;
+            move_bookmark(mail, read.mail, id).await;
+            move_bookmark(config, read.directory, id).await;
+        }
+        if let Err(error) = self.target.delete_unfinished().await {
+            tracing::debug!(%error, "cannot delete the progress of a backup, the next one will list the target");
+        }
+        Ok(Some(manifest.summary))
+    }
+}
+
+/// Returns the newest backup or restore point if the next one should add only its changes.
+async fn last_snapshot(copier: &SnapshotCopier<'_>) -> Result<Option<Snapshot>> {
+    let target = copier.target;
+    let Some(moment) = target.moments().await?.pop() else { return Ok(None) };
+    let manifest = target.manifest_of(moment).await?;
+    let is_wanted =
+        copier.is_point || !needs_new_base(&manifest) && target.has_newest_key(manifest.mail).await?;
+    let is_usable = is_wanted && (!copier.has_listed || copier.has_all_of(&manifest).await?);
+    Ok(is_usable.then_some(Snapshot { manifest, gone: BTreeSet::new() }))
+}
+
+/// Returns whether the backup after this one should read all metadata. That also looks again for missing objects.
+fn needs_new_base(manifest: &Manifest) -> bool {
+    manifest.lineage.is_none_or(|lineage| {
+        lineage.base_octets < BACKUP_LAYERS_FROM_OCTETS
+            || lineage.base_octets < manifest.layer_octets()
+            || Timestamp::now().since(lineage.base_at) >= BACKUP_BASE_AGE
+            || manifest.summary.missing_objects > 0
+    })
+}
+
+/// Copies metadata and objects. If an object that the snapshot refers to has been deleted meanwhile, continues
+/// with a new snapshot. Takes at most [`BACKUP_SNAPSHOTS`] snapshots. The objects that are missing for the last one
+/// count as permanently lost.
+async fn take_snapshot(
+    copier: &mut SnapshotCopier<'_>,
+    mut last: Option<Snapshot>,
+) -> Result<Option<Snapshot>> {
+    let mut missing = BTreeSet::new();
+    let mut snapshots = 1;
+    loop {
+        let at = free_time(copier.target).await?;
+        let changed = match &last {
+            Some(last) => skip_damage(Box::pin(copier.copy_changes(at, last)).await)?.flatten(),
+            None => None,
+        };
+        let snapshot = match changed {
+            Some(snapshot) => snapshot,
+            None if copier.is_point => return Ok(None),
+            None => Box::pin(copier.copy_all(at)).await?,
+        };
+        // The next scan reads only what has changed, so it is more likely to keep its version.
+        let may_become_exact = !snapshot.manifest.summary.is_exact && snapshot.manifest.lineage.is_some();
+        // An object is lost if it was missing for an earlier snapshot and this snapshot still refers to
+        // it. Garbage collection cannot be the cause, because it deletes only unreferenced objects.
+        if snapshot.gone.is_subset(&missing) && !may_become_exact || snapshots == BACKUP_SNAPSHOTS {
+            for name in &snapshot.gone {
+                tracing::error!(object = %name.path(), "object with message bodies is missing, its mail is lost");
+            }
+            return Ok(Some(snapshot));
+        }
+        missing.extend(snapshot.gone.iter().copied());
+        last = Some(snapshot);
+        snapshots += 1;
+    }
+}
+
+/// Returns the time that identifies a new backup or restore point: the current time, but at least one second
+/// after the last one.
+async fn free_time(target: &BackupTarget) -> Result<Timestamp> {
+    let now = Timestamp::now().as_secs();
+    let last = target.moments().await?.last().map_or(i64::MIN, |last| last.at.as_secs());
+    Ok(Timestamp::from_secs(now.max(last.saturating_add(1))))
+}
+
+/// Records in a database that the manifest with this id has the state `read`. If one engine has both databases,
+/// the second call changes nothing.
+async fn move_bookmark(db: &Database, read: Bookmark, id: [u8; 16]) {
+    let new = Bookmark { id, ..read };
+    if let Err(error) = db.run_idempotent(async |tx| new.replace(tx, read.id).await).await {
+        tracing::debug!(%error, "cannot move the bookmark, the next backup will read all metadata");
     }
 }

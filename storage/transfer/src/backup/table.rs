@@ -3,6 +3,7 @@
 //! pieces keep their names.
 
 use bytes::{Buf, Bytes};
+use sterna_storage_kv::key::subspace;
 use sterna_storage_types::{Error, Result};
 
 /// Mean size of the pieces into which a backup cuts the metadata, in octets. A change of one key rewrites one
@@ -12,6 +13,9 @@ const BACKUP_CHUNK_OCTETS: u32 = if cfg!(test) { 2_000 } else { 256 << 10 };
 const BACKUP_CHUNK_OCTETS_MIN: usize = BACKUP_CHUNK_OCTETS as usize / 4;
 /// Size at which a piece of metadata always ends, in octets.
 const BACKUP_CHUNK_OCTETS_MAX: usize = BACKUP_CHUNK_OCTETS as usize * 4;
+
+/// A key after all keys of every table.
+pub(super) const END: Bytes = Bytes::from_static(&[subspace::ENGINE]);
 
 /// A key with its value.
 pub(super) type Pair = (Bytes, Bytes);

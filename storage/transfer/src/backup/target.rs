@@ -4,6 +4,7 @@
 //! | --- | --- |
 //! | `backup` | marker that names the installation to which these backups belong |
 //! | `backups/TIME` | manifest of a complete backup, named by its time in seconds since 1970 |
+//! | `points/TIME` | manifest of a restore point between two backups |
 //! | `metadata/HASH` | piece of a table, or list of its pieces |
 //! | `segments/…`, `bodies/…` | the same objects as in the storage of bodies |
 //! | `unfinished/NUMBER` | objects that a running or interrupted backup has copied |
@@ -24,10 +25,8 @@ use sterna_storage_bodies::{Bucket, BucketConfig};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::write_tracker::WriteTracker;
 use sterna_storage_types::{BodyId, ClusterKey, Error, Result, Timestamp, boxed, spawn_blocking};
 
-use super::inventory::Inventory;
 use super::records::{ChunkEntry, Manifest, TableIndex};
 use super::sealing::{BackupKey, BlobId};
 use super::table::{Chunk, Chunker, Pair, decode_pairs};
@@ -39,6 +38,7 @@ pub(super) const BACKUP_CONCURRENCY: usize = 4;
 /// Names of the objects and folders that exist only in a backup target.
 const METADATA: &str = "metadata";
 const BACKUPS: &str = "backups";
+const POINTS: &str = "points";
 const UNFINISHED: &str = "unfinished";
 const DAMAGED: &str = "damaged";
 const MARKER: &str = "backup";
@@ -53,31 +53,20 @@ pub struct BackupTarget {
     pub(super) cluster_key: ClusterKey,
     key: BackupKey,
     is_read_only: bool,
-    /// The mail database as this process has last copied it to the target.
-    pub(super) last_copy: Arc<Mutex<Option<Arc<TableCopy>>>>,
 }
 
-/// A table in the target, and what was written to its database since.
-pub(super) struct TableCopy {
-    pub(super) pieces: Vec<Arc<Piece>>,
-    pub(super) later_writes: Arc<WriteTracker>,
+/// Identifies a backup or a restore point.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Moment {
+    pub(super) at: Timestamp,
+    pub(super) is_point: bool,
 }
 
 /// Writes a table: a sorted list of key-value pairs, which is stored in pieces of one object each.
 #[derive(Default)]
 pub(super) struct TableWriter {
     chunker: Chunker,
-    /// Content of the pairs that the chunker holds.
-    inventory: Inventory,
-    pub(super) pieces: Vec<Arc<Piece>>,
-}
-
-/// A piece of a table that is in the target.
-pub(super) struct Piece {
-    /// Its first key.
-    pub(super) first: Bytes,
-    pub(super) id: BlobId,
-    pub(super) inventory: Inventory,
+    pub(super) pieces: Vec<ChunkEntry>,
 }
 
 /// The metadata pieces that already exist in the target, and the number of octets that this run has written.
@@ -99,7 +88,7 @@ impl BackupTarget {
     pub async fn folder(path: &FilePath, cluster_key: impl Into<ClusterKey>) -> Result<Self> {
         let folder = path.to_owned();
         let made = spawn_blocking(move || {
-            [METADATA, BACKUPS, UNFINISHED]
+            [METADATA, BACKUPS, POINTS, UNFINISHED]
                 .into_iter()
                 .try_for_each(|name| durable_fs::create_folder(&folder.join(name)))
         });
@@ -126,14 +115,7 @@ impl BackupTarget {
 
     fn new(bucket: Bucket, cluster_key: ClusterKey) -> Self {
         let objects = ObjectClient::new(bucket.clone(), MIGRATION_TIMEOUT, None);
-        Self {
-            objects,
-            bucket,
-            key: BackupKey::new(cluster_key.clone()),
-            cluster_key,
-            is_read_only: false,
-            last_copy: Arc::default(),
-        }
+        Self { objects, bucket, key: BackupKey::new(cluster_key.clone()), cluster_key, is_read_only: false }
     }
 
     /// Returns the display name.
@@ -202,7 +184,21 @@ impl BackupTarget {
 
     /// Returns the times of all complete backups, ascending.
     pub(super) async fn times(&self) -> Result<Vec<Timestamp>> {
-        let names = self.names(BACKUPS).await?;
+        self.times_in(BACKUPS).await
+    }
+
+    /// Returns all complete backups and restore points, ascending.
+    pub(super) async fn moments(&self) -> Result<Vec<Moment>> {
+        let mut moments = Vec::new();
+        for (folder, is_point) in [(BACKUPS, false), (POINTS, true)] {
+            moments.extend(self.times_in(folder).await?.into_iter().map(|at| Moment { at, is_point }));
+        }
+        moments.sort_unstable();
+        Ok(moments)
+    }
+
+    async fn times_in(&self, folder: &str) -> Result<Vec<Timestamp>> {
+        let names = self.names(folder).await?;
         let time = |name: String| name.parse().map(Timestamp::from_secs).ok();
         let mut times: Vec<_> = names.into_iter().filter_map(time).collect();
         times.sort_unstable();
@@ -216,22 +212,34 @@ impl BackupTarget {
     }
 
     pub(super) async fn manifest(&self, at: Timestamp) -> Result<Manifest> {
-        Manifest::decode(&self.read(&manifest_path(at)).await?)
+        self.manifest_of(Moment { at, is_point: false }).await
     }
 
-    /// Writes the manifest, which completes a backup.
-    pub(super) async fn put_manifest(&self, manifest: &Manifest) -> Result<()> {
-        self.write(&manifest_path(manifest.summary.at), &manifest.encode()).await.map(drop)
+    pub(super) async fn manifest_of(&self, moment: Moment) -> Result<Manifest> {
+        Manifest::decode(&self.read(&moment.path()).await?)
     }
 
-    pub(super) async fn delete_manifest(&self, at: Timestamp) -> Result<()> {
-        self.objects.delete_named(&manifest_path(at)).await
+    /// Writes the manifest, which completes a backup or a restore point.
+    pub(super) async fn put_manifest(&self, manifest: &Manifest, is_point: bool) -> Result<()> {
+        self.write(&Moment { at: manifest.summary.at, is_point }.path(), &manifest.encode()).await.map(drop)
+    }
+
+    pub(super) async fn delete_manifest(&self, moment: Moment) -> Result<()> {
+        self.objects.delete_named(&moment.path()).await
     }
 
     /// Returns the names of the lists in which an unfinished backup has recorded the objects that it copied.
     pub(super) async fn unfinished(&self) -> Result<Vec<Path>> {
         let names = self.names(UNFINISHED).await?;
         Ok(names.into_iter().map(|name| Path::from_iter([UNFINISHED, &name])).collect())
+    }
+
+    /// Deletes those lists, once a manifest has replaced them.
+    pub(super) async fn delete_unfinished(&self) -> Result<()> {
+        for list in self.unfinished().await? {
+            self.objects.delete_named(&list).await?;
+        }
+        Ok(())
     }
 
     /// Saves a list of copied objects.
@@ -309,6 +317,12 @@ impl BackupTarget {
         Ok(id)
     }
 
+    /// Returns whether a piece of metadata was written since the last rotation of the cluster key.
+    pub(super) async fn has_newest_key(&self, id: BlobId) -> Result<bool> {
+        let content = self.blob(id).await?;
+        Ok(self.key.id(&content) == id)
+    }
+
     pub(super) async fn table(&self, id: BlobId) -> Result<TableIndex> {
         TableIndex::decode(&self.blob(id).await?)
     }
@@ -326,53 +340,47 @@ impl TableWriter {
         pairs: &[Pair],
         written: &WrittenBlobs,
     ) -> Result<()> {
-        let mut chunks = Vec::new();
-        for pair in pairs {
-            self.inventory.add(pair);
-            chunks.extend(
-                self.chunker.push(&pair.0, &pair.1).map(|chunk| (chunk, std::mem::take(&mut self.inventory))),
-            );
-        }
+        let chunks: Vec<Chunk> =
+            pairs.iter().filter_map(|pair| self.chunker.push(&pair.0, &pair.1)).collect();
         self.write(target, chunks, written).await
     }
 
     /// Ends the current piece.
     pub(super) async fn cut(&mut self, target: &BackupTarget, written: &WrittenBlobs) -> Result<()> {
-        let last = self.chunker.finish().map(|chunk| (chunk, std::mem::take(&mut self.inventory)));
+        let last = self.chunker.finish();
         self.write(target, last.into_iter().collect(), written).await
     }
 
     /// Writes the last piece, then the list of all pieces. Returns the id of the list.
     pub(super) async fn finish(&mut self, target: &BackupTarget, written: &WrittenBlobs) -> Result<BlobId> {
         self.cut(target, written).await?;
-        let chunks = self
-            .pieces
-            .iter()
-            .map(|piece| ChunkEntry { first: piece.first.to_vec(), id: piece.id })
-            .collect();
+        let chunks = std::mem::take(&mut self.pieces);
         target.put_blob(&TableIndex { chunks }.encode(), written).await
     }
 
     async fn write(
         &mut self,
         target: &BackupTarget,
-        chunks: Vec<(Chunk, Inventory)>,
+        chunks: Vec<Chunk>,
         written: &WrittenBlobs,
     ) -> Result<()> {
-        let put = |(chunk, inventory): (Chunk, Inventory)| async move {
+        let put = |chunk: Chunk| async move {
             let id = target.put_blob(&chunk.content, written).await?;
-            Ok::<_, Error>(Piece { first: Bytes::copy_from_slice(&chunk.first), id, inventory })
+            Ok::<_, Error>(ChunkEntry { first: chunk.first.to_vec(), id })
         };
         let mut entries = stream::iter(chunks.into_iter().map(put)).buffered(BACKUP_CONCURRENCY);
         while let Some(entry) = entries.try_next().await? {
-            self.pieces.push(Arc::new(entry));
+            self.pieces.push(entry);
         }
         Ok(())
     }
 }
 
-fn manifest_path(at: Timestamp) -> Path {
-    Path::from_iter([BACKUPS, &at.as_secs().to_string()])
+impl Moment {
+    fn path(self) -> Path {
+        let folder = if self.is_point { POINTS } else { BACKUPS };
+        Path::from_iter([folder, &self.at.as_secs().to_string()])
+    }
 }
 
 fn damaged_path(object: &Path) -> Path {

@@ -117,6 +117,7 @@ impl Installation {
             octets_per_second: None,
             keep,
             is_new_target: false,
+            is_scheduled: false,
             progress,
         };
         run.run().await
@@ -639,6 +640,38 @@ async fn backup_reads_only_changes_and_misses_none() {
         let backup = home.target.open(None).await.expect("opens");
         assert!(free_pairs(&backup.databases.mail).await == expected, "round {round}");
     }
+}
+
+#[tokio::test]
+async fn changes_add_and_remove_objects_and_accounts() {
+    let home = Installation::new().await;
+    let mut tx = home.db.begin();
+    (0..10_000).for_each(|number| tx.set(free_key(number), "first value"));
+    tx.commit().await.expect("commits");
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "INBOX", &texts(2, 300_000)).await;
+    let first = home.back_up().await;
+    let bob = home.account("bob@a.example").await;
+    home.append(bob, "INBOX", &texts(1, 300_000)).await;
+    home.append(bob, "INBOX", &texts(2, 100)).await;
+    let second = home.back_up().await;
+    assert_eq!((second.accounts, second.messages, second.objects), (2, 5, 3));
+    assert!(second.written_octets < first.object_octets, "{second:?}");
+
+    home.mail.delete_account(ann.0).await.expect("deleted");
+    home.mail.run_due_tasks(Timestamp::now().plus(Duration::from_secs(60))).await.expect("purged");
+    home.bodies.run_gc().await.expect("collected");
+    let third = home.run_with(KeepRule { last: 1, ..KEEP_ALL }, &|_| {}).await.expect("a backup");
+    assert_eq!((third.objects, third.object_octets), (1, second.object_octets - first.object_octets));
+    assert!(!home.target.manifest(third.at).await.expect("reads").layers.is_empty());
+    let copies = walk(&home.folder.path().join("backup/bodies"));
+    assert_eq!(copies.len(), 1);
+
+    std::fs::remove_file(&copies[0]).expect("removed");
+    home.back_up().await;
+    assert_eq!(home.problems(false).await, Vec::<String>::new());
+    let backup = home.target.open(Some(third.at)).await.expect("opens");
+    assert_eq!(mail_of(&backup.mail, bob.0).await, mail_of(&home.mail, bob.0).await);
 }
 
 #[tokio::test]

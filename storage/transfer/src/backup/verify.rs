@@ -3,10 +3,12 @@
 use std::collections::{BTreeMap, HashSet};
 
 use futures::{StreamExt, stream};
+use object_store::path::Path;
 use sterna_storage_bodies::ObjectName;
 use sterna_storage_bodies::objects::{CopySide, ObjectCopier, TransferRate};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
+use super::foreign_message::is_damage;
 use super::recorded_copier::BACKUP_WHOLE_OCTETS;
 use super::records::CopiedObject;
 use super::sealing::BlobId;
@@ -49,9 +51,9 @@ struct Verification {
 
 #[boxed]
 impl BackupTarget {
-    /// Verifies all backups. Reads all metadata and all objects with message bodies. With `is_quick`, checks
-    /// only the existence and length of the body objects. Calls `progress` with the number of objects
-    /// checked. Marks damaged objects, so that the next backup writes them again.
+    /// Verifies all backups and restore points. Reads all metadata and all objects with message bodies. With
+    /// `is_quick`, checks only the existence and length of the body objects. Calls `progress` with the number of
+    /// objects checked. Marks damaged and missing objects, so that the next backup writes them again.
     pub async fn verify(
         &self,
         is_quick: bool,
@@ -60,18 +62,22 @@ impl BackupTarget {
     ) -> Result<BackupVerification> {
         let mut run = Verification::default();
         let mut objects = BTreeMap::new();
-        for at in self.times().await? {
-            run.report.backups += 1;
-            let Some(manifest) = run.checked(at, self.manifest(at).await)? else { continue };
-            for id in [manifest.mail, manifest.directory, manifest.objects] {
-                let table = self.mark_if_corrupt(id, self.table(id).await).await;
+        for moment in self.moments().await? {
+            let at = moment.at;
+            run.report.backups += u64::from(!moment.is_point);
+            let Some(manifest) = run.checked(at, self.manifest_of(moment).await)? else { continue };
+            for id in manifest.tables() {
+                if !run.seen.insert(id) {
+                    continue;
+                }
+                let table = self.mark_if_damaged(&blob_path(id), self.table(id).await).await;
                 let Some(table) = run.checked(at, table)? else { continue };
                 for chunk in table.chunks {
                     if !run.seen.insert(chunk.id) {
                         continue;
                     }
                     run.report.pieces += 1;
-                    let pairs = self.mark_if_corrupt(chunk.id, self.pairs(chunk.id).await).await;
+                    let pairs = self.mark_if_damaged(&blob_path(chunk.id), self.pairs(chunk.id).await).await;
                     let Some(pairs) = run.checked(at, pairs)? else { continue };
                     if id == manifest.objects {
                         for (key, value) in pairs {
@@ -90,7 +96,10 @@ impl BackupTarget {
         };
         let checks = objects.into_iter().map(|(name, (at, copied))| {
             let copier = &copier;
-            async move { (at, copied.octets, check(self, copier, name, copied, is_quick).await) }
+            async move {
+                let outcome = check(copier, name, copied, is_quick).await;
+                (at, copied.octets, self.mark_if_damaged(&name.path(), outcome).await)
+            }
         });
         let mut checks = stream::iter(checks).buffer_unordered(BACKUP_CONCURRENCY);
         while let Some((at, octets, outcome)) = checks.next().await {
@@ -103,10 +112,10 @@ impl BackupTarget {
         Ok(run.report)
     }
 
-    /// Marks a piece of metadata as damaged if reading it failed with `Corrupt`. Returns `read` unchanged.
-    async fn mark_if_corrupt<T>(&self, id: BlobId, read: Result<T>) -> Result<T> {
-        if matches!(read, Err(Error::Corrupt(_))) {
-            self.mark_damaged(&blob_path(id)).await;
+    /// Marks an object if reading it has shown that it is damaged or missing. Returns `read` unchanged.
+    async fn mark_if_damaged<T>(&self, object: &Path, read: Result<T>) -> Result<T> {
+        if read.as_ref().is_err_and(is_damage) {
+            self.mark_damaged(object).await;
         }
         read
     }
@@ -129,13 +138,7 @@ impl Verification {
     }
 }
 
-async fn check(
-    target: &BackupTarget,
-    copier: &ObjectCopier,
-    name: ObjectName,
-    copied: CopiedObject,
-    is_quick: bool,
-) -> Result<()> {
+async fn check(copier: &ObjectCopier, name: ObjectName, copied: CopiedObject, is_quick: bool) -> Result<()> {
     if is_quick {
         return match copier.target.size(name).await? {
             Some(octets) if octets == copied.octets => Ok(()),
@@ -150,7 +153,5 @@ async fn check(
     if *hash.as_bytes() == copied.hash {
         return Ok(());
     }
-    // Only this damage needs a marker: a backup itself notices a missing object or a wrong length.
-    target.mark_damaged(&name.path()).await;
     Err(Error::Corrupt(format!("object {} does not match its checksum", name.path()).into()))
 }

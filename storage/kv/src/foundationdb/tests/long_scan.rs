@@ -28,8 +28,8 @@ async fn scan_outlives_its_version() {
     let database = cluster.database().await;
     let other_node = cluster.database().await;
     set(&database, 0..100, "before").await;
-    let scan = database.full_scan().await.expect("begins").expect("has a journal");
-    let later_writes = scan.later_writes();
+    let mut scan = database.full_scan().await.expect("begins").expect("has a journal");
+    let version = scan.version();
     let mut old = database.begin();
     other_node.clear_range_in_batches(KeyRange::new(key(10), key(60))).await.expect("clears");
     while old.get(b"a").await.is_ok() {
@@ -37,9 +37,16 @@ async fn scan_outlives_its_version() {
         set(&other_node, 95..105, "after").await;
     }
     let expected = (0..100).map(|number| (key(number), "before".into())).collect();
+    let read = move || (scan.values(&[key(20), key(50), key(100)]).expect("reads"), scan);
+    let (values, scan) = tokio::task::spawn_blocking(read).await.expect("joins");
+    assert_eq!(values, [Some(Bytes::from("before")), Some(Bytes::from("before")), None]);
     assert_eq!(finish(scan).await, (expected, true));
-    assert!(later_writes.is_written(&KeyRange::key(&key(20))));
-    assert!(!later_writes.is_written(&KeyRange::key(&key(5))));
+
+    let later = other_node.full_scan().await.expect("begins").expect("has a journal");
+    let read = move || later.written_since(version).collect::<Result<Vec<_>, _>>().expect("reads").concat();
+    let written = tokio::task::spawn_blocking(read).await.expect("joins");
+    assert!(written.iter().any(|range| range.contains(&key(20))));
+    assert!(!written.iter().any(|range| range.contains(&key(5))));
 }
 
 #[tokio::test(flavor = "multi_thread")]
