@@ -183,3 +183,53 @@ fn take_part<'v>(value: &mut &'v [u8]) -> Option<&'v [u8]> {
     *value = rest;
     Some(part)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::bookmark::BOOKMARK;
+    use crate::local::{LocalConfig, LocalEngine};
+    use crate::{Database, Version};
+
+    /// Writes a key and sets or clears the bookmark. Returns the version of the commit.
+    async fn write(db: &Database, key: &'static str, bookmark: Option<Version>) -> Version {
+        let mut tx = db.begin();
+        tx.set(key, "value");
+        match bookmark {
+            Some(Version(version)) => BOOKMARK.at().set(&mut tx, &Bookmark { id: [0; 16], version }),
+            None => BOOKMARK.at().clear(&mut tx),
+        }
+        tx.commit().await.expect("commits");
+        db.full_scan().await.expect("begins").expect("a scan").version()
+    }
+
+    /// Returns the keys of one octet that were written after a version, or `None` if the journal has a gap.
+    async fn written(db: &Database, since: Version) -> Option<Vec<u8>> {
+        let scan = db.full_scan().await.expect("begins").expect("a scan");
+        let ranges = scan.written_since(since).collect::<Result<Vec<_>>>().ok()?.concat();
+        Some(ranges.iter().filter(|range| range.begin.len() == 1).map(|range| range.begin[0]).collect())
+    }
+
+    #[tokio::test]
+    async fn journal_lists_writes_or_reports_its_gap() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let config = LocalConfig { path: folder.path().into(), ..LocalConfig::default() };
+        let engine = LocalEngine::open(config).await.expect("opens");
+        let db = Database::new(engine.clone());
+        let first = write(&db, "1", Some(Version(0))).await;
+        let second = write(&db, "2", Some(first)).await;
+        engine.store().rotate_now();
+        write(&db, "3", Some(first)).await;
+        assert_eq!(written(&db, first).await, Some(b"23".to_vec()));
+
+        write(&db, "4", Some(second)).await;
+        assert_eq!(written(&db, second).await, Some(b"34".to_vec()));
+        assert_eq!(written(&db, first).await, None, "the entry before the bookmark is deleted");
+
+        let unlisted = write(&db, "5", None).await;
+        let last = write(&db, "6", Some(second)).await;
+        assert_eq!(written(&db, second).await, None);
+        assert_eq!(written(&db, unlisted).await, Some(b"6".to_vec()));
+        assert_eq!(written(&db, Version(last.0 + 10)).await, None);
+    }
+}
