@@ -18,6 +18,9 @@ use crate::durable_fs;
 
 /// Maximum backoff after a failed compaction.
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
+/// How long steps are preferred after a failure. A merge of whole levels may exceed a quota that the free
+/// space of the disk does not show.
+const STEPS_AFTER_FAILURE: Duration = Duration::from_secs(3600);
 /// Disk space that a merge of two whole levels leaves for the log and for flushes, in octets.
 const MERGE_RESERVE_OCTETS: u64 = 1 << 30;
 
@@ -43,6 +46,7 @@ struct State {
     // Failures are retried with backoff, because each attempt writes a lot of data.
     backoff: Backoff,
     not_before: Instant,
+    failed_at: Option<Instant>,
 }
 
 impl<E> Compactor<E> {
@@ -57,6 +61,7 @@ impl<E> Compactor<E> {
             has_orphans: false,
             backoff: Backoff::new(TICK, BACKOFF_MAX),
             not_before: Instant::now(),
+            failed_at: None,
         };
         Self { store, inbox, signal, threads, state: Mutex::new(state) }
     }
@@ -106,13 +111,20 @@ impl<E> Compactor<E> {
         true
     }
 
-    fn begin_job(&self, now: Instant) -> Option<Job> {
+    /// Chooses a job that can run now, and notes it as running.
+    pub(super) fn begin_job(&self, now: Instant) -> Option<Job> {
         let mut state = self.state.lock();
         if now < state.not_before || self.store.interrupt.is_raised() {
             return None;
         }
-        let levels = levels(&self.store);
         let is_first = state.running.is_empty();
+        let has_failed = self.inbox.trouble(Maintenance::Compaction).is_some();
+        // A failure interrupts all jobs. The next job runs alone, so that a job that always fails cannot keep
+        // level 0 from being merged.
+        if has_failed && !is_first {
+            return None;
+        }
+        let levels = levels(&self.store);
         let reclaims = state.reclaim.advance(&self.store, &self.signal, &levels, now) && is_first;
         let folder = &self.store.tree.tree_config().path;
         let planner = Planner {
@@ -121,10 +133,11 @@ impl<E> Compactor<E> {
             threads: self.threads,
             stuck: &state.stuck,
             reclaims,
+            prefers_steps: state.failed_at.is_some_and(|failed_at| now < failed_at + STEPS_AFTER_FAILURE),
             has_room: &|octets| durable_fs::disk_has_free(folder, octets + MERGE_RESERVE_OCTETS),
         };
         let Some(job) = planner.next_job() else {
-            if is_first && self.inbox.trouble(Maintenance::Compaction).is_some() {
+            if has_failed {
                 self.inbox.set_maintenance_error(Maintenance::Compaction, None);
             }
             return None;
@@ -159,6 +172,7 @@ impl<E> Compactor<E> {
 
     fn report(&self, state: &mut State, error: Error) {
         tracing::warn!(%error, "compaction failed, retrying");
+        state.failed_at = Some(Instant::now());
         state.not_before = Instant::now() + state.backoff.next_delay();
         self.inbox.set_maintenance_error(Maintenance::Compaction, Some(error));
     }

@@ -83,6 +83,8 @@ pub(super) struct Planner<'a> {
     pub(super) stuck: &'a [Level; LEVELS],
     /// Whether levels are also merged for their tombstones.
     pub(super) reclaims: bool,
+    /// Whether levels are merged in steps even if the disk seems to have room.
+    pub(super) prefers_steps: bool,
     /// Returns whether the disk has room for new tables of this size.
     pub(super) has_room: &'a dyn Fn(u64) -> bool,
 }
@@ -128,8 +130,8 @@ impl Planner<'_> {
         }
         let octets = level.octets + next.octets;
         let is_stuck = self.stuck[from] == level;
-        let is_whole =
-            octets <= TABLE_OCTETS || ((octets <= WHOLE_MERGE_OCTETS || is_stuck) && (self.has_room)(octets));
+        let is_small = octets <= WHOLE_MERGE_OCTETS && !self.prefers_steps;
+        let is_whole = octets <= TABLE_OCTETS || ((is_small || is_stuck) && (self.has_room)(octets));
         let method = if is_whole { Method::Merge } else { Method::Step };
         (is_whole || !is_stuck).then_some(Job { from, to: from + 1, method, top })
     }
@@ -171,7 +173,15 @@ mod tests {
 
     fn planner<'a>(levels: &'a [Level; LEVELS], running: &'a [Job]) -> Planner<'a> {
         const NONE: [Level; LEVELS] = [Level { runs: 0, octets: 0, items: 0, tombstones: 0 }; LEVELS];
-        Planner { levels, running, threads: 3, stuck: &NONE, reclaims: false, has_room: &|_| true }
+        Planner {
+            levels,
+            running,
+            threads: 3,
+            stuck: &NONE,
+            reclaims: false,
+            prefers_steps: false,
+            has_room: &|_| true,
+        }
     }
 
     fn next(planner: &Planner<'_>) -> Option<(usize, usize, Method)> {
@@ -230,6 +240,10 @@ mod tests {
         let small = levels([0, 0, 0, 0, 0, 900, 1_000]);
         assert_eq!(next(&planner(&large, &[])), Some((5, 6, Method::Step)));
         assert_eq!(next(&Planner { stuck: &large, ..planner(&large, &[]) }), Some((5, 6, Method::Merge)));
+        assert_eq!(
+            next(&Planner { prefers_steps: true, ..planner(&small, &[]) }),
+            Some((5, 6, Method::Step))
+        );
         let full = Planner { has_room: &|_| false, ..planner(&small, &[]) };
         assert_eq!(next(&full), Some((5, 6, Method::Step)));
         assert_eq!(next(&Planner { stuck: &small, ..full }), None);

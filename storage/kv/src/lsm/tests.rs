@@ -8,8 +8,10 @@ use std::time::Instant;
 
 use bytes::Bytes;
 use lsm_tree::AbstractTree;
+use sterna_storage_types::Error;
 
 use super::bulk_load::BulkLoader;
+use super::commit_queue::{CommitQueue, Maintenance};
 use super::compaction::{Compactor, levels};
 use super::compaction_plan::{Job, LAST_LEVEL, Method};
 use super::reclaim::{RECLAIM_DELAY, TOMBSTONES_MIN};
@@ -178,6 +180,25 @@ fn step_merges_only_its_own_level() {
     assert_eq!(step(5), None);
     assert_eq!(levels(&fixture.store).map(|level| level.runs), [1, 0, 0, 0, 1, 0, 1]);
     assert_eq!(fixture.keys(), 900);
+}
+
+#[test]
+fn first_level_is_merged_alone_after_a_failure() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let fixture = Fixture::open(folder.path());
+    for to in [6, 5] {
+        fixture.fill(0..2_000);
+        fixture.merge(0, to);
+    }
+    (0..4).for_each(|_| fixture.fill(0..10));
+    let begun = |failure: Option<Error>| {
+        let inbox = Arc::<CommitQueue<()>>::default();
+        inbox.set_maintenance_error(Maintenance::Compaction, failure);
+        let compactor = Compactor::new(fixture.store.clone(), inbox, Arc::default());
+        [(); 2].map(|()| compactor.begin_job(Instant::now()).map(|job| job.from))
+    };
+    assert_eq!(begun(None), [Some(0), Some(5)]);
+    assert_eq!(begun(Some(Error::Corrupt("a table".into()))), [Some(0), None]);
 }
 
 #[test]
