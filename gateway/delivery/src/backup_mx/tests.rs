@@ -1,5 +1,7 @@
 //! Tests how a backup region holds messages and hands them over. Each region has its own in-memory database.
 
+mod merge;
+
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -23,6 +25,7 @@ use crate::deliver::{Deliverer, DelivererParts, Envelope, PreparedMessage, queue
 use crate::trace::Trace;
 
 const DOMAIN: DomainId = DomainId(3);
+const KEY: [u8; 32] = [1; 32];
 const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A region of one node.
@@ -47,21 +50,24 @@ struct Region {
     bodies: BodyStore,
     queue: Queue,
     directory: Directory,
-    _folder: tempfile::TempDir,
+    folder: tempfile::TempDir,
 }
 
 impl Region {
     async fn new() -> Self {
+        Self::over(Database::new(MemoryEngine::new())).await
+    }
+
+    async fn over(database: Database) -> Self {
         let folder = tempfile::tempdir().expect("a folder");
-        let database = Database::new(MemoryEngine::new());
         let objects = BodyStore::local_folder(folder.path()).await.expect("a folder");
-        let key = Secret::new([1; 32]);
+        let key = Secret::new(KEY);
         let bodies = BodyStore::open(database.clone(), objects, key, BodyStoreConfig::default());
         let bodies = bodies.await.expect("opens");
         let queue = Queue::open(database.clone(), bodies.clone(), QueueConfig::default());
         let queue = queue.await.expect("opens");
         let directory = Directory::open(database.clone()).await.expect("opens");
-        Self { database, bodies, queue, directory, _folder: folder }
+        Self { database, bodies, queue, directory, folder }
     }
 
     fn stores(&self) -> PrimaryStores {
