@@ -13,7 +13,7 @@ use sterna_storage_transfer::standby::FormerPrimary;
 use sterna_storage_types::{BodyId, Error, OperationId, QueueId, Result, Timestamp};
 
 use super::former_progress::former_envelope;
-use super::primary::{HAND_OVER_RETENTION, PrimaryStores, finished};
+use super::primary::{HAND_OVER_RETENTION, PrimaryStores};
 use crate::deliver::{Envelope, queue_id_reservation, reserve_queue_id};
 
 /// Result of the merge: the number of queued messages for each outcome.
@@ -68,6 +68,11 @@ pub(super) async fn merge_queue(
     Ok(merged)
 }
 
+/// Returns the id of the marker which says that a merged node has finished a message.
+fn finished(reservation: OperationId) -> OperationId {
+    OperationId::derived(&[b"finished by a former primary region", &reservation.0])
+}
+
 /// Records the messages that `former` has finished: those with a reservation that is not among the `queued` ones. A
 /// node that has stopped earlier may still have their entries.
 async fn record_finished(
@@ -108,6 +113,7 @@ async fn is_known(former: &FormerPrimary, here: &PrimaryStores, id: QueueId) -> 
     Ok(idempotency::is_done(&mut tx, reservation).await?
         || idempotency::is_done(&mut tx, finished(reservation)).await?
         || here.queue.is_known_id(id).await?
+        || FormerEntry::read(&here.database, id).await?.is_some()
         // The records of delivered copies outlast the reservation.
         || (former.mail().delivered_bodies(id).await?.is_empty()
             && !here.mail.delivered_bodies(id).await?.is_empty()))

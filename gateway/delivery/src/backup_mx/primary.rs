@@ -18,8 +18,7 @@ use sterna_storage_types::{AccountId, BodyId, Error, OperationId, QueueId, Resul
 use tokio::sync::watch;
 use tokio::time::timeout;
 
-use crate::deliver::envelope::{DeliveryTarget, RecipientState};
-use crate::deliver::{Envelope, journal, queue_id_reservation, reserve_queue_id};
+use crate::deliver::{Envelope, journal, reserve_queue_id};
 use crate::scripts::return_path;
 use crate::trace::Trace;
 
@@ -196,10 +195,9 @@ impl Primary {
         message: &Bytes,
     ) -> Result<Receipt> {
         let PrimaryStores { database, bodies, queue, directory, .. } = self.stores()?;
+        envelope.is_handed_over = true;
         // Mail that is handed over before its sender has the reply cannot be known to a former region.
-        if envelope.holds_on_failure {
-            skip_merged(self.stores()?, held.id, &mut envelope).await?;
-        }
+        let may_be_merged = envelope.holds_on_failure;
         let staged = bodies.write(envelope.body_domain, message).await?;
         // Use the primary region's clock, which may differ from the clock of the holding store.
         let now = queue.now();
@@ -214,6 +212,10 @@ impl Primary {
             let entry = Entry::new(id, now, staged.id, staged.size, payload.clone());
             let archived = copies.iter().map(|copy| copy.entry(&entry)).collect::<Result<Vec<_>>>()?;
             let add = async |tx: &mut Transaction| {
+                // A merged entry can outlast the reservation of its id.
+                if may_be_merged && queue.is_known_id(entry.id).await? {
+                    return Err(Error::Exists(format!("queue id {}", entry.id).into()));
+                }
                 reserve_queue_id(tx, &entry).await?;
                 staged.commit_into(tx, Owner::Queue(entry.id)).await?;
                 for copy in &archived {
@@ -248,25 +250,4 @@ impl Primary {
             }
         }
     }
-}
-
-/// Returns the id of the marker which says that a merged node has finished a message.
-pub(super) fn finished(reservation: OperationId) -> OperationId {
-    OperationId::derived(&[b"finished by a former primary region", &reservation.0])
-}
-
-/// Finishes the recipients that already have their copy from the merge of a former primary region.
-/// A node that keeps the message may return only after that merge, and then hands the message over again.
-async fn skip_merged(stores: &PrimaryStores, id: QueueId, envelope: &mut Envelope) -> Result<()> {
-    if !idempotency::is_done(&mut stores.database.begin(), finished(queue_id_reservation(id))).await? {
-        return Ok(());
-    }
-    let served = stores.mail.accounts_with_copy(id).await?;
-    for at in 0..envelope.recipients.len() {
-        if matches!(envelope.recipients[at].target, DeliveryTarget::Local { account, .. } if served.contains(&account))
-        {
-            envelope.finish_recipient(at, RecipientState::Delivered);
-        }
-    }
-    Ok(())
 }

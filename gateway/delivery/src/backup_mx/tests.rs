@@ -12,16 +12,16 @@ use sterna_gateway_net::budget::Budget;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::{Database, MemoryEngine, idempotency, record_data_loss};
+use sterna_storage_kv::{Database, MemoryEngine, record_data_loss};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_mail::queue::{Queue, QueueConfig};
 use sterna_storage_transfer::standby::{self, Confirmer, Standbys};
 use sterna_storage_types::{AccountId, DomainId, OperationId, QueueId, Result, Secret, Timestamp};
 
-use super::primary::{HAND_OVER_RETENTION, finished};
+use super::primary::HAND_OVER_RETENTION;
 use super::*;
-use crate::deliver::envelope::{DeliveryTarget, Journal, Origin, Recipient, RecipientState};
-use crate::deliver::{Deliverer, DelivererParts, Envelope, PreparedMessage, queue_id_reservation};
+use crate::deliver::envelope::{DeliveryTarget, Journal, Origin, Recipient};
+use crate::deliver::{Envelope, PreparedMessage};
 use crate::trace::Trace;
 
 const DOMAIN: DomainId = DomainId(3);
@@ -156,49 +156,6 @@ async fn held_messages_reach_primary_in_order() {
     let queued = primary.queued().await;
     assert!(queued[3].2 == b"direct" && !queued[3].1.holds_on_failure, "must be queued before the reply");
     assert!(drain.shut_down(TIMEOUT).await);
-}
-
-#[tokio::test]
-async fn hand_over_after_merge_skips_served_accounts() {
-    for is_merged in [false, true] {
-        let here = Region::new().await;
-        let primary = Region::new().await;
-        let mx = backup_of(&here, &Drain::new()).await;
-        mx.primary().opened(primary.stores());
-        let PrimaryStores { database, bodies, queue, mail, .. } = primary.stores();
-        mail.init_account(AccountId(7), DOMAIN).await.expect("made");
-        // The account has a copy with this queue id. Without a merge, that is another message.
-        let id = QueueId::new(Timestamp::now());
-        let parts =
-            DelivererParts { database, bodies, mail, queue, drain: Drain::new(), trace: Trace::default() };
-        let octets = "Subject: one\r\n\r\n".into();
-        let copy = PreparedMessage {
-            id,
-            envelope: envelope(),
-            octets,
-            memory: None,
-            sent: None,
-            journal: Vec::new(),
-            submission: None,
-        };
-        Deliverer::new(parts).accept(copy).await.expect("delivered");
-        if is_merged {
-            let mut tx = primary.database.begin();
-            let until = tx.now().await.expect("a time").plus(HAND_OVER_RETENTION);
-            idempotency::renew_marker(&mut tx, finished(queue_id_reservation(id)), until)
-                .await
-                .expect("marked");
-            tx.commit().await.expect("committed");
-        }
-        let mut kept = Envelope { holds_on_failure: true, ..envelope() };
-        let other = DeliveryTarget::Local { account: AccountId(8), domain: DOMAIN };
-        kept.recipients.push(Recipient::new("y@us.test".parse().expect("valid"), other, Timestamp::now()));
-        let held = mx.store().put(id, &kept, &"one".into()).await.expect("held");
-        mx.primary().commit(&held, kept, &"one".into()).await.expect("committed");
-        let (_, queued, _) = primary.queued().await.pop().expect("an entry");
-        let is_pending = queued.recipients.iter().map(|one| one.state == RecipientState::Pending);
-        assert_eq!(is_pending.collect::<Vec<_>>(), [!is_merged, true]);
-    }
 }
 
 #[tokio::test]

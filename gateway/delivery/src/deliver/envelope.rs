@@ -127,6 +127,10 @@ pub struct Envelope {
     /// The sender's tenure when it scheduled the message; `None` for other mail, and from an earlier release.
     #[serde(default)]
     pub tenure: Option<Tenure>,
+    /// Whether a backup region has handed the message over. It does so again if a promotion loses the hand-over, so
+    /// local copies are recognized by their content.
+    #[serde(default)]
+    pub is_handed_over: bool,
 }
 
 /// The archives that get a copy of a message, and the message's original recipients. The copies list these
@@ -301,6 +305,7 @@ impl Envelope {
             tenure: None,
             submission: None,
             checked_domains: None,
+            is_handed_over: false,
         }
     }
 
@@ -632,6 +637,7 @@ mod tests {
             future_release: None,
             tenure: None,
             submission: None,
+            is_handed_over: false,
         }
     }
 
@@ -640,7 +646,7 @@ mod tests {
         let written = Envelope { verdict: None, holds_on_failure: false, ..envelope(Vec::new()) };
         let octets = written.encode();
         // Each field that was added later takes one octet if it has its default.
-        for missing in 1..=18 {
+        for missing in 1..=19 {
             assert_eq!(Envelope::decode(&octets[..octets.len() - missing]).expect("decodes"), written);
         }
     }

@@ -125,6 +125,7 @@ fn copy(message: &Envelope, postmaster: &Address, to: &[Recipient], header: &str
         smtp_utf8: message.smtp_utf8 || !is_ascii,
         added_header: format!("{header}{}", message.added_header),
         sender_tls: message.sender_tls,
+        is_handed_over: message.is_handed_over,
         ..Envelope::new(sender, to.to_vec(), message.body_domain, origin)
     }
 }

@@ -80,6 +80,11 @@ impl LocalMessage {
         let source = entry.map(|entry| (entry.body, octets.clone()));
         Ok(Self { octets, summary, queued_body, source, is_edited: false, _memory: memory })
     }
+
+    /// Identifies the message's queue entry. The body distinguishes a merged entry from a hand-over with the same id.
+    fn entry_key(&self, id: QueueId) -> Option<OperationId> {
+        self.source.as_ref().map(|(body, _)| OperationId::derived(&[&id.0, &body.0]))
+    }
 }
 
 /// The body that the copies in one domain share. It is written when the first copy needs it. If the write
@@ -336,16 +341,8 @@ impl LocalDelivery {
         };
         let is_filed = quarantine.is_none();
         let id = envelope.routes.as_ref().and_then(|routes| routes.original).unwrap_or(copy.id);
-        let mut terms = Vec::new();
-        if arrives_late(id) {
-            let sender = envelope.sender.as_ref().map(ToString::to_string);
-            terms = arrival::late_terms(copy.domain, sender, &message.summary);
-        }
-        // The steps of a member's copy have an id of their own, but a recall looks for the original.
-        if id != copy.id {
-            terms.push(Term::Party(envelope.recipients[copy.recipient].address.domain().to_string()));
-        }
-        let message = NewMessage {
+        let terms = recall_terms(id, envelope, message, copy);
+        let new = NewMessage {
             body,
             local_header: local_header(envelope, copy.recipient, message.is_edited, quarantine.as_ref())
                 .into(),
@@ -353,15 +350,16 @@ impl LocalDelivery {
             flags: with_keywords(place.flags, envelope, copy, quarantine.as_ref()),
             internal_date: envelope.origin.received,
         };
+        let source = message.entry_key(copy.id).filter(|_| envelope.is_handed_over);
         let delivery = Delivery {
             operation: place.operation,
             account: copy.account,
             target,
-            message,
+            message: new,
             limits: copy.limits,
-            arrival: Some(Arrival { id, is_queued: copy.is_queued, quarantine }),
+            arrival: Some(Arrival { id, is_queued: copy.is_queued, quarantine, source }),
         };
-        let delivered = committing(Box::pin(self.deliver_marked(delivery))).await?;
+        let delivered = Box::pin(self.deliver_protected(delivery, message)).await?;
         let recipient = envelope.recipients[copy.recipient].address.to_string();
         let step = steps::step(name).with("recipient", recipient).with("reason", reason);
         let own = envelope.account_verdict(copy.account);
@@ -394,6 +392,23 @@ impl LocalDelivery {
         Ok(staged)
     }
 
+    /// Stores a copy. If the account has it from a merge, the backup region keeps its message until the standbys have
+    /// the body of that copy.
+    async fn deliver_protected(&self, delivery: Delivery, message: &LocalMessage) -> Result<Delivered> {
+        let is_handed_over = delivery.arrival.as_ref().is_some_and(|arrival| arrival.source.is_some());
+        let fingerprint = is_handed_over.then(|| delivery.message.fingerprint(delivery.account));
+        let own = delivery.message.body.id();
+        let delivered = committing(Box::pin(self.deliver_marked(delivery))).await?;
+        if let (Some(fingerprint), Some((id, text))) = (fingerprint, &message.source)
+            && let Some(first) = self.mail.first_body(fingerprint).await?
+            && first != own
+        {
+            let body = BodyText { id: first, text: &message.octets };
+            record_derived(&self.database, BodyText { id: *id, text }, body).await?;
+        }
+        Ok(delivered)
+    }
+
     /// Stores a copy, without its keywords if the mailbox has no room for further ones.
     async fn deliver_marked(&self, delivery: Delivery) -> Result<Delivered> {
         let second = (!delivery.message.flags.keywords.is_empty()).then(|| delivery.clone());
@@ -405,6 +420,20 @@ impl LocalDelivery {
             (delivered, _) => delivered,
         }
     }
+}
+
+/// Returns the further terms by which a recall finds the message `id` in the trace.
+fn recall_terms(id: QueueId, envelope: &Envelope, message: &LocalMessage, copy: &LocalCopy) -> Vec<Term> {
+    let mut terms = Vec::new();
+    if arrives_late(id) {
+        let sender = envelope.sender.as_ref().map(ToString::to_string);
+        terms = arrival::late_terms(copy.domain, sender, &message.summary);
+    }
+    // The steps of a member's copy have an id of their own, but a recall looks for the original.
+    if id != copy.id {
+        terms.push(Term::Party(envelope.recipients[copy.recipient].address.domain().to_string()));
+    }
+    terms
 }
 
 /// Returns the default mailbox, and the reason that the message trace shows for this choice. The default

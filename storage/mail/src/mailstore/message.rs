@@ -198,6 +198,9 @@ pub struct Arrival {
     pub is_queued: bool,
     /// Set if the copy goes into quarantine. Requires [`super::MailStore::can_withhold`].
     pub quarantine: Option<Quarantine>,
+    /// Identifies the queue entry, if the message has come through a backup region. The delivery then stores nothing
+    /// if another entry or a merge has given the account a copy with the same [`NewMessage::fingerprint`].
+    pub source: Option<OperationId>,
 }
 
 /// Why a copy goes into quarantine, and for how long.

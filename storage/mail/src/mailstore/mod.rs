@@ -27,6 +27,7 @@ mod delivery_batches;
 mod email_index;
 mod email_records;
 mod fates;
+mod first_copy;
 mod former;
 mod imported_message;
 mod locks;

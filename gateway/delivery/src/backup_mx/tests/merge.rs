@@ -12,7 +12,7 @@ use sterna_storage_types::{BodyId, Uid};
 
 use super::*;
 use crate::deliver::filing::{FiledCopy, Filing};
-use crate::deliver::{DueCopies, LocalMessage};
+use crate::deliver::{Deliverer, DelivererParts, DueCopies, LocalMessage};
 
 const TEXT: &str = "Subject: one\r\n\r\n";
 

@@ -7,11 +7,13 @@ use std::time::Duration;
 use sterna_storage_bodies::{BodyStore, Owner};
 use sterna_storage_kv::{Transaction, idempotency};
 use sterna_storage_types::{
-    AccountId, Error, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed, spawn_detached,
+    AccountId, BodyId, Error, MailboxId, MailboxKey, OperationId, Result, Timestamp, Uid, boxed,
+    spawn_detached,
 };
 use tokio::sync::oneshot;
 
 use crate::mailstore::delivery_batches::{DELIVERY_BATCH_OCTETS, LaneKey, PendingDelivery};
+use crate::mailstore::first_copy::FirstCopy;
 use crate::mailstore::quota::QuotaHeadroom;
 use crate::mailstore::records::mailbox::find_id;
 use crate::mailstore::records::message::{StoredMessage, encode_summary};
@@ -80,6 +82,12 @@ impl MailStore {
         result.await.map_err(|_| Error::Closed)?
     }
 
+    /// Returns the body of the first copy with this [`NewMessage::fingerprint`], if one is recorded.
+    pub async fn first_body(&self, fingerprint: OperationId) -> Result<Option<BodyId>> {
+        let first = self.inner.db.run(async |tx| FirstCopy::read(tx, fingerprint).await).await?;
+        Ok(first.map(|first| first.body))
+    }
+
     async fn deliver_all(&self, key: LaneKey, deliveries: &[Delivery]) -> Vec<Result<Delivered>> {
         match self.deliver_optimistically(key, deliveries).await {
             Ok(results) => results,
@@ -129,6 +137,7 @@ impl MailStore {
             let deliver = async |tx: &mut Transaction| {
                 MailboxEdit::read_ahead(tx, mailbox);
                 tx.read_ahead(|| deliveries.iter().map(|delivery| idempotency::key(delivery.operation)));
+                tx.read_ahead(|| deliveries.iter().filter_map(fingerprint_of).map(idempotency::key));
                 read_recall_ahead(tx, self.inner.domains.get(&account), deliveries);
                 BodyStore::read_records_ahead(
                     tx,
@@ -175,6 +184,17 @@ impl MailStore {
                 results.push(Ok(earlier));
                 continue;
             }
+            let source = delivery.arrival.as_ref().and_then(|arrival| arrival.source);
+            let mut unrecorded = fingerprint_of(delivery);
+            if let Some(fingerprint) = unrecorded
+                && let Some(first) = FirstCopy::read(tx, fingerprint).await?
+            {
+                if first.source != source {
+                    results.push(Ok(first.place));
+                    continue;
+                }
+                unrecorded = None;
+            }
             let size = delivery.message.size_octets();
             if room.as_ref().is_none_or(|(limits, _)| *limits != delivery.limits) {
                 let mut fresh = QuotaHeadroom::read(tx, mailbox.account, domain, delivery.limits).await?;
@@ -199,6 +219,10 @@ impl MailStore {
             let delivered =
                 Delivered { mailbox: mailbox.mailbox, uid_validity: edit.counters.uid_validity, uid };
             idempotency::store_result(tx, delivery.operation, kept_until, &delivered)?;
+            if let Some(fingerprint) = unrecorded {
+                let first = FirstCopy { source, body: delivery.message.body.id(), place: delivered };
+                first.write(tx, fingerprint).await?;
+            }
             results.push(Ok(delivered));
         }
         Ok((results, edit.finish(tx, domain).into_iter().collect()))
@@ -281,6 +305,12 @@ impl MailStore {
             Err(error) => Err(error),
         }
     }
+}
+
+/// Returns the fingerprint of a copy that the account may also get from another source.
+fn fingerprint_of(delivery: &Delivery) -> Option<OperationId> {
+    let source = delivery.arrival.as_ref().and_then(|arrival| arrival.source);
+    source.map(|_| delivery.message.fingerprint(delivery.account))
 }
 
 async fn inbox_in(tx: &mut Transaction, account: AccountId) -> Result<MailboxId> {

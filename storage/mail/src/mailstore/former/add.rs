@@ -1,11 +1,12 @@
 //! Stores the copies of a former primary region with their marks, each once. Closed accounts get them too.
 
-use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record as _;
+use sterna_storage_kv::{Transaction, idempotency};
 use sterna_storage_types::{
     AccountId, BodyId, DomainId, Error, ImportId, MailboxKey, QueueId, Result, Timestamp, boxed,
 };
 
+use crate::mailstore::first_copy::FirstCopy;
 use crate::mailstore::records::import::{IMPORTS, ImportRecord};
 use crate::mailstore::records::mailbox::read_account;
 use crate::mailstore::snapshots::commit_delta::CommitDeltas;
@@ -14,7 +15,7 @@ use crate::mailstore::withheld::by_account::QuarantinedMessage;
 use crate::mailstore::withheld::hidden::Hidden;
 use crate::mailstore::withheld::listing::{WithheldKind, WithheldMessage};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
-use crate::mailstore::{ImportOutcome, MailStore, NewMessage};
+use crate::mailstore::{Delivered, ImportOutcome, MailStore, NewMessage};
 
 /// A copy of the former primary region, ready to be stored.
 #[derive(Debug, Clone)]
@@ -62,6 +63,9 @@ impl MailStore {
         mailbox: MailboxKey,
         copies: &[MergedCopy],
     ) -> Result<(Vec<Result<ImportOutcome>>, CommitDeltas)> {
+        tx.read_ahead(|| {
+            copies.iter().map(|copy| idempotency::key(copy.message.fingerprint(mailbox.account)))
+        });
         let account = read_account(tx, mailbox.account).await?;
         let mut edit = MailboxEdit::begin(tx, mailbox).await?;
         let mut outcomes = Vec::with_capacity(copies.len());
@@ -83,6 +87,14 @@ impl MailStore {
         if tx.get(&key).await?.is_some() {
             return Ok(Ok(ImportOutcome::Existed));
         }
+        let fingerprint = message.fingerprint(edit.mailbox.account);
+        let first = FirstCopy::read(tx, fingerprint).await?;
+        // The queue has delivered the message here too, maybe a moment ago. With the same body it is an older
+        // message, which the former region has restored.
+        if first.as_ref().is_some_and(|first| first.source.is_some() && first.body != *former_body) {
+            tx.set(key, ImportRecord { content: *id }.encode());
+            return Ok(Ok(ImportOutcome::Existed));
+        }
         if let Err(error) = message.check() {
             return Ok(Err(error));
         }
@@ -94,6 +106,13 @@ impl MailStore {
             Some(hidden) => self.insert_hidden(tx, edit, message, *hidden).await?,
             None => self.insert_message(tx, edit, message, Timestamp::now()).await?,
         };
+        // Only delivered copies have a local header.
+        if first.is_none() && !message.local_header.is_empty() {
+            let place =
+                Delivered { mailbox: edit.mailbox.mailbox, uid_validity: edit.counters.uid_validity, uid };
+            let first = FirstCopy { source: None, body: message.body.id(), place };
+            first.write(tx, fingerprint).await?;
+        }
         record_new_body(tx, *former_body, domain, message.body.id());
         if let Some((id, record)) = quarantine {
             list_quarantined(tx, domain, *id, record).await?;
