@@ -8,7 +8,7 @@ use std::time::Duration;
 use sterna_gateway_net::VerifiedTls;
 use sterna_gateway_net::dns::Resolver;
 use sterna_storage_auxiliary::policy_cache::PolicyCache;
-use sterna_storage_types::{Cache, DomainName, boxed};
+use sterna_storage_types::{Cache, DomainName, Error, boxed};
 
 use super::fetch::fetch;
 use super::policy::{Policy, announced_id};
@@ -71,17 +71,19 @@ impl StsPolicies {
         &self.tls
     }
 
-    /// Returns the policy of a domain, or `None` if it has none.
-    pub async fn policy(&self, domain: &DomainName) -> Option<Arc<Policy>> {
-        self.current.load(domain.clone(), self.look_up(domain, false)).await
+    /// Returns the policy of a domain, or `None` if it has none. Fails if the store does not answer, since it may
+    /// have a policy that an attacker now suppresses.
+    pub async fn policy(&self, domain: &DomainName) -> Result<Option<Arc<Policy>>, Error> {
+        let loaded = self.current.try_load(domain.clone(), self.look_up(domain, false)).await;
+        loaded.map_err(Arc::unwrap_or_clone)
     }
 
     /// Like [`Self::policy`], but fetches the policy again unless a fetch was attempted within the last
     /// `STS_FETCH_INTERVAL`. Used when the cached policy no longer matches the domain's mail hosts.
-    pub async fn renewed_policy(&self, domain: &DomainName) -> Option<Arc<Policy>> {
-        let policy = self.look_up(domain, true).await;
+    pub async fn renewed_policy(&self, domain: &DomainName) -> Result<Option<Arc<Policy>>, Error> {
+        let policy = self.look_up(domain, true).await?;
         self.current.insert(domain.clone(), policy.clone());
-        policy
+        Ok(policy)
     }
 
     /// Returns the result type for TLS reports if the latest fetch of the domain's policy has failed.
@@ -89,30 +91,31 @@ impl StsPolicies {
         self.fetched.get(domain).flatten()
     }
 
-    async fn look_up(&self, domain: &DomainName, is_outdated: bool) -> Option<Arc<Policy>> {
-        let stored = self.store.load(domain).await.unwrap_or_else(|error| {
+    async fn look_up(&self, domain: &DomainName, is_outdated: bool) -> Result<Option<Arc<Policy>>, Error> {
+        let stored = self.store.load(domain).await.or_else(|error| {
             tracing::warn!(%domain, %error, "cannot read the cached MTA-STS policy");
-            None
-        });
+            // A damaged record would defer the domain's mail for ever. A fetch replaces it.
+            if matches!(error, Error::Corrupt(_)) { Ok(None) } else { Err(error) }
+        })?;
         let records = self.resolver.txt(&format!("_mta-sts.{domain}")).await.unwrap_or_default();
         let cached = stored.as_ref().and_then(|(stored, _)| Policy::parse(&stored.text)).map(Arc::new);
         // A policy applies until it expires, even if its DNS record disappears, because an attacker may
         // suppress the record.
-        let Some(id) = announced_id(&records) else { return cached };
+        let Some(id) = announced_id(&records) else { return Ok(cached) };
         let is_fresh = stored
             .as_ref()
             .is_some_and(|(stored, age)| stored.id == id && *age < STS_REFRESH_AGE && !is_outdated);
         if is_fresh || self.fetched.contains_key(domain) {
-            return cached;
+            return Ok(cached);
         }
         self.fetched.insert(domain.clone(), None);
         match self.fetch(domain, &id).await {
-            Ok(policy) => Some(Arc::new(policy)),
+            Ok(policy) => Ok(Some(Arc::new(policy))),
             Err(error) => {
                 self.fetched.insert(domain.clone(), Some(error.result_type()));
                 let has_cached = cached.is_some();
                 tracing::info!(%domain, %error, has_cached, "cannot fetch the MTA-STS policy");
-                cached
+                Ok(cached)
             }
         }
     }

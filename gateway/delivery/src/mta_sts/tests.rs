@@ -2,6 +2,7 @@
 
 use std::net::Ipv4Addr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use parking_lot::Mutex;
 use rustls::{RootCertStore, ServerConfig};
@@ -9,6 +10,7 @@ use rustls_pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use sterna_gateway_net::VerifiedTls;
 use sterna_gateway_net::dns::test_names::TestNames;
 use sterna_storage_auxiliary::policy_cache::PolicyCache;
+use sterna_storage_kv::testing::faulty::{CommitFault, FaultyEngine};
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_types::DomainName;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -94,25 +96,25 @@ async fn policy_is_cached_for_all_nodes() {
     };
     server.set("200 OK", "text/plain", POLICY);
     let requests = || *server.requests.lock();
-    assert_eq!(node("").await.policy(&domain()).await, None, "not announced");
+    assert_eq!(node("").await.policy(&domain()).await.expect("reads"), None, "not announced");
     let first = node("1").await;
-    assert!(first.policy(&domain()).await.is_some_and(|policy| policy.allows("mx.a.test")));
-    first.policy(&domain()).await.expect("known");
-    node("1").await.policy(&domain()).await.expect("cached");
+    assert!(first.policy(&domain()).await.expect("reads").is_some_and(|policy| policy.allows("mx.a.test")));
+    first.policy(&domain()).await.expect("reads").expect("known");
+    node("1").await.policy(&domain()).await.expect("reads").expect("cached");
     assert_eq!(requests(), 1);
     // The cached policy still applies if its DNS record has disappeared, or if the new policy cannot be
     // fetched.
-    node("").await.policy(&domain()).await.expect("cached");
+    node("").await.policy(&domain()).await.expect("reads").expect("cached");
     server.set("404 Not Found", "text/plain", "");
-    node("2").await.policy(&domain()).await.expect("cached");
+    node("2").await.policy(&domain()).await.expect("reads").expect("cached");
     assert_eq!(requests(), 2);
     server.set("200 OK", "text/plain", &POLICY.replace("enforce", "none"));
-    let renewed = node("2").await.policy(&domain()).await.expect("a policy");
+    let renewed = node("2").await.policy(&domain()).await.expect("reads").expect("a policy");
     assert_eq!(renewed.mode, Mode::None);
     // The domain has moved to other mail hosts. Its policy is fetched again although the policy id is
     // unchanged.
     server.set("200 OK", "text/plain", &POLICY.replace("mx.a", "new.a"));
-    let moved = node("2").await.renewed_policy(&domain()).await.expect("a policy");
+    let moved = node("2").await.renewed_policy(&domain()).await.expect("reads").expect("a policy");
     assert!(moved.allows("new.a.test"));
 }
 
@@ -137,8 +139,24 @@ async fn invalid_policy_answers_are_ignored() {
             let resolver = names.resolver_with_loopback().await;
             let tls = server.trusting.clone();
             let policies = StsPolicies::new(resolver, cache, tls, server.port);
-            assert_eq!(policies.policy(&domain()).await, None, "{status} {kind}");
+            assert_eq!(policies.policy(&domain()).await.expect("reads"), None, "{status} {kind}");
         }
     }
     assert_eq!(*elsewhere.requests.lock(), 0, "a certificate for another name is rejected");
+}
+
+#[tokio::test]
+async fn unreadable_cache_is_not_a_missing_policy() {
+    let engine = FaultyEngine::new(1);
+    let database = Database::new(engine.clone());
+    database.now().await.expect("starts the clock");
+    let cache = PolicyCache::new(database);
+    let resolver = TestNames::default().resolver_with_loopback().await;
+    let tls = PolicyServer::start("mta-sts.a.test").await.trusting;
+    let policies = StsPolicies::new(resolver, cache.clone(), tls, 1);
+    engine.script_commits([CommitFault::Told], u32::MAX);
+    cache.store(&domain(), "1", POLICY, Duration::from_secs(86_400)).await.expect("stored");
+    assert!(policies.policy(&domain()).await.is_err());
+    engine.script_commits([], 0);
+    assert!(policies.policy(&domain()).await.expect("reads").is_some(), "the failure is not cached");
 }

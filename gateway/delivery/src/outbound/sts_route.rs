@@ -92,10 +92,15 @@ impl StsRoutes {
         }
         let mut policy = self.policies.policy(domain).await;
         let allows = |policy: &Policy| found.hosts.iter().any(|host| policy.allows(&host.name));
-        if policy.as_ref().is_some_and(|policy| policy.mode == Mode::Enforce && !allows(policy)) {
+        if matches!(&policy, Ok(Some(policy)) if policy.mode == Mode::Enforce && !allows(policy)) {
             // The domain may have moved to other hosts since the policy was cached.
             policy = self.policies.renewed_policy(domain).await;
         }
+        let Ok(policy) = policy else {
+            let text = format!("the cached MTA-STS policy of {domain} cannot be read");
+            let route = Err(RouteError::Temporary { status: "4.3.0", text });
+            return StsRoute { rule, route, state: StsState::None };
+        };
         match policy {
             Some(policy) if policy.mode == Mode::Enforce => StsRoute {
                 rule: self.enforcing(&rule),
