@@ -120,14 +120,15 @@ impl BodyCopy {
             "the standby's copy of bodies",
         );
         let queue = Arc::<CopyQueue>::default();
-        if let Some(group) = &group {
-            group.observe(queue.clone());
-            // The version is read afterwards, so the queue sees every later write.
-            let version = group.status().version;
-            let saved = Outstanding::take(&records).await.unwrap_or_else(|error| {
-                tracing::debug!(%error, "cannot read which objects were outstanding");
-                None
-            });
+        group.iter().for_each(|group| group.observe(queue.clone()));
+        // The version is read afterwards, so the queue sees every later write.
+        let version = group.as_ref().map(|group| group.status().version);
+        // The list is deleted without a group too: after a move back to Raft, its version would be of another group.
+        let saved = Outstanding::take(&records).await.unwrap_or_else(|error| {
+            tracing::debug!(%error, "cannot read which objects were outstanding");
+            None
+        });
+        if let Some(version) = version {
             queue.observes_after(version, saved);
         }
         let (is_compared, copied, problem) = Default::default();

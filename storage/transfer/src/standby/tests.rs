@@ -280,6 +280,19 @@ async fn restarted_standby_reads_only_outstanding_objects() {
     region.append(LONG, 7).await;
     let after_unseen_commit = region.copy().await;
     assert_eq!(after_unseen_commit.has_copied(version).await.expect("reads"), None);
+
+    second.save_outstanding().await.expect("saved");
+    let config = BodyCopyConfig {
+        node: NODE.0,
+        source: bucket(&region.folder, "south").await,
+        target: bucket(&region.folder, "north").await,
+        owner: OWNER,
+        records: region.records.clone(),
+        octets_per_second: None,
+    };
+    BodyCopy::open(None, region.db.clone(), config).await.expect("opens");
+    let left = outstanding::Outstanding::take(&region.records).await.expect("reads");
+    assert_eq!(left, None, "a start without a replica deletes the list");
 }
 
 #[tokio::test(flavor = "multi_thread")]
