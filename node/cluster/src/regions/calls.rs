@@ -9,6 +9,7 @@ use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_node_config::body_storage;
 use sterna_storage_raft::{Channel, NodeId, RequestHandler, Transport};
+use sterna_storage_transfer::standby::BodyCopy;
 
 use crate::node::ClusterNode;
 use crate::propagation::REGION_CALL;
@@ -47,6 +48,9 @@ pub(super) struct Report {
     pub(super) is_voter: bool,
     /// Age of a standby's copies.
     pub(super) copy_age: Option<Duration>,
+    /// Whether a standby may have objects that it has still to copy or to read back.
+    #[serde(default)]
+    pub(super) is_copying: bool,
     /// The id in the marker of the node's second bucket, or why it cannot be read. `None` without such a bucket.
     pub(super) other_bucket: Option<Result<[u8; 16], String>>,
 }
@@ -109,6 +113,7 @@ impl ClusterNode {
             is_standby: standby.is_some(),
             is_voter: self.votes_anywhere(),
             copy_age: standby.and_then(|standby| standby.oldest_copy()),
+            is_copying: self.standby().is_some_and(|it| it.bodies().is_some_and(BodyCopy::is_copying)),
             other_bucket,
         }
     }

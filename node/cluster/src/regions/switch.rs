@@ -39,6 +39,11 @@ pub(super) fn future_voters(topology: &Topology, region: &RegionName) -> Vec<Nod
     there.take(REGION_VOTERS).map(|node| node.address.clone()).collect()
 }
 
+fn standby_ids(topology: &Topology, region: &RegionName) -> Vec<u64> {
+    let there = topology.standbys().filter(|node| node.site.region.as_ref() == Some(region));
+    there.map(|node| node.id.0).collect()
+}
+
 /// Returns the only region with standbys.
 fn standby_region(topology: &Topology) -> Result<RegionName> {
     let mut regions: BTreeSet<_> = topology.standbys().filter_map(|node| node.site.region.clone()).collect();
@@ -172,7 +177,7 @@ impl ClusterNode {
                 tracing::error!(not_paused = ?missing, "switch timed out, calling it off");
                 self.call_off_switch(turn).await
             } else if missing.is_empty() {
-                let decided = self.decide_switch(turn, &switch.to).await;
+                let decided = self.decide_switch(&topology, &switch.to).await;
                 all_paused = Instant::now();
                 decided
             } else {
@@ -203,11 +208,12 @@ impl ClusterNode {
     }
 
     /// Decides the switch if this node is a future voter and has all bodies. All nodes must have paused.
-    async fn decide_switch(&self, turn: u64, to: &Succession) -> Result<()> {
+    async fn decide_switch(&self, topology: &Topology, to: &Succession) -> Result<()> {
+        let turn = topology.regions.turn;
         let Some(standby) = self.standby().filter(|_| to.voters.contains(self.address())) else {
             return Ok(());
         };
-        if !standby.has_everything().await? {
+        if !standby.has_everything().await? || self.is_any_copying(topology, &to.region).await {
             return Ok(());
         }
         let decide = |now: &mut Topology| {
@@ -217,6 +223,15 @@ impl ClusterNode {
             Ok(())
         };
         self.registrar.roster().change_regions(decide).await
+    }
+
+    /// Returns whether a standby of the region is still copying, or does not answer. This node may have adopted an
+    /// object that the other one has not read back, so it must ask after it has found all objects.
+    async fn is_any_copying(&self, topology: &Topology, region: &RegionName) -> bool {
+        let nodes = standby_ids(topology, region);
+        let count = nodes.len();
+        let reports = self.ask_nodes(nodes, Call::Look).await;
+        reports.len() < count || reports.values().any(|report| report.is_copying)
     }
 
     async fn replace_voters(

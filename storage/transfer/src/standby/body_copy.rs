@@ -175,6 +175,13 @@ impl BodyCopy {
         Ok(Some(true))
     }
 
+    /// Returns whether objects wait, or may still be found by a comparison. This node may have written one of
+    /// them without reading it back, and other standbys count such an object as copied.
+    pub fn is_copying(&self) -> bool {
+        let is_known = self.status().age.is_some() || self.queue.outstanding().is_some();
+        !is_known || self.status().waiting_objects > 0
+    }
+
     /// Saves the waiting objects for [`Self::has_copied`] of the next process. That process can use them only if
     /// its replica begins at no later version, so the group should be closed first.
     pub async fn save_outstanding(&self) -> Result<()> {

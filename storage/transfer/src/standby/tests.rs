@@ -268,14 +268,17 @@ async fn restarted_standby_reads_only_outstanding_objects() {
     assert_eq!(second.has_copied(version).await.expect("reads"), Some(false));
     assert_eq!(reads.load(Ordering::Relaxed), 1);
     assert_eq!(second.status().age, None);
+    assert!(second.is_copying());
     tokio::select! {
         () = second.run() => {}
-        () = wait_for("copy", async || second.has_copied(version).await.expect("reads") == Some(true)) => {}
+        () = wait_for("copy", async || !second.is_copying()) => {}
     }
+    assert_eq!(second.has_copied(version).await.expect("reads"), Some(true));
     assert_eq!(region.objects("north"), region.objects("south"));
 
     let after_crash = region.copy().await;
     assert_eq!(after_crash.has_copied(version).await.expect("reads"), None);
+    assert!(after_crash.is_copying());
     second.save_outstanding().await.expect("saved");
     region.append(LONG, 7).await;
     let after_unseen_commit = region.copy().await;
