@@ -40,8 +40,8 @@ const LOGIN_OCTETS: usize = 320;
 /// How long a login waits while the account's imported password hash is replaced. If the write cannot commit,
 /// for example without a quorum, the login stops waiting after this time and proceeds.
 const HASH_REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(3);
-/// Lifetime of a cached login with a password from LDAP or SQL, where it can change unnoticed.
-const EXTERNAL_LOGIN_CACHE_TTL: Duration = Duration::from_secs(5 * 60);
+/// Lifetime of a cached login that must be verified again, however often it is used.
+const BRIEF_LOGIN_CACHE_TTL: Duration = Duration::from_secs(5 * 60);
 /// The reply to a refused login is delayed until the elapsed time is a multiple of this interval, so that the
 /// response time does not depend on the cost of the password hash. The interval is longer than nearly all
 /// password checks.
@@ -149,8 +149,9 @@ struct Shared {
     /// password and from the account's stored password hash. A password change therefore invalidates the
     /// account's entries at once.
     recent_successes: Cache<[u8; 32], VerifiedPassword>,
-    /// The same for accounts without a stored password hash.
-    external_successes: Cache<[u8; 32], VerifiedPassword>,
+    /// The same for a password from LDAP or SQL, where it can change unnoticed, and for accounts whose next
+    /// verification must replace the hash or add SCRAM keys.
+    brief_successes: Cache<[u8; 32], VerifiedPassword>,
     /// Random key for all keyed hashes of the authenticator. It lives as long as the process.
     key: [u8; 32],
     shared_sources: Vec<Network>,
@@ -215,7 +216,7 @@ impl Authenticator {
             throttle: Mutex::new(Throttle::new()),
             recent_logins: RecentLogins::new(config.stored_hints),
             recent_successes: successes().build(),
-            external_successes: successes().time_to_live(EXTERNAL_LOGIN_CACHE_TTL).build(),
+            brief_successes: successes().time_to_live(BRIEF_LOGIN_CACHE_TTL).build(),
             key: rand::random(),
             shared_sources: config.shared_sources.clone(),
             refusal_interval: LOGIN_REFUSAL_INTERVAL,
@@ -570,8 +571,12 @@ impl Shared {
 
     /// Returns the cache for the attempt's result.
     fn successes(&self, attempt: &LoginAttempt) -> &Cache<[u8; 32], VerifiedPassword> {
-        let is_stored = attempt.account.as_ref().is_some_and(|account| account.password_hash.is_some());
-        if is_stored { &self.recent_successes } else { &self.external_successes }
+        let is_settled = attempt.account.as_ref().is_some_and(|account| {
+            account.password_hash.as_ref().is_some_and(|hash| {
+                !self.passwords.is_outdated(hash.expose()) && !self.lacks_scram_keys(account, hash)
+            })
+        });
+        if is_settled { &self.recent_successes } else { &self.brief_successes }
     }
 
     /// Returns which password was correct, if the same credentials were verified recently.
@@ -687,6 +692,20 @@ mod tests {
         {
             let refused = fixture.login(login, password, HOME).await;
             assert_eq!(refused, Err(LoginError::Invalid), "{login} {password}");
+        }
+    }
+
+    #[tokio::test]
+    async fn only_current_stored_hash_is_cached_for_long() {
+        let fixture = Fixture::new().await;
+        let shared = &fixture.authenticator.shared;
+        let current = fixture.ann.password_hash.clone();
+        let foreign = Some(Secret::new("{SSHA}gVo0yCOuyMbdYUdEQLBgnpwPTl2nALep".to_owned()));
+        let password = Secret::new("right".to_owned());
+        for (hash, is_long) in [(current, true), (foreign, false), (None, false)] {
+            fixture.update(|account| account.password_hash.clone_from(&hash)).await;
+            let attempt = fixture.authenticator.login_attempt("ann", &password, HOME).await.expect("reads");
+            assert_eq!(std::ptr::eq(shared.successes(&attempt), &shared.recent_successes), is_long);
         }
     }
 

@@ -215,10 +215,7 @@ impl Shared {
         hash: &Secret<String>,
         prepared: &Secret<String>,
     ) {
-        if !self.stores_scram_keys
-            || account.scram_keys_of(hash).is_some_and(|keys| self.is_readable(account, keys))
-            || self.directory.scram_salt_of(&account.address).is_none()
-        {
+        if !self.lacks_scram_keys(account, hash) {
             return;
         }
         let shared = self.clone();
@@ -239,6 +236,13 @@ impl Shared {
                 tracing::debug!(account = %address, "cannot store SCRAM keys, retrying at the next login");
             }
         });
+    }
+
+    /// Returns whether SCRAM keys should be stored for the password with this hash.
+    pub(super) fn lacks_scram_keys(&self, account: &Account, hash: &Secret<String>) -> bool {
+        self.stores_scram_keys
+            && !account.scram_keys_of(hash).is_some_and(|keys| self.is_readable(account, keys))
+            && self.directory.scram_salt_of(&account.address).is_some()
     }
 
     fn is_readable(&self, account: &Account, keys: &ScramKeys) -> bool {
