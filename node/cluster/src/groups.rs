@@ -1,6 +1,7 @@
 //! The two Raft groups of a cluster: names, folders, creation, availability.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Context;
 use sterna_node_config::Config;
@@ -43,6 +44,10 @@ impl Groups {
     }
 }
 
+/// Longest delay until the followers of the mail group learn of a commit that they do not wait for. A busy
+/// cluster has its next commit sooner, and a client in IDLE does not notice it.
+const MAIL_COMMIT_NOTICE_DELAY: Duration = Duration::from_millis(10);
+
 /// Returns the configuration of a Raft group on this node.
 pub(super) fn group_config(config: &Config, name: &str, node: NodeId) -> GroupConfig {
     let mut group = GroupConfig::new(name, config.server.data.join(GROUPS).join(name), node);
@@ -51,6 +56,7 @@ pub(super) fn group_config(config: &Config, name: &str, node: NodeId) -> GroupCo
         let by_machine = group.cache_octets.max(resources::cache_octets(memory));
         group.cache_octets = config.metadata.cache_octets.unwrap_or(by_machine);
         group.max_memtable_octets = resources::max_memtable_octets(memory);
+        group.commit_notice_delay = MAIL_COMMIT_NOTICE_DELAY;
     }
     group
 }

@@ -47,6 +47,9 @@ pub struct GroupConfig {
     pub value_look: Duration,
     /// Heartbeat and election timeouts.
     pub timing: ElectionTiming,
+    /// How long the leader waits for another entry before it reports a commit to a follower in a call of its own.
+    /// It delays that follower's watches and local replica, but none of its transactions.
+    pub commit_notice_delay: Duration,
 }
 
 /// Heartbeat and election timeouts. Must be the same on every node.
@@ -87,6 +90,7 @@ impl GroupConfig {
             transaction_life: TRANSACTION_LIFETIME,
             value_look: Duration::from_secs(60),
             timing: ElectionTiming::default(),
+            commit_notice_delay: Duration::ZERO,
         }
     }
 

@@ -16,6 +16,7 @@ use tokio::task::JoinHandle as Task;
 use super::config::GroupConfig;
 use super::remote::RemoteEngine;
 use super::rpc::coalescer::Coalescer;
+use super::rpc::commit_notices::AwaitedCommits;
 use super::rpc::router::Router;
 use super::storage::identity::{ReplicaIdentity, has_replaced};
 use super::storage::log_store::LogStore;
@@ -55,6 +56,7 @@ pub struct Group {
     pub(super) reads: Arc<Coalescer<u64>>,
     /// The voter that this leader asks to confirm reads, and when it was chosen.
     pub(super) partner: Mutex<Option<(NodeId, Instant)>>,
+    pub(super) awaited: Arc<AwaitedCommits>,
     pub(super) reception: SnapshotReceiver,
     /// Set if the group has registered this node's id with the incarnation of a different folder.
     pub(super) is_superseded: AtomicBool,

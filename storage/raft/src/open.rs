@@ -19,6 +19,7 @@ use super::leader::leadership::watch_leadership;
 use super::leader::proposer::Proposer;
 use super::remote::RemoteEngine;
 use super::rpc::client::GroupClient;
+use super::rpc::commit_notices::AwaitedCommits;
 use super::rpc::openraft_network::PeerFactory;
 use super::rpc::router::Router;
 use super::storage::identity::{self, ReplicaIdentity};
@@ -83,7 +84,13 @@ impl Group {
         });
         let machine = StateMachine::new(state.clone(), log.clone());
         let sending = Arc::<SnapshotTransfers>::default();
-        let links = PeerFactory { exchange: exchange.clone(), sending: sending.clone() };
+        let awaited = Arc::<AwaitedCommits>::default();
+        let links = PeerFactory {
+            exchange: exchange.clone(),
+            sending: sending.clone(),
+            awaited: awaited.clone(),
+            notice_delay: config.commit_notice_delay,
+        };
         let raft = Raft::new(config.node.0, config.consensus()?, links, log.clone(), machine).await;
         let raft = raft.map_err(|error| Error::Corrupt(format!("group {}: {error}", config.name).into()))?;
         let runtime = Handle::current();
@@ -114,6 +121,7 @@ impl Group {
             log,
             reads: Arc::default(),
             partner: Mutex::default(),
+            awaited,
             is_superseded: AtomicBool::new(false),
             disk_silent_since: Mutex::default(),
             redirect_until: Mutex::default(),
@@ -129,13 +137,18 @@ impl Group {
             config,
         });
         group.route.set_local(group.this.clone());
-        let behind = [
-            tokio::spawn(group.reception.discard_abandoned()),
-            tokio::spawn(watch_membership(group.this.clone())),
-            tokio::spawn(check_leader_health(group.this.clone())),
-        ];
-        group.tasks.lock().extend(behind);
+        group.start_own_tasks();
         Ok(group)
+    }
+
+    /// Starts the tasks that need the finished group.
+    fn start_own_tasks(&self) {
+        let behind = [
+            tokio::spawn(self.reception.discard_abandoned()),
+            tokio::spawn(watch_membership(self.this.clone())),
+            tokio::spawn(check_leader_health(self.this.clone())),
+        ];
+        self.tasks.lock().extend(behind);
     }
 }
 

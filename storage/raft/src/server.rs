@@ -20,7 +20,7 @@ use super::transport::{Channel, NodeId, RequestHandler};
 use crate::config::COMMIT_TIMEOUT;
 use crate::group::Group;
 use crate::rpc::client::CALL_OCTETS;
-use crate::rpc::message::{Get, GetRange, GroupRequest, Request, Response};
+use crate::rpc::message::{Get, GetRange, GroupRequest, ReadBatch, Request, Response};
 use crate::rpc::router::{LocalMember, WATCH_POLL_TIMEOUT};
 use crate::storage::identity::has_replaced;
 use crate::storage::member_history::MemberHistory;
@@ -100,7 +100,7 @@ impl GroupRegistry {
             _ => 0,
         };
         match (permits.try_acquire(), self.room(given)) {
-            (Ok(_permit), Ok(_room)) => group.answer_local(envelope.call).await,
+            (Ok(_permit), Ok(_room)) => group.answer_remote(from, envelope.call).await,
             _ => Response::Failed(overloaded()),
         }
     }
@@ -167,7 +167,27 @@ impl Group {
         if matches!(envelope.call, Request::Append(_) | Request::Part(_)) {
             self.leader_heard.send_replace(tokio::time::Instant::now());
         }
-        self.answer_local(envelope.call).await
+        self.answer_remote(from, envelope.call).await
+    }
+
+    /// Handles another node's request. If the node then needs entries on a follower, their commit is reported
+    /// to that follower without delay.
+    async fn answer_remote(&self, from: NodeId, call: Request) -> Response {
+        let applied = || self.state.progress.borrow().next;
+        if matches!(call, Request::Commit(_)) {
+            // The notice then leaves while the leader applies the entry.
+            self.awaited.raise(Some(from), applied() + 1);
+        }
+        let takes_version =
+            matches!(&call, Request::ReadVersion(()) | Request::Read(ReadBatch { at: None, .. }));
+        let response = self.answer_local(call).await;
+        match &response {
+            Response::ReadIndex(next) => self.awaited.raise(Some(from), *next),
+            Response::Committed(_) => self.awaited.raise(Some(from), applied()),
+            _ if takes_version => self.awaited.raise(None, applied()),
+            _ => {}
+        }
+        response
     }
 
     fn check_incarnations(&self, from: NodeId, envelope: &GroupRequest) -> bool {

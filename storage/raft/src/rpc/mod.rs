@@ -2,6 +2,7 @@
 
 pub(crate) mod client;
 pub(crate) mod coalescer;
+pub(crate) mod commit_notices;
 pub(crate) mod message;
 pub(crate) mod openraft_network;
 pub(crate) mod router;

@@ -5,13 +5,17 @@ use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures::future::BoxFuture;
+use futures::stream::{BoxStream, Stream, StreamExt};
 use openraft::OptionalSend;
 use openraft::alias::SnapshotOf;
 use openraft::errors::{NetworkError, RPCError, ReplicationClosed, StreamingError, Unreachable};
-use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
-use openraft::raft::{SnapshotResponse, TransferLeaderRequest, TransferLeaderResponse};
+use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2, stream_append_sequential};
+use openraft::raft::{SnapshotResponse, StreamAppendResult, TransferLeaderRequest, TransferLeaderResponse};
+use tokio::sync::watch;
 
 use super::client::{GroupClient, Target};
+use super::commit_notices::{AwaitedCommits, merge_notices};
 use super::message::{LeaderTransfer, Request, Response, unexpected_response};
 use super::router::CALL_TIMEOUT;
 use crate::storage::entry_cache::octets_of;
@@ -35,6 +39,8 @@ pub(crate) const RAFT_BACKOFF: Duration = Duration::from_millis(100);
 pub(crate) struct PeerFactory {
     pub(crate) exchange: Arc<GroupClient>,
     pub(crate) sending: Arc<SnapshotTransfers>,
+    pub(crate) awaited: Arc<AwaitedCommits>,
+    pub(crate) notice_delay: Duration,
 }
 
 /// Connection to one member.
@@ -42,7 +48,12 @@ pub(crate) struct Peer {
     exchange: Arc<GroupClient>,
     sending: Arc<SnapshotTransfers>,
     to: Target,
+    awaited: watch::Receiver<u64>,
+    notice_delay: Duration,
 }
+
+/// The outcome of each request of a stream.
+type AppendResults<'s> = BoxStream<'s, Result<StreamAppendResult<Types>, RPCError<Types>>>;
 
 impl RaftNetworkFactory<Types> for PeerFactory {
     type Network = Peer;
@@ -50,7 +61,9 @@ impl RaftNetworkFactory<Types> for PeerFactory {
     async fn new_client(&mut self, target: u64, voter: &MemberInfo) -> Peer {
         let exchange = self.exchange.clone();
         let sending = self.sending.clone();
-        Peer { exchange, sending, to: Target { node: NodeId(target), incarnation: voter.incarnation } }
+        let to = Target { node: NodeId(target), incarnation: voter.incarnation };
+        let awaited = self.awaited.subscribe(to.node);
+        Peer { exchange, sending, to, awaited, notice_delay: self.notice_delay }
     }
 }
 
@@ -105,6 +118,18 @@ impl RaftNetworkV2<Types> for Peer {
             Response::Appended(appended) => Ok(appended),
             _ => Err(unexpected()),
         }
+    }
+
+    fn stream_append<'s, S>(
+        &'s mut self,
+        input: S,
+        option: RPCOption,
+    ) -> BoxFuture<'s, Result<AppendResults<'s>, RPCError<Types>>>
+    where
+        S: Stream<Item = AppendRequest> + OptionalSend + Unpin + 'static,
+    {
+        let requests = merge_notices(input.boxed(), self.awaited.clone(), self.notice_delay);
+        stream_append_sequential::<Types, Self, _>(self, requests, option)
     }
 
     async fn vote(

@@ -1,6 +1,7 @@
 //! Tests of groups with real voters and folders, on a simulated network with seeded faults.
 
 mod codec;
+mod commit_notices;
 mod conformance;
 mod faults;
 mod frontend;
@@ -41,6 +42,7 @@ struct Cluster {
     life: Duration,
     log_kept_octets: u64,
     timing: ElectionTiming,
+    notice_delay: Duration,
 }
 
 impl Cluster {
@@ -53,6 +55,7 @@ impl Cluster {
             life,
             log_kept_octets: 64 * 1024,
             timing: TIMING,
+            notice_delay: Duration::from_millis(2),
         }
     }
 
@@ -84,6 +87,7 @@ impl Cluster {
             transaction_life: self.life,
             value_look: Duration::from_millis(200),
             timing: self.timing,
+            commit_notice_delay: self.notice_delay,
             ..GroupConfig::new("mail", self.folder.path().join(node.to_string()), node)
         }
     }
@@ -155,6 +159,18 @@ impl Cluster {
         let node = NodeId(100);
         let voters = self.groups.keys().copied().collect();
         Arc::new(RemoteEngine::new("mail", node, voters, self.net.of(node), self.life))
+    }
+
+    /// Stops all heartbeats and elections once the members agree. Returns the leader and a follower.
+    async fn stop_timers(&self) -> (Arc<Group>, Arc<Group>) {
+        count_surely(&self.database(self.leader().await), 0).await;
+        self.groups.values().for_each(|group| group.raft.runtime_config().elect(false));
+        let leader = self.groups[&self.leader().await].clone();
+        let vote = |group: &Arc<Group>| group.stored_vote().map(|stored| stored.vote);
+        wait_until(|| self.groups.values().all(|group| vote(group) == vote(&leader))).await;
+        self.assert_equal().await;
+        self.groups.values().for_each(|group| group.raft.runtime_config().tick(false));
+        (leader, self.groups[&self.follower().await].clone())
     }
 
     /// Asserts that all nodes have the same state.

@@ -1,31 +1,16 @@
 //! The calls that a read version takes, and which votes confirm a leader.
 
-use std::sync::Arc;
-
 use sterna_storage_kv::Engine;
 
-use super::{Cluster, count_surely, counted, wait_until};
-use crate::Group;
+use super::{Cluster, count_surely, counted};
 use crate::rpc::message::StoredVote;
 use crate::type_config::Vote;
-
-/// Stops all heartbeats and elections once the members agree. Returns the leader and a follower.
-async fn stop_timers(cluster: &Cluster) -> (Arc<Group>, Arc<Group>) {
-    count_surely(&cluster.database(cluster.leader().await), 0).await;
-    cluster.groups.values().for_each(|group| group.raft.runtime_config().elect(false));
-    let leader = cluster.groups[&cluster.leader().await].clone();
-    let vote = |group: &Arc<Group>| group.stored_vote().map(|stored| stored.vote);
-    wait_until(|| cluster.groups.values().all(|group| vote(group) == vote(&leader))).await;
-    cluster.assert_equal().await;
-    cluster.groups.values().for_each(|group| group.raft.runtime_config().tick(false));
-    (leader, cluster.groups[&cluster.follower().await].clone())
-}
 
 #[tokio::test(flavor = "multi_thread")]
 async fn read_version_takes_one_call() {
     const READS: usize = 200;
     let cluster = Cluster::of(3, 1).await;
-    let (leader, follower) = stop_timers(&cluster).await;
+    let (leader, follower) = cluster.stop_timers().await;
     for group in [leader, follower] {
         let before = cluster.net.calls();
         for _ in 0..READS {
@@ -41,7 +26,7 @@ async fn read_version_takes_one_call() {
 async fn only_vote_of_another_voter_confirms_leader() {
     let mut cluster = Cluster::of(3, 2).await;
     let learner = cluster.learner().await;
-    let (leader, follower) = stop_timers(&cluster).await;
+    let (leader, follower) = cluster.stop_timers().await;
     let node = leader.config.node;
     cluster.net.cut_off(node, &cluster.others(node));
     let stored = follower.stored_vote().expect("a vote");
@@ -70,7 +55,7 @@ async fn only_vote_of_another_voter_confirms_leader() {
 async fn only_voter_asks_no_learner() {
     let mut cluster = Cluster::of(1, 6).await;
     cluster.learner().await;
-    let (leader, learner) = stop_timers(&cluster).await;
+    let (leader, learner) = cluster.stop_timers().await;
     cluster.net.cut_off(leader.config.node, &[learner.config.node]);
     assert!(leader.confirm_by_votes(None).await.is_some());
 }
@@ -78,7 +63,7 @@ async fn only_voter_asks_no_learner() {
 #[tokio::test(flavor = "multi_thread")]
 async fn two_of_four_voters_confirm_nothing() {
     let cluster = Cluster::of(4, 3).await;
-    let (leader, follower) = stop_timers(&cluster).await;
+    let (leader, follower) = cluster.stop_timers().await;
     assert_eq!(leader.confirm_by_votes(follower.stored_vote()).await, None);
     assert_eq!(counted(&cluster.database(follower.config.node)).await, 1);
 }
@@ -97,7 +82,7 @@ async fn old_voters_confirm_by_heartbeats() {
 #[tokio::test(flavor = "multi_thread")]
 async fn read_after_watch_takes_no_call() {
     let cluster = Cluster::of(3, 5).await;
-    let (leader, follower) = stop_timers(&cluster).await;
+    let (leader, follower) = cluster.stop_timers().await;
     let node = follower.config.node;
     let database = cluster.database(node);
     let watch = database.begin().watch(b"count").await.expect("watches");
