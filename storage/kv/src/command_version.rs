@@ -67,7 +67,7 @@ impl NewestVersion {
 
     /// Makes a version of the local replica the newest one, so that other commands find the records of whatever
     /// is read at it. Returns false if no version or a higher one is known.
-    fn raise(&self, version: Version) -> bool {
+    pub(crate) fn raise(&self, version: Version) -> bool {
         let mut newest = self.0.lock();
         let Some(known) = newest.as_mut().filter(|known| known.version <= version) else { return false };
         known.version = version;
@@ -116,8 +116,9 @@ mod tests {
     use bytes::Bytes;
 
     use super::*;
-    use crate::Database;
     use crate::testing::distant::DistantEngine;
+    use crate::testing::voter::VoterEngine;
+    use crate::{Database, MemoryEngine};
 
     async fn set(database: &Database, value: &'static str) {
         let mut tx = database.begin();
@@ -173,6 +174,15 @@ mod tests {
             reused().await
         };
         assert_eq!(newest.command_at(Some(Version(6)), conflicting).await, None);
+    }
+
+    #[tokio::test]
+    async fn optimistic_work_starts_at_replica() {
+        let store = MemoryEngine::new();
+        let here = Database::new(VoterEngine::new(store.clone()));
+        set(&here, "old").await;
+        set(&Database::new(store), "applied").await;
+        assert_eq!(here.optimistic(get(&here)).await, "applied");
     }
 
     #[test]

@@ -143,6 +143,11 @@ impl Database {
     /// That cannot be noticed if all its reads add conflicts and its commit succeeds. After any other outcome,
     /// the caller must repeat the work in the ordinary way.
     pub fn optimistic<F: Future>(&self, work: F) -> impl Future<Output = F::Output> + use<F> {
+        // The newer the version, the fewer conflicts. It still serves only shortly after an answer of the leader,
+        // so a node that is cut off submits no commit.
+        if let Some(version) = self.engine.replica_version() {
+            self.newest.raise(version);
+        }
         self.newest.command(None, work)
     }
 

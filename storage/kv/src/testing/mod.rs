@@ -1,5 +1,5 @@
-//! Test support: engines with a hook before each call, with seeded faults, and with counted round trips or keys,
-//! and a way to set the store clock ahead. `tables` checks declarations.
+//! Test support: engines with a hook before each call, with seeded faults, and with counted round trips, calls
+//! or keys, and a way to set the store clock ahead. `tables` checks declarations.
 
 #[cfg(any(test, feature = "faults"))]
 mod advance_clock;
@@ -13,3 +13,5 @@ pub mod faulty;
 pub mod intercepted;
 #[cfg(any(test, feature = "testing"))]
 pub mod tables;
+#[cfg(any(test, feature = "faults"))]
+pub mod voter;
