@@ -1,11 +1,14 @@
-//! What a delivery by SMTP costs on one server: keys, octets, commits and allocations.
+//! What a delivery by SMTP costs on one server: keys, octets, commits and allocations. On a voter: calls
+//! to the leader.
 //!
 //! Client and server share one thread, so the allocations include the few of the client, and those of the engine in
 //! memory. If a change must raise a bound, its commit gives the reason.
 
 use sterna_gateway_checks::PolicyConfig;
 use sterna_gateway_net::dns::DnsConfig;
+use sterna_storage_kv::MemoryEngine;
 use sterna_storage_kv::testing::counting::{Cost, CountingEngine};
+use sterna_storage_kv::testing::voter::{LeaderCalls, VoterEngine};
 
 use crate::server::TestServer;
 
@@ -57,4 +60,28 @@ fn delivery_stays_within_its_cost() {
         octets_allocated: 156_000,
     };
     Cost::assert_at_most(&runs, most);
+}
+
+#[tokio::test]
+async fn delivery_on_voter_takes_no_read_version() {
+    let engine = VoterEngine::new(MemoryEngine::new());
+    let starting =
+        TestServer::on(Some(engine.clone()), 64 << 20, DnsConfig::default(), PolicyConfig::default());
+    let server = Box::pin(starting).await;
+    let ann = server.account("ann@a.example").await.id;
+    let limited = server.directory.update_account(ann, |account| {
+        account.quota_octets = Some(1 << 30);
+        Ok(())
+    });
+    limited.await.expect("changed");
+    let mut client = server.connect(server.mx).await;
+    client.hello("EHLO").await;
+    let mut runs = Vec::new();
+    for number in 0..RUNS {
+        engine.take();
+        let reply = client.mail("far@away.example", &["ann@a.example"], &message(number)).await;
+        assert!(reply.starts_with("250"), "{reply}");
+        runs.push(engine.take());
+    }
+    assert_eq!(LeaderCalls::median(runs), LeaderCalls { read_versions: 0, commits: 1 });
 }

@@ -44,7 +44,7 @@ impl From<MailStore> for QuotaSource {
 impl QuotaSource {
     async fn check(&self, account: AccountId, octets: u64, quota: Quota) -> Result<(), Error> {
         match self {
-            Self::Store(mail) => mail.check_quota(account, octets, quota).await,
+            Self::Store(mail) => mail.precheck_quota(account, octets, quota).await,
             Self::Primary(primary) => primary.check_quota(account, octets, quota).await,
         }
     }

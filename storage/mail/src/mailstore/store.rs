@@ -98,6 +98,9 @@ pub(super) struct Inner {
 }
 
 const ACCOUNTS_CACHED: u64 = 100_000;
+/// Free quota above which a recent read version suffices at RCPT, in octets. It exceeds the mail that other nodes
+/// deliver while a version is recent.
+const QUOTA_MARGIN_OCTETS: u64 = 256 << 20;
 
 #[boxed]
 impl MailStore {
@@ -180,7 +183,19 @@ impl MailStore {
         domain_octets(&mut self.inner.db.begin(), domain).await
     }
 
-    /// Returns `OverQuota` if adding `octets` would exceed a limit. Used for the check at RCPT.
+    /// Like [`Self::check_quota`], for the check at RCPT, which is out of date anyway when the message arrives.
+    /// An account that is far from its limits needs no new read version. A refusal always rests on one.
+    pub async fn precheck_quota(&self, account: AccountId, octets: u64, limits: Quota) -> Result<()> {
+        let with_margin = self.check_quota(account, octets.saturating_add(QUOTA_MARGIN_OCTETS), limits);
+        match self.inner.db.optimistic(with_margin).await {
+            Err(Error::OverQuota(_) | Error::NotFound(_) | Error::TooOld) => {
+                self.check_quota(account, octets, limits).await
+            }
+            outcome => outcome,
+        }
+    }
+
+    /// Returns `OverQuota` if adding `octets` would exceed a limit.
     pub async fn check_quota(&self, account: AccountId, octets: u64, limits: Quota) -> Result<()> {
         let mut tx = self.inner.db.begin();
         tx.read_ahead(|| limits.account_octets.map(|_| USED_OCTETS.key(account)));

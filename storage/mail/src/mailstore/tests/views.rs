@@ -161,6 +161,19 @@ async fn delivery_follows_inbox_renamed_by_other_node() {
 }
 
 #[tokio::test]
+async fn quota_precheck_sees_latest_commits_near_limit() {
+    let engine = sterna_storage_kv::testing::distant::DistantEngine::new();
+    let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
+    let other = MailStore::new(Database::new(engine), fixture.bodies.clone(), config());
+    fixture.deliver("first").await;
+    let used = fixture.store.usage(ACCOUNT).await.expect("reads").octets;
+    let limits = crate::mailstore::Quota { account_octets: Some(used + 1), domain_octets: None };
+    fixture.store.precheck_quota(ACCOUNT, 1, limits).await.expect("fits");
+    other.deliver(delivery(fixture.message("text", Flags::default()).await)).await.expect("delivers");
+    assert!(matches!(fixture.store.precheck_quota(ACCOUNT, 1, limits).await, Err(Error::OverQuota(_))));
+}
+
+#[tokio::test]
 async fn delivery_sees_latest_commits_of_other_node() {
     let engine = sterna_storage_kv::testing::distant::DistantEngine::new();
     let fixture = Fixture::over(Database::new(engine.clone()), config()).await;
