@@ -1,17 +1,24 @@
-//! The round trips of commands on a node without a replica (invariant I10).
+//! The round trips of commands on a node without a replica, and their calls to the leader on a voter
+//! (invariant I10).
 
 use std::sync::Arc;
 
 use sterna_storage_kv::testing::distant::DistantEngine;
-use sterna_storage_mail::mailstore::{Delivery, MailboxTarget, NewMessage, Quota};
+use sterna_storage_kv::testing::voter::{LeaderCalls, VoterEngine};
+use sterna_storage_kv::{Database, MemoryEngine};
+use sterna_storage_mail::mailstore::{
+    Delivery, MailStore, MailStoreConfig, MailboxTarget, NewMessage, Quota,
+};
 use sterna_storage_types::{Flags, OperationId, Timestamp};
 
 use crate::support::{Client, Node, Setting};
 
 /// A command that is held up asks for a second read version, so a count may be repeated.
 const ATTEMPTS: usize = 3;
+/// Runs of each count on a voter.
+const RUNS: usize = 9;
 
-async fn deliver(node: &Node) {
+async fn deliver(node: &Node, store: &MailStore) {
     let text = b"Subject: trips\r\n\r\nText\r\n";
     let message = NewMessage {
         body: node.context.bodies.write(node.account.domain, text).await.expect("written").into(),
@@ -28,7 +35,7 @@ async fn deliver(node: &Node) {
         message,
         limits: Quota::default(),
     };
-    node.context.store.deliver(delivery).await.expect("delivered");
+    store.deliver(delivery).await.expect("delivered");
 }
 
 /// Returns the round trips of a command, and the number of its responses that contain `expected`.
@@ -51,7 +58,7 @@ async fn exceeding(engine: Arc<DistantEngine>) -> Vec<String> {
     let node = Node::start(&Setting { engine: Some(engine.clone()), ..Setting::default() }).await;
     for _ in 0..500 {
         engine.take_round_trips();
-        deliver(&node).await;
+        deliver(&node, &node.context.store).await;
     }
     let mut counted = vec![("delivery", engine.take_round_trips(), 4)];
     node.context.bodies.pack_once().await.expect("packs");
@@ -88,4 +95,68 @@ async fn commands_take_few_round_trips() {
         }
         assert!(attempt < ATTEMPTS, "{exceeding:#?}");
     }
+}
+
+/// Sends a command with the tag `a`, and reads up to its tagged response.
+async fn run(client: &mut Client, command: &str) {
+    client.send(format!("a {command}\r\n").as_bytes()).await;
+    let last = client.through_line(b"a ").await;
+    assert!(last.starts_with(b"a OK"), "{}", last.escape_ascii());
+}
+
+/// Starts a voter, and selects INBOX on it. The account has a quota, and `RUNS` messages.
+async fn start_voter(engine: &Arc<VoterEngine>) -> (Node, Client) {
+    let setting = Setting { engine: Some(engine.clone()), quota_octets: Some(1 << 30), ..Setting::default() };
+    let node = Node::start(&setting).await;
+    for _ in 0..RUNS {
+        deliver(&node, &node.context.store).await;
+    }
+    let mut client = node.connect().await;
+    client.log_in(true).await;
+    run(&mut client, "SELECT INBOX").await;
+    (node, client)
+}
+
+#[tokio::test]
+async fn command_on_voter_takes_one_read_version() {
+    let engine = VoterEngine::new(MemoryEngine::new());
+    let (_node, mut client) = start_voter(&engine).await;
+    run(&mut client, "CREATE Project").await;
+    let commands = [
+        ("NOOP", 0),
+        ("UID FETCH # (FLAGS BODY.PEEK[])", 0),
+        ("UID STORE # +FLAGS (\\Seen)", 1),
+        ("UID MOVE # Project", 1),
+        ("APPEND Project {14+}\r\nSubject: #\r\n\r\n", 1),
+    ];
+    for (command, commits) in commands {
+        let mut runs = Vec::new();
+        for number in 1..=RUNS {
+            engine.take();
+            run(&mut client, &command.replace('#', &number.to_string())).await;
+            runs.push(engine.take());
+        }
+        assert_eq!(LeaderCalls::median(runs), LeaderCalls { read_versions: 1, commits }, "{command}");
+    }
+}
+
+#[tokio::test]
+async fn idle_on_voter_takes_no_read_version() {
+    let store = MemoryEngine::new();
+    let engine = VoterEngine::new(store.clone());
+    let (node, mut client) = start_voter(&engine).await;
+    let other_node =
+        MailStore::new(Database::new(store), node.context.bodies.clone(), MailStoreConfig::default());
+    let mut runs = Vec::new();
+    for number in 1..=RUNS {
+        engine.take();
+        client.send(b"a IDLE\r\n").await;
+        assert_eq!(client.line().await.as_deref(), Some("+ idling"));
+        deliver(&node, &other_node).await;
+        assert_eq!(client.line().await, Some(format!("* {} EXISTS", RUNS + number)));
+        client.send(b"DONE\r\n").await;
+        assert_eq!(client.line().await.as_deref(), Some("a OK IDLE completed"));
+        runs.push(engine.take());
+    }
+    assert_eq!(LeaderCalls::median(runs), LeaderCalls::default());
 }

@@ -126,8 +126,9 @@ pub(crate) async fn run(
 ) -> CommandResult {
     let MailboxKey { account, mailbox } = key;
     if account != context.user() {
-        // The messages may have taken hours to arrive.
-        context.authorize(Requirements::of_append(head)).await?;
+        // The messages may have taken hours to arrive, so the rights are read at a new version.
+        let imap = context.imap;
+        imap.store.command(context.authorize(Requirements::of_append(head))).await?;
     }
     if let ([message], true, None) = (messages.as_slice(), is_shared_sent, replaces)
         && let Some(copy) = sent_copy::find(context, key, &message.summary).await?

@@ -53,7 +53,18 @@ struct ReceivedMessage {
 }
 
 impl ImapConnection {
+    /// Runs APPEND or REPLACE. Its checks and its commit share a read version, unless the message is slow to arrive.
     pub(super) async fn append(
+        &mut self,
+        tag: &str,
+        head: AppendArguments,
+        literal: Option<LiteralHead>,
+    ) -> Result<(), CloseReason> {
+        let store = self.imap.store.clone();
+        store.command(self.receive_and_append(tag, head, literal)).await
+    }
+
+    async fn receive_and_append(
         &mut self,
         tag: &str,
         head: AppendArguments,

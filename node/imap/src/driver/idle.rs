@@ -32,7 +32,8 @@ impl ImapConnection {
         let mut rights = None;
         // A notice alone is no reason to read the store.
         let mut is_notice = false;
-        let mut is_notified = false;
+        // The view has watched the mailbox since it was selected, so it reports any commit that it still lacks.
+        let mut is_notified = true;
         loop {
             self.check_account().await?;
             if rights.is_none() && self.is_in_shared_mailbox() {
