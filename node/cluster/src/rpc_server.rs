@@ -14,6 +14,7 @@ use rustls::server::Acceptor;
 use sterna_gateway_net::{Connection, ConnectionLimits, Drain, Listener, Stream, TlsMode};
 use sterna_storage_raft::{NodeId, RequestHandler};
 use sterna_storage_types::{Timestamp, boxed};
+use tokio::io::BufReader;
 use tokio::sync::mpsc;
 use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
@@ -27,6 +28,7 @@ use crate::pki::certificate::CertificateInfo;
 use crate::pki::credentials::CurrentCertificate;
 use crate::pki::identity::Incarnation;
 use crate::pki::tls;
+use crate::rpc::buffered::buffered;
 use crate::rpc::connect::{
     CALL_WINDOW_OCTETS, CONNECTION_WINDOW_OCTETS, FRAME_OCTETS, PING_INTERVAL, PING_TIMEOUT,
 };
@@ -124,7 +126,7 @@ impl RpcServer {
         &self,
         connection: Connection,
         mut guest: PendingConnection,
-    ) -> Result<Option<TlsStream<Stream>>, String> {
+    ) -> Result<Option<TlsStream<BufReader<Stream>>>, String> {
         let peer = connection.peer;
         let received = async {
             let shaking = Box::pin(self.handshake(connection.stream));
@@ -145,8 +147,8 @@ impl RpcServer {
 
     /// Selects the TLS configuration by the client's ALPN protocol. There is one protocol each for calls,
     /// for join requests, and for nodes that authenticate with the cluster's secret.
-    async fn handshake(&self, stream: Stream) -> Result<TlsStream<Stream>, String> {
-        let hello = LazyConfigAcceptor::new(Acceptor::default(), stream)
+    async fn handshake(&self, stream: Stream) -> Result<TlsStream<BufReader<Stream>>, String> {
+        let hello = LazyConfigAcceptor::new(Acceptor::default(), buffered(stream))
             .await
             .map_err(|error| error_chain(&error))?;
         let offers = |protocol: &[u8]| {
@@ -162,7 +164,11 @@ impl RpcServer {
 
     /// Serves a node's calls. Ends when the node disconnects or the node list no longer admits it, when the
     /// certificate of either side expires, or when the shutdown starts.
-    async fn serve_node(&self, stream: TlsStream<Stream>, peer: std::net::SocketAddr) -> Result<(), String> {
+    async fn serve_node(
+        &self,
+        stream: TlsStream<BufReader<Stream>>,
+        peer: std::net::SocketAddr,
+    ) -> Result<(), String> {
         let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
         let facts =
             CertificateInfo::read(certificate.ok_or("no certificate")?).map_err(|error| error.to_string())?;
@@ -244,4 +250,40 @@ fn builder() -> Builder<TokioExecutor> {
         .max_send_buf_size(CALL_WINDOW_OCTETS as usize)
         .auto_date_header(false);
     builder
+}
+
+#[cfg(test)]
+mod tests {
+    use bytes::Bytes;
+    use http_body_util::{BodyExt, Full};
+    use hyper::body::Incoming;
+    use hyper::{Request, Response};
+
+    use super::*;
+    use crate::rpc::connect::{read_response, send_request};
+
+    /// Answers with the number of frames in the request's body.
+    async fn count_frames(mut request: Request<Incoming>) -> Result<Response<Full<Bytes>>, hyper::Error> {
+        let mut frames = 0;
+        while let Some(frame) = request.body_mut().frame().await {
+            frames += u8::from(frame?.data_ref().is_some_and(|data| !data.is_empty()));
+        }
+        Ok(Response::new(Full::new(Bytes::from(vec![frames]))))
+    }
+
+    #[tokio::test]
+    async fn call_with_message_body_is_one_frame() {
+        let (client, server) = tokio::io::duplex(1 << 20);
+        tokio::spawn(builder().serve_connection(TokioIo::new(server), service_fn(count_frames)));
+        let connecting = hyper::client::conn::http2::handshake(TokioExecutor::new(), TokioIo::new(client));
+        let (mut sender, connection) = connecting.await.expect("connects");
+        tokio::spawn(connection);
+        // The client knows the server's settings after the first call.
+        for octets in [1, 100_000] {
+            let response =
+                send_request(&mut sender, "/log", vec![0_u8; octets].into()).await.expect("answers");
+            let (_, frames) = read_response(response, 1).await.expect("reads");
+            assert_eq!(frames[..], [1], "{octets} octets");
+        }
+    }
 }

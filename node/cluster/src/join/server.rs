@@ -11,6 +11,7 @@ use hyper::{Request, Response, StatusCode};
 use sterna_gateway_net::Stream;
 use sterna_gateway_net::log_rate_limit::LogRateLimit;
 use sterna_storage_types::{Error, Timestamp};
+use tokio::io::BufReader;
 use tokio::sync::Semaphore;
 use tokio_rustls::server::TlsStream;
 
@@ -42,7 +43,7 @@ impl JoinServer {
     /// Serves one connection: a single request.
     pub(crate) async fn serve(
         self: &Arc<Self>,
-        stream: TlsStream<Stream>,
+        stream: TlsStream<BufReader<Stream>>,
         peer: SocketAddr,
     ) -> Result<(), String> {
         let door = self.clone();

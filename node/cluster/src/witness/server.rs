@@ -25,6 +25,7 @@ use super::protocol::{Proven, Question, Standing};
 use crate::formation::secret::{ConnectionId, SecretFile, Side};
 use crate::formation::server::CLUSTER_HANDSHAKE;
 use crate::pki::tls;
+use crate::rpc::buffered::buffered;
 use crate::rpc::handshake::{error_chain, where_wrong};
 use crate::rpc::pending::PendingConnections;
 use crate::rpc::single_request;
@@ -100,7 +101,8 @@ impl Witness {
 
     async fn serve(self: Arc<Self>, connection: Connection) -> Result<(), String> {
         let deadline = Instant::now() + QUESTION_AGE;
-        let stream = tokio::time::timeout(CLUSTER_HANDSHAKE, self.tls.accept(connection.stream)).await;
+        let stream =
+            tokio::time::timeout(CLUSTER_HANDSHAKE, self.tls.accept(buffered(connection.stream))).await;
         let stream =
             stream.map_err(|_| "the TLS handshake timed out")?.map_err(|error| error_chain(&error))?;
         let id = Arc::new(ConnectionId::of_server(stream.get_ref().1).map_err(|error| error_chain(&error))?);
