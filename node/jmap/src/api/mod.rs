@@ -12,4 +12,6 @@ pub(crate) mod references;
 pub(crate) mod routes;
 pub(crate) mod session;
 mod socket_reader;
+#[cfg(test)]
+mod tests;
 pub(crate) mod websocket;
