@@ -158,13 +158,15 @@ impl CommitJournal {
 }
 
 /// Returns the position from which an engine's own journal is kept. The entries before `expired` are gone, so a
-/// bookmark before that position must not make them count as present.
+/// bookmark before that position must not make them count as present. It keeps the others: the backup that then
+/// reads everything may take hours, and the one after it needs the entries since its start.
 fn first_kept(now: Version, bookmark: Option<Bookmark>, expired: &[u8]) -> JournalPosition {
     let usual = JournalPosition::after(Version(now.0.saturating_sub(KEPT_VERSIONS)));
     let needed = bookmark
         .filter(|bookmark| now.0.saturating_sub(bookmark.version) <= BOOKMARK_VERSIONS)
-        .map(|bookmark| JournalPosition::after(Version(bookmark.version)));
-    needed.filter(|needed| *needed < usual && needed.0.as_slice() >= expired).unwrap_or(usual)
+        .map(|bookmark| JournalPosition::after(Version(bookmark.version)))
+        .map(|needed| needed.max(JournalPosition(expired.to_vec())));
+    needed.filter(|needed| *needed < usual).unwrap_or(usual)
 }
 
 /// Returns the keys of the entries before a position, in the journal of a move.
@@ -245,6 +247,7 @@ mod tests {
         assert_eq!(kept(100, 98), hour(99));
         assert_eq!(kept(76, 76), hour(76));
         assert_eq!(kept(60, 60), hour(99), "backups have stopped");
-        assert_eq!(kept(97, 98), hour(99), "deleted entries do not return");
+        assert_eq!(kept(97, 98), hour(98), "deleted entries do not return");
+        assert_eq!(kept(90, 92), hour(92), "a long backup has begun after the gap");
     }
 }
