@@ -9,7 +9,9 @@ use bytes::Bytes;
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket};
-use sterna_storage_kv::{Database, KeyRange, LocalConfig, LocalEngine, RangeOptions, record_data_loss};
+use sterna_storage_kv::{
+    DataFormat, Database, KeyRange, LocalConfig, LocalEngine, RangeOptions, record_data_loss,
+};
 use sterna_storage_types::{Secret, Timestamp};
 use tempfile::TempDir;
 
@@ -217,6 +219,17 @@ async fn backup_after_restart_reads_only_changes() {
     model.restart().await;
     let (_, read) = model.back_up(Kind::Backup).await;
     assert!(read <= u64::from(KEYS) / 50, "{read} keys");
+}
+
+#[tokio::test]
+async fn backup_of_other_format_is_not_continued() {
+    let model = Model::new().await;
+    let at = model.back_up(Kind::Backup).await.0.expect("a backup");
+    let mut manifest = model.target.manifest(at).await.expect("reads");
+    manifest.data_format = DataFormat::ACCOUNT_INDEX;
+    model.target.put_manifest(&manifest, false).await.expect("written");
+    assert_eq!(model.back_up(Kind::Point).await.0, None);
+    assert!(model.back_up(Kind::Backup).await.1 >= u64::from(KEYS));
 }
 
 #[tokio::test]

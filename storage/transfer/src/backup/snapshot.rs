@@ -135,7 +135,9 @@ impl SnapshotCopier<'_> {
     /// Reads only what was written since `last`. Returns `None` if the databases do not descend from `last`, or
     /// if an engine cannot list all those writes.
     pub(super) async fn copy_changes(&mut self, at: Timestamp, last: &Snapshot) -> Result<Option<Snapshot>> {
-        let Some(since) = last.manifest.lineage else { return Ok(None) };
+        // Another data format may back up other tables, or have fields that this release would drop.
+        let is_own_format = last.manifest.data_format == DataFormat::CURRENT;
+        let Some(since) = last.manifest.lineage.filter(|_| is_own_format) else { return Ok(None) };
         let mut readers = Readers::open(self.databases).await?;
         let Some((mail, directory)) = readers.states else { return Ok(None) };
         if mail.id != since.mail.id || directory.id != since.directory.id {
@@ -155,7 +157,6 @@ impl SnapshotCopier<'_> {
             return Ok(None);
         }
         let MetadataCopier { inventory, object_keys, read_octets, .. } = copier;
-        manifest.data_format = DataFormat::CURRENT;
         manifest.lineage = Some(Lineage { mail, directory, ..since });
         manifest.summary.at = at;
         manifest.summary.is_exact = readers.close();
