@@ -5,12 +5,13 @@ use std::time::Duration;
 
 use serde_json::json;
 use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::{Options, PASSWORD, TestServer, address};
 use sterna_cluster_tests::wide_cluster::{VOTERS, WideCluster};
 use sterna_storage_bodies::RequestKind;
 
-use crate::support::mail;
+use crate::support::{mail, many_accounts};
 
 const ACCOUNTS: u64 = 40;
 
@@ -80,6 +81,39 @@ fn voter_makes_backup_for_frontend() {
     assert!(String::from_utf8_lossy(&refused.stderr).contains("--new-target"), "{refused:?}");
     frontend.cli(&["backup", "run", "--new-target"]);
     frontend.cli(&["backup", "verify"]);
+}
+
+/// Makes a backup on a voter. Returns whether it has read less than half of the metadata.
+fn backup_reads_little(voter: &TestServer) -> bool {
+    voter.cli(&["backup", "run"]);
+    let log = voter.log();
+    let line = log.lines().rfind(|line| line.contains("metadata copied")).expect("a backup in the log");
+    let field = |name: &str| -> u64 {
+        line.split(' ').find_map(|word| word.strip_prefix(name)?.parse().ok()).expect("a number")
+    };
+    2 * field("read_octets=") < field("octets=")
+}
+
+#[test]
+fn other_voter_backs_up_only_changes() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let [bodies, target] = ["bodies", "backup"].map(|name| folder.path().join(name));
+    fs::create_dir(&bodies).expect("created");
+    let settings = format!(
+        "[bodies]\nfolder = {bodies:?}\n[search]\nindex = false\n\
+         [backup]\nstore = \"folder\"\nfolder = {target:?}\ninterval_seconds = 0\n"
+    );
+    let cluster = TestCluster::start_with(&["ann", "bob"], &Options { settings, ..Options::default() });
+    let [first, second, _] = &cluster.nodes;
+    many_accounts::append(&mut mail::log_in(first, "bob"), 0..500);
+    wait_for("a backup of the changes", || backup_reads_little(first).then_some(()));
+    mail::deliver(first, "ann", "between two backups");
+    let delivered = mail::wait_for_messages(second, "ann", 1);
+    assert!(backup_reads_little(second));
+
+    second.cli(&["account", "delete", &address("ann"), "--yes"]);
+    second.cli(&["backup", "restore", "--account", &address("ann")]);
+    assert_eq!(mail::messages(second, "ann"), delivered);
 }
 
 #[test]

@@ -89,7 +89,18 @@ const _: () = assert!(subspace::CLUSTER + 1 == subspace::DIRECTORY);
 
 #[cfg(test)]
 mod tests {
+    use sterna_storage_kv::table::PartRole;
+
     use super::*;
+
+    /// FoundationDB's commit journal does not list such keys, so a backup of the changes would lack them.
+    #[test]
+    fn backups_have_no_versionstamped_keys() {
+        for table in crate::ALL_TABLES.to_vec() {
+            let is_stamped = table.columns.iter().any(|column| column.role == PartRole::Versionstamp);
+            assert!(!is_stamped || table.fates.backup != Backup::Copied, "{}", table.name);
+        }
+    }
 
     #[test]
     fn ranges_follow_the_fates_of_tables() {
