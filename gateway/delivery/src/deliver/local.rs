@@ -18,8 +18,8 @@ use sterna_storage_auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_bodies::{BodyStore, StagedBody};
 use sterna_storage_kv::Database;
 use sterna_storage_mail::mailstore::{
-    Arrival, BodyRef, BodySource, Delivered, Delivery, KEYWORDS_PER_MESSAGE, MailStore, MailboxTarget,
-    NewMessage, Quarantine, Quota, SpecialUse, arrives_late,
+    Arrival, BodyRef, BodySource, CopySource, Delivered, Delivery, KEYWORDS_PER_MESSAGE, MailStore,
+    MailboxTarget, NewMessage, Quarantine, Quota, SpecialUse, arrives_late,
 };
 use sterna_storage_mail::queue::Entry;
 use sterna_storage_transfer::standby::{BodyText, record_derived};
@@ -351,6 +351,8 @@ impl LocalDelivery {
             internal_date: envelope.origin.received,
         };
         let source = message.entry_key(copy.id).filter(|_| envelope.is_handed_over);
+        let source = source
+            .map(|entry| CopySource { entry, fingerprint: new.fingerprint(copy.account, &message.octets) });
         let delivery = Delivery {
             operation: place.operation,
             account: copy.account,
@@ -395,12 +397,11 @@ impl LocalDelivery {
     /// Stores a copy. If the account has it from a merge, the backup region keeps its message until the standbys have
     /// the body of that copy.
     async fn deliver_protected(&self, delivery: Delivery, message: &LocalMessage) -> Result<Delivered> {
-        let is_handed_over = delivery.arrival.as_ref().is_some_and(|arrival| arrival.source.is_some());
-        let fingerprint = is_handed_over.then(|| delivery.message.fingerprint(delivery.account));
+        let source = delivery.arrival.as_ref().and_then(|arrival| arrival.source);
         let own = delivery.message.body.id();
         let delivered = committing(Box::pin(self.deliver_marked(delivery))).await?;
-        if let (Some(fingerprint), Some((id, text))) = (fingerprint, &message.source)
-            && let Some(first) = self.mail.first_body(fingerprint).await?
+        if let (Some(source), Some((id, text))) = (source, &message.source)
+            && let Some(first) = self.mail.first_body(source.fingerprint).await?
             && first != own
         {
             let body = BodyText { id: first, text: &message.octets };

@@ -13,6 +13,8 @@ use super::message::{Delivered, NewMessage};
 
 /// How long a first copy is remembered: as long as a hand-over.
 const FIRST_COPY_RETENTION: Duration = Duration::from_secs(35 * 24 * 60 * 60);
+/// How much of a body a fingerprint covers, if the body has the Received field. Scripts add fields in front of it.
+const FINGERPRINT_TEXT_OCTETS: u64 = 128 * 1024;
 
 /// The first copy with some fingerprint. It is stored as the result of an operation, so it must not change.
 #[derive(Serialize, Deserialize)]
@@ -24,9 +26,19 @@ pub(super) struct FirstCopy {
 }
 
 impl NewMessage {
-    /// Returns an id that is equal wherever this copy is delivered to the account. The local header has the recipient
-    /// and the Received field, unless a script has edited the header. The summary has the Message-ID in any case.
-    pub fn fingerprint(&self, account: AccountId) -> OperationId {
+    /// Returns how many octets of the body [`Self::fingerprint`] needs. Only this server's Received field, with the
+    /// queue id, distinguishes similar messages. It is in the local header, unless a script has edited the header.
+    pub fn fingerprint_octets(&self) -> u64 {
+        let mut lines = self.local_header.split(|octet| *octet == b'\n');
+        match lines.any(|line| line.starts_with(b"Received:")) {
+            true => 0,
+            false => self.body.size().min(FINGERPRINT_TEXT_OCTETS),
+        }
+    }
+
+    /// Returns an id that is equal wherever this copy is delivered to the account. `text` is the body, or its first
+    /// [`Self::fingerprint_octets`].
+    pub fn fingerprint(&self, account: AccountId, text: &[u8]) -> OperationId {
         // The string literal is part of stored ids, so it must not change.
         OperationId::derived(&[
             b"first copy",
@@ -35,6 +47,7 @@ impl NewMessage {
             &self.body.size().to_be_bytes(),
             &self.local_header[..],
             &self.summary[..],
+            &text[..text.len().min(self.fingerprint_octets() as usize)],
         ])
     }
 }

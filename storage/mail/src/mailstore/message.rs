@@ -198,9 +198,18 @@ pub struct Arrival {
     pub is_queued: bool,
     /// Set if the copy goes into quarantine. Requires [`super::MailStore::can_withhold`].
     pub quarantine: Option<Quarantine>,
-    /// Identifies the queue entry, if the message has come through a backup region. The delivery then stores nothing
-    /// if another entry or a merge has given the account a copy with the same [`NewMessage::fingerprint`].
-    pub source: Option<OperationId>,
+    /// Set if the message has come through a backup region. The delivery then stores nothing if another entry or a
+    /// merge has given the account a copy with the same fingerprint.
+    pub source: Option<CopySource>,
+}
+
+/// Identifies a copy that the account may also get in another way.
+#[derive(Debug, Clone, Copy)]
+pub struct CopySource {
+    /// The queue entry that delivers it.
+    pub entry: OperationId,
+    /// Its [`NewMessage::fingerprint`].
+    pub fingerprint: OperationId,
 }
 
 /// Why a copy goes into quarantine, and for how long.

@@ -88,7 +88,7 @@ pub use imported_message::{ImportOutcome, ImportedMessage};
 pub use mailbox_name::{MAILBOX_NAME_LEVELS, MAILBOX_NAME_OCTETS};
 pub use mailbox_name::{MailboxName, SpecialUse};
 pub(crate) use merge::{ACCOUNT_RANGE, ACL_RANGE, RightsMerger};
-pub use message::{Arrival, Quarantine};
+pub use message::{Arrival, CopySource, Quarantine};
 pub use message::{BodyRef, BodySource, Delivered, Delivery, MailboxTarget, MessageMetadata, NewMessage};
 pub use message::{KEYWORDS_PER_MESSAGE, SUMMARY_OCTETS, max_stored_octets};
 pub(crate) use quota::ACTIVITY_MARKS;

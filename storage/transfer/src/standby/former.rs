@@ -4,6 +4,7 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::TryStreamExt as _;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, StagedBody};
 use sterna_storage_directory::Directory;
@@ -116,10 +117,25 @@ impl FormerPrimary {
         }
     }
 
+    /// Reads the first octets of a body, from where [`Self::copy_body`] reads it.
+    pub(super) async fn read_front(&self, body: BodyId, bodies: &BodyStore, octets: u64) -> Result<Bytes> {
+        match Box::pin(read_front(&self.bodies, body, octets)).await {
+            Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => {
+                Box::pin(read_front(bodies, body, octets)).await.map_err(|_| error)
+            }
+            read => read,
+        }
+    }
+
     /// Returns whether an operation had taken effect in the former primary region.
     pub async fn has_done(&self, operation: OperationId) -> Result<bool> {
         idempotency::is_done(&mut self.database.begin(), operation).await
     }
+}
+
+async fn read_front(from: &BodyStore, body: BodyId, octets: u64) -> Result<Bytes> {
+    let reader = from.open_body(body).await?;
+    reader.read_all(0..octets.min(reader.len())).await
 }
 
 async fn copy_body(from: &BodyStore, body: BodyId, to: &BodyStore, domain: DomainId) -> Result<StagedBody> {

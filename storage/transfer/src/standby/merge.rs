@@ -5,6 +5,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use bytes::Bytes;
 use futures::stream::BoxStream;
 use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_bodies::BodyStore;
@@ -231,7 +232,7 @@ impl AccountMerge<'_> {
         let mut prepared = Vec::with_capacity(copies.len());
         for copy in copies {
             let one = match bodies[&copy.record.body].clone() {
-                Ok(body) => self.prepare(copy, body).await,
+                Ok(body) => self.prepare(copy, body, account).await,
                 Err(error) => Err(error),
             };
             match one {
@@ -283,7 +284,7 @@ impl AccountMerge<'_> {
         }
     }
 
-    async fn prepare(&self, copy: &RetainedCopy, body: BodySource) -> Result<MergedCopy> {
+    async fn prepare(&self, copy: &RetainedCopy, body: BodySource, account: AccountId) -> Result<MergedCopy> {
         let RetainedCopy { record, hidden } = copy;
         let former = &self.former.mail;
         let summary = former.summary_with_expunged(record.account, record.mailbox, record.uid).await?;
@@ -294,6 +295,17 @@ impl AccountMerge<'_> {
             flags: record.flags.clone(),
             internal_date: record.internal_date,
         };
+        let (mut fingerprint, mut former_first_body) = (None, None);
+        // Only delivered copies have a local header.
+        if !message.local_header.is_empty() {
+            let text = match message.fingerprint_octets() {
+                0 => Bytes::new(),
+                octets => self.former.read_front(record.body, self.bodies, octets).await?,
+            };
+            let own = message.fingerprint(account, &text);
+            fingerprint = Some(own);
+            former_first_body = former.first_body(own).await?;
+        }
         // The time until the merge does not count: nobody could restore or release the copy then.
         let shift = self.database.now().await?.since(self.former.now());
         let is_quarantined = hidden.is_some_and(|hidden| hidden.is_quarantined());
@@ -302,6 +314,8 @@ impl AccountMerge<'_> {
             id: merge_id(record),
             former_body: record.body,
             message,
+            fingerprint,
+            former_first_body,
             hidden: hidden.map(|hidden| hidden.shifted(shift)),
             quarantine: listed.map(|(id, listed)| {
                 let since = listed.since.plus(shift);

@@ -5,13 +5,14 @@ use std::collections::HashMap;
 use futures::TryStreamExt as _;
 use sterna_storage_directory::{Account, NewAccount, NewDomain};
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_mail::mailstore::{NewMessage, Quota};
 use sterna_storage_mail::queue::Entry;
 use sterna_storage_transfer::migrate::InstallationDatabases;
 use sterna_storage_transfer::standby::{DerivedBody, FormerPrimary, Receipt};
-use sterna_storage_types::{BodyId, Uid};
+use sterna_storage_types::{BodyId, Flags, Uid};
 
 use super::*;
-use crate::deliver::filing::{FiledCopy, Filing};
+use crate::deliver::filing::{FiledCopy, Filing, HeaderChange};
 use crate::deliver::{Deliverer, DelivererParts, DueCopies, LocalMessage};
 
 const TEXT: &str = "Subject: one\r\n\r\n";
@@ -211,6 +212,54 @@ async fn other_message_with_merged_queue_id_arrives() {
         sites.deliver_queued(&sites.north).await;
         assert_eq!(sites.counts().await, [2; 4], "delivered in the former region: {is_delivered}");
     }
+}
+
+/// After a script's edit, only the Received fields in the bodies distinguish these messages.
+#[tokio::test]
+async fn equal_messages_with_edited_header_arrive_once_each() {
+    let sites = Sites::new().await;
+    let mut held = Vec::new();
+    for number in 0..3 {
+        let entry = sites.hold(QueueId::new(Timestamp::now()), TEXT).await;
+        let mut envelope = Envelope::decode(&entry.payload).expect("own record");
+        envelope.added_header = format!("Received: by mx.us.test id {number}\r\n");
+        envelope.filings[0].edits = vec![HeaderChange::AddFirst("X-Seen".into(), "yes".into())];
+        envelope.filings[0].copies[0].edits = 1;
+        held.push(Entry { payload: envelope.payload(), ..entry });
+    }
+    hand_over(&held[0], TEXT, &sites.south).await;
+    sites.deliver_queued(&sites.south).await;
+    sites.merge(&|_| {}).await;
+    for entry in &held {
+        hand_over(entry, TEXT, &sites.north).await;
+    }
+    sites.deliver_queued(&sites.north).await;
+    assert_eq!(sites.counts().await, [3; 4]);
+}
+
+#[tokio::test]
+async fn older_message_that_former_region_has_restored_is_merged() {
+    let mut sites = Sites::new().await;
+    hand_over(&sites.hold(QueueId::new(Timestamp::now()), TEXT).await, TEXT, &sites.south).await;
+    sites.deliver_queued(&sites.south).await;
+    sites.north = promoted(&sites.south).await;
+    // As in a restore from a backup, the copy gets a new body.
+    let PrimaryStores { mail, bodies, .. } = sites.south.stores();
+    let account = sites.bob.id;
+    let inbox = mail.mailbox_id(account, &"INBOX".parse().expect("a name")).await.expect("exists");
+    let records: Vec<_> =
+        mail.records(account, inbox, Uid::MIN..=Uid::MAX).try_collect().await.expect("lists");
+    let (uid, record) = &records[0];
+    let restored = NewMessage {
+        body: bodies.write(sites.bob.domain, TEXT.as_bytes()).await.expect("written").into(),
+        local_header: mail.local_header(record).await.expect("reads"),
+        summary: mail.summary_with_expunged(account, inbox, *uid).await.expect("reads").expect("a summary"),
+        flags: Flags::default(),
+        internal_date: record.internal_date,
+    };
+    mail.append(account, inbox, vec![restored], Quota::default()).await.expect("appends");
+    sites.merge(&|_| {}).await;
+    assert_eq!(sites.counts().await, [1, 1, 2, 1]);
 }
 
 #[tokio::test]

@@ -184,7 +184,7 @@ impl MailStore {
                 results.push(Ok(earlier));
                 continue;
             }
-            let source = delivery.arrival.as_ref().and_then(|arrival| arrival.source);
+            let source = delivery.arrival.as_ref().and_then(|arrival| arrival.source).map(|one| one.entry);
             let mut unrecorded = fingerprint_of(delivery);
             if let Some(fingerprint) = unrecorded
                 && let Some(first) = FirstCopy::read(tx, fingerprint).await?
@@ -309,8 +309,7 @@ impl MailStore {
 
 /// Returns the fingerprint of a copy that the account may also get from another source.
 fn fingerprint_of(delivery: &Delivery) -> Option<OperationId> {
-    let source = delivery.arrival.as_ref().and_then(|arrival| arrival.source);
-    source.map(|_| delivery.message.fingerprint(delivery.account))
+    Some(delivery.arrival.as_ref()?.source?.fingerprint)
 }
 
 async fn inbox_in(tx: &mut Transaction, account: AccountId) -> Result<MailboxId> {

@@ -3,7 +3,7 @@
 use sterna_storage_kv::record::Record as _;
 use sterna_storage_kv::{Transaction, idempotency};
 use sterna_storage_types::{
-    AccountId, BodyId, DomainId, Error, ImportId, MailboxKey, QueueId, Result, Timestamp, boxed,
+    AccountId, BodyId, DomainId, Error, ImportId, MailboxKey, OperationId, QueueId, Result, Timestamp, boxed,
 };
 
 use crate::mailstore::first_copy::FirstCopy;
@@ -26,6 +26,10 @@ pub struct MergedCopy {
     pub former_body: BodyId,
     /// The message, with a body of this installation.
     pub message: NewMessage,
+    /// Its [`NewMessage::fingerprint`], if it was delivered.
+    pub fingerprint: Option<OperationId>,
+    /// What [`MailStore::first_body`] returns for the fingerprint in the former region.
+    pub former_first_body: Option<BodyId>,
     /// Set if it is deleted or withheld.
     pub hidden: Option<Hidden>,
     /// Its message in the list of the quarantine, if it can be released.
@@ -63,9 +67,7 @@ impl MailStore {
         mailbox: MailboxKey,
         copies: &[MergedCopy],
     ) -> Result<(Vec<Result<ImportOutcome>>, CommitDeltas)> {
-        tx.read_ahead(|| {
-            copies.iter().map(|copy| idempotency::key(copy.message.fingerprint(mailbox.account)))
-        });
+        tx.read_ahead(|| copies.iter().filter_map(|copy| copy.fingerprint).map(idempotency::key));
         let account = read_account(tx, mailbox.account).await?;
         let mut edit = MailboxEdit::begin(tx, mailbox).await?;
         let mut outcomes = Vec::with_capacity(copies.len());
@@ -82,16 +84,22 @@ impl MailStore {
         domain: DomainId,
         copy: &MergedCopy,
     ) -> Result<Result<ImportOutcome>> {
-        let MergedCopy { id, former_body, message, hidden, quarantine } = copy;
+        let MergedCopy { id, former_body, message, fingerprint, former_first_body, hidden, quarantine } =
+            copy;
         let key = IMPORTS.key(edit.mailbox.account, *id);
         if tx.get(&key).await?.is_some() {
             return Ok(Ok(ImportOutcome::Existed));
         }
-        let fingerprint = message.fingerprint(edit.mailbox.account);
-        let first = FirstCopy::read(tx, fingerprint).await?;
-        // The queue has delivered the message here too, maybe a moment ago. With the same body it is an older
-        // message, which the former region has restored.
-        if first.as_ref().is_some_and(|first| first.source.is_some() && first.body != *former_body) {
+        let first = match *fingerprint {
+            Some(fingerprint) => FirstCopy::read(tx, fingerprint).await?,
+            None => None,
+        };
+        // The queue has delivered the message here too, maybe a moment ago. If both regions have the same first copy,
+        // it is an older message, which the former region has restored.
+        if first
+            .as_ref()
+            .is_some_and(|first| first.source.is_some() && Some(first.body) != *former_first_body)
+        {
             tx.set(key, ImportRecord { content: *id }.encode());
             return Ok(Ok(ImportOutcome::Existed));
         }
@@ -106,8 +114,7 @@ impl MailStore {
             Some(hidden) => self.insert_hidden(tx, edit, message, *hidden).await?,
             None => self.insert_message(tx, edit, message, Timestamp::now()).await?,
         };
-        // Only delivered copies have a local header.
-        if first.is_none() && !message.local_header.is_empty() {
+        if let (Some(fingerprint), None) = (*fingerprint, first) {
             let place =
                 Delivered { mailbox: edit.mailbox.mailbox, uid_validity: edit.counters.uid_validity, uid };
             let first = FirstCopy { source: None, body: message.body.id(), place };
