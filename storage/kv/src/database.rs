@@ -289,7 +289,8 @@ impl Database {
     }
 
     /// Like [`Database::run_idempotent`], but the closure need not be idempotent: a marker under a new
-    /// operation id shows whether an earlier run was committed.
+    /// operation id shows whether an earlier run was committed. If the first run writes nothing, nothing is
+    /// committed.
     pub fn run_marked<'a, F>(&'a self, body: F) -> BoxFuture<'a, Result<()>>
     where
         F: AsyncFn(&mut Transaction) -> Result<()> + for<'t> TransactionFn<'t, ()> + 'a,
@@ -303,11 +304,15 @@ impl Database {
             let has_run = AtomicBool::new(false);
             let once = async |tx: &mut Transaction| -> Result<()> {
                 let until = tx.now().await?.plus(idempotency::COMMIT_RETENTION);
-                if has_run.swap(true, Ordering::Relaxed) && idempotency::is_done(tx, operation).await? {
+                let is_rerun = has_run.swap(true, Ordering::Relaxed);
+                if is_rerun && idempotency::is_done(tx, operation).await? {
                     return Ok(());
                 }
                 body.start(tx).await?;
-                // A run whose commit is delayed must conflict with a later run.
+                if !is_rerun && tx.is_read_only() {
+                    return Ok(());
+                }
+                // A run whose commit is delayed must conflict with a later run, even if that one writes nothing.
                 tx.read_version().await?;
                 tx.add_read_conflict(KeyRange::key(&idempotency::key(operation)));
                 idempotency::store_result(tx, operation, until, &())
@@ -375,7 +380,25 @@ mod tests {
 
     use super::*;
     use crate::retry::TRANSACTION_ATTEMPTS;
+    use crate::testing::counting::CountingEngine;
     use crate::{MemoryEngine, RangeOptions};
+
+    #[tokio::test]
+    async fn marked_run_without_writes_commits_only_as_rerun() {
+        let engine = CountingEngine::new();
+        let database = Database::new(engine.clone());
+        database.now().await.expect("reads");
+        for (conflicts, commits) in [(false, 0), (true, 1)] {
+            let conflicts = AtomicBool::new(conflicts);
+            let read = async |tx: &mut Transaction| -> Result<()> {
+                tx.get(b"key").await?;
+                if conflicts.swap(false, Ordering::Relaxed) { Err(Error::Conflict) } else { Ok(()) }
+            };
+            engine.take();
+            database.run_marked(read).await.expect("runs");
+            assert_eq!(engine.take().commits, commits);
+        }
+    }
 
     #[tokio::test]
     async fn transaction_retries_are_limited() {

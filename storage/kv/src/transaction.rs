@@ -238,7 +238,7 @@ impl Transaction {
         if let Some(error) = self.first_error.take() {
             return Err(error);
         }
-        if self.commit.mutations.is_empty() && self.commit.write_conflicts.is_empty() {
+        if self.is_read_only() {
             let version = self.commit.read_version.unwrap_or_default();
             return Ok(Committed { version, versionstamp: Default::default() });
         }
@@ -254,6 +254,11 @@ impl Transaction {
         self.commits.record(&outcome);
         metrics::commit_ended(&outcome, began.elapsed());
         outcome
+    }
+
+    /// Returns whether a commit would have nothing to send to the engine.
+    pub(super) fn is_read_only(&self) -> bool {
+        self.commit.mutations.is_empty() && self.commit.write_conflicts.is_empty()
     }
 
     pub(super) async fn read_chunk(&mut self, range: KeyRange, limit: ChunkLimit) -> Result<Chunk> {
