@@ -16,6 +16,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
 use super::deflate::{Deflate, final_block};
+use super::record_socket::RecordSocket;
 use super::{AddressMonitor, ConnectionPermit, Eviction, ServerTls};
 
 /// Timeout for a TLS handshake with a client. It is long enough for a slow phone, which needs several
@@ -34,7 +35,7 @@ pub struct Stream(Inner);
 #[derive(Debug)]
 enum Inner {
     Plain(TcpStream),
-    Tls(Box<TlsStream<TcpStream>>),
+    Tls(Box<TlsStream<RecordSocket>>),
     /// During a TLS handshake, and after one that failed.
     Closed,
 }

@@ -28,6 +28,7 @@ mod listener;
 pub mod metrics;
 mod proxy_header;
 mod proxy_protocol;
+mod record_socket;
 #[cfg(test)]
 mod tests;
 mod tls;

@@ -16,6 +16,7 @@ use tokio_rustls::server::TlsStream;
 use super::certificate_files::WatchedPair;
 use super::certificate_sources::{CertificateSources, IssuedCertificates};
 use super::certificates::{self, CertificateFiles, CertificateResolver, TlsError};
+use super::record_socket::RecordSocket;
 use super::tls_challenge::{ChallengeResponder, TlsChallenges};
 
 /// TLS configuration of the server. Cheap to clone; new certificates apply to all clones from the next
@@ -122,8 +123,8 @@ impl ServerTls {
     }
 
     /// Does the handshake of a connection, as the server.
-    pub(super) async fn accept(&self, socket: TcpStream) -> io::Result<TlsStream<TcpStream>> {
-        self.challenges.accept(socket, self.current_config()).await
+    pub(super) async fn accept(&self, socket: TcpStream) -> io::Result<TlsStream<RecordSocket>> {
+        self.challenges.accept(RecordSocket::new(socket), self.current_config()).await
     }
 
     /// Like [`ServerTls::refresh`], but loads all files, even unchanged ones.

@@ -8,9 +8,10 @@ use std::sync::{Arc, OnceLock};
 use futures::future::BoxFuture;
 use rustls::server::{Acceptor, ClientHello, ServerConfig};
 use tokio::io::AsyncWriteExt;
-use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 use tokio_rustls::{LazyConfigAcceptor, TlsAcceptor};
+
+use super::record_socket::RecordSocket;
 
 /// The ALPN protocol name that identifies a challenge handshake.
 pub const CHALLENGE_PROTOCOL: &[u8] = b"acme-tls/1";
@@ -39,9 +40,9 @@ impl TlsChallenges {
     /// returns an error.
     pub(super) async fn accept(
         &self,
-        socket: TcpStream,
+        socket: RecordSocket,
         config: Arc<ServerConfig>,
-    ) -> io::Result<TlsStream<TcpStream>> {
+    ) -> io::Result<TlsStream<RecordSocket>> {
         let Some(responder) = self.responder.get() else {
             return TlsAcceptor::from(config).accept(socket).await;
         };
