@@ -13,8 +13,9 @@ use sterna_storage_types::Result;
 
 use super::values::StoredValue;
 
-/// Maximum pairs in the cache of frequently read keys.
-const VALUE_CACHE_PAIRS: usize = 8192;
+/// Maximum pairs in the cache of frequently read keys. The number also decides for how long a miss is remembered,
+/// which must be longer than the pauses of an active account.
+const VALUE_CACHE_PAIRS: usize = 32_768;
 /// Maximum octets of a key and its value in that cache.
 const VALUE_CACHE_PAIR_OCTETS: usize = 256;
 
@@ -127,6 +128,27 @@ mod tests {
         assert_eq!(cache.get(1, b"often", || panic!("not cached")).expect("cached"), inline("a"));
         cache.write(2, b"often", Some(b"b"));
         assert_eq!(cache.get(2, b"often", || panic!("not cached")).expect("cached"), inline("b"));
+    }
+
+    #[test]
+    fn keys_of_active_accounts_are_cached_among_single_reads() {
+        let cache = ValueCache::new();
+        let mut single = 1_000_000u32..;
+        let mut loads = 0;
+        for _ in 0..6 {
+            loads = 0;
+            for key in 0..4_000u32 {
+                let load = || {
+                    loads += 1;
+                    Ok(None)
+                };
+                cache.get(1, &key.to_be_bytes(), load).expect("loads");
+                for key in single.by_ref().take(3) {
+                    cache.get(1, &key.to_be_bytes(), || Ok(None)).expect("loads");
+                }
+            }
+        }
+        assert!(loads < 1_500, "{loads} of 4,000 keys were loaded in the last round");
     }
 
     #[test]
