@@ -31,8 +31,8 @@ const INTAKE_RETRY_INTERVAL: Duration = Duration::from_secs(10);
 const INTAKE_ACCOUNTS: usize = 2000;
 /// Maximum contacts of one account that wait.
 const INTAKE_CONTACTS: usize = 1000;
-/// Number of accounts whose lessons are stored at the same time.
-const INTAKE_CONCURRENCY: usize = 8;
+/// Number of accounts whose lessons are stored at the same time. Their commits share the syncs of the log.
+const INTAKE_CONCURRENCY: usize = 32;
 /// Time between two sent messages of an account that a node takes as examples.
 const SENT_EXAMPLE_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// Octets of a sent message that are read. The submission does that work, so it must be short.
