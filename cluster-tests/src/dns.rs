@@ -33,6 +33,11 @@ impl NameServer {
 
     /// Starts the name server with this time to live for all records.
     pub fn start_with_ttl(ttl_seconds: u32) -> Self {
+        Self::start_at(0, ttl_seconds)
+    }
+
+    /// As [`Self::start_with_ttl`], on this port of 127.0.0.1. With 0, it chooses a free one.
+    pub fn start_at(port: u16, ttl_seconds: u32) -> Self {
         let runtime = tokio::runtime::Builder::new_multi_thread()
             .worker_threads(1)
             .enable_all()
@@ -44,7 +49,7 @@ impl NameServer {
         let (bound, address) = mpsc::channel();
         let served = Arc::clone(&zone);
         runtime.spawn(async move {
-            let (socket, listener) = bound_for_both().await;
+            let (socket, listener) = bound_for_both(port).await;
             let address = socket.local_addr().expect("a bound socket");
             let mut catalog = Catalog::new();
             catalog.upsert(LowerName::new(&Name::root()), vec![served]);
@@ -94,9 +99,9 @@ impl NameServer {
 }
 
 /// Binds the same port for UDP and TCP. If a port is free for UDP only, tries another one.
-async fn bound_for_both() -> (UdpSocket, TcpListener) {
+async fn bound_for_both(port: u16) -> (UdpSocket, TcpListener) {
     for _ in 0..100 {
-        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a socket");
+        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, port)).await.expect("a socket");
         let address = socket.local_addr().expect("a bound socket");
         if let Ok(listener) = TcpListener::bind(address).await {
             return (socket, listener);

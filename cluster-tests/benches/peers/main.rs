@@ -60,6 +60,7 @@ fn main() -> Result<ExitCode> {
             }
         }
     });
+    scenarios::day::measure(bench, data, &save);
     save()?;
     let book = book.into_inner();
     report::print(&book);
@@ -106,6 +107,9 @@ fn about(options: &Options, began: Instant) -> Value {
         "runs": options.runs,
         "seconds": options.seconds,
         "quick": options.is_quick,
+        "company": options.day.accounts,
+        "pace": options.day.pace,
+        "frontends": options.day.frontends,
         "ratio": "median of Sterna divided by the median of what `against` names",
     })
 }

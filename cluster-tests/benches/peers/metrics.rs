@@ -11,6 +11,8 @@ pub(crate) enum Goal {
     TimesOwn(&'static str, f64),
     /// The figure must be at most this value, in the figure's unit.
     AtMost(f64),
+    /// The figure must be at least this value, in the figure's unit.
+    AtLeast(f64),
     /// No target: the figure is only reported.
     Stated,
 }
@@ -224,6 +226,7 @@ impl Figure {
             Goal::AtMostTimesPeer(times) => format!("≤ {times}×"),
             Goal::TimesOwn(other, times) => format!("≥ {times}× {other}"),
             Goal::AtMost(most) => format!("≤ {most} {}", self.unit),
+            Goal::AtLeast(least) => format!("≥ {least} {}", self.unit),
             Goal::Stated => String::new(),
         }
     }

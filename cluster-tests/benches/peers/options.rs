@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail};
 
-use crate::scenarios::GROUPS;
+use crate::scenarios::{GROUPS, day};
 use crate::server::PeerKind;
 
 /// Help text, printed with each error in the arguments.
@@ -13,6 +13,7 @@ cargo bench -p sterna-cluster-tests --bench peers -- [options]
   --rows A,B      groups of figures to measure: disk smtp checks outgoing append fetch store search idle memory
                   cluster config written rss
                   attack crowd queue folder million directory growth growth-mail growth-rebuild growth-engines
+                  day day-delivery day-login day-backup day-fill day-large day-purge
                   (default: all before attack)
   --runs N        runs of each figure (default 3)
   --peers A,B     servers to compare with: none, or maildir sdbox hibernating indexing
@@ -23,6 +24,17 @@ cargo bench -p sterna-cluster-tests --bench peers -- [options]
   --quick         one short run with little data: tests the benchmark itself, not the speed
   --folder PATH   folder for all data, on the disk to measure (default: the system's temporary folder)
   --report PATH   file for the machine-readable report (default: target/bench/peers.json)
+For the groups of the day:
+  --forms A,B     one, plain (one server without JMAP, beside --peers indexing and --target), voters, foundationdb
+                  (default: all)
+  --frontends N   frontends of the three voters (default 2)
+  --company N     accounts, a multiple of 500; the load grows with them (default 10000)
+  --pace X        multiplies the rate of the load (default 1)
+  --target FILE   describes another server that is running already, see docs/develop/performance.md
+  --store PATH    folder of the large store, which is kept (default: a temporary one)
+  --messages N    messages in the large store (default 5000000)
+  --fill-seconds S  stops filling after this time; the next call continues
+  --memory MIB    limit of the server's memory for day-large, page cache included (default 1024)
 The environment variable STERNA_BIN names the server's binary (default: the one of this build).";
 
 /// What to measure, and how.
@@ -45,6 +57,7 @@ pub(crate) struct Options {
     /// File for the machine-readable report; `None`: `bench/peers.json` in Cargo's target folder.
     pub(crate) report: Option<PathBuf>,
     pub(crate) sizes: Sizes,
+    pub(crate) day: day::DayOptions,
 }
 
 /// Amounts of data and connections.
@@ -120,6 +133,7 @@ impl Options {
             folder: std::env::temp_dir(),
             report: None,
             sizes: FULL,
+            day: day::DayOptions::default(),
         };
         let mut arguments = arguments;
         while let Some(argument) = arguments.next() {
@@ -143,6 +157,10 @@ impl Options {
                 "--quick" => {
                     options.is_quick = true;
                     (options.runs, options.seconds, options.sizes) = (1, 0.3, QUICK);
+                    options.day.shrink();
+                }
+                name if day::DayOptions::NAMES.contains(&name) => {
+                    options.day.set(name, &value()?).with_context(|| format!("{name}\n{USAGE}"))?;
                 }
                 _ => bail!("unknown option {argument}\n{USAGE}"),
             }
@@ -152,8 +170,8 @@ impl Options {
 }
 
 fn group_named(name: &str) -> Result<&'static str> {
-    let found = GROUPS.iter().find(|group| group.name == name);
-    Ok(found.with_context(|| format!("--rows: unknown group {name:?}\n{USAGE}"))?.name)
+    let found = GROUPS.iter().map(|group| group.name).chain(day::GROUPS).find(|known| *known == name);
+    found.with_context(|| format!("--rows: unknown group {name:?}\n{USAGE}"))
 }
 
 fn peers_named(names: &str) -> Result<Vec<PeerKind>> {

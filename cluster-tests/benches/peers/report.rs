@@ -9,7 +9,7 @@ use std::time::Instant;
 use anyhow::Result;
 use serde_json::{Value, json};
 
-use crate::metrics::{FIGURES, Figure, Goal};
+use crate::metrics::{Figure, Goal};
 use crate::results::{BASELINE, BenchResults, CLUSTER, OWN, Spread};
 
 /// Prints a progress message with the time since the start.
@@ -20,7 +20,7 @@ pub(crate) fn progress(began: Instant, text: &str) {
 /// Prints all figures that have results, then the failures.
 pub(crate) fn print(book: &BenchResults) {
     println!("{:<68} {:<12}{:>34}  {:>8}  target", "figure", "server", "min / median / max", "ratio");
-    for figure in &FIGURES {
+    for figure in book.figures() {
         for (place, server) in book.servers(figure.key).into_iter().enumerate() {
             let Some(spread) = book.spread(figure.key, server) else { continue };
             let title = if place == 0 { format!("{}, {}", figure.title, figure.unit) } else { String::new() };
@@ -73,7 +73,7 @@ fn load(spread: &Spread) -> String {
 
 /// Writes `about`, all figures and the failures to `path`.
 pub(crate) fn write(book: &BenchResults, about: &Value, path: &Path) -> Result<()> {
-    let figures: Vec<Value> = FIGURES.iter().filter_map(|figure| figure_value(book, figure)).collect();
+    let figures: Vec<Value> = book.figures().filter_map(|figure| figure_value(book, figure)).collect();
     let failures: Vec<Value> = book
         .failures
         .iter()

@@ -25,6 +25,8 @@ pub(crate) struct Sample {
 #[derive(Debug, Default)]
 pub(crate) struct BenchResults {
     samples: BTreeMap<(&'static str, &'static str), Vec<Sample>>,
+    /// Figures that are not in [`FIGURES`], because the options decide which of them exist.
+    declared: Vec<Figure>,
     /// The server, the group and the error text of each failure.
     pub(crate) failures: Vec<(&'static str, &'static str, String)>,
 }
@@ -42,9 +44,24 @@ pub(crate) struct Spread {
 }
 
 impl BenchResults {
+    /// Returns all figures, in the order of the report.
+    pub(crate) fn figures(&self) -> impl Iterator<Item = &Figure> {
+        FIGURES.iter().chain(&self.declared)
+    }
+
+    /// Adds a figure at the end of the report, unless its key is known. Returns the key.
+    pub(crate) fn declare(&mut self, key: &str, title: &str, unit: &'static str, goal: Goal) -> &'static str {
+        if let Some(figure) = self.figures().find(|figure| figure.key == key) {
+            return figure.key;
+        }
+        let figure = Figure { key: key.to_owned().leak(), title: title.to_owned().leak(), unit, goal };
+        self.declared.push(figure);
+        figure.key
+    }
+
     /// Adds the result of one run.
     pub(crate) fn record(&mut self, key: &'static str, server: &'static str, value: f64, load: Option<Load>) {
-        debug_assert!(FIGURES.iter().any(|figure| figure.key == key), "{key} is not in FIGURES");
+        debug_assert!(self.figures().any(|figure| figure.key == key), "{key} is no figure");
         let sample = Sample { value, load };
         self.samples.entry((key, server)).or_default().push(sample);
     }
@@ -101,6 +118,7 @@ impl BenchResults {
             Goal::TimesPeer(times) | Goal::TimesOwn(_, times) => Some(self.ratio(figure)?.0 >= times),
             Goal::AtMostTimesPeer(times) => Some(self.ratio(figure)?.0 <= times),
             Goal::AtMost(most) => Some(own <= most),
+            Goal::AtLeast(least) => Some(own >= least),
             Goal::Stated => None,
         }
     }

@@ -14,7 +14,7 @@ pub(crate) struct Imap {
     wire: Wire,
     tag: u32,
     line: Vec<u8>,
-    /// Number of messages in the selected mailbox, from the last EXISTS response.
+    /// Number of messages in the selected mailbox, from the EXISTS and EXPUNGE responses.
     pub(crate) exists: u64,
     /// FETCH responses received so far.
     pub(crate) fetched: u64,
@@ -26,7 +26,11 @@ pub(crate) struct Imap {
 impl Imap {
     /// Connects and logs in.
     pub(crate) fn log_in(port: u16, tls: Option<&Arc<ClientConfig>>, user: usize) -> Result<Self> {
-        let wire = Wire::connect(port, tls)?;
+        Self::log_in_over(Wire::connect(port, tls)?, &address(user), PASSWORD)
+    }
+
+    /// Logs in on a new connection.
+    pub(crate) fn log_in_over(wire: Wire, login: &str, password: &str) -> Result<Self> {
         let mut imap = Self {
             wire,
             tag: 0,
@@ -40,7 +44,7 @@ impl Imap {
         if !imap.line.starts_with(b"* OK") {
             bail!("unexpected greeting: {}", imap.line.escape_ascii());
         }
-        imap.command(&format!("LOGIN {} \"{PASSWORD}\"", address(user)))?;
+        imap.command(&format!("LOGIN {login} \"{password}\""))?;
         Ok(imap)
     }
 
@@ -77,6 +81,7 @@ impl Imap {
         let word = |line: &[u8], at| line.split(|octet| *octet == b' ').nth(at).map(<[u8]>::to_vec);
         match word(&self.line, 2).as_deref() {
             Some(b"FETCH") => self.fetched += 1,
+            Some(b"EXPUNGE") => self.exists = self.exists.saturating_sub(1),
             Some(b"EXISTS") => {
                 let count = word(&self.line, 1).unwrap_or_default();
                 self.exists = str::from_utf8(&count)?.parse()?;
@@ -105,9 +110,15 @@ impl Imap {
 
     /// Returns the number of messages in a mailbox, which need not be selected.
     pub(crate) fn count(&mut self, mailbox: &str) -> Result<u64> {
-        self.command(&format!("STATUS {mailbox} (MESSAGES)"))?;
-        let count = self.answer.rsplit_once("(MESSAGES ").and_then(|(_, count)| count.strip_suffix(')'));
-        Ok(count.with_context(|| self.answer.clone())?.trim().parse()?)
+        self.status(mailbox, "MESSAGES")
+    }
+
+    /// Returns one item of a mailbox's status.
+    pub(crate) fn status(&mut self, mailbox: &str, item: &str) -> Result<u64> {
+        self.command(&format!("STATUS {mailbox} ({item})"))?;
+        let value =
+            self.answer.rsplit_once(&format!("({item} ")).and_then(|(_, value)| value.strip_suffix(')'));
+        Ok(value.with_context(|| self.answer.clone())?.trim().parse()?)
     }
 
     /// Returns the UIDs of the messages that match the search keys.

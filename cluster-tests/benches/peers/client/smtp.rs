@@ -2,63 +2,86 @@
 
 use std::net::Ipv4Addr;
 use std::path::Path;
+use std::sync::Arc;
 
 use anyhow::{Context as _, Result, bail};
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use rustls::ClientConfig;
 use sterna_cluster_tests::server::{PASSWORD, address};
 
 use super::wire::{Wire, trusting};
+
+/// The client's name, unless the caller gives one.
+const HOST: &str = "client.sender.test";
 
 /// A session after EHLO or LHLO.
 pub(crate) struct Smtp {
     wire: Wire,
     line: Vec<u8>,
     is_lmtp: bool,
+    /// The client's name in EHLO.
+    host: String,
 }
 
 impl Smtp {
     /// Connects and sends EHLO.
     pub(crate) fn connect(port: u16) -> Result<Self> {
-        Self::greet(Wire::connect(port, None)?, false)
+        Self::over(Wire::connect(port, None)?, HOST)
     }
 
     /// Connects from another loopback address and sends EHLO.
     pub(crate) fn connect_from(source: Ipv4Addr, port: u16) -> Result<Self> {
-        Self::greet(Wire::connect_from(source, port)?, false)
+        Self::over(Wire::connect_from(source, port)?, HOST)
     }
 
     /// Connects and logs in, without TLS.
     pub(crate) fn log_in(port: u16, account: &str) -> Result<Self> {
         let mut smtp = Self::connect(port)?;
-        let credentials = STANDARD.encode(format!("\0{}\0{PASSWORD}", address(account)));
-        smtp.wire.send(format!("AUTH PLAIN {credentials}\r\n").as_bytes())?;
-        smtp.expect(b"235").context("AUTH")?;
+        smtp.authenticate(&address(account), PASSWORD)?;
         Ok(smtp)
+    }
+
+    /// Logs in with AUTH PLAIN.
+    pub(crate) fn authenticate(&mut self, login: &str, password: &str) -> Result<()> {
+        let credentials = STANDARD.encode(format!("\0{login}\0{password}"));
+        self.wire.send(format!("AUTH PLAIN {credentials}\r\n").as_bytes())?;
+        self.expect(b"235").context("AUTH")
     }
 
     /// Connects and starts TLS, trusting the CA certificate in the file `authority`.
     pub(crate) fn connect_tls(port: u16, authority: &Path) -> Result<Self> {
-        let mut smtp = Self::connect(port)?;
-        smtp.wire.send(b"STARTTLS\r\n")?;
-        smtp.expect(b"220").context("STARTTLS")?;
-        smtp.wire = smtp.wire.start_tls(&trusting(authority)?)?;
-        smtp.wire.send(b"EHLO client.sender.test\r\n")?;
-        smtp.expect(b"250").map(|()| smtp)
+        Self::connect(port)?.start_tls(&trusting(authority)?)
+    }
+
+    /// Sends STARTTLS, does the handshake, and sends EHLO again.
+    pub(crate) fn start_tls(mut self, tls: &Arc<ClientConfig>) -> Result<Self> {
+        self.wire.send(b"STARTTLS\r\n")?;
+        self.expect(b"220").context("STARTTLS")?;
+        self.wire = self.wire.start_tls(tls)?;
+        self.hello()
     }
 
     /// Connects and sends LHLO.
     pub(crate) fn connect_lmtp(port: u16) -> Result<Self> {
-        Self::greet(Wire::connect(port, None)?, true)
+        Self::greet(Wire::connect(port, None)?, HOST, true)
     }
 
-    fn greet(wire: Wire, is_lmtp: bool) -> Result<Self> {
-        let mut smtp = Self { wire, line: Vec::new(), is_lmtp };
+    /// Sends EHLO with this host name on a new connection.
+    pub(crate) fn over(wire: Wire, host: &str) -> Result<Self> {
+        Self::greet(wire, host, false)
+    }
+
+    fn greet(wire: Wire, host: &str, is_lmtp: bool) -> Result<Self> {
+        let mut smtp = Self { wire, line: Vec::new(), is_lmtp, host: host.to_owned() };
         smtp.expect(b"220")?;
-        let hello = if is_lmtp { "LHLO client.sender.test\r\n" } else { "EHLO client.sender.test\r\n" };
-        smtp.wire.send(hello.as_bytes())?;
-        smtp.expect(b"250")?;
-        Ok(smtp)
+        smtp.hello()
+    }
+
+    fn hello(mut self) -> Result<Self> {
+        let verb = if self.is_lmtp { "LHLO" } else { "EHLO" };
+        self.wire.send(format!("{verb} {}\r\n", self.host).as_bytes())?;
+        self.expect(b"250").map(|()| self)
     }
 
     /// Sends one message. Returns an error unless the server accepts it for every recipient.

@@ -17,9 +17,9 @@ pub(crate) enum Kind {
 }
 
 /// Octets of each generated line, including CR LF.
-const LINE_OCTETS: usize = 78;
+pub(super) const LINE_OCTETS: usize = 78;
 /// Number of lines that are generated for each `Kind`. Messages are composed of these lines.
-const LINES: usize = 40_000;
+pub(super) const LINES: usize = 40_000;
 /// Maximum number of consecutive lines that are copied into a message at once.
 const PASSAGE_LINES: usize = 32;
 /// A word that no generated message contains.
@@ -29,6 +29,8 @@ pub(crate) const RARE_WORD: &str = "zyzzogeton";
 pub(crate) struct MessageGenerator {
     text: Vec<u8>,
     base64: Vec<u8>,
+    /// The words of the text, the most frequent first.
+    vocabulary: Vec<String>,
 }
 
 impl MessageGenerator {
@@ -59,7 +61,13 @@ impl MessageGenerator {
             base64.extend_from_slice(STANDARD.encode(octets).as_bytes());
             base64.extend_from_slice(b"\r\n");
         }
-        Self { text, base64 }
+        Self { text, base64, vocabulary }
+    }
+
+    /// Returns a word that about one in a thousand messages of 1 kB contains.
+    pub(crate) fn seldom_word(&self, random: &mut SmallRng) -> &str {
+        let words = &self.vocabulary[random.random_range(3_900..4_000)..];
+        words.iter().find(|word| word.len() >= 6).expect("half of the words are that long")
     }
 
     /// Writes a message to `out`. The message is up to one line shorter than `order.octets`.
@@ -88,6 +96,11 @@ impl MessageGenerator {
             number % 60,
         );
         self.write_lines(order.kind, order.octets.saturating_sub(out.len()), random, out);
+    }
+
+    /// Returns a line of text. `number` is below [`LINES`].
+    pub(super) fn line(&self, number: usize) -> &[u8] {
+        &self.text[number * LINE_OCTETS..][..LINE_OCTETS]
     }
 
     /// Appends whole lines of at most this many octets.

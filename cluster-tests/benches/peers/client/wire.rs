@@ -99,12 +99,18 @@ impl Wire {
     }
 
     /// Reads and discards this number of octets.
-    pub(crate) fn skip(&mut self, mut octets: usize) -> Result<()> {
+    pub(crate) fn skip(&mut self, octets: usize) -> Result<()> {
+        self.read(octets, |_| {})
+    }
+
+    /// Reads this number of octets, and passes them to `take` in pieces.
+    pub(crate) fn read(&mut self, mut octets: usize, mut take: impl FnMut(&[u8])) -> Result<()> {
         while octets > 0 {
             if self.start == self.end {
                 self.fill()?;
             }
             let step = octets.min(self.end - self.start);
+            take(&self.buffer[self.start..self.start + step]);
             self.start += step;
             octets -= step;
         }

@@ -67,3 +67,19 @@ pub(crate) fn drop_caches() -> bool {
     rustix::fs::sync();
     fs::write("/proc/sys/vm/drop_caches", "3\n").is_ok()
 }
+
+/// Drops the files below `folder` from the page cache. No program may write to them meanwhile.
+pub(crate) fn drop_from_cache(folder: &Path) -> Result<()> {
+    for entry in fs::read_dir(folder)? {
+        let entry = entry?;
+        if entry.file_type()?.is_dir() {
+            drop_from_cache(&entry.path())?;
+        } else {
+            let file = File::open(entry.path())?;
+            // The kernel keeps pages that it has not written yet.
+            file.sync_data()?;
+            rustix::fs::fadvise(&file, 0, None, rustix::fs::Advice::DontNeed)?;
+        }
+    }
+    Ok(())
+}

@@ -57,7 +57,11 @@ impl Times {
 impl Meter {
     /// Starts a measurement.
     pub(crate) fn start(server: &dyn Server) -> Self {
-        let roots = server.roots();
+        Self::of(server.roots())
+    }
+
+    /// Starts a measurement of the server that consists of these processes and their descendants.
+    pub(crate) fn of(roots: Vec<u32>) -> Self {
         let server_s = cpu_seconds(&roots);
         let client_s = own_seconds();
         Self { machine: Times::now(), roots, server_s, client_s }

@@ -58,6 +58,21 @@ pub(crate) fn written_octets(roots: &[u32]) -> u64 {
     tree(roots).into_iter().map(written).sum()
 }
 
+/// Returns the octets written to disk by the running threads of a process with a name that begins with one of
+/// `prefixes`.
+pub(crate) fn written_by_threads(pid: u32, prefixes: &[&str]) -> u64 {
+    let threads = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
+    let written = |thread: fs::DirEntry| {
+        let read = |file| fs::read_to_string(thread.path().join(file)).unwrap_or_default();
+        let name = read("comm");
+        prefixes
+            .iter()
+            .any(|prefix| name.starts_with(prefix))
+            .then(|| number_after(&read("io"), "write_bytes:"))
+    };
+    threads.filter_map(written).sum()
+}
+
 /// Memory of processes, in octets.
 #[derive(Debug, Clone, Copy, Default)]
 pub(crate) struct Memory {

@@ -8,6 +8,7 @@ mod cold;
 mod config;
 mod context;
 mod crowd;
+pub(crate) mod day;
 mod deliver;
 mod directory;
 mod disk;

@@ -9,6 +9,7 @@ use std::path::Path;
 use anyhow::Result;
 
 use super::peer::PeerKind;
+use super::postfix::Submission;
 use super::target::{PASSWORD, Ports};
 use crate::client::mixed_mail::SCRIPT;
 use sterna_cluster_tests::certificates::Certificates;
@@ -16,16 +17,25 @@ use sterna_cluster_tests::certificates::Certificates;
 /// User id and group id that own the mailboxes. These ids need no entry in `/etc/passwd`.
 pub(super) const OWNER: u32 = 5000;
 
+/// The users, and what they do besides reading mail.
+pub(crate) struct Users {
+    pub(crate) count: usize,
+    /// Whether each has a mail filter with [`PeerKind::Indexing`].
+    pub(crate) have_filter: bool,
+    /// How they send mail, if they do.
+    pub(crate) submission: Option<Submission>,
+}
+
 /// Writes the configuration `folder/dovecot.conf` and the list of users.
 pub(super) fn write(
     folder: &Path,
     kind: PeerKind,
     ports: Ports,
     certificates: &Certificates,
-    users: usize,
+    users: &Users,
 ) -> Result<()> {
     let mut passwords = String::new();
-    for user in 0..users {
+    for user in 0..users.count {
         writeln!(passwords, "user{user}:{{PLAIN}}{PASSWORD}::::::")?;
     }
     fs::write(folder.join("passwd"), passwords)?;
@@ -35,14 +45,25 @@ pub(super) fn write(
     };
     let mut text = common(folder, location, ports, certificates);
     text += if kind == PeerKind::Hibernating { HIBERNATING } else { TUNED };
+    if let Some(submission) = &users.submission {
+        text += &serving_logins(submission.login_port);
+    }
     if kind == PeerKind::Indexing {
+        text += INDEXING;
+    }
+    if kind == PeerKind::Indexing && users.have_filter {
         // The owner of the mail can write the compiled script into this folder.
         let script = folder.join("mail/main.sieve");
         fs::write(&script, SCRIPT)?;
-        write!(text, "{INDEXING}plugin {{\n  sieve_default = {}\n}}\n", script.display())?;
+        write!(text, "{SIEVE}plugin {{\n  sieve_default = {}\n}}\n", script.display())?;
     }
     fs::write(folder.join("dovecot.conf"), text)?;
     Ok(())
+}
+
+/// Returns the settings with which Dovecot checks passwords for Postfix on this port.
+fn serving_logins(port: u16) -> String {
+    format!("service auth {{\n  inet_listener {{\n    port = {port}\n  }}\n}}\n")
 }
 
 fn common(folder: &Path, location: &str, ports: Ports, certificates: &Certificates) -> String {
@@ -146,11 +167,14 @@ service imap-hibernate {
 }
 ";
 
-/// Settings for Sieve and for an index of each new message. Like Sterna's, it finds parts of words.
-const INDEXING: &str = "mail_plugins = fts fts_xapian
-protocol lmtp {
+/// Settings for Sieve, to follow [`INDEXING`].
+const SIEVE: &str = "protocol lmtp {
   mail_plugins = fts fts_xapian sieve
 }
+";
+
+/// Settings for an index of each new message. Like Sterna's, it finds parts of words.
+const INDEXING: &str = "mail_plugins = fts fts_xapian
 plugin {
   fts = xapian
   fts_xapian = partial=3 full=20

@@ -13,6 +13,7 @@ use sterna_cluster_tests::certificates::{self, Certificates};
 use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::server::HOST_NAME;
 
+use super::dovecot::Users;
 use super::target::{Ports, Server};
 use super::{dovecot, postfix};
 use crate::client::imap::Imap;
@@ -71,6 +72,11 @@ pub(crate) struct Peer {
 impl Peer {
     /// Writes the configuration of Postfix and Dovecot below `folder`, and starts both servers.
     pub(crate) fn start(folder: &Path, kind: PeerKind, users: usize) -> Result<Self> {
+        Self::start_for(folder, kind, &Users { count: users, have_filter: true, submission: None })
+    }
+
+    /// As [`Self::start`], for users with other needs.
+    pub(crate) fn start_for(folder: &Path, kind: PeerKind, users: &Users) -> Result<Self> {
         if !rustix::process::geteuid().is_root() {
             bail!("Postfix and Dovecot need root: run as root, or measure Sterna alone with --peers none");
         }
@@ -83,7 +89,7 @@ impl Peer {
         let ports = Ports { smtp: free_port(), lmtp: free_port(), imap: free_port(), imaps: free_port() };
         std::os::unix::fs::chown(folder.join("dovecot/mail"), Some(dovecot::OWNER), Some(dovecot::OWNER))?;
         dovecot::write(&folder.join("dovecot"), kind, ports, &certificates, users)?;
-        postfix::write(&folder.join("postfix"), ports, &certificates)?;
+        postfix::write(&folder.join("postfix"), ports, &certificates, users.submission.as_ref())?;
         let chown = Command::new("chown").arg("postfix").arg(folder.join("postfix/data")).status()?;
         if !chown.success() {
             bail!("cannot chown the Postfix data folder to the user `postfix`");

@@ -9,15 +9,34 @@ use sterna_cluster_tests::certificates::Certificates;
 
 use super::target::Ports;
 
+/// What Postfix needs to take mail from users, and to send it on.
+#[derive(Debug, Clone)]
+pub(crate) struct Submission {
+    /// Port for submission with implicit TLS.
+    pub(crate) port: u16,
+    /// Port on which Dovecot checks passwords for Postfix.
+    pub(crate) login_port: u16,
+    /// Port of the server that takes all mail for other domains.
+    pub(crate) relay_port: u16,
+    /// Further domains of the users.
+    pub(crate) domains: Vec<String>,
+}
+
 /// Writes the configuration below `folder`. Pass `folder/etc` to `postfix -c` to use it.
-pub(super) fn write(folder: &Path, ports: Ports, certificates: &Certificates) -> Result<()> {
+pub(super) fn write(
+    folder: &Path,
+    ports: Ports,
+    certificates: &Certificates,
+    submission: Option<&Submission>,
+) -> Result<()> {
     fs::create_dir_all(folder.join("etc"))?;
     fs::create_dir_all(folder.join("spool"))?;
     let Ports { smtp, lmtp, .. } = ports;
     let folder_text = folder.display();
     let key = certificates.key.display();
     let certificate = certificates.certificate.display();
-    let main = format!(
+    let domains = submission.map(|submission| submission.domains.join(" ")).unwrap_or_default();
+    let mut main = format!(
         "compatibility_level = 3.6
 queue_directory = {folder_text}/spool
 data_directory = {folder_text}/data
@@ -36,7 +55,7 @@ mydomain = example.test
 mydestination =
 local_recipient_maps =
 mynetworks =
-virtual_mailbox_domains = example.test
+virtual_mailbox_domains = example.test {domains}
 virtual_mailbox_maps = static:ok
 virtual_transport = lmtp:inet:127.0.0.1:{lmtp}
 disable_dns_lookups = yes
@@ -58,10 +77,19 @@ alias_maps =
 alias_database =
 "
     );
+    let mut master = format!("127.0.0.1:{smtp} inet n - n - - smtpd\n{SERVICES}");
+    if let Some(Submission { port, login_port, relay_port, .. }) = submission {
+        main +=
+            &format!("relayhost = [127.0.0.1]:{relay_port}\nsmtpd_sasl_path = inet:127.0.0.1:{login_port}\n");
+        master += &format!("127.0.0.1:{port} inet n - n - - smtpd {SUBMISSION}\n");
+    }
     fs::write(folder.join("etc/main.cf"), main)?;
-    fs::write(folder.join("etc/master.cf"), format!("127.0.0.1:{smtp} inet n - n - - smtpd\n{SERVICES}"))?;
+    fs::write(folder.join("etc/master.cf"), master)?;
     Ok(())
 }
+
+const SUBMISSION: &str = "-o smtpd_tls_wrappermode=yes -o smtpd_sasl_auth_enable=yes -o smtpd_sasl_type=dovecot \
+-o smtpd_relay_restrictions=permit_sasl_authenticated,reject";
 
 const SERVICES: &str = "\
 pickup unix n - n 60 1 pickup
