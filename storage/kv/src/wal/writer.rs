@@ -34,9 +34,8 @@ pub(super) struct Writer {
     pub(super) has_failed: bool,
 }
 
-/// How long the log's thread has no job before it writes a sync marker. Appends on other threads are no jobs,
-/// so a steady flow of them costs one marker and two wake-ups in each such interval.
-const SYNC_MARKER_DELAY: Duration = Duration::from_millis(100);
+/// How long the log's thread has no job before it writes a sync marker.
+const SYNC_MARKER_DELAY: Duration = Duration::from_millis(20);
 
 /// The file that entries are appended to.
 pub(super) struct ActiveSegment {
