@@ -57,6 +57,7 @@ pub use listener::{Listener, TlsMode};
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub use proxy_header::check as check_proxy_header;
 pub use proxy_protocol::ProxyProtocol;
+pub use record_socket::RecordSocket;
 pub use tls::{LoadedFiles, ServerTls, certified_key, crypto_provider, load_certificate};
 pub use tls_challenge::{CHALLENGE_PROTOCOL, ChallengeResponder};
 pub use verified_tls::VerifiedTls;

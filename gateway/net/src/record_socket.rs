@@ -15,14 +15,15 @@ const RECORD_READ_OCTETS: usize = 16 * 1024 + 64;
 
 /// A socket that is read in pieces of up to one TLS record.
 #[derive(Debug)]
-pub(super) struct RecordSocket<S = TcpStream> {
+pub struct RecordSocket<S = TcpStream> {
     socket: S,
     /// What the last read has returned beyond the caller's buffer.
     rest: Bytes,
 }
 
 impl<S> RecordSocket<S> {
-    pub(super) fn new(socket: S) -> Self {
+    /// Wraps a socket before its TLS handshake.
+    pub fn new(socket: S) -> Self {
         Self { socket, rest: Bytes::new() }
     }
 }

@@ -11,10 +11,9 @@ use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use rustls::ServerConfig;
 use rustls::server::Acceptor;
-use sterna_gateway_net::{Connection, ConnectionLimits, Drain, Listener, Stream, TlsMode};
+use sterna_gateway_net::{Connection, ConnectionLimits, Drain, Listener, RecordSocket, Stream, TlsMode};
 use sterna_storage_raft::{NodeId, RequestHandler};
 use sterna_storage_types::{Timestamp, boxed};
-use tokio::io::BufReader;
 use tokio::sync::mpsc;
 use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::server::TlsStream;
@@ -28,7 +27,6 @@ use crate::pki::certificate::CertificateInfo;
 use crate::pki::credentials::CurrentCertificate;
 use crate::pki::identity::Incarnation;
 use crate::pki::tls;
-use crate::rpc::buffered::buffered;
 use crate::rpc::connect::{
     CALL_WINDOW_OCTETS, CONNECTION_WINDOW_OCTETS, FRAME_OCTETS, PING_INTERVAL, PING_TIMEOUT,
 };
@@ -126,7 +124,7 @@ impl RpcServer {
         &self,
         connection: Connection,
         mut guest: PendingConnection,
-    ) -> Result<Option<TlsStream<BufReader<Stream>>>, String> {
+    ) -> Result<Option<TlsStream<RecordSocket<Stream>>>, String> {
         let peer = connection.peer;
         let received = async {
             let shaking = Box::pin(self.handshake(connection.stream));
@@ -147,8 +145,8 @@ impl RpcServer {
 
     /// Selects the TLS configuration by the client's ALPN protocol. There is one protocol each for calls,
     /// for join requests, and for nodes that authenticate with the cluster's secret.
-    async fn handshake(&self, stream: Stream) -> Result<TlsStream<BufReader<Stream>>, String> {
-        let hello = LazyConfigAcceptor::new(Acceptor::default(), buffered(stream))
+    async fn handshake(&self, stream: Stream) -> Result<TlsStream<RecordSocket<Stream>>, String> {
+        let hello = LazyConfigAcceptor::new(Acceptor::default(), RecordSocket::new(stream))
             .await
             .map_err(|error| error_chain(&error))?;
         let offers = |protocol: &[u8]| {
@@ -166,7 +164,7 @@ impl RpcServer {
     /// certificate of either side expires, or when the shutdown starts.
     async fn serve_node(
         &self,
-        stream: TlsStream<BufReader<Stream>>,
+        stream: TlsStream<RecordSocket<Stream>>,
         peer: std::net::SocketAddr,
     ) -> Result<(), String> {
         let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());

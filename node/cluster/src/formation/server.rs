@@ -11,10 +11,9 @@ use hyper::body::Incoming;
 use hyper::{Request, Response, StatusCode};
 use rustls::ServerConfig;
 use sterna_gateway_net::log_rate_limit::LogRateLimit;
-use sterna_gateway_net::{Connection, Stream};
+use sterna_gateway_net::{Connection, RecordSocket, Stream};
 use sterna_storage_raft::cluster::ClusterId;
 use sterna_storage_types::{Error, Timestamp};
-use tokio::io::BufReader;
 use tokio::sync::Semaphore;
 use tokio_rustls::TlsAcceptor;
 use tokio_rustls::server::TlsStream;
@@ -24,7 +23,6 @@ use super::secret::{ConnectionId, SecretFile, Side};
 use crate::join::admission::Registrar;
 use crate::join::server::{CONCURRENT_JOINS, JOIN_REQUEST_OCTETS, REFUSALS_LOG_INTERVAL};
 use crate::pki::tls;
-use crate::rpc::buffered::buffered;
 use crate::rpc::handshake::{self, error_chain};
 use crate::rpc::single_request;
 
@@ -72,7 +70,7 @@ impl FormationServer {
     /// Serves an accepted TCP connection, on a node that has no cluster yet.
     pub(crate) async fn accept(self: Arc<Self>, connection: Connection) {
         let peer = connection.peer;
-        let shaken = TlsAcceptor::from(self.tls.clone()).accept(buffered(connection.stream));
+        let shaken = TlsAcceptor::from(self.tls.clone()).accept(RecordSocket::new(connection.stream));
         let served = match tokio::time::timeout(CLUSTER_HANDSHAKE, shaken).await {
             Ok(Ok(stream)) => self.serve(stream, peer).await,
             Ok(Err(error)) => Err(error_chain(&error)),
@@ -86,7 +84,7 @@ impl FormationServer {
     /// Serves one connection: a single question.
     pub(crate) async fn serve(
         self: &Arc<Self>,
-        stream: TlsStream<BufReader<Stream>>,
+        stream: TlsStream<RecordSocket<Stream>>,
         peer: SocketAddr,
     ) -> Result<(), String> {
         let connection = ConnectionId::of_server(stream.get_ref().1).map_err(|error| error_chain(&error))?;

@@ -8,10 +8,9 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::{Request, Response, StatusCode};
-use sterna_gateway_net::Stream;
 use sterna_gateway_net::log_rate_limit::LogRateLimit;
+use sterna_gateway_net::{RecordSocket, Stream};
 use sterna_storage_types::{Error, Timestamp};
-use tokio::io::BufReader;
 use tokio::sync::Semaphore;
 use tokio_rustls::server::TlsStream;
 
@@ -43,7 +42,7 @@ impl JoinServer {
     /// Serves one connection: a single request.
     pub(crate) async fn serve(
         self: &Arc<Self>,
-        stream: TlsStream<BufReader<Stream>>,
+        stream: TlsStream<RecordSocket<Stream>>,
         peer: SocketAddr,
     ) -> Result<(), String> {
         let door = self.clone();

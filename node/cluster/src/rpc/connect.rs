@@ -10,16 +10,15 @@ use hyper::{Request, Response, StatusCode, Uri, body::Incoming};
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use rustls::ClientConfig;
+use sterna_gateway_net::RecordSocket;
 use sterna_gateway_net::log_rate_limit::LogRateLimit;
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::NodeAddress;
 use sterna_storage_types::Timestamp;
-use tokio::io::BufReader;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
 
-use super::buffered::buffered;
 use super::connected_nodes::DUPLICATE_WARNING_TTL;
 use super::connection::{CALLS_IN_FLIGHT, HELLO_OCTETS};
 use super::handshake::{self, Hello, error_chain};
@@ -114,7 +113,7 @@ impl Dialer {
     }
 
     /// Starts HTTP/2 on a TLS connection to the node `to`, and completes the [`Hello`] handshake.
-    async fn greet(&self, to: NodeId, stream: TlsStream<BufReader<TcpStream>>) -> Result<Sender, String> {
+    async fn greet(&self, to: NodeId, stream: TlsStream<RecordSocket<TcpStream>>) -> Result<Sender, String> {
         let mut sender = start_http(stream).await?;
         let data = self.peers.stated().statement_to(to);
         let greeting = Hello::new(self.incarnation).at(self.address.clone()).with_data(data).write();
@@ -144,15 +143,15 @@ pub(crate) async fn connect(address: &NodeAddress, config: ClientConfig) -> Resu
 pub(crate) async fn connect_tls(
     address: &NodeAddress,
     config: ClientConfig,
-) -> Result<TlsStream<BufReader<TcpStream>>, String> {
+) -> Result<TlsStream<RecordSocket<TcpStream>>, String> {
     let socket = connect_any(address).await?;
     socket.set_nodelay(true).map_err(|error| error.to_string())?;
     let connector = TlsConnector::from(Arc::new(config));
-    connector.connect(tls::any_name(), buffered(socket)).await.map_err(|error| error_chain(&error))
+    connector.connect(tls::any_name(), RecordSocket::new(socket)).await.map_err(|error| error_chain(&error))
 }
 
 /// Starts HTTP/2 on a TLS connection.
-pub(crate) async fn start_http(stream: TlsStream<BufReader<TcpStream>>) -> Result<Sender, String> {
+pub(crate) async fn start_http(stream: TlsStream<RecordSocket<TcpStream>>) -> Result<Sender, String> {
     let mut builder = Builder::new(TokioExecutor::new());
     builder
         .timer(TokioTimer::new())

@@ -1,6 +1,5 @@
 //! Calls between nodes.
 
-pub(crate) mod buffered;
 pub(crate) mod call_queue;
 pub mod client;
 pub(crate) mod connect;

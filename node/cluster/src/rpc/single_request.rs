@@ -13,8 +13,7 @@ use hyper::server::conn::http2::Builder;
 use hyper::service::service_fn;
 use hyper::{Request, Response};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use sterna_gateway_net::Stream;
-use tokio::io::BufReader;
+use sterna_gateway_net::{RecordSocket, Stream};
 use tokio::sync::Notify;
 use tokio_rustls::server::TlsStream;
 
@@ -29,7 +28,7 @@ const JOIN_LEAVE: Duration = Duration::from_secs(1);
 
 /// Passes the request to `handler`, with a flag that says whether it is the first request on this connection.
 /// After the response the client has `JOIN_LEAVE` to disconnect.
-pub(crate) async fn serve<H, F>(stream: TlsStream<BufReader<Stream>>, handler: H) -> Result<(), String>
+pub(crate) async fn serve<H, F>(stream: TlsStream<RecordSocket<Stream>>, handler: H) -> Result<(), String>
 where
     H: Fn(Request<Incoming>, bool) -> F + Send + Sync + 'static,
     F: Future<Output = Response<Full<Bytes>>> + Send + 'static,

@@ -14,7 +14,7 @@ use http_body_util::{BodyExt, Full, Limited};
 use hyper::body::Incoming;
 use hyper::{Request, Response, StatusCode};
 use parking_lot::Mutex;
-use sterna_gateway_net::{Connection, ConnectionLimits, Drain, Listener, TlsMode};
+use sterna_gateway_net::{Connection, ConnectionLimits, Drain, Listener, RecordSocket, TlsMode};
 use sterna_node_config::data_folder;
 use sterna_storage_kv::durable_fs;
 use sterna_storage_raft::cluster::ClusterId;
@@ -25,7 +25,6 @@ use super::protocol::{Proven, Question, Standing};
 use crate::formation::secret::{ConnectionId, SecretFile, Side};
 use crate::formation::server::CLUSTER_HANDSHAKE;
 use crate::pki::tls;
-use crate::rpc::buffered::buffered;
 use crate::rpc::handshake::{error_chain, where_wrong};
 use crate::rpc::pending::PendingConnections;
 use crate::rpc::single_request;
@@ -102,7 +101,8 @@ impl Witness {
     async fn serve(self: Arc<Self>, connection: Connection) -> Result<(), String> {
         let deadline = Instant::now() + QUESTION_AGE;
         let stream =
-            tokio::time::timeout(CLUSTER_HANDSHAKE, self.tls.accept(buffered(connection.stream))).await;
+            tokio::time::timeout(CLUSTER_HANDSHAKE, self.tls.accept(RecordSocket::new(connection.stream)))
+                .await;
         let stream =
             stream.map_err(|_| "the TLS handshake timed out")?.map_err(|error| error_chain(&error))?;
         let id = Arc::new(ConnectionId::of_server(stream.get_ref().1).map_err(|error| error_chain(&error))?);
