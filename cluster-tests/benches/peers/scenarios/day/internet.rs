@@ -35,7 +35,11 @@ impl Internet {
             names.add_host_name(stranger.source(), &stranger.host());
         }
         let sink_port = target.map_or_else(free_port, |target| target.sink);
-        Ok(Self { names, sink: Sinks::start([Ipv4Addr::LOCALHOST].into_iter(), sink_port)?, sink_port })
+        // Sterna and Postfix send to 127.0.0.1, also beside a target with another address.
+        let other =
+            target.and_then(|target| target.sink_address).filter(|other| *other != Ipv4Addr::LOCALHOST);
+        let sink = Sinks::start([Ipv4Addr::LOCALHOST].into_iter().chain(other), sink_port)?;
+        Ok(Self { names, sink, sink_port })
     }
 }
 

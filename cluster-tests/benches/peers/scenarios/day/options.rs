@@ -1,5 +1,6 @@
 //! The options of the day, and the file that describes a server by address.
 
+use std::net::Ipv4Addr;
 use std::path::PathBuf;
 
 use anyhow::{Context as _, Result, bail, ensure};
@@ -48,6 +49,8 @@ pub(super) struct Target {
     pub(super) dns: u16,
     /// Port to which it sends all mail for other domains.
     pub(super) sink: u16,
+    /// Address of that port, for a server that refuses to send to 127.0.0.1. It must be one of this host.
+    pub(super) sink_address: Option<Ipv4Addr>,
 }
 
 /// See [`crate::options::USAGE`].
