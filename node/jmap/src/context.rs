@@ -22,6 +22,7 @@ use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::permits::Permits;
 use crate::protocol::request_budget::JMAP_WAIT;
+use crate::store::folder_cache::FolderCache;
 use crate::web_push::PushClient;
 
 /// Maximum concurrent requests of one account on one node. Further requests wait.
@@ -85,6 +86,7 @@ pub struct JmapContext {
     pub(crate) domain_states: DomainStates,
     /// The states of session objects, by a hash of their inputs.
     pub(crate) session_states: Cache<[u8; 32], Value>,
+    pub(crate) folders: FolderCache,
     requests: Permits<AccountId>,
     uploads: Permits<AccountId>,
     sockets: Permits<AccountId>,
@@ -98,6 +100,7 @@ impl JmapContext {
             config,
             domain_states: DomainStates::default(),
             session_states: Cache::new(CACHED_SESSION_STATES),
+            folders: FolderCache::new(),
             requests: Permits::new(JMAP_CONCURRENT_REQUESTS),
             uploads: Permits::new(JMAP_CONCURRENT_UPLOADS),
             sockets: Permits::new(JMAP_SOCKETS),

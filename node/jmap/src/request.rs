@@ -86,13 +86,14 @@ impl<'c> Request<'c> {
     /// Opens the mailboxes and Emails of the account that the user may see.
     pub(crate) async fn mail(&self) -> MethodResult<Mail> {
         self.budget.pause().await;
-        Ok(self.passed.open(self.store(), self.viewer()).await?)
+        Ok(self.passed.open(self.store(), &self.context.folders, self.viewer()).await?)
     }
 
     /// Like [`Self::mail`], for the states after a change. Does not fail if the change was too large to be
     /// indexed at once.
     pub(crate) async fn recent_mail(&self) -> MethodResult<Mail> {
-        Ok(Mail::recent(self.store(), self.viewer()).await?)
+        let folders = self.context.folders.read_for(self.store(), self.viewer()).await?;
+        Ok(Mail::recent(self.store(), self.viewer(), folders).await?)
     }
 
     /// Like [`ids::resolve`], for the objects that this request has created.

@@ -189,7 +189,7 @@ impl Feed {
             self.states.retain(|account| account != viewer.account);
             return Ok(());
         }
-        let mail = Mail::of_folders(&self.store, viewer, folders).await?;
+        let mail = Mail::of_folders(&self.store, viewer, folders.into()).await?;
         self.states.set(viewer.account, "Email", mail.email_state());
         self.states.set(viewer.account, "Thread", mail.thread_state());
         self.states.set(viewer.account, "Mailbox", mail.mailbox_state().encode());

@@ -5,6 +5,7 @@
 //! (RFC 8621 §4.1.1).
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 pub(crate) use sterna_storage_mail::mailstore::MessageCopy;
 use sterna_storage_mail::mailstore::{
@@ -28,31 +29,30 @@ const INDEXED_OCTETS: usize = 1024;
 
 /// The mailboxes and Emails of an account, as a user sees them.
 pub(crate) struct Mail {
-    pub(crate) folders: Folders,
+    pub(crate) folders: Arc<Folders>,
     pub(crate) index: EmailIndex,
 }
 
 impl Mail {
     /// Opens the mail with all acknowledged changes. Fails with `Overloaded` while the index lacks very many.
     pub(crate) async fn open(store: &MailStore, viewer: Viewer) -> Result<Self> {
-        Self::of_folders(store, viewer, Folders::read_for(store, viewer).await?).await
+        Self::of_folders(store, viewer, Arc::new(Folders::read_for(store, viewer).await?)).await
     }
 
     /// Like [`Self::open`], with the mailboxes that the caller has just read.
-    pub(crate) async fn of_folders(store: &MailStore, viewer: Viewer, folders: Folders) -> Result<Self> {
+    pub(crate) async fn of_folders(store: &MailStore, viewer: Viewer, folders: Arc<Folders>) -> Result<Self> {
         Box::pin(Self::open_with(store, viewer, folders, true)).await
     }
 
-    /// Like [`Self::open`], but accepts an index that lacks changes. Its states report them later.
-    pub(crate) async fn recent(store: &MailStore, viewer: Viewer) -> Result<Self> {
-        let folders = Folders::read_for(store, viewer).await?;
+    /// Like [`Self::of_folders`], but accepts an index that lacks changes. Its states report them later.
+    pub(crate) async fn recent(store: &MailStore, viewer: Viewer, folders: Arc<Folders>) -> Result<Self> {
         Box::pin(Self::open_with(store, viewer, folders, false)).await
     }
 
     async fn open_with(
         store: &MailStore,
         viewer: Viewer,
-        mut folders: Folders,
+        mut folders: Arc<Folders>,
         must_be_current: bool,
     ) -> Result<Self> {
         let view = view_of(viewer, &folders);
@@ -66,7 +66,7 @@ impl Mail {
                 || folders.of(id).is_some_and(|one| one.mailbox.uid_validity == uid_validity)
         };
         if !index.mailboxes().all(is_known) {
-            folders = Folders::read_for(store, viewer).await?;
+            folders = Arc::new(Folders::read_for(store, viewer).await?);
         }
         Ok(Self { folders, index })
     }
@@ -114,7 +114,7 @@ pub(crate) async fn read_indexed(
 /// Returns about the memory of a list of copies. Neighbours with equal flags share them.
 fn copies_octets(copies: &[MessageCopy]) -> usize {
     let keywords = |flags: &Flags| flags.keywords.iter().map(|one| 64 + one.as_str().len()).sum::<usize>();
-    let groups = copies.chunk_by(|one, next| std::sync::Arc::ptr_eq(&one.flags, &next.flags));
+    let groups = copies.chunk_by(|one, next| Arc::ptr_eq(&one.flags, &next.flags));
     2 * size_of_val(copies) + groups.map(|group| keywords(&group[0].flags)).sum::<usize>()
 }
 

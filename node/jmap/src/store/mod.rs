@@ -7,6 +7,7 @@ pub(crate) mod blobs;
 pub(crate) mod counts;
 pub(crate) mod email_state;
 pub(crate) mod emails;
+pub(crate) mod folder_cache;
 pub(crate) mod folders;
 pub(crate) mod passed_mail;
 pub(crate) mod state;

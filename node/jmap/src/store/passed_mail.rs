@@ -1,5 +1,5 @@
-//! Passes the opened mail of an account from one reading call of a request to the next. Opening it compares all
-//! mailboxes with the index, which costs more than most calls.
+//! Passes the opened mail of an account from one reading call of a request to the next. Opening it takes round
+//! trips, and after a change compares all mailboxes with the index.
 
 use std::time::Duration;
 
@@ -9,6 +9,7 @@ use sterna_storage_types::Result;
 use tokio::time::Instant;
 
 use super::emails::Mail;
+use super::folder_cache::FolderCache;
 use super::folders::Viewer;
 
 /// How long opened mail is used again. Most of the lifetime of its transaction must be left for the next call.
@@ -37,11 +38,11 @@ impl PassedMail {
     }
 
     /// Returns the mail that the previous call has left, or else opens it.
-    pub(crate) async fn open(&self, store: &MailStore, viewer: Viewer) -> Result<Mail> {
+    pub(crate) async fn open(&self, store: &MailStore, cache: &FolderCache, viewer: Viewer) -> Result<Mail> {
         if let Some(mail) = self.take(viewer) {
             return Ok(*mail);
         }
-        Mail::open(store, viewer).await
+        Mail::of_folders(store, viewer, cache.read_for(store, viewer).await?).await
     }
 
     /// Takes the offered mail if it fits. Otherwise notes the time, since the caller then opens the mail.
@@ -80,7 +81,7 @@ mod tests {
     async fn reads(engine: &CountingEngine, store: &MailStore, passed: &PassedMail) -> bool {
         engine.take();
         passed.begin_call(false);
-        passed.leave(passed.open(store, Viewer::owner(ACCOUNT)).await.expect("opens"));
+        passed.leave(passed.open(store, &FolderCache::new(), Viewer::owner(ACCOUNT)).await.expect("opens"));
         engine.take().keys_read > 0
     }
 

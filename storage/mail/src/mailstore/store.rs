@@ -11,6 +11,7 @@ use sterna_storage_types::{AccountId, Cache, DomainId, Error, MailboxId, Mailbox
 
 use super::delivery_batches::DeliveryBatches;
 use super::email_records::records::DescribeEmail;
+use super::email_records::remembered::CurrentIndexes;
 use super::locks::MailboxLocks;
 use super::quota::{DOMAIN_USAGES, QuotaHeadroom, USED_OCTETS, domain_octets};
 use super::recent_marks::RecentMarks;
@@ -85,6 +86,7 @@ pub(super) struct Inner {
     pub(super) bulk_insert_locks: Arc<MailboxLocks>,
     // Locks of accounts whose index of Emails is being written.
     pub(super) email_index_locks: Arc<MailboxLocks>,
+    pub(super) current_indexes: CurrentIndexes,
     // Distinguishes this process's bulk inserts from those of an earlier process.
     pub(super) incarnation: u64,
     pub(super) lanes: DeliveryBatches,
@@ -118,6 +120,7 @@ impl MailStore {
             locks: Arc::default(),
             bulk_insert_locks: Arc::default(),
             email_index_locks: Arc::default(),
+            current_indexes: CurrentIndexes::new(),
             incarnation: rand::random::<u64>() | 1,
             lanes: DeliveryBatches::default(),
             messages_stored: AtomicU64::new(0),

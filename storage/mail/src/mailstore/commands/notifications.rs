@@ -2,14 +2,14 @@
 
 use bytes::Bytes;
 use futures::future::select_all;
-use sterna_storage_kv::{DataFormat, Transaction, Watch};
+use sterna_storage_kv::{DataFormat, Transaction, Watch, data_loss};
 use sterna_storage_types::{AccountId, DomainId, MailboxKey, Result, boxed};
 
 use crate::account_objects::{ACCOUNT_REVISIONS, account_changed};
 use crate::mailstore::MailStore;
 use crate::mailstore::quota::USED_MESSAGES;
-use crate::mailstore::records::mailbox::{MAILBOX_COUNTERS, NAMES_REVISIONS};
-use crate::mailstore::sharing::tables::GRANTS_REVISIONS;
+use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, MAILBOX_COUNTERS, NAMES_REVISIONS, read_account};
+use crate::mailstore::sharing::tables::{ACL_REVISIONS, GRANTS_REVISIONS};
 
 #[boxed]
 impl MailStore {
@@ -43,6 +43,24 @@ impl MailStore {
     /// Returns the value that [`Self::watch_names`] watches.
     pub async fn names_revision(&self, account: AccountId) -> Result<Option<Bytes>> {
         self.inner.db.begin().get_snapshot(&NAMES_REVISIONS.key(account)).await
+    }
+
+    /// Returns numbers that differ after each change of [`Self::mailboxes`] or [`Self::lists_revision`], or `None`
+    /// while a node may change these without a trace. Fails with `NotFound` if there is no such account.
+    pub async fn mailboxes_stamp(&self, account: AccountId) -> Result<Option<[u64; 4]>> {
+        let mut tx = self.inner.db.begin();
+        if !tx.may_write(DataFormat::ACCOUNT_REVISION) {
+            return Ok(None);
+        }
+        tx.read_ahead(|| {
+            [MAIL_ACCOUNTS.key(account), NAMES_REVISIONS.key(account), ACL_REVISIONS.key(account)]
+        });
+        // Revisions repeat after a data loss, and if an account is purged and created again.
+        let losses = data_loss::count(&mut tx).await?;
+        let last_uid_validity = read_account(&mut tx, account).await?.last_uid_validity;
+        let names = NAMES_REVISIONS.at(account).get_snapshot(&mut tx).await?.unwrap_or_default().0;
+        let lists = ACL_REVISIONS.at(account).get_snapshot(&mut tx).await?.unwrap_or_default().0;
+        Ok(Some([losses, u64::from(last_uid_validity), names, lists]))
     }
 
     /// Returns a future that completes when a mailbox is newly shared with the whole domain or with one of

@@ -8,11 +8,11 @@ use sterna_storage_types::{Flags, MailboxId, Result, SystemFlag};
 
 use super::edit::{EditedEmail, IndexEdit};
 use super::log;
-use super::survey::IndexState;
 use crate::mailstore::email_records::keys::{self, EmailKey, EmailList, IndexId};
 use crate::mailstore::email_records::records::{
     EmailChange, EmailRecord, ThreadCount, ThreadRecord, is_unread, union,
 };
+use crate::mailstore::email_records::remembered::IndexState;
 use crate::mailstore::email_records::tables::{
     EMAIL_IDS, EMAILS, FURTHER_MEMBERS, THREAD_HASHES, THREADS, listed,
 };

@@ -6,10 +6,11 @@
 //!
 //! Other users than the owner read a second index, whose Threads do not depend on mail that is hidden from them.
 //!
-//! In reading order: the module `email_records`; `log`; `survey` (what is missing), `edit` (changes of Emails),
-//! `derive` (their effect on lists, Threads and counts), `step` (one transaction), `worker`; `view` (what a user
-//! sees), `reader`.
+//! In reading order: the module `email_records`; `log`; `survey` (what is missing), `current` (whether anything
+//! is), `edit` (changes of Emails), `derive` (their effect on lists, Threads and counts), `step` (one transaction),
+//! `worker`; `view` (what a user sees), `reader`.
 
+mod current;
 mod derive;
 mod edit;
 mod log;

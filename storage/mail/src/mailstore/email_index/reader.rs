@@ -8,18 +8,19 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::Value;
-use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction, data_loss};
+use sterna_storage_kv::{DataFormat, KeyRange, RangeOptions, Transaction};
 use sterna_storage_types::{
     Error, Flags, MailboxId, MailboxKey, Result, SystemFlag, SystemFlags, Uid, UidSet, boxed,
 };
 
-use super::survey::{IndexState, Survey, exists, fingerprint};
+use super::survey::{Survey, exists, fingerprint};
 use super::view::{EmailView, IndexedEmail, MessageCopy};
 use crate::mailstore::MailStore;
 use crate::mailstore::email_records::keys::{self, EmailKey, EmailList, IndexId};
 use crate::mailstore::email_records::records::{
     EmailChange, EmailCounts, EmailRecord, LogRecord, ThreadRecord,
 };
+use crate::mailstore::email_records::remembered::{Current, IndexState, Stamp};
 use crate::mailstore::email_records::schedule::schedule;
 use crate::mailstore::email_records::tables::{
     EMAIL_COPIES, EMAIL_IDS, EMAIL_LOG, EMAILS, FURTHER_MEMBERS, INDEX_HEADS, THREADS, listed,
@@ -65,7 +66,7 @@ pub struct EmailIndex {
     tx: Transaction,
     id: IndexId,
     view: EmailView,
-    state: IndexState,
+    state: Arc<IndexState>,
     losses: u64,
     is_whole: bool,
     is_current: bool,
@@ -90,32 +91,12 @@ impl MailStore {
     /// Like [`Self::email_index`], but does not fail if changes are missing. They get later positions.
     pub async fn recent_email_index(&self, view: EmailView) -> Result<EmailIndex> {
         Box::pin(async move {
-            let account = view.account;
             let mut tx = self.inner.db.begin();
             let id = index_for(&mut tx, &view).await?;
-            let survey = Survey::read(&mut tx, id).await?;
-            let mut is_current = survey.is_current();
-            let mut state = survey.index;
-            if !is_current {
-                is_current = match self.catch_up(id, Instant::now() + EMAIL_INDEX_WAIT).await {
-                    // The mail that is indexed stays readable. The other changes get later positions.
-                    Err(Error::DiskFull(_)) => true,
-                    is_current => is_current?,
-                };
-                if !is_current {
-                    let leave = async |tx: &mut Transaction| {
-                        schedule(tx, account);
-                        Ok(())
-                    };
-                    self.inner.db.run_idempotent(leave).await?;
-                }
-                tx = self.inner.db.begin();
-                state = IndexState::read(&mut tx, id).await?;
-            }
+            let Opened { tx, state, losses, is_current } = Box::pin(self.open_state(tx, id)).await?;
             if !state.head.is_built {
                 return Err(Error::Overloaded("the account's mail is being indexed".into()));
             }
-            let losses = data_loss::count(&mut tx).await?;
             let store = self.clone();
             let is_whole =
                 state.cursors.keys().all(|mailbox| view.shows(*mailbox) && view.own_seen(*mailbox).is_none());
@@ -133,6 +114,66 @@ impl MailStore {
             })
         })
         .await
+    }
+}
+
+/// The state of an index at the version of a transaction.
+struct Opened {
+    tx: Transaction,
+    state: Arc<IndexState>,
+    losses: u64,
+    is_current: bool,
+}
+
+impl MailStore {
+    /// Reads the state of an index, after applying the changes that it lacks.
+    async fn open_state(&self, mut tx: Transaction, id: IndexId) -> Result<Opened> {
+        let stamp = Stamp::read(&mut tx, id).await?;
+        let state = match self.inner.current_indexes.get(id) {
+            // After a change, the step that applies it compares the mailboxes.
+            Some(known) => known.holds(&mut tx, id, stamp).await?.then_some(known.state),
+            None => {
+                let survey = Survey::read(&mut tx, id).await?;
+                survey.is_current().then(|| {
+                    let current = Current { stamp, state: Arc::new(survey.index) };
+                    self.inner.current_indexes.remember(id, &current);
+                    current.state
+                })
+            }
+        };
+        match state {
+            Some(state) => Ok(Opened { tx, state, losses: stamp.losses, is_current: true }),
+            None => Box::pin(self.open_after_catching_up(id)).await,
+        }
+    }
+
+    async fn open_after_catching_up(&self, id: IndexId) -> Result<Opened> {
+        let (current, is_current) = match self.catch_up(id, Instant::now() + EMAIL_INDEX_WAIT).await {
+            Ok(Some(current)) => (Some(current), true),
+            Ok(None) => (None, false),
+            // The mail that is indexed stays readable. The other changes get later positions.
+            Err(Error::DiskFull(_)) => (None, true),
+            Err(error) => return Err(error),
+        };
+        if !is_current {
+            let account = id.account;
+            let leave = async |tx: &mut Transaction| {
+                schedule(tx, account);
+                Ok(())
+            };
+            self.inner.db.run_idempotent(leave).await?;
+        }
+        let mut tx = self.inner.db.begin();
+        let stamp = Stamp::read(&mut tx, id).await?;
+        let losses = stamp.losses;
+        if let Some(current) = current {
+            self.inner.current_indexes.remember(id, &current);
+            if current.holds(&mut tx, id, stamp).await? {
+                return Ok(Opened { tx, state: current.state, losses, is_current });
+            }
+        }
+        let state = Arc::new(IndexState::read(&mut tx, id).await?);
+        Ok(Opened { tx, state, losses, is_current })
     }
 }
 
@@ -159,7 +200,7 @@ impl EmailIndex {
 
     /// Returns the positions at the time when the index was opened.
     pub fn positions(&self) -> IndexPositions {
-        let IndexState { head, cursors } = &self.state;
+        let IndexState { head, cursors } = &*self.state;
         let shown = cursors.iter().filter(|(mailbox, _)| self.view.shows(**mailbox));
         let arrivals = shown.map(|(_, cursor)| cursor.arrivals).sum();
         IndexPositions {

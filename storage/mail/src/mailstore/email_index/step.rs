@@ -4,6 +4,7 @@
 //! it loses the old one, and its Email never seems destroyed.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
@@ -13,9 +14,10 @@ use sterna_storage_types::{Error, Flags, MailboxId, MailboxKey, ModSeq, Result, 
 
 use super::derive;
 use super::edit::IndexEdit;
-use super::survey::{IndexState, Survey, fingerprint, follows};
+use super::survey::{Survey, fingerprint, follows};
 use crate::mailstore::email_records::keys::{EmailKey, IndexId};
 use crate::mailstore::email_records::records::{Cursor, EmailFacts, SeenChange};
+use crate::mailstore::email_records::remembered::{Current, IndexState, Stamp};
 use crate::mailstore::email_records::tables::{EMAIL_COPIES, INDEX_CURSORS, INDEX_HEADS};
 use crate::mailstore::records::flag_ranges::KEYWORD_TABLES;
 use crate::mailstore::records::message::{decode_summary, uid_of};
@@ -35,9 +37,9 @@ const DESCRIBED_OCTETS: u64 = 256 << 10;
 const ANNOUNCED_RANGES: usize = 64;
 
 impl MailStore {
-    /// Applies changes until the index is current, or the deadline has passed. Returns whether it is current.
+    /// Applies changes until the index is current, or the deadline has passed. Returns its state if it is current.
     /// Fails with `NotFound` if the account is deleted or closed.
-    pub(super) async fn catch_up(&self, index_id: IndexId, deadline: Instant) -> Result<bool> {
+    pub(super) async fn catch_up(&self, index_id: IndexId, deadline: Instant) -> Result<Option<Current>> {
         let mut messages = self.inner.db.batch_limit(STEP_MESSAGES).max(1);
         // Each index has its own lock, so that the owner does not wait while the other index is built.
         let lock = MailboxKey { account: index_id.account, mailbox: MailboxId(index_id.is_shared.into()) };
@@ -45,8 +47,8 @@ impl MailStore {
             let turn = self.inner.email_index_locks.lock(lock).await;
             let step = async |tx: &mut Transaction| Box::pin(self.index_step(tx, index_id, messages)).await;
             match self.inner.db.run_idempotent(step).await {
-                Ok(true) => return Ok(true),
-                Ok(false) => {}
+                Ok(Some(current)) => return Ok(Some(current)),
+                Ok(None) => {}
                 // Emails with very many copies or keywords have large records.
                 Err(Error::TooLarge(_)) if messages > 1 => messages /= 2,
                 // Another node works on the same index.
@@ -55,16 +57,22 @@ impl MailStore {
             }
             drop(turn);
             if Instant::now() >= deadline {
-                return Ok(false);
+                return Ok(None);
             }
             tokio::task::yield_now().await;
         }
     }
 
-    async fn index_step(&self, tx: &mut Transaction, index_id: IndexId, messages: usize) -> Result<bool> {
+    async fn index_step(
+        &self,
+        tx: &mut Transaction,
+        index_id: IndexId,
+        messages: usize,
+    ) -> Result<Option<Current>> {
+        let stamp = Stamp::read(tx, index_id).await?;
         let survey = Survey::read(tx, index_id).await?;
         if survey.is_current() {
-            return Ok(true);
+            return Ok(Some(Current { stamp, state: Arc::new(survey.index) }));
         }
         let mut step = Step {
             store: self,
@@ -90,7 +98,7 @@ impl MailStore {
         }
         index.head.joins_threads |= is_current && survey.is_upgraded;
         save_state(tx, index_id, &survey.index.cursors, &index);
-        Ok(is_current)
+        Ok(is_current.then(|| Current { stamp, state: Arc::new(index) }))
     }
 }
 

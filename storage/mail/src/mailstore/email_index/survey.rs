@@ -5,10 +5,11 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{DataFormat, RangeOptions, Read, Transaction};
-use sterna_storage_types::{Error, MailboxId, MailboxKey, Result};
+use sterna_storage_types::{AccountId, Error, MailboxId, MailboxKey, Result};
 
 use crate::mailstore::email_records::keys::{self, IndexId};
-use crate::mailstore::email_records::records::{Cursor, Head};
+use crate::mailstore::email_records::records::Cursor;
+use crate::mailstore::email_records::remembered::IndexState;
 use crate::mailstore::email_records::tables::{INDEX_CURSORS, INDEX_HEADS, OWN_SEEN_CHANGES};
 use crate::mailstore::records::mailbox::{
     CountersRecord, MAIL_ACCOUNTS, MAILBOX_COUNTERS, MAILBOXES, all_mailboxes, read_account,
@@ -17,13 +18,6 @@ use crate::mailstore::{Counters, SpecialUse};
 
 /// Maximum records of changed `\Seen` flags that one transaction applies.
 const SEEN_CHANGES: usize = 16;
-
-/// The head and the cursors of an index.
-#[derive(Debug, Clone, Default)]
-pub(super) struct IndexState {
-    pub(super) head: Head,
-    pub(super) cursors: BTreeMap<MailboxId, Cursor>,
-}
 
 impl IndexState {
     /// Reads the state. The transaction then conflicts with any other change of the index.
@@ -56,23 +50,17 @@ impl Survey {
     /// Reads the survey. Fails with `NotFound` if the account is deleted or closed.
     pub(super) async fn read(tx: &mut Transaction, index_id: IndexId) -> Result<Self> {
         let account = index_id.account;
-        let seen = OWN_SEEN_CHANGES.of(IndexId::owners(account)).range();
         tx.read_ahead(|| {
             [
                 Read::range(MAILBOXES.prefix().starting(account)),
                 Read::Key(MAIL_ACCOUNTS.key(account)),
-                Read::first(seen.clone(), SEEN_CHANGES),
+                first_seen_changes(account),
             ]
         });
         let index = IndexState::read(tx, index_id).await?;
         read_account(tx, account).await?.open_domain().ok_or(Error::NotFound("account".into()))?;
         let listed = all_mailboxes(tx, account).await?;
-        let options = RangeOptions { limit: Some(SEEN_CHANGES), ..RangeOptions::SNAPSHOT };
-        let mut seen_changes = tx.range(seen, options).collect().await?;
-        // Only one index can take these records, and they concern only other users.
-        if !seen_changes.is_empty() && !index_id.is_shared && exists(tx, IndexId::shared(account)).await? {
-            seen_changes.clear();
-        }
+        let seen_changes = read_seen_changes(tx, index_id).await?;
         let key = |mailbox: MailboxId| MAILBOX_COUNTERS.key(MailboxKey { account, mailbox });
         let counters: Vec<_> = listed.iter().map(|(id, _)| key(*id)).collect();
         let mut mailboxes = BTreeMap::new();
@@ -103,6 +91,27 @@ impl Survey {
             && self.seen_changes.is_empty()
             && follows(cursors, &self.mailboxes)
     }
+}
+
+/// Returns the read that [`read_seen_changes`] begins with.
+pub(super) fn first_seen_changes(account: AccountId) -> Read {
+    Read::first(OWN_SEEN_CHANGES.of(IndexId::owners(account)).range(), SEEN_CHANGES)
+}
+
+/// Reads the first records of changed `\Seen` flags that this index has to apply.
+pub(super) async fn read_seen_changes(
+    tx: &mut Transaction,
+    index_id: IndexId,
+) -> Result<Vec<(Bytes, Bytes)>> {
+    let account = index_id.account;
+    let seen = OWN_SEEN_CHANGES.of(IndexId::owners(account)).range();
+    let options = RangeOptions { limit: Some(SEEN_CHANGES), ..RangeOptions::SNAPSHOT };
+    let mut seen_changes = tx.range(seen, options).collect().await?;
+    // Only one index can take these records, and they concern only other users.
+    if !seen_changes.is_empty() && !index_id.is_shared && exists(tx, IndexId::shared(account)).await? {
+        seen_changes.clear();
+    }
+    Ok(seen_changes)
 }
 
 /// Returns whether an index was begun.

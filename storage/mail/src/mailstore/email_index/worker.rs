@@ -74,8 +74,8 @@ impl MailStore {
         let indexes = indexes_of(&mut self.inner.db.begin(), account).await?;
         for index_id in indexes {
             match self.catch_up(index_id, deadline).await {
-                Ok(false) => return Ok(false),
-                Ok(true) | Err(Error::NotFound(_)) => {}
+                Ok(None) => return Ok(false),
+                Ok(Some(_)) | Err(Error::NotFound(_)) => {}
                 Err(error) => return Err(error),
             }
         }

@@ -15,7 +15,7 @@ const LISTED_FLAGS: [SystemFlag; 3] = [SystemFlag::Answered, SystemFlag::Draft, 
 const SHARED: u8 = 14;
 
 /// Identifies one of the two indexes of an account. They differ in their Threads.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
 pub(in crate::mailstore) struct IndexId {
     pub(in crate::mailstore) account: AccountId,
     /// Whether this is the index for other users, in which a message's own header decides its Thread.

@@ -3,5 +3,6 @@
 
 pub(in crate::mailstore) mod keys;
 pub(in crate::mailstore) mod records;
+pub(in crate::mailstore) mod remembered;
 pub(in crate::mailstore) mod schedule;
 pub(in crate::mailstore) mod tables;

@@ -1,0 +1,45 @@
+//! Decides whether a remembered index is still current, so that a reader compares an index with all mailboxes only
+//! after the account has changed.
+
+use sterna_storage_kv::{DataFormat, Read, Transaction, data_loss};
+use sterna_storage_types::{Error, Result};
+
+use super::survey::{first_seen_changes, read_seen_changes};
+use crate::account_objects::ACCOUNT_REVISIONS;
+use crate::mailstore::email_records::keys::IndexId;
+use crate::mailstore::email_records::remembered::{Current, Stamp};
+use crate::mailstore::email_records::tables::INDEX_HEADS;
+use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, read_account};
+
+impl Stamp {
+    /// Reads the stamp. Fails with `NotFound` if the account is deleted or closed.
+    pub(super) async fn read(tx: &mut Transaction, index_id: IndexId) -> Result<Self> {
+        let account = index_id.account;
+        let is_reliable = tx.may_write(DataFormat::ACCOUNT_REVISION);
+        tx.read_ahead(|| {
+            [
+                Read::Key(MAIL_ACCOUNTS.key(account)),
+                Read::Key(ACCOUNT_REVISIONS.key(account)),
+                Read::Key(INDEX_HEADS.key(index_id)),
+                first_seen_changes(account),
+            ]
+        });
+        let losses = data_loss::count(tx).await?;
+        let record = read_account(tx, account).await?;
+        record.open_domain().ok_or(Error::NotFound("account".into()))?;
+        // Without a conflict, or each delivery would make a step of the index fail.
+        let revision = ACCOUNT_REVISIONS.at(account).get_snapshot(tx).await?.unwrap_or_default().0;
+        Ok(Self { revision, losses, last_uid_validity: record.last_uid_validity, is_reliable })
+    }
+}
+
+impl Current {
+    /// Returns whether this is the index's state in a transaction with that stamp, and lacks no change there.
+    pub(super) async fn holds(&self, tx: &mut Transaction, index_id: IndexId, stamp: Stamp) -> Result<bool> {
+        if !stamp.is_reliable || stamp != self.stamp {
+            return Ok(false);
+        }
+        let head = INDEX_HEADS.at(index_id).get_snapshot(tx).await?;
+        Ok(head.as_ref() == Some(&self.state.head) && read_seen_changes(tx, index_id).await?.is_empty())
+    }
+}
