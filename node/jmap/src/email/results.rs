@@ -2,6 +2,9 @@
 //!
 //! The candidates come from the shortest list of the index that contains all results, or from a search. These are
 //! ordered by arrival. For another order, all results are read and sorted first.
+//!
+//! A search for a frequent text fills a page from the beginning of a long list. It then opens only the mailboxes of
+//! those Emails, and looks up no other hits.
 
 use std::collections::{HashSet, VecDeque};
 use std::ops::Range;
@@ -23,6 +26,10 @@ use crate::store::emails::{INDEX_READS, read_indexed};
 
 /// A mailbox with no more Emails than this is read instead of the list of a keyword, whose length is unknown.
 const SHORT_LIST_EMAILS: u32 = 1_000;
+/// A search among more Emails than this begins with a [`Probe`].
+const PROBED_LIST_EMAILS: u64 = if cfg!(test) { 100 } else { 2_000 };
+/// Maximum reads of a list in a [`Probe`].
+const PROBE_READS: usize = 4;
 /// Memory for one result: its key and its Thread, in a list and a set that have room to grow.
 const RESULT_OCTETS: usize = 96;
 
@@ -38,6 +45,50 @@ enum Source {
 struct Pass {
     source: Source,
     keyword: Option<(Flag, bool)>,
+    probe: Option<Probe>,
+}
+
+/// The attempt to find enough results in a list, before a search is asked for all its hits.
+struct Probe {
+    search: usize,
+    /// How often the list was read.
+    reads: usize,
+}
+
+impl Probe {
+    /// Returns a probe if the filter needs a search among many Emails.
+    fn of(index: &EmailIndex, filter: &Filter) -> Option<Self> {
+        let search = required_search(filter)?;
+        let only = filter.mailbox();
+        let mailboxes = index.mailboxes().filter(|(mailbox, _)| only.is_none_or(|only| only == *mailbox));
+        let emails: u64 = mailboxes.map(|(mailbox, _)| u64::from(index.counts(mailbox).emails)).sum();
+        (emails > PROBED_LIST_EMAILS).then_some(Self { search, reads: 0 })
+    }
+
+    /// Returns whether [`PROBE_READS`] reads will find `wanted` results at the rate so far.
+    fn is_promising(&self, found: usize, wanted: usize) -> bool {
+        wanted <= PROBE_READS * INDEX_READS && wanted * self.reads <= found * PROBE_READS
+    }
+}
+
+impl Pass {
+    /// Prepares the next read. Replaces the rest of the list by the hits of the search if a probe is failing.
+    async fn review(
+        &mut self,
+        matcher: &mut Matcher<'_, '_>,
+        found: usize,
+        wanted: usize,
+    ) -> MethodResult<()> {
+        let Some(probe) = self.probe.take() else { return Ok(()) };
+        if probe.is_promising(found, wanted) {
+            self.probe = Some(Probe { reads: probe.reads + 1, ..probe });
+        } else if let Source::List(_, rest) = &self.source {
+            let mut keys = matcher.all_found(probe.search).await?;
+            keys.retain(|key| rest.contains(key));
+            self.source = Source::of_keys(keys);
+        }
+        Ok(())
+    }
 }
 
 /// The results of a query.
@@ -69,7 +120,10 @@ impl Results {
         };
         let mut passes = VecDeque::new();
         for keyword in keywords {
-            passes.push_back(Pass { source: source(matcher, among, keyword.as_ref()).await?, keyword });
+            let may_probe = !is_sorted && among.is_none() && keyword.is_none();
+            let probe = if may_probe { Probe::of(matcher.index, matcher.filter) } else { None };
+            let source = source(matcher, among, keyword.as_ref(), probe.is_some()).await?;
+            passes.push_back(Pass { source, keyword, probe });
         }
         let held = matcher.request.budget.hold(0).await?;
         let mut results = Self {
@@ -105,6 +159,9 @@ impl Results {
     /// Finds results until there are at least `count`, or all are found.
     pub(super) async fn find(&mut self, matcher: &mut Matcher<'_, '_>, count: usize) -> MethodResult<()> {
         while self.found.len() < count && !self.is_complete() {
+            if let Some(pass) = self.passes.front_mut() {
+                Box::pin(pass.review(matcher, self.found.len(), count)).await?;
+            }
             Box::pin(self.find_more(matcher)).await?;
         }
         Ok(())
@@ -130,7 +187,7 @@ impl Results {
     }
 
     async fn find_more(&mut self, matcher: &mut Matcher<'_, '_>) -> MethodResult<()> {
-        let Some(Pass { source, keyword }) = self.passes.front_mut() else { return Ok(()) };
+        let Some(Pass { source, keyword, .. }) = self.passes.front_mut() else { return Ok(()) };
         let found = match source {
             // Each Email in the list of the mailbox matches, so none has to be read.
             Source::List(list @ Some(EmailList::Mailbox(_)), rest)
@@ -173,6 +230,12 @@ impl Results {
 }
 
 impl Source {
+    fn of_keys(mut keys: Vec<EmailKey>) -> Self {
+        keys.sort_unstable();
+        keys.dedup();
+        Self::Keys(keys.into())
+    }
+
     /// Returns the next candidates, or `None` if there are no more.
     async fn next_keys(
         &mut self,
@@ -199,12 +262,10 @@ async fn source(
     matcher: &mut Matcher<'_, '_>,
     among: Option<&[EmailKey]>,
     keyword: Option<&(Flag, bool)>,
+    is_probed: bool,
 ) -> MethodResult<Source> {
     let filter = matcher.filter;
-    let search = filter
-        .required()
-        .find_map(|one| if let Condition::Found(search) = one { Some(*search) } else { None });
-    let mut keys = match (among, search) {
+    let keys = match (among, required_search(filter).filter(|_| !is_probed)) {
         _ if filter.required().any(|one| matches!(one, Condition::InMailbox(None))) => Vec::new(),
         (Some(among), _) => among.to_vec(),
         (None, Some(search)) => matcher.all_found(search).await?,
@@ -212,9 +273,12 @@ async fn source(
             return Ok(Source::List(shortest_list(matcher.index, filter, keyword), filter.range()));
         }
     };
-    keys.sort_unstable();
-    keys.dedup();
-    Ok(Source::Keys(keys.into()))
+    Ok(Source::of_keys(keys))
+}
+
+/// Returns a search that finds all results.
+fn required_search(filter: &Filter) -> Option<usize> {
+    filter.required().find_map(|one| if let Condition::Found(search) = one { Some(*search) } else { None })
 }
 
 fn shortest_list(index: &EmailIndex, filter: &Filter, keyword: Option<&(Flag, bool)>) -> Option<EmailList> {
