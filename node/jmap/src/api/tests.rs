@@ -1,7 +1,9 @@
-//! The calls to the leader that a request takes on a voter.
+//! What requests cost: calls to the leader on a voter, and keys that are read.
 
+use std::ops::Range;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use serde_json::{Value, json};
 use sterna_gateway_checks::PolicyConfig;
 use sterna_gateway_checks::filters::milter::Milters;
@@ -10,16 +12,18 @@ use sterna_gateway_delivery::inbound::recipients::RecipientResolver;
 use sterna_gateway_delivery::inbound::submission::Submission;
 use sterna_gateway_delivery::trace::Trace;
 use sterna_gateway_login::{Authenticator, LoginConfig};
+use sterna_gateway_message::Summary;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_smtp::Peer;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
-use sterna_storage_directory::{Directory, NewAccount, NewDomain};
+use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
+use sterna_storage_kv::testing::counting::CountingEngine;
 use sterna_storage_kv::testing::voter::{LeaderCalls, VoterEngine};
 use sterna_storage_kv::{Database, MemoryEngine};
-use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
+use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig, MailboxName, NewMessage, Quota};
 use sterna_storage_mail::queue::{Queue, QueueConfig};
-use sterna_storage_types::{Credential, Secret};
+use sterna_storage_types::{Credential, Flags, Secret, Timestamp};
 use tempfile::TempDir;
 
 use super::calls::{Caller, RequestObject, answer};
@@ -90,11 +94,7 @@ fn settings() -> JmapConfig {
     }
 }
 
-#[tokio::test]
-async fn request_on_voter_takes_one_read_version() {
-    let folder = tempfile::tempdir().expect("a folder");
-    let engine = VoterEngine::new(MemoryEngine::new());
-    let context = &Box::pin(start(Database::new(engine.clone()), &folder)).await;
+async fn new_account(context: &JmapContext) -> Arc<Account> {
     let JmapServices { store, directory, .. } = &context.services;
     directory
         .create_domain(NewDomain::named("example.org".parse().expect("a name")))
@@ -102,27 +102,148 @@ async fn request_on_voter_takes_one_read_version() {
         .expect("a domain");
     let new = NewAccount::at("ann@example.org".parse().expect("an address"));
     let account = directory.create_account(new, |id, domain| store.init_account(id, domain));
-    let account = account.await.expect("an account");
+    account.await.expect("an account")
+}
+
+/// Runs a request, and returns the response.
+async fn run(context: &JmapContext, account: &Arc<Account>, calls: Value) -> Value {
     let peer = Peer { address: "127.0.0.1:1".parse().expect("an address"), tls: None };
-    let arguments = json!({"accountId": ids::account(account.id)});
     let request = json!({
         "using": ["urn:ietf:params:jmap:core", "urn:ietf:params:jmap:mail"],
-        "methodCalls": [["Mailbox/get", arguments, "a"], ["Mailbox/query", arguments, "b"]],
+        "methodCalls": calls,
     });
+    let Ok(request) = RequestObject::from_value(request) else { panic!("not a request") };
+    let caller = Caller { account: account.clone(), credential: Credential::Password, peer: &peer };
+    let work = |budget: RequestBudget| async move {
+        answer(context, &budget, caller, request, json!({"sessionState": "0"})).await
+    };
+    let answered = Box::pin(RequestBudget::run(&context.services.budget, work)).await;
+    let Ok(text) = answered else { panic!("the request has failed") };
+    serde_json::from_slice(&text).expect("JSON")
+}
+
+/// An account on an engine that counts.
+struct Counted {
+    engine: Arc<CountingEngine>,
+    context: JmapContext,
+    account: Arc<Account>,
+    /// The store of another node, which makes the changes.
+    other: MailStore,
+    _folder: TempDir,
+}
+
+impl Counted {
+    async fn new() -> Self {
+        let folder = tempfile::tempdir().expect("a folder");
+        let engine = CountingEngine::new();
+        let database = Database::new(engine.clone());
+        let context = Box::pin(start(database.clone(), &folder)).await;
+        let account = Box::pin(new_account(&context)).await;
+        let other = MailStore::new(database, context.services.bodies.clone(), MailStoreConfig::default());
+        Self { engine, context, account, other, _folder: folder }
+    }
+
+    /// Adds a message for each number, which is also its time of arrival. Few have the word "seldom".
+    async fn add(&self, mailbox: &str, numbers: Range<i64>) {
+        let mut messages = Vec::new();
+        for number in numbers {
+            let word = if number % 200 == 0 { "seldom" } else { "" };
+            let text = format!("Subject: {number}\r\n\r\noften {word}\r\n");
+            let body = self.context.services.bodies.write(self.account.domain, text.as_bytes());
+            messages.push(NewMessage {
+                body: body.await.expect("stages").into(),
+                local_header: Bytes::new(),
+                summary: Summary::from_message(text.as_bytes()).encode().expect("short"),
+                flags: Flags::default(),
+                internal_date: Timestamp::from_millis(number * 1_000),
+            });
+        }
+        let name: MailboxName = mailbox.parse().expect("a name");
+        let mailbox = self.other.mailbox_id(self.account.id, &name).await.expect("exists");
+        self.other.append(self.account.id, mailbox, messages, Quota::default()).await.expect("commits");
+    }
+
+    /// Returns the result of a call, and the number of keys that it has read.
+    async fn call(&self, method: &str, mut arguments: Value) -> (Value, u64) {
+        arguments["accountId"] = ids::account(self.account.id).into();
+        self.engine.take();
+        let response = Box::pin(run(&self.context, &self.account, json!([[method, arguments, "a"]]))).await;
+        assert_eq!(response["methodResponses"][0][0], method, "{response}");
+        (response["methodResponses"][0][1].clone(), self.engine.take().keys_read)
+    }
+}
+
+fn length(list: &Value) -> usize {
+    list.as_array().expect("a list").len()
+}
+
+#[tokio::test]
+async fn request_on_voter_takes_one_read_version() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let engine = VoterEngine::new(MemoryEngine::new());
+    let context = &Box::pin(start(Database::new(engine.clone()), &folder)).await;
+    let account = Box::pin(new_account(context)).await;
+    let arguments = json!({"accountId": ids::account(account.id)});
+    let calls = json!([["Mailbox/get", arguments, "a"], ["Mailbox/query", arguments, "b"]]);
     let mut runs = Vec::new();
     for _ in 0..9 {
-        let Ok(request) = RequestObject::from_value(request.clone()) else { panic!("not a request") };
-        let caller = Caller { account: account.clone(), credential: Credential::Password, peer: &peer };
-        let work = |budget: RequestBudget| async move {
-            answer(context, &budget, caller, request, json!({"sessionState": "0"})).await
-        };
         engine.take();
-        let answered = Box::pin(RequestBudget::run(&context.services.budget, work)).await;
+        let response = Box::pin(run(context, &account, calls.clone())).await;
         runs.push(engine.take());
-        let Ok(text) = answered else { panic!("the request has failed") };
-        let response: Value = serde_json::from_slice(&text).expect("JSON");
         assert_eq!(response["methodResponses"][0][0], "Mailbox/get", "{response}");
         assert_eq!(response["methodResponses"][1][0], "Mailbox/query", "{response}");
     }
     assert_eq!(LeaderCalls::median(runs), LeaderCalls { read_versions: 1, commits: 0 });
+}
+
+#[tokio::test]
+async fn mailboxes_are_read_only_after_change() {
+    const MAILBOXES: u64 = 100;
+    let test = Box::pin(Counted::new()).await;
+    let name = |number: u64| format!("Year {number}").parse::<MailboxName>().expect("a name");
+    for number in 0..MAILBOXES {
+        test.other.create_mailbox(test.account.id, &name(number), None).await.expect("commits");
+    }
+    let (before, _) = test.call("Email/get", json!({"ids": []})).await;
+    let since = json!({"sinceState": before["state"]});
+    test.add("Year 7", 1..2).await;
+    let (changes, keys) = test.call("Email/changes", since.clone()).await;
+    assert_eq!(length(&changes["created"]), 1);
+    assert!(keys < 5 * MAILBOXES, "{keys} keys for one comparison");
+    let get = json!({"ids": changes["created"], "properties": ["mailboxIds"]});
+    for (method, arguments, list) in
+        [("Email/changes", since, "created"), ("Email/query", json!({}), "ids"), ("Email/get", get, "list")]
+    {
+        let (result, keys) = test.call(method, arguments).await;
+        assert_eq!(length(&result[list]), 1, "{method}");
+        assert!(keys < MAILBOXES / 2, "{keys} keys for {method}");
+    }
+    let subscribed = json!({"filter": {"isSubscribed": true}});
+    let (before, _) = test.call("Mailbox/query", subscribed.clone()).await;
+    test.other.set_subscribed(test.account.id, &name(7), true).await.expect("commits");
+    let (after, _) = test.call("Mailbox/query", subscribed).await;
+    assert_eq!(length(&after["ids"]), length(&before["ids"]) + 1);
+    test.other.delete_mailbox(test.account.id, &name(7)).await.expect("commits");
+    assert_eq!(length(&test.call("Email/query", json!({})).await.0["ids"]), 0);
+}
+
+#[tokio::test]
+async fn search_for_frequent_word_stops_at_first_page() {
+    let test = Box::pin(Counted::new()).await;
+    let page = |word: &str| json!({"filter": {"body": word}, "limit": 10});
+    test.add("INBOX", 300..430).await;
+    test.call("Email/query", page("often")).await;
+    let (first, keys_before) = test.call("Email/query", page("often")).await;
+    assert_eq!(length(&first["ids"]), 10);
+    test.add("Archive", 200..300).await;
+    test.call("Email/query", json!({"limit": 1})).await;
+    let (second, keys) = test.call("Email/query", page("often")).await;
+    assert_eq!(second["ids"], first["ids"]);
+    assert!(keys < keys_before + 50, "{keys} keys, and {keys_before} without the old mail");
+    // One hit is among the Emails that are tried first, and one is not.
+    assert_eq!(length(&test.call("Email/query", page("seldom")).await.0["ids"]), 2);
+    let all = json!({"filter": {"body": "often"}, "limit": 10, "calculateTotal": true});
+    let (all, _) = test.call("Email/query", all).await;
+    assert_eq!(all["ids"], first["ids"]);
+    assert_eq!(all["total"], 230);
 }
