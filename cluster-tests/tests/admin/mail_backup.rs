@@ -167,6 +167,55 @@ fn backups_under_load_restore_each_moment() {
     assert!(server.cli(&["domain", "list"]).stdout.contains(DOMAIN));
 }
 
+/// Waits for a restore point that has begun after this call, and returns its time.
+fn next_point(server: &TestServer) -> i64 {
+    let points = || json(server, &["backup", "list"])["restore_points"].as_array().expect("a list").clone();
+    // The first new one may have begun already.
+    let index = points().len() + 1;
+    wait_for("a restore point", || points().get(index).and_then(Value::as_i64))
+}
+
+#[test]
+fn scheduled_points_start_and_restore() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let settings =
+        format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", folder.path());
+    let mut server = TestServer::start_with(&["ann", "bob"], &Options { settings, ..Options::default() });
+    server.cli(&["backup", "run"]);
+    server.stop();
+
+    // No backup is due, and there is none that a restore point can continue.
+    std::fs::remove_file(first_file(&folder.path().join("backups"))).expect("removed");
+    server.reconfigure("\ninterval_seconds = 0", "\ninterval_seconds = 3600\npoint_interval_seconds = 1");
+    server.shorten_intervals("backup=1");
+    server.run();
+    next_point(&server);
+    assert!(server.log().contains("restore points have stopped"), "{}", server.log());
+    let (_, metrics) = server.get(Service::Monitoring, "/metrics").expect("metrics");
+    assert!(metrics.lines().any(|line| line == "sterna_backup_points_stopped 0"), "{metrics}");
+    assert!(server.cli(&["backup", "list"]).stdout.contains("Restore points from"));
+
+    let (ann, bob, carl) = (address("ann"), address("bob"), address("carl"));
+    server.add_account("carl");
+    let with_carl = next_point(&server);
+    for account in [&bob, &carl] {
+        server.cli(&["account", "delete", account, "--yes"]);
+    }
+    next_point(&server);
+    assert_eq!(json(&server, &["backup", "list"])["items"].as_array().expect("a list").len(), 1);
+
+    let late = server.cli(&["backup", "restore", "--account", &ann, "--at", "2100-01-01"]);
+    assert!(late.stdout.contains("the restore point of") && late.stderr.contains("earlier than"), "{late:?}");
+
+    // The newest restore point lacks both accounts. The backup has one of them.
+    let restored = json(&server, &["backup", "restore", "--account", &bob]);
+    assert_eq!((&restored["account_created"], &restored["restore_point"]), (&true.into(), &false.into()));
+    let refused = run(&mut server.command(&["backup", "restore", "--account", &carl])).failed().stderr;
+    assert!(refused.contains("--at"), "{refused}");
+    let exact = server.cli(&["backup", "restore", "--account", &carl, "--at", &utc(with_carl)]);
+    assert!(exact.stdout.contains("created again") && !exact.stderr.contains("earlier than"), "{exact:?}");
+}
+
 #[test]
 fn scheduled_backup_without_target_is_reported() {
     let folder = tempfile::tempdir().expect("a temporary folder");

@@ -20,6 +20,9 @@ pub struct BackupsView {
     pub last: Option<LastBackupView>,
     /// All complete backups, oldest first.
     pub items: Vec<StoredBackupView>,
+    /// Times of all restore points, oldest first, in milliseconds since 1970.
+    #[serde(default)]
+    pub restore_points: Vec<i64>,
 }
 
 /// A failed attempt.
@@ -93,7 +96,7 @@ pub struct RestoreQuery {
     pub folder: Option<String>,
     /// Only the message with this Message-ID.
     pub message_id: Option<String>,
-    /// Use the last backup made at or before this time, in milliseconds since 1970.
+    /// Use the last backup or restore point made at or before this time, in milliseconds since 1970.
     pub at: Option<i64>,
     /// Restore into mailboxes below this mailbox. All messages are then restored, not only the missing ones.
     pub into: Option<String>,
@@ -102,8 +105,11 @@ pub struct RestoreQuery {
 /// Result of a restore.
 #[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
 pub struct RestoredView {
-    /// Time of the backup that was used, in milliseconds since 1970.
+    /// Time of the backup or restore point that was used, in milliseconds since 1970.
     pub at: i64,
+    /// Whether a restore point was used.
+    #[serde(default)]
+    pub restore_point: bool,
     /// Whether the account had been deleted and the restore created it again.
     pub account_created: bool,
     /// Whether that account is suspended.

@@ -10,7 +10,7 @@ use sterna_storage_transfer::backup::BackupState;
 use sterna_storage_types::{Error, Result};
 use tokio::time::Instant;
 
-use super::service::{BackupService, is_interval_over};
+use super::service::{BackupService, PointOutcome, is_interval_over};
 
 /// How often each node checks whether a backup is due.
 const BACKUP_CHECK_INTERVAL: Duration = Duration::from_secs(30);
@@ -26,6 +26,7 @@ pub fn describe_metrics() {
         "When the last good backup was made, since 1970 in seconds; 0 if there is none"
     );
     describe_gauge!("sterna_backup_failed", "1 if the last backup has failed");
+    describe_gauge!("sterna_backup_points_stopped", "1 if this node could not make the last restore point");
     describe_gauge!("sterna_backup_enabled", "1 if a place for backups is configured");
 }
 
@@ -34,11 +35,19 @@ pub fn describe_metrics() {
 pub fn workers(backups: BackupService) -> Vec<Worker> {
     gauge!("sterna_backup_enabled").set(f64::from(u8::from(backups.is_configured())));
     publish(&BackupState::default());
+    publish_points(false);
     if !backups.is_configured() {
         return Vec::new();
     }
-    let schedule =
-        Schedule { backups: backups.clone(), failed: None, was_due: false, next_point: Instant::now() };
+    let schedule = Schedule {
+        backups: backups.clone(),
+        failed: None,
+        was_due: false,
+        next_point: Instant::now(),
+        lacks_backup: false,
+        extra_backup: None,
+        awaits_point: false,
+    };
     vec![
         Worker::new("backup", BACKUP_CHECK_INTERVAL, Box::new(schedule))
             .on_duty(Duty::Backup)
@@ -67,6 +76,12 @@ struct Schedule {
     failed: Option<Instant>,
     was_due: bool,
     next_point: Instant,
+    /// Whether the last attempt at a restore point has found no backup that it can continue.
+    lacks_backup: bool,
+    /// When the last backup has ended that was made only to let restore points continue.
+    extra_backup: Option<Instant>,
+    /// Whether no restore point has followed that backup. Another one would then not help either.
+    awaits_point: bool,
 }
 
 impl Schedule {
@@ -77,10 +92,35 @@ impl Schedule {
         // The round that is nearest to the end of the interval makes the next one.
         self.next_point = now + interval.saturating_sub(BACKUP_CHECK_INTERVAL / 2);
         match self.backups.add_point().await {
-            Ok(()) => {}
+            Ok(PointOutcome::Made) => {
+                (self.lacks_backup, self.awaits_point) = (false, false);
+                publish_points(false);
+            }
+            Ok(PointOutcome::Busy) => {}
+            Ok(PointOutcome::NeedsBackup) => {
+                if !std::mem::replace(&mut self.lacks_backup, true) {
+                    tracing::warn!("restore points have stopped until a backup reads all metadata");
+                }
+                publish_points(true);
+                self.make_extra_backup().await;
+            }
             Err(Error::Overloaded(reason)) => tracing::debug!(%reason, "no restore point made by this node"),
-            Err(error) => tracing::warn!(%error, "restore point failed"),
+            Err(error) => {
+                tracing::warn!(%error, "restore point failed");
+                publish_points(true);
+            }
         }
+    }
+
+    /// Makes a backup ahead of the schedule, if that can let restore points continue.
+    async fn make_extra_backup(&mut self) {
+        let may_repeat = !self.awaits_point && is_long_ago(self.extra_backup) && is_long_ago(self.failed);
+        if !may_repeat || !self.backups.is_upgrade_complete() {
+            return;
+        }
+        self.failed = make(&self.backups, Duration::ZERO).await;
+        self.extra_backup = Some(Instant::now());
+        self.awaits_point = self.failed.is_none();
     }
 }
 
@@ -90,13 +130,15 @@ impl Work for Schedule {
         let backups = &self.backups;
         let state = backups.state().await?;
         publish(&state);
-        let may_retry = self.failed.is_none_or(|failed| failed.elapsed() >= BACKUP_RETRY_INTERVAL);
+        let may_retry = is_long_ago(self.failed);
         shards.offer(may_retry && backups.interval().is_some() && backups.is_near_metadata());
         let due = backups.interval().filter(|interval| is_interval_over(&state, *interval));
         // If no voter has begun the backup for a whole check interval, perhaps only frontends have `[backup]`.
         let stands_in = std::mem::replace(&mut self.was_due, due.is_some()) && !backups.is_near_metadata();
         let is_responsible = stands_in || shards.owned().contains(Shard::of_job("backup"));
         if !is_responsible {
+            (self.lacks_backup, self.awaits_point) = (false, false);
+            publish_points(false);
             return Ok(Outcome::CAUGHT_UP);
         }
         let Some(interval) = due else {
@@ -126,6 +168,15 @@ async fn make(backups: &BackupService, interval: Duration) -> Option<Instant> {
         // `BackupService::run` logs a failed backup.
         Err(_) => Some(Instant::now()),
     }
+}
+
+/// Returns whether [`BACKUP_RETRY_INTERVAL`] has passed since an attempt, or there was none.
+fn is_long_ago(attempt: Option<Instant>) -> bool {
+    attempt.is_none_or(|at| at.elapsed() >= BACKUP_RETRY_INTERVAL)
+}
+
+fn publish_points(have_stopped: bool) {
+    gauge!("sterna_backup_points_stopped").set(f64::from(u8::from(have_stopped)));
 }
 
 fn publish(state: &BackupState) {

@@ -6,7 +6,7 @@ use std::time::Duration;
 use sterna_gateway_delivery::deliver::journal::is_archive_copy;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{BackupSection, Config};
-use sterna_storage_kv::in_background;
+use sterna_storage_kv::{DataFormat, in_background};
 use sterna_storage_transfer::ALL_TABLES;
 use sterna_storage_transfer::backup::{
     AccountRestore, BackupLease, BackupProgress, BackupRequest, BackupRun, BackupSource, BackupState,
@@ -21,6 +21,15 @@ use super::target::{open_target, with_cause};
 /// Backups of this installation; cheap to clone.
 #[derive(Clone)]
 pub struct BackupService(Arc<Inner>);
+
+/// The result of an attempt to add a restore point.
+pub(super) enum PointOutcome {
+    Made,
+    /// This node is making a backup.
+    Busy,
+    /// Only a backup that reads all metadata can continue.
+    NeedsBackup,
+}
 
 struct Inner {
     config: BackupSection,
@@ -72,6 +81,11 @@ impl BackupService {
         let config = &self.0.config;
         let is_on = self.interval().is_some() && config.point_interval_seconds > 0 && !config.is_read_only;
         is_on.then(|| Duration::from_secs(config.point_interval_seconds))
+    }
+
+    /// Returns whether all nodes know the data format of this release.
+    pub(super) fn is_upgrade_complete(&self) -> bool {
+        self.0.stores.mail_db.begin().may_write(DataFormat::CURRENT)
     }
 
     /// Returns whether a bucket or folder for backups is configured.
@@ -154,17 +168,16 @@ impl BackupService {
     }
 
     /// Adds a restore point, unless this node is making a backup. Fails with `Overloaded` if another node is.
-    pub(super) async fn add_point(&self) -> Result<()> {
+    pub(super) async fn add_point(&self) -> Result<PointOutcome> {
         let Inner { stores, node_id, single_node, writing, .. } = &*self.0;
-        let Ok(_writing) = writing.try_lock() else { return Ok(()) };
+        let Ok(_writing) = writing.try_lock() else { return Ok(PointOutcome::Busy) };
         let source = self.source();
         let run = self.scheduled_run(&source, self.target().await?);
         let lease = BackupLease::acquire(&stores.mail_db, *node_id, *single_node).await?;
-        match lease.hold(Box::pin(in_background(run.add_point()))).await? {
-            Some(at) => tracing::debug!(at = at.as_secs(), "restore point complete"),
-            None => tracing::info!("no restore point until the next backup, which reads all metadata"),
-        }
-        Ok(())
+        let made = lease.hold(Box::pin(in_background(run.add_point()))).await?;
+        let Some(at) = made else { return Ok(PointOutcome::NeedsBackup) };
+        tracing::debug!(at = at.as_secs(), "restore point complete");
+        Ok(PointOutcome::Made)
     }
 
     fn source(&self) -> BackupSource {
@@ -205,6 +218,11 @@ impl BackupService {
         Ok((target.name().to_owned(), target.list().await?))
     }
 
+    /// Returns the times of all restore points, oldest first.
+    pub async fn points(&self) -> Result<Vec<Timestamp>> {
+        self.target().await?.points().await
+    }
+
     /// Verifies all backups. With `is_quick`, message bodies are not read.
     pub async fn verify(
         &self,
@@ -218,17 +236,19 @@ impl BackupService {
         }
     }
 
-    /// Restores an account's missing data from the last backup or restore point at or before `at`. Returns its
-    /// time and the totals.
+    /// Restores an account's missing data from the last backup or restore point at or before `at`. If that is a
+    /// restore point without the account, uses the backup before it. Returns the time of the one that was used,
+    /// whether it is a restore point, and the totals.
     pub async fn restore(
         &self,
         at: Option<Timestamp>,
         selection: RestoreSelection,
         progress: &(dyn Fn(u64) + Send + Sync),
-    ) -> Result<(Timestamp, RestoreTotals)> {
+    ) -> Result<(Timestamp, bool, RestoreTotals)> {
         // Two concurrent restores could each add the same message.
         let _restoring = self.0.restoring.lock().await;
-        let backup = self.target().await?.open(at).await?;
+        let target = self.target().await?;
+        let backup = target.open(at).await?;
         let Stores { directory, mail, bodies, spam, mail_db, directory_db, .. } = &self.0.stores;
         let databases = InstallationDatabases { mail: mail_db.clone(), config: directory_db.clone() };
         let restore = AccountRestore {
@@ -242,10 +262,16 @@ impl BackupService {
             is_archived: is_archive_copy,
             progress,
         };
+        let mut earlier = None;
+        if backup.is_point && !restore.has_account(&selection.address).await? {
+            earlier = target.open_backup(backup.summary.at).await?;
+        }
+        let backup = earlier.as_ref().unwrap_or(&backup);
+        let restore = AccountRestore { backup, ..restore };
         let totals = restore.run(&selection).await?;
         let messages: u64 = totals.folders.iter().map(|folder| folder.restored).sum();
         tracing::info!(account = %selection.address, messages, "restored from a backup");
-        Ok((backup.summary.at, totals))
+        Ok((backup.summary.at, backup.is_point, totals))
     }
 }
 

@@ -34,6 +34,8 @@ pub struct RestoreOptions {
 /// Result of a restore.
 pub struct RestoredInstallation {
     pub summary: BackupSummary,
+    /// Whether a restore point was restored.
+    pub is_point: bool,
     /// Number of objects with message bodies.
     pub objects: u64,
     /// Whether the bodies are in `standby.bodies`, as they were when the backup was made.
@@ -119,6 +121,7 @@ pub async fn restore_all(
     installation.close().await;
     Ok(RestoredInstallation {
         summary: backup.summary,
+        is_point: backup.is_point,
         objects: restored?,
         uses_standby_bodies,
         probe_failure,

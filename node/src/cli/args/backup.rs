@@ -18,7 +18,7 @@ pub enum BackupCommand {
         #[arg(long)]
         new_target: bool,
     },
-    /// List the backups
+    /// List the backups and restore points
     List,
     /// Read all backups and compare them with their checksums
     Verify {

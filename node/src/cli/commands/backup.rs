@@ -9,7 +9,7 @@ use sterna_node_server::migrate::{RestoreOptions, begin_trial, restore_all as re
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{BackupCommand, BackupRestoreArgs};
-use crate::cli::output::{ApiColumn, Output, shown};
+use crate::cli::output::{ApiColumn, Output, format_value, shown};
 use crate::cli::progress_bar::Bar;
 
 const COLUMNS: &[ApiColumn<StoredBackupView>] = &[
@@ -29,6 +29,36 @@ const RESTORED_COLUMNS: &[ApiColumn<RestoredMailboxView>] = &[
     ("UNREADABLE", |item| shown!(item, unreadable)),
     ("RECALLED", |item| shown!(item, recalled)),
 ];
+
+/// Formats milliseconds since 1970.
+fn time(millis: i64) -> String {
+    format_value("at", &serde_json::Value::from(millis))
+}
+
+/// Names the backup or restore point of a time.
+fn source_name(at: i64, is_point: bool) -> String {
+    format!("the {} of {}", if is_point { "restore point" } else { "backup" }, time(at))
+}
+
+/// Warns if the restored moment is before the second that `--at` has asked for.
+fn warn_if_earlier(output: &Output, at: i64, asked: Option<i64>) -> std::io::Result<()> {
+    let Some(asked) = asked.filter(|asked| at / 1000 < asked / 1000) else { return Ok(()) };
+    output.warn(format!(
+        "The restored state is that of {}, earlier than the {} that --at asked for. Changes in between are not restored.",
+        time(at),
+        time(asked)
+    ))
+}
+
+/// Prints one line for the restore points that follow each backup.
+fn show_points(output: &Output, points: &[i64], backups: &[i64]) -> std::io::Result<()> {
+    let backups_before = |point: &i64| backups.partition_point(|backup| backup < point);
+    for series in points.chunk_by(|one, next| backups_before(one) == backups_before(next)) {
+        let (first, last) = (time(series[0]), time(series[series.len() - 1]));
+        output.say(format!("Restore points from {first} to {last}: {}", series.len()))?;
+    }
+    Ok(())
+}
 
 /// Restores everything into an empty installation.
 pub(in crate::cli) async fn restore_all(
@@ -64,10 +94,14 @@ pub(in crate::cli) async fn restore_all(
     bar.lock().finish()?;
     output.value(&serde_json::json!({
         "at": restored.summary.at.as_millis(),
+        "restore_point": restored.is_point,
         "accounts": restored.summary.accounts,
         "messages": restored.summary.messages,
         "objects": restored.objects,
     }))?;
+    let moment = restored.summary.at.as_millis();
+    output.say(format!("Restored from {}", source_name(moment, restored.is_point)))?;
+    warn_if_earlier(output, moment, at.map(|at| at.as_millis()))?;
     if config.is_trial {
         output.warn(format!("Note: {}.", trial::NOTICE))?;
     }
@@ -101,7 +135,11 @@ impl ApiCommands {
                 if self.output.json {
                     return Ok(self.output.value(&backups)?);
                 }
-                self.output.table(&field!(backups, items).items(), COLUMNS)?;
+                let items = field!(backups, items).items();
+                self.output.table(&items, COLUMNS)?;
+                let times: Vec<i64> = items.iter().map(|item| field!(item, at).or_default()).collect();
+                let points: Vec<i64> = field!(backups, restore_points).or_default();
+                show_points(&self.output, &points, &times)?;
                 match field!(backups, failure).present() {
                     Some(failure) => {
                         let at = shown!(failure, at);
@@ -133,6 +171,8 @@ impl ApiCommands {
             into: wanted.into,
         };
         let report = self.follow(&requests::restore(&query), "messages").await?;
+        let at: i64 = field!(report, at).or_default();
+        warn_if_earlier(&self.output, at, query.at)?;
         if self.output.json {
             return Ok(self.output.value(&report)?);
         }
@@ -153,6 +193,7 @@ impl ApiCommands {
         }
         self.output.table(&field!(report, mailboxes).items(), RESTORED_COLUMNS)?;
         let count = shown!(report, restored);
-        Ok(self.output.say(format!("{count} messages restored from the backup of {}", shown!(report, at)))?)
+        let source = source_name(at, field!(report, restore_point).or_default());
+        Ok(self.output.say(format!("{count} messages restored from {source}"))?)
     }
 }

@@ -10,7 +10,7 @@ use sterna_storage_types::{Error, Result, Timestamp, boxed};
 use super::engine::BackupEngine;
 use super::records::BackupSummary;
 use super::sealing::BlobId;
-use super::target::BackupTarget;
+use super::target::{BackupTarget, Moment};
 use crate::migrate::InstallationDatabases;
 
 /// Octets of decrypted bodies that an open backup keeps in memory.
@@ -20,6 +20,8 @@ const CACHE_OCTETS: u64 = 4 << 20;
 pub struct BackupContents {
     /// Summary of the backup's content.
     pub summary: BackupSummary,
+    /// Whether it is a restore point.
+    pub is_point: bool,
     /// The metadata in the backup.
     pub databases: InstallationDatabases,
     /// Mailboxes.
@@ -51,6 +53,19 @@ impl BackupTarget {
         Ok(summaries)
     }
 
+    /// Returns the times of all restore points, oldest first.
+    pub async fn points(&self) -> Result<Vec<Timestamp>> {
+        let moments = self.moments().await?;
+        Ok(moments.into_iter().filter(|moment| moment.is_point).map(|moment| moment.at).collect())
+    }
+
+    /// Opens the newest backup that was taken at or before `at`, and no restore point.
+    pub async fn open_backup(&self, at: Timestamp) -> Result<Option<BackupContents>> {
+        let found = self.times().await?.into_iter().rfind(|time| *time <= at);
+        let Some(at) = found else { return Ok(None) };
+        self.open_moment(Moment { at, is_point: false }).await.map(Some)
+    }
+
     /// Opens the newest backup or restore point that was taken at or before `at`, or the newest of all if `at`
     /// is `None`. Fails with `NotFound` if there is none.
     pub async fn open(&self, at: Option<Timestamp>) -> Result<BackupContents> {
@@ -58,6 +73,10 @@ impl BackupTarget {
         let found =
             moments.into_iter().rfind(|moment| at.is_none_or(|at| moment.at.as_secs() <= at.as_secs()));
         let found = found.ok_or_else(|| Error::NotFound("a backup from that time or earlier".into()))?;
+        self.open_moment(found).await
+    }
+
+    async fn open_moment(&self, found: Moment) -> Result<BackupContents> {
         let mut manifest = self.manifest_of(found).await?;
         if manifest.data_format > DataFormat::CURRENT {
             return Err(Error::Invalid("the backup was made by a newer release: use that release".into()));
@@ -76,6 +95,7 @@ impl BackupTarget {
         let settings = MailStoreConfig { single_node: true, ..MailStoreConfig::default() };
         Ok(BackupContents {
             summary: manifest.summary,
+            is_point: found.is_point,
             mail: MailStore::new(mail.clone(), bodies.clone(), settings),
             directory: Directory::open(config.clone()).await?.with_cluster_key(self.cluster_key.clone()),
             spam: SpamStore::new(mail.clone(), config.clone(), self.cluster_key.clone()),

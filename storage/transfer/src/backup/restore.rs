@@ -180,6 +180,14 @@ impl AccountRestore<'_> {
         Ok(totals)
     }
 
+    /// Returns whether the backup has the account, also under a former address.
+    pub async fn has_account(&self, address: &Address) -> Result<bool> {
+        match self.accounts(address).await {
+            Err(Error::NotFound(_)) => Ok(false),
+            found => found.map(|_| true),
+        }
+    }
+
     /// Returns the account as stored in the backup and, if it still exists, the current account. The two may
     /// have different addresses, since an account can be renamed after the backup.
     async fn accounts(&self, address: &Address) -> Result<(Arc<Account>, Option<Arc<Account>>)> {
@@ -195,7 +203,11 @@ impl AccountRestore<'_> {
             return Ok((old, present));
         }
         let old = self.backup.directory.account_by_address(address).await?;
-        let old = old.ok_or_else(|| Error::NotFound(format!("account {address} in the backup").into()))?;
+        let old = old.ok_or_else(|| {
+            Error::NotFound(
+                format!("account {address} in the backup (choose an earlier one with --at)").into(),
+            )
+        })?;
         let renamed = match same_in(self.directory, &old).await? {
             None => self.directory.successor(&old).await?,
             renamed => renamed,

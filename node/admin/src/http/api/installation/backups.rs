@@ -41,7 +41,8 @@ pub(in crate::http) async fn list(state: State<Maintenance>) -> ApiResult<Json<B
         Err(_) => damaged(at),
     });
     let last = Some(last_backup(&backups).await?);
-    Ok(Json(BackupsView { store, failure, last, items: items.collect() }))
+    let restore_points = backups.points().await?.into_iter().map(|at| at.as_millis()).collect();
+    Ok(Json(BackupsView { store, failure, last, items: items.collect(), restore_points }))
 }
 
 /// Makes a backup.
@@ -96,8 +97,8 @@ pub(in crate::http) async fn restore(
         let (reached, seen) = watch::channel(0);
         let on_progress = move |more| reached.send_modify(|done| *done += more);
         let work = async move { backups.restore(at, selection, &on_progress).await };
-        let (at, totals) = progress.follow(seen, Box::pin(work)).await?;
-        Ok(restored(at, totals))
+        let (at, is_point, totals) = progress.follow(seen, Box::pin(work)).await?;
+        Ok(restored(at, is_point, totals))
     });
     Ok(Naming::one(&account, response))
 }
@@ -142,7 +143,7 @@ fn verification(report: BackupVerification) -> BackupVerificationView {
     }
 }
 
-fn restored(at: Timestamp, totals: RestoreTotals) -> RestoredView {
+fn restored(at: Timestamp, is_point: bool, totals: RestoreTotals) -> RestoredView {
     let mailboxes = totals.folders.into_iter().map(|folder| RestoredMailboxView {
         name: folder.name.to_string(),
         restored: folder.restored,
@@ -153,6 +154,7 @@ fn restored(at: Timestamp, totals: RestoreTotals) -> RestoredView {
     let mailboxes: Vec<_> = mailboxes.collect();
     RestoredView {
         at: at.as_millis(),
+        restore_point: is_point,
         account_created: totals.is_account_new,
         account_suspended: totals.is_suspended,
         password_removed: totals.is_password_removed,
