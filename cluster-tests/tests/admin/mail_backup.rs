@@ -207,11 +207,21 @@ fn scheduled_points_start_and_restore() {
     let late = server.cli(&["backup", "restore", "--account", &ann, "--at", "2100-01-01"]);
     assert!(late.stdout.contains("the restore point of") && late.stderr.contains("earlier than"), "{late:?}");
 
-    // The newest restore point lacks both accounts. The backup has one of them.
+    // Without `--at` the backup is used, even if the newest restore point has the account.
+    let plain = server.cli(&["backup", "restore", "--account", &ann]);
+    assert!(
+        plain.stdout.contains("the backup of") && plain.stderr.contains("a later restore point"),
+        "{plain:?}"
+    );
+    assert!(!late.stderr.contains("a later restore point"), "{late:?}");
+
+    // The newest restore point lacks both deleted accounts. The backup has one of them.
+    run(&mut server.command(&["backup", "restore", "--account", &bob, "--at", "2100-01-01"])).failed();
     let restored = json(&server, &["backup", "restore", "--account", &bob]);
     assert_eq!((&restored["account_created"], &restored["restore_point"]), (&true.into(), &false.into()));
+    assert!(restored["later_point"].as_i64() > Some(with_carl), "{restored}");
     let refused = run(&mut server.command(&["backup", "restore", "--account", &carl])).failed().stderr;
-    assert!(refused.contains("--at"), "{refused}");
+    assert!(refused.contains("--at can also choose a later restore point"), "{refused}");
     let exact = server.cli(&["backup", "restore", "--account", &carl, "--at", &utc(with_carl)]);
     assert!(exact.stdout.contains("created again") && !exact.stderr.contains("earlier than"), "{exact:?}");
 }

@@ -97,6 +97,7 @@ pub struct RestoreQuery {
     /// Only the message with this Message-ID.
     pub message_id: Option<String>,
     /// Use the last backup or restore point made at or before this time, in milliseconds since 1970.
+    /// Default: the newest backup.
     pub at: Option<i64>,
     /// Restore into mailboxes below this mailbox. All messages are then restored, not only the missing ones.
     pub into: Option<String>,
@@ -110,6 +111,9 @@ pub struct RestoredView {
     /// Whether a restore point was used.
     #[serde(default)]
     pub restore_point: bool,
+    /// Without `at`: time of the newest restore point, if it is later than the backup, in milliseconds since 1970.
+    #[serde(default)]
+    pub later_point: Option<i64>,
     /// Whether the account had been deleted and the restore created it again.
     pub account_created: bool,
     /// Whether that account is suspended.

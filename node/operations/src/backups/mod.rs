@@ -9,5 +9,5 @@ mod service;
 mod target;
 
 pub use schedule::{describe_metrics, workers};
-pub use service::BackupService;
+pub use service::{BackupService, RestoreOutcome};
 pub use target::open_target;

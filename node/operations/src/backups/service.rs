@@ -22,6 +22,18 @@ use super::target::{open_target, with_cause};
 #[derive(Clone)]
 pub struct BackupService(Arc<Inner>);
 
+/// The result of [`BackupService::restore`].
+pub struct RestoreOutcome {
+    /// Time of the backup or restore point that was used.
+    pub at: Timestamp,
+    /// Whether a restore point was used.
+    pub is_point: bool,
+    /// Time of the newest restore point, if no time was asked for and it is later than the backup.
+    pub later_point: Option<Timestamp>,
+    /// What was restored.
+    pub totals: RestoreTotals,
+}
+
 /// The result of an attempt to add a restore point.
 pub(super) enum PointOutcome {
     Made,
@@ -236,19 +248,29 @@ impl BackupService {
         }
     }
 
-    /// Restores an account's missing data from the last backup or restore point at or before `at`. If that is a
-    /// restore point without the account, uses the backup before it. Returns the time of the one that was used,
-    /// whether it is a restore point, and the totals.
+    /// Restores an account's missing data from the last backup or restore point at or before `at`.
+    ///
+    /// Without `at`, uses the newest backup: the newest restore point soon lacks what was deleted, and may hold the
+    /// incomplete account of an interrupted restore.
     pub async fn restore(
         &self,
         at: Option<Timestamp>,
         selection: RestoreSelection,
         progress: &(dyn Fn(u64) + Send + Sync),
-    ) -> Result<(Timestamp, bool, RestoreTotals)> {
+    ) -> Result<RestoreOutcome> {
         // Two concurrent restores could each add the same message.
         let _restoring = self.0.restoring.lock().await;
         let target = self.target().await?;
-        let backup = target.open(at).await?;
+        let (backup, later_point) = match at {
+            Some(_) => (target.open(at).await?, None),
+            None => {
+                let newest = target.open_backup(Timestamp::from_millis(i64::MAX)).await?;
+                let backup =
+                    newest.ok_or_else(|| Error::NotFound("a backup from that time or earlier".into()))?;
+                let later_point = target.points().await?.pop().filter(|point| *point > backup.summary.at);
+                (backup, later_point)
+            }
+        };
         let Stores { directory, mail, bodies, spam, mail_db, directory_db, .. } = &self.0.stores;
         let databases = InstallationDatabases { mail: mail_db.clone(), config: directory_db.clone() };
         let restore = AccountRestore {
@@ -262,16 +284,15 @@ impl BackupService {
             is_archived: is_archive_copy,
             progress,
         };
-        let mut earlier = None;
-        if backup.is_point && !restore.has_account(&selection.address).await? {
-            earlier = target.open_backup(backup.summary.at).await?;
-        }
-        let backup = earlier.as_ref().unwrap_or(&backup);
-        let restore = AccountRestore { backup, ..restore };
-        let totals = restore.run(&selection).await?;
+        let totals = restore.run(&selection).await.map_err(|error| match error {
+            Error::NotFound(what) if later_point.is_some() => {
+                Error::NotFound(format!("{what} (--at can also choose a later restore point)").into())
+            }
+            error => error,
+        })?;
         let messages: u64 = totals.folders.iter().map(|folder| folder.restored).sum();
         tracing::info!(account = %selection.address, messages, "restored from a backup");
-        Ok((backup.summary.at, backup.is_point, totals))
+        Ok(RestoreOutcome { at: backup.summary.at, is_point: backup.is_point, later_point, totals })
     }
 }
 

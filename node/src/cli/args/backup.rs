@@ -61,7 +61,8 @@ pub struct BackupRestoreArgs {
     /// Only the message with this Message-ID
     #[arg(long, value_name = "MESSAGE-ID")]
     pub message: Option<String>,
-    /// Use the last backup or restore point up to this time: 2027-01-31T14:00 (UTC), or an age such as 3d
+    /// Use the last backup or restore point up to this time: 2027-01-31T14:00 (UTC), or an age such as 3d.
+    /// Default: the newest backup; with --all, the newest backup or restore point
     #[arg(long, value_name = "TIME")]
     pub at: Option<Moment>,
     /// Restore below this mailbox, such as Restored. All messages are then restored, not only missing ones

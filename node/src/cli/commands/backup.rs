@@ -173,6 +173,11 @@ impl ApiCommands {
         let report = self.follow(&requests::restore(&query), "messages").await?;
         let at: i64 = field!(report, at).or_default();
         warn_if_earlier(&self.output, at, query.at)?;
+        let later_point: Option<i64> = field!(report, later_point).or_default();
+        if let Some(newest) = later_point.map(time) {
+            self.output
+                .warn(format!("--at can choose a later restore point. The newest is that of {newest}."))?;
+        }
         if self.output.json {
             return Ok(self.output.value(&report)?);
         }

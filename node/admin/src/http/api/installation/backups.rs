@@ -9,10 +9,10 @@ use sterna_node_api::{
     BackupProblemView, BackupQuery, BackupVerificationView, BackupsView, FailedBackupView, RestoreQuery,
     RestoredMailboxView, RestoredView, StoredBackupView, VerifyBackupsQuery,
 };
-use sterna_node_operations::backups::BackupService;
+use sterna_node_operations::backups::{BackupService, RestoreOutcome};
 use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_transfer::backup::{
-    BackupProgress, BackupSummary, BackupVerification, HeaderFilter, RestoreSelection, RestoreTotals,
+    BackupProgress, BackupSummary, BackupVerification, HeaderFilter, RestoreSelection,
 };
 use sterna_storage_types::Timestamp;
 use tokio::sync::watch;
@@ -97,8 +97,7 @@ pub(in crate::http) async fn restore(
         let (reached, seen) = watch::channel(0);
         let on_progress = move |more| reached.send_modify(|done| *done += more);
         let work = async move { backups.restore(at, selection, &on_progress).await };
-        let (at, is_point, totals) = progress.follow(seen, Box::pin(work)).await?;
-        Ok(restored(at, is_point, totals))
+        Ok(restored(progress.follow(seen, Box::pin(work)).await?))
     });
     Ok(Naming::one(&account, response))
 }
@@ -143,7 +142,8 @@ fn verification(report: BackupVerification) -> BackupVerificationView {
     }
 }
 
-fn restored(at: Timestamp, is_point: bool, totals: RestoreTotals) -> RestoredView {
+fn restored(outcome: RestoreOutcome) -> RestoredView {
+    let RestoreOutcome { at, is_point, later_point, totals } = outcome;
     let mailboxes = totals.folders.into_iter().map(|folder| RestoredMailboxView {
         name: folder.name.to_string(),
         restored: folder.restored,
@@ -155,6 +155,7 @@ fn restored(at: Timestamp, is_point: bool, totals: RestoreTotals) -> RestoredVie
     RestoredView {
         at: at.as_millis(),
         restore_point: is_point,
+        later_point: later_point.map(Timestamp::as_millis),
         account_created: totals.is_account_new,
         account_suspended: totals.is_suspended,
         password_removed: totals.is_password_removed,
