@@ -180,14 +180,6 @@ impl AccountRestore<'_> {
         Ok(totals)
     }
 
-    /// Returns whether the backup has the account, also under a former address.
-    pub async fn has_account(&self, address: &Address) -> Result<bool> {
-        match self.accounts(address).await {
-            Err(Error::NotFound(_)) => Ok(false),
-            found => found.map(|_| true),
-        }
-    }
-
     /// Returns the account as stored in the backup and, if it still exists, the current account. The two may
     /// have different addresses, since an account can be renamed after the backup.
     async fn accounts(&self, address: &Address) -> Result<(Arc<Account>, Option<Arc<Account>>)> {
@@ -204,9 +196,7 @@ impl AccountRestore<'_> {
         }
         let old = self.backup.directory.account_by_address(address).await?;
         let old = old.ok_or_else(|| {
-            Error::NotFound(
-                format!("account {address} in the backup (choose an earlier one with --at)").into(),
-            )
+            Error::NotFound(format!("account {address} in the backup (--at chooses another time)").into())
         })?;
         let renamed = match same_in(self.directory, &old).await? {
             None => self.directory.successor(&old).await?,
