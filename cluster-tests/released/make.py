@@ -51,6 +51,8 @@ level = "info,sterna=debug"
 """
 # Recovery addresses need it. The sample is stored without it.
 PUBLIC = '[public]\nhttps = ["127.0.0.1:28443"]\n'
+# So do backups.
+BACKUP = '[backup]\nstore = "folder"\nfolder = "backup"\ninterval_seconds = 0\n'
 BODIES = "[bodies]\nstaging_octets = 65536\nsegment_age_seconds = 1\n"
 CLUSTER = """\
 folder = "bodies"
@@ -253,13 +255,14 @@ def help_themselves(command, folder):
 def make(sterna, target, engine, bodies):
     with tempfile.TemporaryDirectory() as folder:
         folder = pathlib.Path(folder)
-        (folder / "sterna.toml").write_text(PUBLIC + CONFIGURATION + bodies)
+        (folder / "sterna.toml").write_text(PUBLIC + BACKUP + CONFIGURATION + bodies)
 
         def command(*arguments, text=None, check=True):
             arguments = [sterna, *arguments, "--config", "sterna.toml"]
             options = {"cwd": folder, "input": text, "text": True, "check": check}
             return subprocess.run(arguments, stdout=subprocess.PIPE, **options)
 
+        (folder / "backup").mkdir(mode=0o700)
         if engine == "raft":
             command("cluster", "init")
         log = folder / "log"
@@ -274,11 +277,14 @@ def make(sterna, target, engine, bodies):
             submit()
             filter_mail(command)
             administer(command)
+            command("backup", "run")
             help_themselves(command, folder)
             # Ann's first read builds the index for the guests of Bob's account.
             jmap("Email/query", owner=BOB, collapseThreads=True)
             emails = jmap("Email/get", properties=["threadId", "blobId", "mailboxIds", "keywords"])
             wait_for("garbage collection", lambda: "garbage collected" in log.read_text())
+            # This one is a layer above the first.
+            command("backup", "run")
             state = [sys.executable, HERE / "state.py", "127.0.0.1", str(IMAP)]
             state = subprocess.run(state, check=True, stdout=subprocess.PIPE).stdout
         finally:

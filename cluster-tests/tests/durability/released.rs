@@ -78,6 +78,29 @@ fn released_single_server_opens_unchanged() {
     }
 }
 
+#[test]
+fn released_backups_are_verified_and_continued() {
+    let mut found = 0;
+    for version in versions("local") {
+        let settings = |folder: &Path| {
+            format!(
+                "[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n",
+                folder.join("backup")
+            )
+        };
+        let (folder, mut server, _) = unpack(&version, "local", settings);
+        if !folder.path().join("backup").exists() {
+            continue;
+        }
+        found += 1;
+        server.run();
+        server.cli(&["backup", "verify"]);
+        server.cli(&["backup", "run"]);
+        server.cli(&["backup", "verify"]);
+    }
+    assert!(found > 0, "no sample has a backup");
+}
+
 /// `jmap.json` holds what JMAP reported of a sample, for the older ones before Threads were stored.
 #[test]
 fn released_jmap_ids_and_states_stay_valid() {
