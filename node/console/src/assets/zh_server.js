@@ -7,6 +7,7 @@
 export const chineseTemplates = {
   "* must stand alone or after the last /": "* 必须单独使用，或位于最后一个 / 之后",
   "`after` must be the `next` value of a page": "`after` 必须是某一页的 `next` 值",
+  "a backup from that time or earlier": "该时间或更早的备份",
   "a backup is already running on this node": "此节点上已有备份正在进行",
   "a token has no session to confirm": "令牌没有可确认的会话",
   "a trial copy contacts no other server": "试用副本不会连接其他服务器",
@@ -546,6 +547,7 @@ export const chineseTemplates = {
   "{text:?} seems to be no user: remove the line, or write the whole address": "{text} 似乎不是用户：请删除此行，或写出完整地址",
   "{text} is a guest of Microsoft 365, and has no mailbox": "{text} 是 Microsoft 365 的来宾，没有邮箱",
   "{text}: {} ({word} {}{more}).": "{*text}：{1}（行号：{*more}）。",
+  "{what} (--at can also choose a later restore point)": "{*what}（--at 也可以选择更晚的还原点）",
   "{what} not found": "未找到{*what}",
   "{whose} has no postmaster: create an account or set a postmaster": "{*whose} 没有 postmaster：请创建账户或设置 postmaster",
   "{word:?} is not a file type such as .exe, application/zip or video/*": "{word} 不是文件类型，应如 .exe、application/zip 或 video/*",
