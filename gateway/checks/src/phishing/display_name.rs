@@ -47,7 +47,8 @@ struct Word {
 
 /// Returns whether a word is in a list of words with spaces between them.
 pub(super) fn has_word(list: &str, word: &str) -> bool {
-    list.split_whitespace().any(|listed| listed == word)
+    // The search is much faster than dividing the list, and rules out most words.
+    list.contains(word) && list.split_whitespace().any(|listed| listed == word)
 }
 
 fn is_unspaced(character: char) -> bool {
@@ -71,7 +72,7 @@ fn words(text: &str) -> Vec<Word> {
             if letters.iter().all(|one| is_unspaced(*one)) {
                 letters.sort_unstable();
             }
-            let is_title = TITLES.split_whitespace().any(|title| title == word);
+            let is_title = has_word(TITLES, word);
             words.push(Word {
                 text: word.to_owned(),
                 skeleton: letters.into_iter().collect(),
@@ -109,7 +110,9 @@ pub(super) fn spelled_out(name: &str) -> String {
 /// Returns the keys of an account's name, with and without its titles, in both spellings.
 pub(super) fn person_keys(name: &str) -> [Option<u64>; 4] {
     let divide = |name: &str| words(comparable(name).split('(').next().unwrap_or_default());
-    let (written, spelled) = (divide(name), divide(&spelled_out(name)));
+    let written = divide(name);
+    // A name in ASCII has only one spelling.
+    let spelled = if name.is_ascii() { Vec::new() } else { divide(&spelled_out(name)) };
     [key(&written, true), key(&written, false), key(&spelled, true), key(&spelled, false)]
 }
 
@@ -201,7 +204,7 @@ fn person(words: &[Word], people: &HashSet<u64>, domains: &[ComparedName]) -> Op
 /// Returns the words of the segments that have no title and no word of the name. A department needs a word of a service
 /// beside it, as in `IT Helpdesk`.
 fn label(words: &[Word], name: &Range<usize>) -> Vec<String> {
-    let is_in = |list: &str, word: &Word| list.split_whitespace().any(|listed| listed == word.text);
+    let is_in = |list: &str, word: &Word| has_word(list, &word.text);
     let services: HashSet<usize> =
         words.iter().filter(|word| is_in(SERVICE_WORDS, word)).map(|word| word.segment).collect();
     let is_personal =
@@ -240,6 +243,12 @@ mod tests {
         ] {
             assert!(find(name).is_some(), "{name}");
         }
+    }
+
+    #[test]
+    fn only_other_spellings_add_keys() {
+        let keys = |name: &str| person_keys(name).into_iter().flatten().count();
+        assert_eq!([keys("Dr. Ann Miller"), keys("Dr. Jörg Beck")], [2, 4]);
     }
 
     #[test]

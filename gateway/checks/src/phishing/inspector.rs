@@ -3,6 +3,7 @@
 
 use std::collections::HashSet;
 use std::net::Ipv4Addr;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -31,6 +32,12 @@ use crate::sign_codes::{COLLEAGUE_NAME, LINK_MISMATCH, LOOKALIKE_DOMAIN};
 const LISTED_NAMES: usize = 30;
 /// Timeout for these lookups.
 const DOMAIN_LISTS_TIMEOUT: Duration = Duration::from_secs(5);
+/// Size from which a message is read beside the async workers, in octets.
+const LONG_READ_OCTETS: usize = 32 * 1024;
+/// Number of own domains and aliases from which a message is compared with them beside the async workers.
+const LONG_COMPARISON_DOMAINS: usize = 5;
+/// Length of the authors' display names from which that is done too, in octets.
+const LONG_COMPARISON_NAME_OCTETS: usize = 200;
 
 /// Finds signs of phishing.
 pub(crate) struct Inspector {
@@ -57,10 +64,19 @@ struct Content {
     reader: HashSet<u64>,
 }
 
+/// Calls `work`, and returns the default if it panics. Short work stays on this thread, since two switches between
+/// threads would cost more than the work.
+async fn compute<T: Default + Send + 'static>(is_long: bool, work: impl FnOnce() -> T + Send + 'static) -> T {
+    if is_long {
+        return budget::spawn_compute(work).await.unwrap_or_default();
+    }
+    catch_unwind(AssertUnwindSafe(work)).unwrap_or_default()
+}
+
 impl Content {
     async fn of(directory: &Directory, octets: Bytes, sender: Option<DomainName>) -> Self {
-        let mut content =
-            budget::spawn_compute(move || Self::read(&octets, sender)).await.unwrap_or_default();
+        let is_long = octets.len() >= LONG_READ_OCTETS;
+        let mut content = compute(is_long, move || Self::read(&octets, sender)).await;
         // The domains of this server neither pose as each other nor are looked up in a block list.
         for one in std::mem::take(&mut content.names) {
             let Ok(name) = site(&one.0.name).parse::<DomainName>() else { continue };
@@ -73,11 +89,14 @@ impl Content {
 
     /// Returns the signs for each of the domains.
     async fn compare(self, domains: Vec<Arc<Domain>>, own_names: Vec<Arc<OwnNames>>) -> Vec<Sign> {
+        let own_domains: usize = own_names.iter().map(|own| own.domains.len()).sum();
+        let is_long = own_domains >= LONG_COMPARISON_DOMAINS
+            || self.originators.name_octets() >= LONG_COMPARISON_NAME_OCTETS;
         let compare = move || {
             let known = domains.iter().zip(own_names);
             known.flat_map(|(domain, own)| self.signs(domain, &own)).collect::<Vec<_>>()
         };
-        budget::spawn_compute(compare).await.unwrap_or_default()
+        compute(is_long, compare).await
     }
 
     fn read(message: &[u8], sender: Option<DomainName>) -> Self {
@@ -188,5 +207,41 @@ impl Inspector {
             evidence: format!("{name} is listed"),
         });
         signs.collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
+    use sterna_storage_directory::NewDomain;
+    use sterna_storage_kv::{Database, MemoryEngine};
+
+    use super::*;
+
+    /// Returns the number of threads that the checks of a message start.
+    fn threads(name: &str, text: &str) -> usize {
+        let message = Bytes::from(format!("From: {name} <ann@far.example>\r\n\r\n{text}\r\n"));
+        let started = Arc::new(AtomicUsize::new(0));
+        let counter = started.clone();
+        let mut builder = tokio::runtime::Builder::new_current_thread();
+        builder.enable_all().on_thread_start(move || {
+            counter.fetch_add(1, Ordering::SeqCst);
+        });
+        builder.build().unwrap().block_on(async {
+            let directory = Directory::open(Database::new(MemoryEngine::new())).await.unwrap();
+            let new = NewDomain::named("a.example".parse().unwrap());
+            let domain = directory.create_domain(new).await.unwrap();
+            let own = OwnNamesCache::default().of(&directory, &domain).await.unwrap();
+            Content::of(&directory, message, None).await.compare(vec![domain], vec![own]).await;
+        });
+        started.load(Ordering::SeqCst)
+    }
+
+    #[test]
+    fn only_long_checks_leave_the_thread() {
+        assert_eq!(threads("Ann Miller", "See https://far.example/."), 0);
+        assert_eq!(threads("Ann Miller", &"a".repeat(LONG_READ_OCTETS)), 1);
+        assert_eq!(threads(&"a".repeat(LONG_COMPARISON_NAME_OCTETS), "Hello."), 1);
     }
 }

@@ -64,7 +64,7 @@ impl Links {
 
     fn add_plain(&mut self, text: &str) {
         let is_end = |one: char| one.is_whitespace() || "<>()[]\",;，。".contains(one);
-        for word in text.split(is_end) {
+        for word in text.split(is_end).filter(|word| word.contains(':')) {
             let start = word.find("://").and_then(|at| word[..at].to_ascii_lowercase().rfind("http"));
             if let Some(start) = start {
                 self.add(word[start..].trim_end_matches(['.', '!', ':', '\'']));

@@ -127,6 +127,11 @@ impl Originators {
         self.authors.iter().chain(&self.reply_to).filter_map(|one| one.domain.as_ref())
     }
 
+    /// Returns the total length of the display names in From.
+    pub(super) fn name_octets(&self) -> usize {
+        self.authors.iter().map(|author| author.name.len()).sum()
+    }
+
     /// Returns whether all authors are at the site of this domain.
     pub(super) fn are_at(&self, domain: &DomainName) -> bool {
         self.authors.iter().all(|author| site(author.host()) == site(domain.as_str()))
