@@ -56,6 +56,11 @@ impl Content {
     pub fn features(&self) -> Features {
         Features::of(&self.sections)
     }
+
+    /// Returns the stored form of the features, and computes nothing that only judging needs.
+    pub fn encoded_features(&self) -> Vec<u8> {
+        Features::without_wording(&self.sections).encode()
+    }
 }
 
 /// Returns the first instance of each of `FIELDS`.

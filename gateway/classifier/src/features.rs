@@ -20,6 +20,10 @@ pub(crate) fn feature_value(section: usize, count: usize) -> f32 {
 
 impl Features {
     pub(crate) fn of(texts: &[String; SECTIONS]) -> Self {
+        Self { wording: Wording::of(&texts[HEADER], &texts[BODY]), ..Self::without_wording(texts) }
+    }
+
+    pub(crate) fn without_wording(texts: &[String; SECTIONS]) -> Self {
         let of_section = |section: usize| {
             let mut present = [0_u64; FEATURES / 64];
             each_feature(section, &texts[section], |_, feature| {
@@ -34,7 +38,7 @@ impl Features {
             }
             features
         };
-        Self { sections: std::array::from_fn(of_section), wording: Wording::of(&texts[HEADER], &texts[BODY]) }
+        Self { sections: std::array::from_fn(of_section), wording: Wording::default() }
     }
 
     /// Returns each section's features with their common value.

@@ -301,3 +301,9 @@ fn stored_features_keep_their_meaning() {
         [11656, 45432, 50603, 57185, 61380, 62157]
     );
 }
+
+#[test]
+fn examples_store_the_features_that_are_judged() {
+    let read = content("text/plain", &text(OFFICE, 1));
+    assert_eq!(read.encoded_features(), read.features().encode());
+}
