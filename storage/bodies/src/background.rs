@@ -8,7 +8,8 @@ use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_kv::lease::Lease;
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shards, Work, WorkSharing, Worker};
-use sterna_storage_types::{Backoff, Error, Result};
+use sterna_storage_types::{Backoff, BodyId, Error, Result};
+use tokio::time::Instant;
 
 use super::config::BodyStoreConfig;
 use super::gc_state::GcTotals;
@@ -32,24 +33,62 @@ struct Packer {
     /// After a failed run, the counters of failed object store requests as they were when it started. Any request
     /// that failed after the start may have caused the run to fail, so a recovery from such a failure ends the wait.
     known_failures: Option<Failures>,
+    /// Whether a single server has staged enough for a segment since the last run.
+    is_filled: bool,
+    /// The lowest id that was staged before the last run. Its transaction may have committed after that run.
+    lowest_before: Option<BodyId>,
+    /// When the last run over the whole index began.
+    whole_run_at: Instant,
+}
+
+impl Packer {
+    fn new(store: BodyStore) -> Self {
+        Self {
+            store,
+            known_failures: None,
+            is_filled: false,
+            lowest_before: None,
+            whole_run_at: Instant::now(),
+        }
+    }
+
+    /// Packs, and returns the time until the next run. The index begins with the tombstones of all packed bodies
+    /// until they are compacted, so a single server begins at what it has staged lately. What that misses is packed
+    /// by a run over the whole index, at the latest after `max_staged_age`.
+    async fn pack(&mut self) -> Result<Duration> {
+        let age = self.store.inner.config.max_staged_age;
+        let begun = Instant::now();
+        let lowest = self.store.inner.pack_hint.take_lowest();
+        let before = std::mem::replace(&mut self.lowest_before, lowest);
+        let is_partial = std::mem::take(&mut self.is_filled) && begun - self.whole_run_at < age / 2;
+        let first = lowest.into_iter().chain(before).min().filter(|_| is_partial);
+        let packed = self.store.pack_from(first).await?;
+        if packed.bodies > 0 {
+            tracing::debug!(?packed, "packed staged bodies");
+        }
+        if first.is_some() {
+            return Ok(age.saturating_sub(self.whole_run_at.elapsed()));
+        }
+        self.whole_run_at = begun;
+        Ok(age)
+    }
 }
 
 #[async_trait]
 impl Work for Packer {
     async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
+        let mut outcome = Outcome::CAUGHT_UP;
         if !shards.owned().is_empty() {
             self.known_failures = Some(self.store.inner.objects.failures());
-            let packed = self.store.pack_once().await?;
-            if packed.bodies > 0 {
-                tracing::debug!(?packed, "packed staged bodies");
-            }
+            outcome = outcome.next_in(self.pack().await?);
         }
         self.known_failures = None;
-        Ok(Outcome::CAUGHT_UP)
+        Ok(outcome)
     }
 
     async fn woken(&mut self) {
         self.store.wait_for_next_pack(self.known_failures).await;
+        self.is_filled = self.store.inner.config.single_node && self.known_failures.is_none();
     }
 }
 
@@ -59,7 +98,7 @@ impl BodyStore {
     pub fn workers(&self, sharing: &WorkSharing) -> Vec<Worker> {
         self.inner.sharing.get_or_init(|| sharing.clone());
         let BodyStoreConfig { max_staged_age, collect_interval, .. } = self.inner.config;
-        let packer = Packer { store: self.clone(), known_failures: None };
+        let packer = Packer::new(self.clone());
         vec![
             Worker::calling("bucket_check", CHECKED_EVERY, self.clone(), |store, _| {
                 Box::pin(store.check_again())
@@ -146,5 +185,31 @@ impl BodyStore {
             }
         }
         Ok(Outcome::CAUGHT_UP)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_types::Timestamp;
+
+    use super::*;
+    use crate::testing::{DOMAIN, Fixture, config, noise, owner};
+
+    #[tokio::test]
+    async fn filled_segment_is_packed_without_reading_earlier_keys() {
+        let max_staged_age = Duration::from_secs(3600);
+        let config =
+            BodyStoreConfig { segment_octets: 50_000, single_node: true, max_staged_age, ..config() };
+        let fixture = Fixture::with(config).await;
+        let mut packer = Packer::new(fixture.bodies.clone());
+        let other = fixture.reopened().await;
+        let early = other.write_dated(DOMAIN, &noise(1, 100), Timestamp::from_millis(1)).await.unwrap();
+        fixture.commit(&early, owner(1)).await.unwrap();
+        fixture.put(&noise(2, 60_000), owner(2)).await;
+        packer.woken().await;
+        assert!(packer.pack().await.unwrap() <= max_staged_age);
+        assert_eq!(fixture.bodies.pack_backlog().await.unwrap().bodies, 1);
+        packer.pack().await.unwrap();
+        assert_eq!(fixture.bodies.pack_backlog().await.unwrap().bodies, 0);
     }
 }

@@ -111,12 +111,20 @@ impl BodyStore {
     /// stays staged. The run continues with the other bodies, and returns the first such error at the end.
     /// Any other error ends the run at once, and the remaining bodies stay staged.
     pub async fn pack_once(&self) -> Result<PackTotals> {
+        self.pack_from(None).await
+    }
+
+    /// Like [`Self::pack_once`], but leaves out the bodies before `first`.
+    pub(crate) async fn pack_from(&self, first: Option<BodyId>) -> Result<PackTotals> {
         let _alone = self.inner.packing.lock().await;
         // Check first that the object store is available. A failed upload would be recorded as abandoned, and
         // garbage collection would then repeat the deletion of its object for a day.
         self.inner.objects.ensure_available().await?;
         let mut packed = PackTotals::default();
         let mut left = STAGED_BODIES.all();
+        if let Some(first) = first {
+            left.begin = STAGED_BODIES.key(first);
+        }
         let mut draft = SegmentDraft::new();
         let mut failed = Vec::new();
         loop {

@@ -78,7 +78,7 @@ impl StagedBody {
         }
         if let Some(octets) = self.unpacked_octets {
             STAGED_BODIES.at(self.id).set(tx, &StagedRecord::new(octets, owner));
-            self.bodies.inner.pack_hint.staged(octets);
+            self.bodies.inner.pack_hint.staged(self.id, octets);
         }
         Ok(())
     }
