@@ -92,6 +92,19 @@ tests:
           - exp_labels: {job: north, instance: a, severity: warning}
             exp_annotations: {summary: The primary region has not reached a for 2m 0s}
 
+  - name: restore points pause for an upgrade, and later stop
+    interval: 1m
+    input_series:
+      - {series: 'sterna_backup_points_stopped{job="mail", instance="a"}', values: 0x5 1x40 0x10 1x80}
+      - {series: 'sterna_backup_points_stopped{job="mail", instance="b"}', values: 0x140}
+    alert_rule_test:
+      - {eval_time: 45m, alertname: SternaRestorePointsStopped}
+      - eval_time: 130m
+        alertname: SternaRestorePointsStopped
+        exp_alerts:
+          - exp_labels: {job: mail, severity: warning}
+            exp_annotations: {summary: "Restore points have stopped for an hour: the log says why"}
+
   - name: the witness restarts, and later stays away
     interval: 1m
     input_series:
@@ -134,6 +147,7 @@ tests:
       - {series: 'sterna_region_unfinished_merges{job="mail"}', values: 0x5 1x200}
       - {series: 'sterna_backup_last_success_timestamp_seconds{job="mail"}', values: -85000x205}
       - {series: 'sterna_backup_enabled{job="mail"}', values: 1x205}
+      - {series: 'sterna_backup_points_stopped{job="mail"}', values: 0x5 1x200}
       - {series: 'sterna_doctor_alerts{job="mail"}', values: 0x5 1x200}
       - {series: 'sterna_spam_suspensions_total{job="mail"}', values: 0x150 1x55}
       - {series: 'sterna_background_oldest_task_age_seconds{job="mail"}', values: 60x5 8000x200}
@@ -171,6 +185,7 @@ tests:
           - {labels: '{alertname="SternaFailoverBlocked"}', value: 1}
           - {labels: '{alertname="SternaMergeUnfinished"}', value: 1}
           - {labels: '{alertname="SternaBackupOld"}', value: 1}
+          - {labels: '{alertname="SternaRestorePointsStopped"}', value: 1}
           - {labels: '{alertname="SternaDoctorFindings"}', value: 1}
           - {labels: '{alertname="SternaAccountSendsSpam"}', value: 1}
           - {labels: '{alertname="SternaBackgroundWorkBehind"}', value: 1}

@@ -172,6 +172,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "There has been no good backup for a day"
+      - alert: SternaRestorePointsStopped
+        expr: max by (job) (sterna_backup_points_stopped) == 1
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "Restore points have stopped for an hour: the log says why"
       - alert: SternaDoctorFindings
         expr: max by (job) (sterna_doctor_alerts) > 0
         labels: {severity: warning}
