@@ -174,7 +174,9 @@ impl ClusterNode {
         // A voter goes on with its copy, so that `sterna region promote` can still move the bodies there.
         let standby = self.standby.clone().filter(|_| self.is_backup() || has_unused_copy(config, &regions));
         match standby.zip(copy_bucket_owner(config, self.identity, &regions)) {
-            Some((standby, owner)) if !self.placement.is_frozen() => standby.start_copy(config, owner).await,
+            Some((standby, owner)) if !self.placement.is_frozen() => {
+                standby.start_copy(config, owner, self.caller.clone()).await
+            }
             _ => Ok(()),
         }
     }
@@ -194,7 +196,10 @@ impl ClusterNode {
             let cluster = (self.identity.cluster, self.registrar.clone());
             anyhow::Ok(FormationServer::new(secret, Some(cluster), self.placement.epoch())?)
         });
-        let answers = RpcHandler::new(self.answers.clone(), self.progress.clone());
+        let mut answers = RpcHandler::new(self.answers.clone(), self.progress.clone());
+        if let Some(standby) = self.standby.clone() {
+            answers = answers.with_standby(standby);
+        }
         let parts = ExchangeParts {
             live: self.live.clone(),
             peers: self.peers.clone(),

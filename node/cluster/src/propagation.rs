@@ -9,6 +9,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_storage_raft::{Channel, GroupRegistry, NodeId, RequestHandler, Transport};
+use sterna_storage_transfer::standby::OBJECT_CALL;
 use sterna_storage_types::boxed;
 use tokio::sync::{Semaphore, watch};
 
@@ -106,6 +107,7 @@ pub struct RpcHandler {
     progress: AppliedVersion,
     held: Semaphore,
     region_calls: RegionCalls,
+    standby: Option<Arc<dyn RequestHandler>>,
     holding: HoldingCalls,
 }
 
@@ -117,6 +119,7 @@ impl RpcHandler {
             progress,
             held: Semaphore::new(PROPAGATION_POLLS),
             region_calls: RegionCalls::default(),
+            standby: None,
             holding: HoldingCalls::default(),
         }
     }
@@ -124,6 +127,11 @@ impl RpcHandler {
     /// Passes the calls about regions on.
     pub(crate) fn with_region_calls(self, region_calls: RegionCalls) -> Self {
         Self { region_calls, ..self }
+    }
+
+    /// Sets the receiver of other standbys' questions about objects.
+    pub(crate) fn with_standby(self, standby: Arc<dyn RequestHandler>) -> Self {
+        Self { standby: Some(standby), ..self }
     }
 
     /// Sets the receiver of the calls about held mail.
@@ -146,6 +154,10 @@ impl RequestHandler for RpcHandler {
         match lane {
             Channel::Changes if request.first() == Some(&REGION_CALL) => match self.region_calls.get() {
                 Some(handler) => handler.handle(from, lane, request).await,
+                None => Bytes::new(),
+            },
+            Channel::Changes if request.first() == Some(&OBJECT_CALL) => match &self.standby {
+                Some(standby) => standby.handle(from, lane, request).await,
                 None => Bytes::new(),
             },
             Channel::Changes if request[..] == [STOPPED_GROUPS_CALL] => {

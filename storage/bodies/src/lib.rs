@@ -69,6 +69,7 @@ pub use packing::pack::PackTotals;
 pub use packing::standby_copies::announce_standby;
 pub use packing::standby_copies::confirm_copy;
 pub use packing::standby_copies::standbys_copying_to;
+pub use packing::standby_copies::standbys_known_for;
 pub use packing::standby_copies::uploading_segment;
 pub use packing::standby_copies::withdraw_standby;
 pub use read::batch::BODY_LOADED_OCTETS;

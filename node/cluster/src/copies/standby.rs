@@ -7,13 +7,15 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use anyhow::Context;
+use async_trait::async_trait;
+use bytes::Bytes;
 use parking_lot::Mutex;
 use sterna_gateway_net::log_rate_limit::LogRateLimit;
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_bodies::Bucket;
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine, LocalReplica, read_replica};
 use sterna_storage_raft::cluster::Regions;
-use sterna_storage_raft::{Group, NodeId, Role};
+use sterna_storage_raft::{Channel, Group, NodeId, RequestHandler, Role, Transport};
 use sterna_storage_transfer::standby::{
     self, BodyCopy, BodyCopyConfig, Confirmer, Rehearsal, RehearsedData, copy_owner,
 };
@@ -123,11 +125,15 @@ impl Standby {
     }
 
     /// Starts to copy the bodies, unless that runs already. `owner` is the id for the marker of the copy.
-    pub(crate) async fn start_copy(&self, config: &Config, owner: [u8; 16]) -> anyhow::Result<()> {
+    pub(crate) async fn start_copy(
+        &self,
+        config: &Config,
+        owner: [u8; 16],
+        transport: Arc<dyn Transport>,
+    ) -> anyhow::Result<()> {
         let Some(target) = self.own.clone().filter(|_| self.bodies.get().is_none()) else { return Ok(()) };
         let buckets = CopyBuckets { source: self.home.clone(), target, owner };
-        let running =
-            RunningCopy::start(config, buckets, self.node, self.mail.clone(), self.database.clone()).await?;
+        let running = RunningCopy::start(config, buckets, self, transport).await?;
         self.bodies.get_or_init(|| running);
         Ok(())
     }
@@ -257,6 +263,16 @@ impl Standby {
     }
 }
 
+#[async_trait]
+impl RequestHandler for Standby {
+    async fn handle(&self, _: NodeId, _: Channel, request: Bytes) -> Bytes {
+        let Some(copy) = self.bodies() else { return Bytes::new() };
+        copy.answer(&request).await
+    }
+
+    async fn peer_lost(&self, _: NodeId) {}
+}
+
 /// The buckets between which a standby copies bodies.
 struct CopyBuckets {
     source: Bucket,
@@ -266,26 +282,26 @@ struct CopyBuckets {
 }
 
 impl RunningCopy {
-    /// Starts to copy bodies. `database` is that of the group `mail`.
+    /// Starts to copy bodies.
     async fn start(
         config: &Config,
         buckets: CopyBuckets,
-        node: NodeId,
-        mail: Option<Arc<Group>>,
-        database: Database,
+        standby: &Standby,
+        transport: Arc<dyn Transport>,
     ) -> anyhow::Result<Self> {
         let CopyBuckets { source, target, owner } = buckets;
         let records = open_records(config).await.context("opening the records of copied bodies")?;
         let octets_per_second = Some(config.standby.octets_per_second).filter(|octets| *octets > 0);
         let settings = BodyCopyConfig {
-            node: node.0,
+            node: standby.node.0,
             source,
             target,
             owner,
             records: records.clone(),
             octets_per_second,
+            transport,
         };
-        let copy = Arc::new(BodyCopy::open(mail, database, settings).await?);
+        let copy = Arc::new(BodyCopy::open(standby.mail.clone(), standby.database.clone(), settings).await?);
         let running = copy.clone();
         let task = tokio::spawn(async move { running.run().await });
         Ok(Self { copy, records, task: Mutex::new(Some(task)) })

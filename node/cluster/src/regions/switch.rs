@@ -225,8 +225,8 @@ impl ClusterNode {
         self.registrar.roster().change_regions(decide).await
     }
 
-    /// Returns whether a standby of the region is still copying, or does not answer. This node may have adopted an
-    /// object that the other one has not read back, so it must ask after it has found all objects.
+    /// Returns whether a standby of the region is still copying, or does not answer. It may be overwriting an
+    /// object that this node counts as copied, so this node must ask after it has found all objects.
     async fn is_any_copying(&self, topology: &Topology, region: &RegionName) -> bool {
         let nodes = standby_ids(topology, region);
         let count = nodes.len();

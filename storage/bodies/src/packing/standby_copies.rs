@@ -113,15 +113,25 @@ fn announced_at(announcement: &[u8]) -> Timestamp {
     Timestamp::from_millis(announcement.first_chunk().map_or(0, |millis| i64::from_be_bytes(*millis)))
 }
 
+fn names_bucket(announcement: &[u8], bucket: [u8; 16]) -> bool {
+    announcement.get(8..24) == Some(&bucket[..])
+}
+
+/// Returns the standbys that have announced the bucket with this owner id, however long ago.
+#[boxed]
+pub async fn standbys_known_for(db: &Database, bucket: [u8; 16]) -> Result<Vec<u64>> {
+    let mut pairs = db.begin().range(COPYING_STANDBYS.all(), RangeOptions::SNAPSHOT).collect().await?;
+    pairs.retain(|(_, seen)| names_bucket(seen, bucket));
+    COPYING_STANDBYS.keys(&pairs)
+}
+
 /// Returns the standbys that copy to the bucket with this owner id. Leaves out those that were silent at the
 /// latest announcement of any standby, so `db` may be a replica, which has no clock.
 #[boxed]
 pub async fn standbys_copying_to(db: &Database, bucket: [u8; 16]) -> Result<Vec<u64>> {
     let mut pairs = db.begin().range(COPYING_STANDBYS.all(), RangeOptions::SNAPSHOT).collect().await?;
     let Some(latest) = pairs.iter().map(|(_, seen)| announced_at(seen)).max() else { return Ok(Vec::new()) };
-    pairs.retain(|(_, seen)| {
-        seen.get(8..24) == Some(&bucket[..]) && latest.since(announced_at(seen)) < SILENT_AFTER
-    });
+    pairs.retain(|(_, seen)| names_bucket(seen, bucket) && latest.since(announced_at(seen)) < SILENT_AFTER);
     COPYING_STANDBYS.keys(&pairs)
 }
 

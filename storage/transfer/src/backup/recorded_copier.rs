@@ -15,7 +15,7 @@ use crate::upload_records::UploadRecords;
 /// Longest object that a backup copies with one request, in octets: longer than a segment.
 pub(super) const BACKUP_WHOLE_OCTETS: u64 = 16 << 20;
 
-/// Placeholder hash of an object that was found in the target, and not read.
+/// Placeholder hash of an object that was found in the target, and not read by this node.
 const ADOPTED: [u8; 32] = [1; 32];
 
 /// The name that error messages use for the target of a backup.
@@ -65,20 +65,32 @@ impl RecordedCopier {
         Ok(Some(CopiedObject { octets, hash }))
     }
 
-    /// Like [`Self::copy`], but keeps an object that the target has with the same length. Objects never change,
-    /// and appear only when they are complete.
-    pub(crate) async fn adopt_or_copy(
+    /// Returns the length of an object in the target, or `None` if there is none.
+    pub(crate) async fn size_in_target(&self, name: ObjectName) -> Result<Option<u64>> {
+        self.copier.target.size(name).await.map_err(|error| self.at_target(error))
+    }
+
+    /// Accepts an object of `present` octets in the target without reading it, unless it should have another
+    /// length. `octets` is the right length, if known.
+    pub(crate) async fn adopt(
         &self,
         name: ObjectName,
+        present: u64,
         octets: Option<u64>,
     ) -> Result<Option<CopiedObject>> {
-        if let Some(present) = self.copier.target.size(name).await.map_err(|error| self.at_target(error))? {
-            let expected = if octets.is_some() { octets } else { self.copier.source.size(name).await? };
-            if expected == Some(present) {
-                return Ok(Some(CopiedObject { octets: present, hash: ADOPTED }));
-            }
+        let expected = if octets.is_some() { octets } else { self.copier.source.size(name).await? };
+        Ok((expected == Some(present)).then_some(CopiedObject { octets: present, hash: ADOPTED }))
+    }
+
+    /// Compares an object of `present` octets in the target with the source. Returns `None` if it must be written
+    /// again.
+    pub(crate) async fn verify(&self, name: ObjectName, present: u64) -> Result<Option<CopiedObject>> {
+        if self.copier.source.size(name).await? != Some(present) {
+            return Ok(None);
         }
-        self.copy(name, octets).await
+        let hash = self.copier.hash(CopySide::Source, name, present).await.map_err(|(_, error)| error)?;
+        let is_equal = self.copier.hash(CopySide::Target, name, present).await.is_ok_and(|copy| copy == hash);
+        Ok(is_equal.then_some(CopiedObject { octets: present, hash: *hash.as_bytes() }))
     }
 
     /// Replaces a damaged copy if the source still has the content that `copied` describes. Returns whether

@@ -2,12 +2,13 @@
 //! them. When the primary region deletes an object, its copy is deleted too.
 //!
 //! Standbys with the same bucket divide the transfers by shards. Each still tracks every object, and counts it as
-//! copied only once it has found it in the bucket. So a wrong division costs time, but no safety.
+//! copied only once it or another standby has read it back. So a wrong division costs time, but no safety.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::Duration;
 
+use bytes::Bytes;
 use futures::StreamExt;
 use futures::stream::FuturesUnordered;
 use parking_lot::Mutex;
@@ -19,12 +20,13 @@ use sterna_storage_bodies::{
 };
 use sterna_storage_kv::shards::{Shard, ShardSet};
 use sterna_storage_kv::{Database, PageOptions, Pager, RangeOptions, Version, read_replica};
-use sterna_storage_raft::Group;
+use sterna_storage_raft::{Group, Transport};
 use sterna_storage_types::{Error, Result, boxed};
 use tokio::time::Instant;
 
 use super::copy_queue::{CopyQueue, Origin, Wanted};
 use super::journal_reader::{JOURNAL_INTERVAL, catch_up};
+use super::other_standbys::{BEGUN, CopyState, OtherStandbys, answer_question};
 use super::outstanding::Outstanding;
 use crate::backup::state::STANDBY_OBJECTS;
 use crate::backup::{CopiedObject, RecordedCopier};
@@ -44,9 +46,20 @@ const STANDBY_ANNOUNCE_INTERVAL: Duration = Duration::from_secs(5);
 /// What a standby reads of the metadata or its own records at once.
 pub(super) const STANDBY_PAGE: PageOptions = PageOptions::pairs(BODIES_BATCH);
 
-/// Placeholder hash in the record of an unfinished copy. If copying is interrupted, a later run deletes the
-/// partial copy or copies the object again.
-const BEGUN: [u8; 32] = [0; 32];
+/// What a standby finds of an object before it copies it.
+#[derive(Debug, Clone, Copy)]
+enum Found {
+    /// Its own record of a finished copy.
+    Copied,
+    /// Its own record of an unfinished copy. The object may have failed its check, so it is written again.
+    Begun,
+    /// Neither a record nor the object.
+    Nothing,
+    /// An object of this length that may never have been read back.
+    Unchecked(u64),
+    /// An object of this length that another standby has read back, or an original.
+    Sound(u64),
+}
 
 /// What a standby copies, and where to.
 pub struct BodyCopyConfig {
@@ -62,6 +75,8 @@ pub struct BodyCopyConfig {
     pub records: Database,
     /// Rate limit for reading and writing; `None` for no limit.
     pub octets_per_second: Option<u64>,
+    /// Reaches [`BodyCopy::answer`] of the other standbys.
+    pub transport: Arc<dyn Transport>,
 }
 
 /// A standby's copy of all message bodies.
@@ -74,6 +89,7 @@ pub struct BodyCopy {
     owner: [u8; 16],
     /// The shards of the objects that this node copies without waiting for another standby.
     shards: Mutex<ShardSet>,
+    others: OtherStandbys,
     copier: RecordedCopier,
     target: Arc<ObjectClient>,
     records: Database,
@@ -105,7 +121,7 @@ impl BodyCopy {
     /// Starts following the local replica of `group`, which holds the metadata of all mail. `metadata` is the
     /// same data, read through the primary region. Without a group, the journal of `metadata` is followed.
     pub async fn open(group: Option<Arc<Group>>, metadata: Database, config: BodyCopyConfig) -> Result<Self> {
-        let BodyCopyConfig { node, source, target, owner, records, octets_per_second } = config;
+        let BodyCopyConfig { node, source, target, owner, records, octets_per_second, transport } = config;
         let one = RangeOptions { limit: Some(1), ..RangeOptions::default() };
         let is_used = !records.begin().range(STANDBY_OBJECTS.all(), one).collect().await?.is_empty();
         let expected = ExpectedOwner { cluster: BucketOwnerId(owner), is_placed: is_used, is_used };
@@ -140,6 +156,7 @@ impl BodyCopy {
             node,
             owner,
             shards,
+            others: OtherStandbys { node, bucket: owner, transport },
             copier,
             target,
             records,
@@ -175,8 +192,13 @@ impl BodyCopy {
         Ok(Some(true))
     }
 
-    /// Returns whether objects wait, or may still be found by a comparison. This node may have written one of
-    /// them without reading it back, and other standbys count such an object as copied.
+    /// Answers another standby's question about an object. The answer is empty after an error.
+    pub async fn answer(&self, question: &[u8]) -> Bytes {
+        answer_question(&self.records, question).await.unwrap_or_default()
+    }
+
+    /// Returns whether objects wait, or may still be found by a comparison. This node may then be overwriting an
+    /// object that other standbys count as copied.
     pub fn is_copying(&self) -> bool {
         let is_known = self.status().age.is_some() || self.queue.outstanding().is_some();
         !is_known || self.status().waiting_objects > 0
@@ -240,13 +262,18 @@ impl BodyCopy {
         *self.shards.lock() = ShardSet::of_node(self.node, &standbys);
     }
 
-    /// Returns whether an object is in another standby's shard, and not in the bucket yet. Errors are left for
-    /// the copy to report.
-    async fn awaits_other_standby(&self, name: ObjectName) -> bool {
-        let is_own = self.shards.lock().contains(Shard::of_id(&name.key()));
-        !is_own
-            && matches!(is_copied(&self.records, name).await, Ok(false))
-            && matches!(self.target.size(name).await, Ok(None))
+    async fn find(&self, name: ObjectName) -> Result<Found> {
+        match CopyState::read(&self.records, name).await? {
+            CopyState::Copied => return Ok(Found::Copied),
+            CopyState::Begun => return Ok(Found::Begun),
+            CopyState::Untouched => {}
+        }
+        let Some(present) = self.copier.size_in_target(name).await? else { return Ok(Found::Nothing) };
+        let is_sound = match self.replica() {
+            Ok(replica) => self.others.vouch_for(&replica, name).await.unwrap_or(false),
+            Err(_) => false,
+        };
+        Ok(if is_sound { Found::Sound(present) } else { Found::Unchecked(present) })
     }
 
     async fn follow_journal(&self) {
@@ -277,11 +304,13 @@ impl BodyCopy {
     }
 
     async fn copy(&self, Wanted { name, octets, origin }: Wanted) {
-        if self.awaits_other_standby(name).await && self.queue.defer(name) {
+        let found = self.find(name).await;
+        let is_own = self.shards.lock().contains(Shard::of_id(&name.key()));
+        if !is_own && matches!(found, Ok(Found::Nothing | Found::Unchecked(_))) && self.queue.defer(name) {
             return;
         }
         let copied = async {
-            let is_copied = self.copy_once(name, octets, origin).await?;
+            let is_copied = self.copy_once(Wanted { name, octets, origin }, found?).await?;
             if let (true, Origin::Uploading, ObjectName::Segment(segment)) = (is_copied, origin, name) {
                 confirm_copy(&self.metadata, segment, self.node).await?;
             }
@@ -311,18 +340,17 @@ impl BodyCopy {
 
     /// Copies an object unless that was done before. Returns `false` if the primary region's bucket lacks the
     /// object although the metadata refers to it.
-    async fn copy_once(&self, name: ObjectName, octets: Option<u64>, origin: Origin) -> Result<bool> {
-        if is_copied(&self.records, name).await? {
-            return Ok(true);
-        }
-        // Another standby may have copied the object, or the bucket is that of a former primary region. An
-        // object that this node has begun to copy may have failed its check, so it is written again.
-        let is_begun = self.records.begin().get_snapshot(&STANDBY_OBJECTS.key(name)).await?.is_some();
-        self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
-        let copied = match is_begun {
-            true => self.copier.copy(name, octets).await?,
-            false => self.copier.adopt_or_copy(name, octets).await?,
+    async fn copy_once(&self, Wanted { name, octets, origin }: Wanted, found: Found) -> Result<bool> {
+        let mut copied = match found {
+            Found::Copied => return Ok(true),
+            Found::Begun | Found::Nothing => None,
+            Found::Unchecked(present) => self.copier.verify(name, present).await?,
+            Found::Sound(present) => self.copier.adopt(name, present, octets).await?,
         };
+        if copied.is_none() {
+            self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
+            copied = self.copier.copy(name, octets).await?;
+        }
         let Some(copied) = copied else {
             let is_gone = !is_known(&mut self.replica()?.begin(), name).await?;
             if !is_gone && origin != Origin::Uploading {
@@ -455,6 +483,5 @@ impl BodyCopy {
 
 /// Returns whether the standby's records show that it has copied the object.
 pub(super) async fn is_copied(records: &Database, name: ObjectName) -> Result<bool> {
-    let copied = STANDBY_OBJECTS.at(name).get_snapshot(&mut records.begin()).await?;
-    Ok(copied.is_some_and(|copied| copied.hash != BEGUN))
+    Ok(CopyState::read(records, name).await? == CopyState::Copied)
 }

@@ -2,7 +2,7 @@
 //! standby can take over without the primary region's bucket (`docs/develop/decisions/0021`).
 //!
 //! Reading order: `copy_queue` (the objects to copy, as found in the node's replica of the metadata),
-//! `outstanding` (keeps them across a restart),
+//! `outstanding` (keeps them across a restart), `other_standbys` (which objects in the bucket need no check),
 //! `body_copy` (copies objects and deletes copies), `hand_overs` (confirms held mail to the backup nodes) with
 //! `hand_over_tables` and `derived` (further bodies of such mail), `held_mail` (what those nodes store),
 //! `missing` (messages that would lack their bodies if the
@@ -22,6 +22,7 @@ mod journal_reader;
 mod merge;
 mod merge_accounts;
 mod missing;
+mod other_standbys;
 pub(crate) mod outstanding;
 mod refill;
 mod rehearsal;
@@ -39,6 +40,7 @@ pub use held_mail::{HELD_COPIES, HeldCopy, KEPT_MESSAGES, Kept, Original};
 pub use merge::{AccountMerge, MergedMailbox};
 pub use merge_accounts::MergedAccounts;
 pub use missing::{MissingBodies, missing_bodies};
+pub use other_standbys::OBJECT_CALL;
 pub use refill::{Refill, refill};
 pub use rehearsal::{Rehearsal, RehearsedData, rehearse};
 pub use takeover::{copy_owner, take_over};

@@ -1,6 +1,6 @@
 //! Tests of a standby's copy of the bodies, with a group of one node and two folders as buckets.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -9,7 +9,11 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use futures::TryStreamExt;
-use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, announce_standby, standbys_copying_to};
+use parking_lot::Mutex;
+use sterna_storage_bodies::{
+    BodyStore, BodyStoreConfig, Bucket, ObjectName, announce_standby, standbys_copying_to,
+};
+use sterna_storage_kv::shards::{Shard, ShardSet};
 use sterna_storage_kv::testing::intercepted::{EngineCall, InterceptedEngine};
 use sterna_storage_kv::{Database, Engine, MemoryEngine, RangeOptions, read_replica};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig, NewMessage, Quota};
@@ -22,7 +26,8 @@ use tempfile::TempDir;
 use tokio::time::Instant;
 
 use super::*;
-use crate::backup::state::STANDBY_OBJECTS;
+use crate::backup::CopiedObject;
+use crate::backup::state::{FORMER_IDS, STANDBY_OBJECTS};
 
 const NODE: NodeId = NodeId(4);
 const ACCOUNT: AccountId = AccountId(1);
@@ -38,6 +43,25 @@ impl Transport for Alone {
     }
 }
 
+/// A transport on which the standbys with these records answer.
+#[derive(Default)]
+struct Answering(Mutex<BTreeMap<u64, Database>>);
+
+#[async_trait]
+impl Transport for Answering {
+    async fn call(
+        &self,
+        to: NodeId,
+        _: Channel,
+        question: Bytes,
+        _: CallTimeouts,
+    ) -> Result<Bytes, CallError> {
+        let records = self.0.lock().get(&to.0).cloned();
+        let records = records.ok_or_else(|| CallError::NotSent(to, "the node is lost".into()))?;
+        Ok(other_standbys::answer_question(&records, &question).await.unwrap_or_default())
+    }
+}
+
 /// Metadata and bodies of an installation, and a folder for the standby's copy.
 struct Region {
     folder: TempDir,
@@ -47,6 +71,7 @@ struct Region {
     mail: MailStore,
     inbox: MailboxId,
     records: Database,
+    standbys: Arc<Answering>,
 }
 
 fn group_config(folder: &TempDir) -> GroupConfig {
@@ -96,7 +121,7 @@ impl Region {
         mail.init_account(ACCOUNT, DomainId(1)).await.expect("made");
         let inbox = mail.mailbox(ACCOUNT, &"INBOX".parse().expect("a name")).await.expect("there").id;
         let records = Database::new(MemoryEngine::new());
-        Self { folder, group, db, bodies, mail, inbox, records }
+        Self { folder, group, db, bodies, mail, inbox, records, standbys: Arc::default() }
     }
 
     async fn copy(&self) -> Arc<BodyCopy> {
@@ -106,7 +131,17 @@ impl Region {
     async fn copy_on(&self, node: u64, records: Database) -> Arc<BodyCopy> {
         let source = bucket(&self.folder, "south").await;
         let target = bucket(&self.folder, "north").await;
-        let config = BodyCopyConfig { node, source, target, owner: OWNER, records, octets_per_second: None };
+        self.standbys.0.lock().insert(node, records.clone());
+        let transport = self.standbys.clone();
+        let config = BodyCopyConfig {
+            node,
+            source,
+            target,
+            owner: OWNER,
+            records,
+            octets_per_second: None,
+            transport,
+        };
         Arc::new(BodyCopy::open(Some(self.group.clone()), self.db.clone(), config).await.expect("opens"))
     }
 
@@ -292,6 +327,7 @@ async fn restarted_standby_reads_only_outstanding_objects() {
         owner: OWNER,
         records: region.records.clone(),
         octets_per_second: None,
+        transport: Arc::new(Alone),
     };
     BodyCopy::open(None, region.db.clone(), config).await.expect("opens");
     let left = outstanding::Outstanding::take(&region.records).await.expect("reads");
@@ -327,4 +363,63 @@ async fn standbys_transfer_each_object_once() {
     // The node that has transferred an object records its hash, and the other one a placeholder.
     let once = copied[0].iter().zip(&copied[1]).filter(|(one, two)| one.0 == two.0 && one.1 != two.1);
     assert_eq!(once.count(), OBJECTS);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn object_counts_only_once_read_back() {
+    use other_standbys::CopyState::{Begun, Copied, Untouched};
+
+    let region = Region::new().await;
+    region.append(LONG, 1).await;
+    let path = region.objects("south").pop_first().expect("an object");
+    let name = ObjectName::from_path(&path.to_str().expect("text").into()).expect("a name");
+    let original = std::fs::read(region.folder.path().join("south").join(&path)).expect("reads");
+    let file = region.folder.path().join("north").join(&path);
+    // The node that finds the object owns its shard, so it does not wait for the other one.
+    let shard = Shard::of_id(&name.key());
+    let (node, other) = if ShardSet::of_node(1, &[2]).contains(shard) { (1, 2) } else { (2, 1) };
+    announce_standby(&region.db, other, OWNER).await.expect("announced");
+    let run = async |copy: Arc<BodyCopy>| {
+        tokio::select! {
+            () = copy.run() => {}
+            () = wait_for("copy", async || copy.status().age == Some(Duration::ZERO)) => {}
+        }
+    };
+    run(region.copy_on(node, Database::new(MemoryEngine::new())).await).await;
+
+    // Whether the bucket was a primary region's, the other standby's answer, and whether the object is read.
+    for (was_primary, answer, is_read) in [
+        (false, None, true),
+        (false, Some(Untouched), true),
+        (false, Some(Begun), true),
+        (false, Some(Copied), false),
+        (true, None, true),
+        (true, Some(Begun), true),
+        (true, Some(Untouched), false),
+    ] {
+        if was_primary {
+            let remember = region.db.run_idempotent(async |tx| {
+                FORMER_IDS.at(OWNER).set(tx, &());
+                Ok(())
+            });
+            remember.await.expect("commits");
+        }
+        region.standbys.0.lock().clear();
+        if let Some(state) = answer {
+            let records = Database::new(MemoryEngine::new());
+            let hash = if state == Begun { other_standbys::BEGUN } else { [7; 32] };
+            if state != Untouched {
+                let record = records.run_idempotent(async |tx| {
+                    STANDBY_OBJECTS.at(name).set(tx, &CopiedObject { octets: 0, hash });
+                    Ok(())
+                });
+                record.await.expect("commits");
+            }
+            region.standbys.0.lock().insert(other, records);
+        }
+        // Damage that keeps the length is repaired if the object is read.
+        std::fs::write(&file, vec![0; original.len()]).expect("damaged");
+        run(region.copy_on(node, Database::new(MemoryEngine::new())).await).await;
+        assert_eq!(std::fs::read(&file).expect("reads") == original, is_read, "{was_primary} {answer:?}");
+    }
 }
