@@ -36,7 +36,7 @@ const DOMAIN_LISTS_TIMEOUT: Duration = Duration::from_secs(5);
 const LONG_READ_OCTETS: usize = 32 * 1024;
 /// Number of own domains and aliases from which a message is compared with them beside the async workers.
 const LONG_COMPARISON_DOMAINS: usize = 5;
-/// Length of the authors' display names from which that is done too, in octets.
+/// Length of the senders' display names and local parts from which that is done too, in octets.
 const LONG_COMPARISON_NAME_OCTETS: usize = 200;
 
 /// Finds signs of phishing.
@@ -220,8 +220,8 @@ mod tests {
     use super::*;
 
     /// Returns the number of threads that the checks of a message start.
-    fn threads(name: &str, text: &str) -> usize {
-        let message = Bytes::from(format!("From: {name} <ann@far.example>\r\n\r\n{text}\r\n"));
+    fn threads(from: &str, text: &str) -> usize {
+        let message = Bytes::from(format!("From: {from}\r\n\r\n{text}\r\n"));
         let started = Arc::new(AtomicUsize::new(0));
         let counter = started.clone();
         let mut builder = tokio::runtime::Builder::new_current_thread();
@@ -240,8 +240,12 @@ mod tests {
 
     #[test]
     fn only_long_checks_leave_the_thread() {
-        assert_eq!(threads("Ann Miller", "See https://far.example/."), 0);
-        assert_eq!(threads("Ann Miller", &"a".repeat(LONG_READ_OCTETS)), 1);
-        assert_eq!(threads(&"a".repeat(LONG_COMPARISON_NAME_OCTETS), "Hello."), 1);
+        let ann = "Ann Miller <ann@far.example>";
+        assert_eq!(threads(ann, "See https://far.example/."), 0);
+        assert_eq!(threads(ann, &"a".repeat(LONG_READ_OCTETS)), 1);
+        let long = "a".repeat(LONG_COMPARISON_NAME_OCTETS);
+        assert_eq!(threads(&format!("{long} <ann@far.example>"), "Hello."), 1);
+        assert_eq!(threads(&format!("Ann Miller <{long}@far.example>"), "Hello."), 1);
+        assert_eq!(threads(&format!("{ann}\r\nReply-To: <{long}@far.example>"), "Hello."), 1);
     }
 }

@@ -127,9 +127,10 @@ impl Originators {
         self.authors.iter().chain(&self.reply_to).filter_map(|one| one.domain.as_ref())
     }
 
-    /// Returns the total length of the display names in From.
+    /// Returns the total length of the display names in From, and of the local parts in From and Reply-To.
     pub(super) fn name_octets(&self) -> usize {
-        self.authors.iter().map(|author| author.name.len()).sum()
+        let local_parts = self.authors.iter().chain(&self.reply_to).map(|one| one.local_part.len());
+        self.authors.iter().map(|author| author.name.len()).chain(local_parts).sum()
     }
 
     /// Returns whether all authors are at the site of this domain.
