@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
+use sterna_gateway_net::budget::long_work;
 use tokio::time::{Instant, sleep};
 
 /// While a node stores more messages a second than this, its indexer makes longer pauses.
@@ -29,10 +30,13 @@ impl Pace {
     /// Runs `work`, and then pauses for as long as the work took. At the beginning of a burst of mail, the pause is
     /// extended until the burst ends, by at most [`INDEXER_BURST_PAUSE`]. `stored` returns the number of messages
     /// that this node has stored so far.
+    ///
+    /// `work` is declared as long. Otherwise it would put the account in debt, and every command of the
+    /// account's sessions would have to leave the async workers.
     pub(super) async fn run<T>(&self, stored: impl Fn() -> u64, work: impl Future<Output = T>) -> T {
         let mut since = Instant::now();
         let mut before = stored();
-        let result = work.await;
+        let result = long_work(work).await;
         sleep(since.elapsed()).await;
         let deadline = Instant::now() + INDEXER_BURST_PAUSE;
         while is_burst(stored() - before, since.elapsed())
@@ -72,6 +76,17 @@ mod tests {
         let stored = || (began.elapsed().min(load) * rate).as_secs();
         Pace::default().run(stored, sleep(WORK)).await;
         began.elapsed() - WORK
+    }
+
+    #[tokio::test(flavor = "multi_thread", worker_threads = 1)]
+    async fn indexing_occupies_no_async_worker() {
+        let (sender, receiver) = std::sync::mpsc::channel();
+        let work = async move {
+            tokio::spawn(async move { sender.send(()).expect("the work waits") });
+            receiver.recv_timeout(Duration::from_secs(30))
+        };
+        let indexer = tokio::spawn(async move { Pace::default().run(|| 0, work).await });
+        assert_eq!(indexer.await.expect("no panic"), Ok(()));
     }
 
     #[tokio::test(start_paused = true)]
