@@ -81,7 +81,7 @@ pub(crate) struct SegmentDraft {
 
 impl SegmentDraft {
     pub(crate) fn new() -> Self {
-        Self { builder: Builder::new(0), sources: Vec::new() }
+        Self { builder: Builder::new(), sources: Vec::new() }
     }
 
     /// Adds a body. A body with damaged octets is not added: it stays where it is, and `verify` reports it.
@@ -145,12 +145,6 @@ impl BodyStore {
                     }
                     continue;
                 }
-                if draft.sources.is_empty() {
-                    // Growing step by step would copy the segment several times. The last body and the footer
-                    // exceed the target size.
-                    let target = self.inner.config.segment_octets;
-                    draft.builder = Builder::new(target + target / 4);
-                }
                 draft.push(PackedFrom::Staged, body);
                 if self.is_full(&draft) {
                     let full = std::mem::replace(&mut draft, SegmentDraft::new());
@@ -185,8 +179,8 @@ impl BodyStore {
         let segment = self.intend_segment().await?;
         let name = ObjectName::Segment(segment);
         let (object, entries) = builder.finish();
-        let octets = object.len() as u64;
-        if let Err(error) = self.inner.objects.put(name, object.into()).await {
+        let octets = object.content_length() as u64;
+        if let Err(error) = self.inner.objects.put(name, object).await {
             self.abandon(name).await?;
             return Err(error);
         }

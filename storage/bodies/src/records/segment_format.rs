@@ -6,6 +6,7 @@
 //! needs only the cluster key, because the wrapped domain keys are in the bucket too.
 
 use bytes::{Buf, Bytes};
+use object_store::{PutPayload, PutPayloadMut};
 use sterna_storage_types::{BodyId, Error, Result};
 
 use super::body::{Header, Owner, corrupt, short, take};
@@ -18,6 +19,9 @@ const SEGMENT_ENTRIES: usize = 8192;
 /// Longest segment footer that is read, in octets: far above what is ever written. A longer one is reported
 /// as `Corrupt`.
 const SEGMENT_FOOTER_OCTETS: usize = 64 << 20;
+/// A segment is built in blocks of this many octets. The allocator reuses such blocks, but returns a buffer of
+/// 8 MiB or more to the system at once, so that each segment would cause thousands of page faults.
+const SEGMENT_BLOCK_OCTETS: usize = 256 << 10;
 
 /// First octets of every object. The last octet is the version of the format.
 pub(crate) const MAGIC: &[u8; 8] = b"sternaS1";
@@ -130,15 +134,20 @@ impl Trailer {
 /// Builds a segment in memory.
 #[derive(Debug)]
 pub(crate) struct Builder {
-    octets: Vec<u8>,
+    octets: PutPayloadMut,
     entries: Vec<SegmentEntry>,
 }
 
 impl Builder {
-    /// Creates an empty segment with `capacity` octets reserved.
-    pub(crate) fn new(capacity: usize) -> Self {
-        let mut octets = Vec::with_capacity(capacity);
-        octets.extend_from_slice(MAGIC);
+    /// Creates an empty segment.
+    pub(crate) fn new() -> Self {
+        Self::for_octets(SEGMENT_BLOCK_OCTETS)
+    }
+
+    /// Creates an empty segment for bodies of a known total length.
+    pub(crate) fn for_octets(body_octets: usize) -> Self {
+        let mut octets = PutPayloadMut::new().with_block_size(body_octets.min(SEGMENT_BLOCK_OCTETS));
+        octets.push(Bytes::from_static(MAGIC));
         Self { octets, entries: Vec::new() }
     }
 
@@ -151,13 +160,12 @@ impl Builder {
         owners: Vec<Owner>,
         parts: &[Bytes],
     ) -> Result<()> {
-        let offset = self.octets.len() as u64;
+        if parts.iter().map(|part| part.len() as u64).sum::<u64>() != header.sealed_octets() {
+            return Err(Error::Corrupt(format!("body {id}: sealed octets are missing").into()));
+        }
+        let offset = self.octets.content_length() as u64;
         for part in parts {
             self.octets.extend_from_slice(part);
-        }
-        if self.octets.len() as u64 - offset != header.sealed_octets() {
-            self.octets.truncate(offset as usize);
-            return Err(Error::Corrupt(format!("body {id}: sealed octets are missing").into()));
         }
         self.entries.push(SegmentEntry { id, offset, header, owners });
         Ok(())
@@ -169,7 +177,7 @@ impl Builder {
 
     /// Octets of the bodies added so far.
     pub(crate) fn body_octets(&self) -> usize {
-        self.octets.len() - MAGIC.len()
+        self.octets.content_length() - MAGIC.len()
     }
 
     /// Returns whether the segment has as many bodies as allowed.
@@ -178,9 +186,9 @@ impl Builder {
     }
 
     /// Appends the footer; returns the object and its entries.
-    pub(crate) fn finish(mut self) -> (Bytes, Vec<SegmentEntry>) {
-        self.octets.extend_from_slice(&encode_footer(self.entries.iter()));
-        (self.octets.into(), self.entries)
+    pub(crate) fn finish(mut self) -> (PutPayload, Vec<SegmentEntry>) {
+        self.octets.push(Bytes::from(encode_footer(self.entries.iter())));
+        (self.octets.freeze(), self.entries)
     }
 }
 
@@ -197,14 +205,15 @@ mod tests {
     }
 
     fn build(bodies: &[([u8; 16], Header, Vec<Owner>)]) -> (Bytes, Vec<SegmentEntry>) {
-        let mut builder = Builder::new(0);
+        let mut builder = Builder::new();
         for (id, header, owners) in bodies {
             let sealed = Bytes::from(vec![id[0]; header.sealed_octets() as usize]);
             let half = sealed.len() / 2;
             let parts = [sealed.slice(..half), sealed.slice(half..)];
             builder.push(BodyId(*id), header.clone(), owners.clone(), &parts).expect("the body is complete");
         }
-        builder.finish()
+        let (object, entries) = builder.finish();
+        (Bytes::from(object), entries)
     }
 
     fn read_footer(object: &[u8]) -> Result<Vec<SegmentEntry>> {
@@ -250,15 +259,36 @@ mod tests {
         }
     }
 
-    #[test]
-    fn incomplete_body_is_not_packed() {
-        let header = Header {
+    /// Returns the header of a body with one frame of this sealed length.
+    fn header_of(sealed_octets: u32) -> Header {
+        Header {
             domain: sterna_storage_types::DomainId(1),
             key: crate::encryption::keys::WrappedKey([0; 40]),
             size: 10,
-            frames: smallvec::smallvec![27],
-        };
-        let mut builder = Builder::new(0);
+            frames: smallvec::smallvec![sealed_octets],
+        }
+    }
+
+    #[test]
+    fn segment_is_built_in_blocks() {
+        let mut builder = Builder::new();
+        for number in 0..20 {
+            let parts = [Bytes::from(vec![number; 60_000])];
+            builder.push(BodyId([number; 16]), header_of(60_000), vec![], &parts).expect("complete");
+        }
+        let (object, entries) = builder.finish();
+        assert_eq!(object.iter().map(Bytes::len).max(), Some(SEGMENT_BLOCK_OCTETS));
+        assert_eq!(object.iter().count(), 1 + (20 * 60_000_usize).div_ceil(SEGMENT_BLOCK_OCTETS) + 1);
+        let object = Bytes::from(object);
+        for entry in entries {
+            assert!(object[entry.offset as usize..][..60_000].iter().all(|octet| *octet == entry.id.0[0]));
+        }
+    }
+
+    #[test]
+    fn incomplete_body_is_not_packed() {
+        let header = header_of(27);
+        let mut builder = Builder::new();
         assert!(builder.push(BodyId([1; 16]), header, vec![], &[Bytes::from_static(b"short")]).is_err());
         assert_eq!((builder.body_octets(), builder.entries().len()), (0, 0));
     }

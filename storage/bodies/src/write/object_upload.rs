@@ -109,9 +109,14 @@ impl ObjectUpload {
     pub(crate) async fn finish(&mut self, sealed: &mut Vec<u8>, entry: &SegmentEntry) -> Result<()> {
         let footer = Bytes::from(encode_footer(std::iter::once(entry)));
         if self.parts.is_none() {
-            let whole = Bytes::copy_from_slice(sealed);
-            let payload = PutPayload::from_iter([Bytes::from_static(MAGIC), whole, footer]);
-            return self.bodies.inner.objects.put(self.name, payload).await;
+            let whole = Bytes::from(std::mem::take(sealed));
+            let payload = PutPayload::from_iter([Bytes::from_static(MAGIC), whole.clone(), footer]);
+            let put = self.bodies.inner.objects.put(self.name, payload).await;
+            if put.is_err() {
+                // The writer may still store the body in the metadata.
+                *sealed = Vec::from(whole);
+            }
+            return put;
         }
         sealed.extend_from_slice(&footer);
         self.push(sealed).await?;

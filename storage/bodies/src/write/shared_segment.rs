@@ -66,7 +66,7 @@ impl BodyStore {
     async fn upload_gathered(&self) -> Result<()> {
         let turn = timeout(GATHER_TIME, self.inner.gathered.upload.lock()).await;
         let gathered = std::mem::take(&mut *self.inner.gathered.waiting.lock());
-        let mut builder = Builder::new(gathered.iter().map(|body| body.sealed.len()).sum());
+        let mut builder = Builder::for_octets(gathered.iter().map(|body| body.sealed.len()).sum());
         for body in &gathered {
             if !builder.is_full() {
                 let owners = body.owner.into_iter().collect();
