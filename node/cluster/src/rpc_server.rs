@@ -252,13 +252,17 @@ fn builder() -> Builder<TokioExecutor> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
     use bytes::Bytes;
     use http_body_util::{BodyExt, Full};
     use hyper::body::Incoming;
     use hyper::{Request, Response};
+    use tokio_util::io::InspectWriter;
 
     use super::*;
-    use crate::rpc::connect::{read_response, send_request};
+    use crate::rpc::connect::{read_response, send_request, start_http};
+    use crate::rpc::shared_task::SharedTask;
 
     /// Answers with the number of frames in the request's body.
     async fn count_frames(mut request: Request<Incoming>) -> Result<Response<Full<Bytes>>, hyper::Error> {
@@ -282,6 +286,27 @@ mod tests {
                 send_request(&mut sender, "/log", vec![0_u8; octets].into()).await.expect("answers");
             let (_, frames) = read_response(response, 1).await.expect("reads");
             assert_eq!(frames[..], [1], "{octets} octets");
+        }
+    }
+
+    #[tokio::test]
+    async fn short_call_takes_one_write() {
+        let (client, server) = tokio::io::duplex(1 << 20);
+        tokio::spawn(builder().serve_connection(TokioIo::new(server), service_fn(count_frames)));
+        let writes = Arc::new(AtomicUsize::new(0));
+        let counter = writes.clone();
+        let client = InspectWriter::new(client, move |_: &[u8]| {
+            counter.fetch_add(1, Ordering::Relaxed);
+        });
+        let mut sender = start_http(client, &SharedTask::spawn()).await.expect("connects");
+        for call in 0..10 {
+            let before = writes.load(Ordering::Relaxed);
+            let response = send_request(&mut sender, "/log", vec![0_u8; 100].into()).await.expect("answers");
+            read_response(response, 1).await.expect("reads");
+            // The first calls overlap with the exchange of settings.
+            if call >= 2 {
+                assert_eq!(writes.load(Ordering::Relaxed) - before, 1, "call {call}");
+            }
         }
     }
 }

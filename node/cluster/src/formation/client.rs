@@ -14,6 +14,7 @@ use crate::pki::identity::Incarnation;
 use crate::pki::tls;
 use crate::rpc::connect::{connect_tls, read_response, send_request, start_http};
 use crate::rpc::handshake::{self, Hello, error_chain};
+use crate::rpc::shared_task::SharedTask;
 use crate::rpc::single_request::JOIN_TIMEOUT;
 
 /// Timeout for asking another node which cluster it belongs to.
@@ -92,7 +93,7 @@ pub(crate) async fn exchange<Q: serde::Serialize>(
     let connection = connection.map_err(|error| unavailable(error_chain(&error)))?;
     let question = serde_json::to_vec(&question(secret.prove(Side::Client, &connection)));
     let question = question.map_err(|error| unavailable(error.to_string()))?;
-    let mut sender = start_http(stream).await.map_err(unavailable)?;
+    let mut sender = start_http(stream, &SharedTask::spawn()).await.map_err(unavailable)?;
     let response = send_request(&mut sender, path, question.into()).await.map_err(unavailable)?;
     let (status, octets) = read_response(response, JOIN_OCTETS).await.map_err(unavailable)?;
     let octets = Zeroizing::new(octets.to_vec());

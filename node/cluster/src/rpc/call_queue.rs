@@ -19,6 +19,7 @@ use tokio_util::task::AbortOnDropHandle;
 use super::connect::{self, Dialer, Sender, read_response};
 use super::connection::{CALLS_IN_FLIGHT, CALLS_IN_FLIGHT_OCTETS};
 use super::handshake::{self, error_chain};
+use super::shared_task::SharedTask;
 
 /// Maximum number of calls that wait behind the calls in flight. A further call fails at once, with an error
 /// that says that it was not sent.
@@ -102,7 +103,8 @@ impl CallQueue {
     /// Starts the queue with its task. Dropping the queue ends the task.
     pub(crate) fn start(dialer: Dialer, to: NodeId, lane: Channel) -> Self {
         let (calls, receiver) = mpsc::unbounded_channel();
-        tokio::spawn(CallSender::new(dialer, to, lane).run(receiver));
+        let task = SharedTask::spawn();
+        task.add(CallSender::new(dialer, to, lane, task.clone()).run(receiver));
         Self { calls, waiting: Arc::default() }
     }
 
@@ -137,8 +139,10 @@ impl PendingCall {
     }
 }
 
-/// The task that sends the calls of a queue.
+/// Sends the calls of a queue.
 struct CallSender {
+    /// Runs this sender, its connection and its calls in flight.
+    task: SharedTask,
     dialer: Dialer,
     to: NodeId,
     lane: Channel,
@@ -165,10 +169,10 @@ struct ConnectFailure {
 type InFlightPermit = (OwnedSemaphorePermit, OwnedSemaphorePermit);
 
 impl CallSender {
-    fn new(dialer: Dialer, to: NodeId, lane: Channel) -> Self {
+    fn new(dialer: Dialer, to: NodeId, lane: Channel, task: SharedTask) -> Self {
         let calls = Arc::new(Semaphore::new(CALLS_IN_FLIGHT));
         let octets = Arc::new(Semaphore::new(CALLS_IN_FLIGHT_OCTETS / UNIT_OCTETS));
-        Self { dialer, to, lane, link: None, failure: None, calls, octets }
+        Self { task, dialer, to, lane, link: None, failure: None, calls, octets }
     }
 
     async fn run(mut self, mut receiver: mpsc::UnboundedReceiver<QueuedCall>) {
@@ -207,7 +211,7 @@ impl CallSender {
         }
         self.link = None;
         let (before, dialed) = match self.failure.take().filter(|failure| failure.address == address) {
-            None => (None, self.dialer.dial(self.to, &address).await),
+            None => (None, self.dialer.dial(self.to, &address, &self.task).await),
             Some(mut failure) => match self.poll_reconnect(&mut failure).await {
                 Some(dialed) => (Some(failure), dialed),
                 None => return Err(self.failure.insert(failure).reason.clone()),
@@ -235,7 +239,8 @@ impl CallSender {
                 let dialer = self.dialer.clone();
                 let to = self.to;
                 let address = failure.address.clone();
-                let dialing = tokio::spawn(async move { dialer.dial(to, &address).await });
+                let task = self.task.clone();
+                let dialing = tokio::spawn(async move { dialer.dial(to, &address, &task).await });
                 failure.dialing = Some(AbortOnDropHandle::new(dialing));
             }
             None => {}
@@ -257,7 +262,7 @@ impl CallSender {
         reason
     }
 
-    /// Sends the call on the connection, so that it precedes all later calls. A separate task waits for the
+    /// Sends the call on the connection, so that it precedes all later calls. A separate future waits for the
     /// response.
     fn send(&self, mut sender: Sender, call: QueuedCall, room: InFlightPermit) {
         let QueuedCall { request, stage, mut reply, place } = call;
@@ -268,7 +273,7 @@ impl CallSender {
         let answer = sender.try_send_request(connect::request(handshake::path(self.lane), request));
         let to = self.to;
         let dialer = self.dialer.clone();
-        tokio::spawn(async move {
+        self.task.add(async move {
             tokio::select! {
                 outcome = received(answer, to, &dialer) => drop(reply.send(outcome)),
                 // The caller has given up. Dropping the response future resets the HTTP/2 stream.

@@ -13,6 +13,7 @@ use sterna_storage_raft::{CALL_OCTETS, CallError, CallTimeouts, Channel, NodeId,
 
 use super::call_queue::CallQueue;
 use super::connect::Dialer;
+use super::shared_task::SharedTask;
 use crate::node_table::NodeTable;
 use crate::pki::credentials::CurrentCertificate;
 use crate::pki::identity::Incarnation;
@@ -56,7 +57,8 @@ impl RpcClient {
     pub(crate) async fn introduce_within(&self, own: NodeId, timeout: Duration) {
         let members = self.dialer.peers.current();
         let others = members.addresses.iter().filter(|(node, _)| **node != own);
-        let dialed = others.map(|(node, address)| self.dialer.dial(*node, address));
+        let task = SharedTask::spawn();
+        let dialed = others.map(|(node, address)| self.dialer.dial(*node, address, &task));
         let _ = tokio::time::timeout(timeout, futures::future::join_all(dialed)).await;
     }
 

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper::client::conn::http2::{Builder, SendRequest};
 use hyper::{Request, Response, StatusCode, Uri, body::Incoming};
-use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
+use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use rustls::ClientConfig;
 use sterna_gateway_net::RecordSocket;
@@ -15,6 +15,7 @@ use sterna_gateway_net::log_rate_limit::LogRateLimit;
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::NodeAddress;
 use sterna_storage_types::Timestamp;
+use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 use tokio_rustls::client::TlsStream;
@@ -22,7 +23,9 @@ use tokio_rustls::client::TlsStream;
 use super::connected_nodes::DUPLICATE_WARNING_TTL;
 use super::connection::{CALLS_IN_FLIGHT, HELLO_OCTETS};
 use super::handshake::{self, Hello, error_chain};
+use super::late_writer::LateWriter;
 use super::reach::{CONNECT_TIMEOUT, connect_any};
+use super::shared_task::SharedTask;
 use crate::node_table::NodeTable;
 use crate::pki::credentials::CurrentCertificate;
 use crate::pki::identity::Incarnation;
@@ -86,8 +89,14 @@ impl DuplicateWarning {
 }
 
 impl Dialer {
-    /// Connects to the node at `address` and completes the handshake, or returns why that failed.
-    pub(crate) async fn dial(&self, to: NodeId, address: &NodeAddress) -> Result<Sender, String> {
+    /// Connects to the node at `address` and completes the handshake, or returns why that failed. The
+    /// connection runs in `task`.
+    pub(crate) async fn dial(
+        &self,
+        to: NodeId,
+        address: &NodeAddress,
+        task: &SharedTask,
+    ) -> Result<Sender, String> {
         let facts = self.live.current().facts;
         let now = Timestamp::now();
         if facts.until < now {
@@ -100,7 +109,7 @@ impl Dialer {
             let config =
                 tls::client_config(&self.live, &self.peers, to).map_err(|error| error_chain(&error))?;
             let stream = connect_tls(address, config).await?;
-            let greeted = self.greet(to, stream).await;
+            let greeted = self.greet(to, stream, task).await;
             // A TLS alert about this node's removal is trusted only here, after the TLS handshake has
             // authenticated the peer. Before the handshake is complete, anyone could send such an alert.
             if greeted.as_ref().is_err_and(|reason| reason.contains(tls::REMOVED)) {
@@ -113,8 +122,13 @@ impl Dialer {
     }
 
     /// Starts HTTP/2 on a TLS connection to the node `to`, and completes the [`Hello`] handshake.
-    async fn greet(&self, to: NodeId, stream: TlsStream<RecordSocket<TcpStream>>) -> Result<Sender, String> {
-        let mut sender = start_http(stream).await?;
+    async fn greet(
+        &self,
+        to: NodeId,
+        stream: TlsStream<RecordSocket<TcpStream>>,
+        task: &SharedTask,
+    ) -> Result<Sender, String> {
+        let mut sender = start_http(stream, task).await?;
         let data = self.peers.stated().statement_to(to);
         let greeting = Hello::new(self.incarnation).at(self.address.clone()).with_data(data).write();
         let response = send_request(&mut sender, handshake::HELLO, greeting.into()).await?;
@@ -136,7 +150,8 @@ impl Dialer {
 
 /// Opens an HTTP/2 connection over TLS, without the [`Hello`] handshake.
 pub(crate) async fn connect(address: &NodeAddress, config: ClientConfig) -> Result<Sender, String> {
-    start_http(connect_tls(address, config).await?).await
+    let stream = connect_tls(address, config).await?;
+    start_http(stream, &SharedTask::spawn()).await
 }
 
 /// Opens a TLS connection.
@@ -150,9 +165,13 @@ pub(crate) async fn connect_tls(
     connector.connect(tls::any_name(), RecordSocket::new(socket)).await.map_err(|error| error_chain(&error))
 }
 
-/// Starts HTTP/2 on a TLS connection.
-pub(crate) async fn start_http(stream: TlsStream<RecordSocket<TcpStream>>) -> Result<Sender, String> {
-    let mut builder = Builder::new(TokioExecutor::new());
+/// Starts HTTP/2 on a TLS connection, which then runs in `task`.
+pub(crate) async fn start_http<S>(stream: S, task: &SharedTask) -> Result<Sender, String>
+where
+    S: AsyncRead + AsyncWrite + Send + Unpin + 'static,
+{
+    let stream = LateWriter::new(stream, task.clone());
+    let mut builder = Builder::new(task.clone());
     builder
         .timer(TokioTimer::new())
         .keep_alive_interval(PING_INTERVAL)
@@ -168,7 +187,7 @@ pub(crate) async fn start_http(stream: TlsStream<RecordSocket<TcpStream>>) -> Re
         .max_send_buf_size(CALL_WINDOW_OCTETS as usize);
     let (sender, connection) =
         builder.handshake(TokioIo::new(stream)).await.map_err(|error| error_chain(&error))?;
-    tokio::spawn(async move {
+    task.add(async move {
         if let Err(error) = connection.await {
             tracing::debug!(error = error_chain(&error), "connection to another node closed");
         }

@@ -6,6 +6,8 @@ pub(crate) mod connect;
 pub(crate) mod connected_nodes;
 pub(crate) mod connection;
 pub(crate) mod handshake;
+mod late_writer;
 pub(crate) mod pending;
 pub(crate) mod reach;
+pub(crate) mod shared_task;
 pub(crate) mod single_request;
