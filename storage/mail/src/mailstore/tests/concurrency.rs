@@ -68,3 +68,22 @@ async fn concurrent_changes_of_one_mailbox_lose_nothing() {
 async fn concurrent_changes_on_durable_engine_lose_nothing() {
     run(Fixture::on_disk().await).await;
 }
+
+#[tokio::test]
+async fn expunge_includes_copy_that_overtakes_it() {
+    for is_open in [false, true] {
+        let fixture = Fixture::new().await;
+        let inbox = mailbox_key(fixture.inbox);
+        fixture.append(fixture.inbox, 1, &deleted()).await;
+        let _view = if is_open { fixture.store.open(ACCOUNT, fixture.inbox).await.ok() } else { None };
+        // EXPUNGE chooses its messages, and then waits for this lock.
+        let turn = fixture.store.inner.locks.lock(inbox).await;
+        let mut expunge = std::pin::pin!(fixture.store.expunge(ACCOUNT, fixture.inbox, None));
+        assert!(futures::poll!(&mut expunge).is_pending());
+        let other = fixture.other_node();
+        other.copy(inbox, fixture.inbox, &uids(&[1]), Quota::default()).await.expect("copies");
+        drop(turn);
+        assert_eq!(expunge.await.expect("expunges"), uids(&[1, 2]), "open: {is_open}");
+        fixture.check().await;
+    }
+}
