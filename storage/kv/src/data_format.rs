@@ -101,8 +101,10 @@ impl DataFormat {
     pub const MODEL_LANGUAGES: Self = Self(13);
     /// Indexes and records that keep work from growing with the size of the store.
     pub const LARGE_STORES: Self = Self(14);
+    /// Accounts can have calendars and address books, which must be deleted with them.
+    pub const GROUPWARE: Self = Self(15);
     /// Highest format that this release reads.
-    pub const CURRENT: Self = Self::LARGE_STORES;
+    pub const CURRENT: Self = Self::GROUPWARE;
 
     /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
     pub fn octet(self) -> u8 {

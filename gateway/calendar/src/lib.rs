@@ -1,0 +1,1 @@
+//! iCalendar: time zones, recurrence and scheduling.

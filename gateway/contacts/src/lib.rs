@@ -1,0 +1,1 @@
+//! vCard: versions, searches and JSContact.

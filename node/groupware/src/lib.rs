@@ -1,0 +1,1 @@
+//! Calendars, contacts and meetings, for all protocols.
