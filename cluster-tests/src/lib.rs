@@ -13,6 +13,7 @@ pub mod certificates;
 pub mod cluster;
 pub mod crash_writer;
 pub mod data_copy;
+pub mod dav_client;
 pub mod delay_proxy;
 pub mod dns;
 pub mod dovecot;
@@ -53,5 +54,6 @@ pub mod virtual_network;
 pub mod webmail;
 pub mod wide_cluster;
 pub mod worst_cases;
+pub mod xml_tree;
 
 pub use sterna_require::{require, skips};

@@ -11,6 +11,7 @@ pub(crate) mod disk;
 mod durability;
 mod fates;
 mod foundationdb;
+mod groupware;
 mod imap;
 mod import;
 mod login;

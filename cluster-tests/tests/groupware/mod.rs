@@ -1,0 +1,1 @@
+//! Calendars, contacts and meetings, through CalDAV, CardDAV, JMAP and mail.
