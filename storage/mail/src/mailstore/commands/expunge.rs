@@ -3,7 +3,7 @@
 
 use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{
-    AccountId, MailboxId, MailboxKey, Result, SystemFlag, Timestamp, Uid, UidSet, boxed,
+    AccountId, MailboxId, MailboxKey, ModSeq, Result, SystemFlag, Timestamp, Uid, UidSet, boxed,
 };
 
 use super::copy_move::BATCH_OCTETS;
@@ -17,6 +17,10 @@ use crate::mailstore::write::expunged::{ExpungeInfo, schedule_purge};
 use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::write::message_cursor::MessageCursor;
 
+/// How often EXPUNGE chooses its messages while other commits change the mailbox. The last choice stands, which
+/// leaves the messages that have got `\Deleted` since.
+const EXPUNGE_CHOICES: usize = 4;
+
 /// Which messages to remove.
 #[derive(Debug, Clone, Copy)]
 enum ExpungeFilter {
@@ -25,6 +29,9 @@ enum ExpungeFilter {
     /// Messages that were added to the mailbox before this time.
     SavedBefore(Timestamp),
 }
+
+/// The UIDs that one commit has removed, and the position of the next.
+type Batch<'a> = (Vec<Uid>, Option<MessageCursor<'a>>);
 
 #[boxed]
 impl MailStore {
@@ -43,7 +50,8 @@ impl MailStore {
         let counters = load::read_counters(&mut self.inner.db.begin(), mailbox).await?;
         let all = UidSet::all();
         let cursor = MessageCursor::new(mailbox, &all, counters.uid_next - 1);
-        Ok(self.expunge_all(mailbox, cursor, ExpungeFilter::SavedBefore(time)).await?.len() as usize)
+        let expired = self.expunge_all(cursor, ExpungeFilter::SavedBefore(time), None).await?;
+        Ok(expired.map_or(0, |uids| uids.len() as usize))
     }
 
     /// Removes the messages with `\Deleted` and returns their UIDs. If `uids` is given, considers only the
@@ -56,52 +64,67 @@ impl MailStore {
         uids: Option<&UidSet>,
     ) -> Result<UidSet> {
         let mailbox = MailboxKey { account, mailbox };
-        let counters = load::read_counters(&mut self.inner.db.begin(), mailbox).await?;
-        if counters.deleted == 0 {
-            return Ok(UidSet::new());
-        }
         let all = UidSet::all();
-        let last = counters.uid_next - 1;
         let wanted = uids.unwrap_or(&all);
-        // An open mailbox has an in-memory view, which shows the messages that have `\Deleted`. With the
-        // view, only those messages have to be read.
-        let known = match self.inner.views.find(mailbox) {
-            Some(view) => Some(marked(&*view.refresh().await?, wanted)),
-            None => None,
-        };
-        let cursor = MessageCursor::new(mailbox, known.as_ref().unwrap_or(wanted), last);
-        self.expunge_all(mailbox, cursor, ExpungeFilter::Marked).await
+        let mut choices = 0;
+        loop {
+            choices += 1;
+            let counters = load::read_counters(&mut self.inner.db.begin(), mailbox).await?;
+            if counters.deleted == 0 {
+                return Ok(UidSet::new());
+            }
+            // An open mailbox has an in-memory view, which shows the messages that have `\Deleted`. With the
+            // view, only those messages have to be read.
+            let known = match self.inner.views.find(mailbox) {
+                Some(view) => Some(marked(&*view.refresh().await?, wanted)),
+                None => None,
+            };
+            let cursor = MessageCursor::new(mailbox, known.as_ref().unwrap_or(wanted), counters.uid_next - 1);
+            let chosen_at = (choices < EXPUNGE_CHOICES).then_some(counters.highest_modseq);
+            if let Some(expunged) = self.expunge_all(cursor, ExpungeFilter::Marked, chosen_at).await? {
+                return Ok(expunged);
+            }
+        }
     }
 
+    /// Returns `None`, and removes nothing, if the first commit finds another MODSEQ than `chosen_at`.
     async fn expunge_all(
         &self,
-        mailbox: MailboxKey,
         cursor: MessageCursor<'_>,
         filter: ExpungeFilter,
-    ) -> Result<UidSet> {
+        mut chosen_at: Option<ModSeq>,
+    ) -> Result<Option<UidSet>> {
+        let mailbox = cursor.mailbox;
         let mut cursor = Some(cursor);
         let mut expunged = UidSet::new();
         while let Some(next) = cursor {
             let _turn = self.inner.locks.lock(mailbox).await;
-            let expunge = async |tx: &mut Transaction| self.expunge_batch(tx, mailbox, next, filter).await;
-            let (gone, rest) = self.commit_exactly_once(&[mailbox], expunge).await?;
+            let expected = chosen_at.take();
+            let expunge = async |tx: &mut Transaction| self.expunge_batch(tx, next, filter, expected).await;
+            let Some((gone, rest)) = self.commit_exactly_once(&[mailbox], expunge).await? else {
+                return Ok(None);
+            };
             expunged.extend(gone);
             cursor = rest;
         }
-        Ok(expunged)
+        Ok(Some(expunged))
     }
 
     async fn expunge_batch<'a>(
         &self,
         tx: &mut Transaction,
-        mailbox: MailboxKey,
         cursor: MessageCursor<'a>,
         filter: ExpungeFilter,
-    ) -> Result<((Vec<Uid>, Option<MessageCursor<'a>>), CommitDeltas)> {
+        expected: Option<ModSeq>,
+    ) -> Result<(Option<Batch<'a>>, CommitDeltas)> {
+        let mailbox = cursor.mailbox;
         MailboxEdit::read_ahead(tx, mailbox);
         cursor.read_ahead(tx);
         let domain = self.domain(tx, mailbox.account).await?;
         let mut edit = MailboxEdit::begin(tx, mailbox).await?;
+        if expected.is_some_and(|modseq| modseq != edit.counters.highest_modseq) {
+            return Ok((None, CommitDeltas::default()));
+        }
         let (messages, mut rest) = cursor.read(tx, tx.batch_limit(BATCH_MESSAGES), true).await?;
         let mut expunged = Vec::new();
         let gone = ExpungeInfo { at: tx.now().await?, moved: false };
@@ -128,7 +151,7 @@ impl MailStore {
         if !expunged.is_empty() {
             schedule_purge(tx, mailbox, gone.at);
         }
-        Ok(((expunged, rest), edit.finish(tx, domain).into_iter().collect()))
+        Ok((Some((expunged, rest)), edit.finish(tx, domain).into_iter().collect()))
     }
 }
 
