@@ -1,1 +1,3 @@
 //! iCalendar: time zones, recurrence and scheduling.
+
+pub mod content;
