@@ -173,7 +173,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/directory/src/records/scim.rs", "when a resource was created and changed, for display"),
     ("storage/directory/src/groups/group.rs", "when a group was created, for display"),
     ("storage/directory/src/groups/group_members.rs", "when a member was added, for display"),
-    ("node/jmap/src/domain_states.rs", "the hour in the state of a large domain"),
+    ("storage/directory/src/listing.rs", "the hour in the state of a large domain"),
     ("gateway/smtp/src/driver.rs", "the latest time of release that a client may name"),
     ("storage/mail/src/queue/clock_lag.rs", "the lag of the store clock, which it confirms"),
     ("gateway/delivery/src/queue/release.rs", "the time of release, for display; can only delay a release"),

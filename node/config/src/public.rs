@@ -32,6 +32,8 @@ pub struct PublicSection {
     pub console: bool,
     /// Whether the HTTPS port serves JMAP even without `console`.
     pub jmap: bool,
+    /// Whether calendars and contacts are on, and the HTTPS port serves CalDAV and CardDAV.
+    pub dav: bool,
     /// URL of the JMAP session that IMAP announces. If `None`, it follows from `host_name`.
     pub jmap_url: Option<String>,
     /// Maximum connections per listener.
@@ -52,6 +54,7 @@ impl Default for PublicSection {
             webmail_url: None,
             console: false,
             jmap: false,
+            dav: false,
             jmap_url: None,
             connections: 1_000,
             connections_per_source: 50,
@@ -63,6 +66,17 @@ impl PublicSection {
     /// Returns whether the HTTPS port serves JMAP.
     pub fn serves_jmap(&self) -> bool {
         !self.https.is_empty() && (self.jmap || self.console)
+    }
+
+    /// Returns whether the HTTPS port serves CalDAV and CardDAV.
+    pub fn serves_dav(&self) -> bool {
+        !self.https.is_empty() && self.dav
+    }
+
+    /// Returns whether users keep their calendars and contacts here. If not, mail and JMAP leave those of an account
+    /// alone until it has used them.
+    pub fn has_calendars(&self) -> bool {
+        self.dav && self.calendar_host.is_none()
     }
 
     /// Returns the URL of the JMAP session, if mail programs can reach JMAP. `public_names` must not be empty.

@@ -17,7 +17,6 @@ use sterna_storage_mail::mailstore::{MailStore, max_stored_octets};
 use sterna_storage_types::{AccountId, Cache};
 use tokio::sync::OwnedSemaphorePermit;
 
-use crate::domain_states::DomainStates;
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::permits::Permits;
@@ -83,7 +82,6 @@ pub struct JmapServices {
 pub struct JmapContext {
     pub(crate) services: JmapServices,
     pub(crate) config: JmapConfig,
-    pub(crate) domain_states: DomainStates,
     /// The states of session objects, by a hash of their inputs.
     pub(crate) session_states: Cache<[u8; 32], Value>,
     pub(crate) folders: FolderCache,
@@ -98,7 +96,6 @@ impl JmapContext {
         Self {
             services,
             config,
-            domain_states: DomainStates::default(),
             session_states: Cache::new(CACHED_SESSION_STATES),
             folders: FolderCache::new(),
             requests: Permits::new(JMAP_CONCURRENT_REQUESTS),

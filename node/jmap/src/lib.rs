@@ -18,7 +18,6 @@
 mod accounts;
 mod api;
 mod context;
-mod domain_states;
 mod email;
 mod methods;
 mod mime;

@@ -245,6 +245,7 @@ impl Planner<'_, '_> {
             is_gone: false,
             has_suspended: own.is_some_and(|link| link.has_suspended),
             data: entry.data.clone(),
+            given_details: 0,
         };
         let fate = if holder.is_some() { Fate::Kept } else { Fate::Created };
         let present_address = holder.map_or(address, |holder| &holder.address);

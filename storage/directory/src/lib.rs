@@ -18,6 +18,7 @@
 //! - the new encryption of all secrets after a rotation of the cluster key
 //! - the merge of what a former primary region has changed
 //! - resolution of addresses, the search for what refers to an address, and the addresses of an account
+//! - the listing of a domain for its users
 
 mod access;
 mod accounts;
@@ -35,6 +36,7 @@ mod lifecycle;
 mod link_edits;
 mod linked;
 mod links;
+mod listing;
 mod lookup;
 mod mail_rule;
 mod merge;
@@ -76,9 +78,10 @@ pub use lifecycle::deletion::{ACCOUNT_RETENTION, RestorableAccount};
 pub use link_edits::{LinkEdit, interim_address};
 pub use linked::{LinkKind, Linked};
 pub use links::{LINK_ID_OCTETS, SourceAge};
+pub use listing::{EntryKind, ListingEntry};
 pub use mail_rule::{MailRule, RuleAction, RuleTest, SenderPattern};
 pub use merge::{DIRECTORY_RANGE, DirectoryMerger};
-pub use model::account::{AccountDefaults, check_display_name};
+pub use model::account::{ACCOUNT_DETAIL_OCTETS, AccountDefaults, check_detail, check_display_name};
 pub use model::domain::{DomainDefaults, NEW_DOMAIN_TRASH_DAYS};
 pub use model::setting::{ChangedBy, NeedsMailAccess, Setting, SettingError};
 pub use model::{
@@ -88,7 +91,7 @@ pub use model::{
     ScriptStage, Settings, StsMode, TemporaryPassword,
 };
 pub use model::{AddressGroup, AdminRole, GroupSenders, RoleParts, SendAs, SendersOrigin};
-pub use model::{DigestLanguage, InactiveKey, InactiveState, QuarantineDigest, Tenths};
+pub use model::{DetailsChange, DigestLanguage, InactiveKey, InactiveState, QuarantineDigest, Tenths};
 pub use records::{
     ApiToken, DkimTask, LastAccess, Link, ScimId, ScimKind, ScimResource, SingleSignOn, StoredRole,
 };

@@ -10,7 +10,7 @@ use sterna_storage_types::{AccountId, Address, Error, Result, boxed};
 use super::change_log;
 use super::linked::Linked;
 use super::links;
-use super::model::Account;
+use super::model::{Account, DetailsChange};
 use super::records::{AccountRecord, AddressRecord};
 use super::store::{Directory, encode_bounded};
 use crate::accounts::account::{check, claim_address};
@@ -47,6 +47,8 @@ pub struct LinkEdit {
     pub address: Option<Address>,
     /// The new name.
     pub name: Option<String>,
+    /// Changes of its entry in the company's address book.
+    pub details: DetailsChange,
     /// Enables the account, or disables it, revokes its sessions and credentials, and pauses its forwarding.
     pub enabled: Option<bool>,
     /// Whether disabling only ends the sessions, and leaves credentials and forwarding as they are.
@@ -64,6 +66,7 @@ impl LinkEdit {
             freed: Vec::new(),
             address: None,
             name: None,
+            details: DetailsChange::default(),
             enabled: None,
             only_disables: false,
             aliases: Vec::new(),
@@ -219,6 +222,10 @@ async fn edit_account(
     if let Some(name) = &edit.name {
         account.name.clone_from(name);
     }
+    if !edit.details.is_empty() {
+        edit.details.apply(&mut account);
+        account.check_formats(tx)?;
+    }
     if let Some(enabled) = edit.enabled {
         account.enabled = enabled;
         account.set_left(!enabled && (account.has_left || !edit.only_disables));
@@ -257,6 +264,8 @@ async fn edit_group(
     if let Some(name) = &edit.name {
         group.name.clone_from(name);
     }
+    group.hidden = edit.details.hidden.unwrap_or(group.hidden);
+    group::check_format(tx, edit.details.hidden == Some(true))?;
     group::check(&group)?;
     tx.set(key, encode_bounded(&GroupRecord::from(&group))?);
     Ok(group.address)

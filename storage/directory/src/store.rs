@@ -10,7 +10,7 @@ use sterna_storage_kv::data_loss::{IdAllocator, PendingSkip};
 use sterna_storage_kv::database::TransactionFn;
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Database, KeyRange, PageOptions, Pager, Transaction};
-use sterna_storage_types::{AccountId, ClusterKey, Error, OperationId, Result, boxed};
+use sterna_storage_types::{AccountId, ClusterKey, DomainId, Error, OperationId, Result, boxed};
 use tokio::sync::{Mutex, watch};
 use tokio_util::sync::{CancellationToken, DropGuard};
 
@@ -36,6 +36,8 @@ pub const DIRECTORY_PAGE_ITEMS: usize = 1000;
 /// Number of targets, forwarding addresses, owners and named senders at which a page of a list ends. This
 /// keeps a page below a few megabytes.
 pub const PAGE_ADDRESSES: usize = 10_000;
+/// Number of states of listings that a node caches. Each takes about 200 octets.
+const CACHED_LISTING_STATES: u64 = 10_000;
 /// What one transaction reads of a list.
 pub(super) const DIRECTORY_PAGE: PageOptions = PageOptions::pairs(DIRECTORY_PAGE_ITEMS);
 
@@ -71,6 +73,8 @@ pub(super) struct Shared {
     /// Whether the database is in another region.
     pub(super) is_remote: bool,
     pub(super) cache: Cache,
+    /// For a domain at a version of the directory: the hash of its listing, and whether that covers all entries.
+    pub(super) listing_states: sterna_storage_types::Cache<(DomainId, u64), (String, bool)>,
     version: watch::Sender<u64>,
     notifier: AccountNotifier,
     /// Ids reserved in the database and not used yet.
@@ -126,6 +130,7 @@ impl Directory {
                 database,
                 is_remote,
                 cache,
+                listing_states: sterna_storage_types::Cache::new(CACHED_LISTING_STATES),
                 version,
                 notifier,
                 ids,

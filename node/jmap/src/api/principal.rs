@@ -13,7 +13,6 @@ use sterna_storage_types::{AccountId, Address};
 
 use super::session;
 use crate::accounts::SharedAccount;
-use crate::domain_states::{PAGE_ADDRESSES, SEARCHED_PRINCIPALS};
 use crate::methods::principal_ids::PrincipalIds;
 use crate::methods::share_with::visible_account;
 use crate::objects::{
@@ -33,6 +32,10 @@ use crate::store::state;
 const PROPERTIES: [&str; 8] =
     ["id", "type", "name", "description", "email", "timeZone", "capabilities", "accounts"];
 
+/// Maximum accounts, and maximum groups, that a query searches. Others are found by their whole address.
+const SEARCHED_PRINCIPALS: usize = 10_000;
+/// Number of addresses that a query reads from the directory at once.
+const PAGE_ADDRESSES: usize = 500;
 /// Memory of a principal with the longest name and address, in octets.
 const PRINCIPAL_OCTETS: usize = 2048;
 
@@ -50,7 +53,11 @@ impl Principal {
     }
 
     fn of_account(account: &Account) -> Self {
-        let kind = if account.shared { "group" } else { "individual" };
+        let kind = match (account.shared, account.room) {
+            (true, true) => "location",
+            (true, false) => "group",
+            (false, _) => "individual",
+        };
         Self::new(Grantee::Account(account.id), kind, &account.name, &account.address)
     }
 
@@ -98,7 +105,7 @@ impl Principal {
         Ok(all)
     }
 
-    /// Lists the accounts and groups of the user's domain.
+    /// Lists the accounts and groups of the user's domain that are not hidden.
     async fn of_domain(request: &Request<'_>, held: &mut Held) -> MethodResult<Vec<Self>> {
         let directory = &request.context.services.directory;
         let domain = request.user.address.domain();
@@ -108,11 +115,12 @@ impl Principal {
             for _ in 0..SEARCHED_PRINCIPALS / PAGE_ADDRESSES {
                 if is_group {
                     let page = directory.groups(domain, after.as_deref(), PAGE_ADDRESSES).await?;
-                    all.extend(page.items.iter().map(Self::of_group));
+                    all.extend(page.items.iter().filter(|group| !group.hidden).map(Self::of_group));
                     after = page.next;
                 } else {
                     let page = directory.accounts(domain, after.as_deref(), PAGE_ADDRESSES).await?;
-                    all.extend(page.items.iter().map(|account| Self::of_account(account)));
+                    let shown = page.items.iter().filter(|account| !account.hidden);
+                    all.extend(shown.map(|account| Self::of_account(account)));
                     after = page.next;
                 }
                 held.grow_to(all.len() * PRINCIPAL_OCTETS).await?;
@@ -145,7 +153,7 @@ impl Principal {
 async fn current_state(request: &Request<'_>) -> MethodResult<String> {
     let shares = session::shares_state(request.context, request.user.id).await?;
     let directory = &request.context.services.directory;
-    let domain = request.context.domain_states.of(directory, &request.user).await?;
+    let domain = directory.listing_state(request.user.domain).await?;
     // The owners of shares may be in other domains.
     let mut owners = Vec::new();
     for owner in request.store().accounts_shared_with(request.user.id).await? {

@@ -378,6 +378,30 @@ pub struct AccountChanges {
     /// Remove the account's networks, so that those of its domain apply
     #[arg(long)]
     pub no_login_networks: bool,
+    /// Telephone number at work, for the company's address book. An empty text removes it
+    #[arg(long, value_name = "NUMBER")]
+    pub phone: Option<String>,
+    /// Mobile telephone number. An empty text removes it
+    #[arg(long, value_name = "NUMBER")]
+    pub mobile: Option<String>,
+    /// Job title. An empty text removes it
+    #[arg(long)]
+    pub title: Option<String>,
+    /// Department. An empty text removes it
+    #[arg(long)]
+    pub department: Option<String>,
+    /// Leave the account out of the company's address book and of searches for colleagues
+    #[arg(long, conflicts_with = "listed")]
+    pub hidden: bool,
+    /// Show the account there again
+    #[arg(long)]
+    pub listed: bool,
+    /// Make a shared mailbox a room, which accepts invitations when it is free
+    #[arg(long, conflicts_with_all = ["no_room", "personal"])]
+    pub room: bool,
+    /// Make a room an ordinary shared mailbox
+    #[arg(long)]
+    pub no_room: bool,
 }
 
 impl AccountChanges {
@@ -394,6 +418,12 @@ impl AccountChanges {
             shared: switch(self.shared, self.personal),
             recipients_per_day: value_or_none(self.recipients_per_day, self.default_recipients_per_day),
             login_networks: items_or_empty(self.login_networks.clone(), self.no_login_networks),
+            phone: self.phone.clone(),
+            mobile: self.mobile.clone(),
+            title: self.title.clone(),
+            department: self.department.clone(),
+            hidden: switch(self.hidden, self.listed),
+            room: switch(self.room, self.no_room),
         }
     }
 }

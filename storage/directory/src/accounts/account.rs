@@ -11,7 +11,7 @@ use sterna_storage_types::{
 use super::revocation;
 use crate::change_log;
 use crate::domains::domain::domain_in;
-use crate::model::{Account, Page, ScramKeys};
+use crate::model::{Account, DetailsChange, Page, ScramKeys};
 use crate::records::{AccountRecord, AddressRecord, CacheKey};
 use crate::referrers;
 use crate::store::{DIRECTORY_IDS_TAKEN, DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
@@ -43,6 +43,8 @@ pub struct NewAccount {
     pub scram: Vec<ScramKeys>,
     /// See [`Account::enabled`].
     pub enabled: bool,
+    /// What differs from the defaults in its entry of the company's address book.
+    pub details: DetailsChange,
 }
 
 impl NewAccount {
@@ -61,12 +63,15 @@ impl NewAccount {
             shared: false,
             scram: Vec::new(),
             enabled: true,
+            details: DetailsChange::default(),
         }
     }
 
     pub(crate) fn made(self, id: AccountId, domain: DomainId) -> Account {
-        let Self { address, name, password_hash, quota_octets, forward, shared, scram, enabled } = self;
-        let new = Account::new(id, domain, address, Timestamp::now());
+        let Self { address, name, password_hash, quota_octets, forward, shared, scram, enabled, details } =
+            self;
+        let mut new = Account::new(id, domain, address, Timestamp::now());
+        details.apply(&mut new);
         Account { name, password_hash, quota_octets, enabled, forward, shared, scram, ..new }
     }
 }
@@ -90,6 +95,7 @@ impl Directory {
     {
         let account = self.prepare_account(new, init_mailboxes).await?;
         self.change(async |tx| {
+            account.check_formats(tx)?;
             let [address, record] = insert_account(tx, &account).await?;
             change_log::append(tx, vec![address, record, CacheKey::Members(account.domain)]).await
         })
@@ -335,6 +341,9 @@ pub(crate) fn check(account: &Account) -> Result<()> {
     account.check_settings()?;
     if account.shared && account.password_hash.is_some() {
         return Err(Error::Invalid("a shared mailbox has no password: members use their own logins".into()));
+    }
+    if account.room && !account.shared {
+        return Err(Error::Invalid("only a shared mailbox can be a room".into()));
     }
     check_targets(&account.address, &account.forward)
 }

@@ -108,7 +108,11 @@ impl Directory {
             let mut touched = Vec::new();
             let mut domains = HashSet::new();
             for Draft { account, .. } in drafts {
-                let outcome = match insert_account(tx, account).await {
+                let inserted = match account.check_formats(tx) {
+                    Ok(()) => insert_account(tx, account).await,
+                    Err(error) => Err(error),
+                };
+                let outcome = match inserted {
                     Ok(found) => {
                         touched.extend(found);
                         if domains.insert(account.domain) {

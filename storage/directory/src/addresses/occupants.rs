@@ -7,7 +7,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, DomainId, Result, boxed};
 
 use crate::linked::Linked;
-use crate::model::{Account, AddressGroup};
+use crate::model::{Account, AddressGroup, DetailsChange};
 use crate::records::{AccountRecord, AddressRecord, GroupRecord, NameRecord};
 use crate::store::Directory;
 use crate::tables::{ACCOUNTS, DOMAIN_NAMES, GROUPS, address_of, former_address};
@@ -50,6 +50,8 @@ pub struct Holder {
     pub is_shared: bool,
     /// Whether a source has suspended it, and has revoked its credentials.
     pub has_left: bool,
+    /// Its entry in the company's address book, with a value for each setting that it has.
+    pub details: DetailsChange,
 }
 
 #[boxed]
@@ -90,13 +92,15 @@ fn record_key(object: Linked) -> Bytes {
 fn decode_holder(object: Linked, value: &[u8]) -> Result<Holder> {
     Ok(match object {
         Linked::Account(_) => {
-            let Account { address, name, enabled, shared, has_left, .. } =
-                AccountRecord::decode(value)?.into();
-            Holder { object, address, name, is_enabled: enabled, is_shared: shared, has_left }
+            let account = Account::from(AccountRecord::decode(value)?);
+            let details = DetailsChange::of(&account);
+            let Account { address, name, enabled, shared, has_left, .. } = account;
+            Holder { object, address, name, is_enabled: enabled, is_shared: shared, has_left, details }
         }
         Linked::Group(..) => {
-            let AddressGroup { address, name, .. } = GroupRecord::decode(value)?.into();
-            Holder { object, address, name, is_enabled: false, is_shared: false, has_left: false }
+            let AddressGroup { address, name, hidden, .. } = GroupRecord::decode(value)?.into();
+            let details = DetailsChange { hidden: Some(hidden), ..DetailsChange::default() };
+            Holder { object, address, name, is_enabled: false, is_shared: false, has_left: false, details }
         }
     })
 }

@@ -11,6 +11,7 @@ use crate::linked::Linked;
 use crate::links::unlink;
 use crate::lookup::Lookup;
 use crate::model::account::check_display_name;
+use crate::model::setting::NOT_YET;
 use crate::model::{Account, AddressGroup, GroupSenders, Page, SendAs, SendersOrigin};
 use crate::records::{AddressRecord, CacheKey, GroupRecord, NameRecord};
 use crate::revision::Revised;
@@ -142,6 +143,7 @@ impl Directory {
             refused_senders: Vec::new(),
             senders_origin: SendersOrigin::Unknown,
             send_as: SendAs::None,
+            hidden: false,
             created: Timestamp::now(),
             members: 0,
             accounts: None,
@@ -191,7 +193,12 @@ impl Directory {
                 ..group
             };
             check(&group)?;
+            check_format(tx, group.hidden && !before.hidden)?;
             put_group(tx, &group).await?;
+            // Groups are not cached, but the state of a domain's listing is.
+            if group.name != before.name || group.hidden != before.hidden {
+                change_log::append(tx, Vec::new()).await?;
+            }
             Ok(group)
         });
         write.await
@@ -370,6 +377,14 @@ pub(crate) fn check(group: &AddressGroup) -> Result<()> {
         return Err(Error::Invalid(text.into()));
     }
     Ok(())
+}
+
+/// Fails if a group becomes hidden while some nodes would ignore that.
+pub(crate) fn check_format(tx: &Transaction, becomes_hidden: bool) -> Result<()> {
+    match becomes_hidden && !tx.may_write(DataFormat::GROUPWARE) {
+        true => Err(Error::Invalid(NOT_YET.into())),
+        false => Ok(()),
+    }
 }
 
 fn missing(address: &Address) -> Error {

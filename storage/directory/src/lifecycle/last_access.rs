@@ -48,6 +48,7 @@ impl LastAccess {
             forward: account.forward.iter().map(|target| address_digest([target])).collect(),
             scripts: scripts_digest(tx, account.id).await?,
             aliases: None,
+            hidden: account.hidden,
         })
     }
 
@@ -82,6 +83,7 @@ impl LastAccess {
         account.has_left |= self.has_left;
         account.is_forward_paused |= self.is_forward_paused;
         account.shared |= self.shared;
+        account.hidden |= self.hidden;
         account.recipients_per_day = self.recipients_per_day;
         account.login_networks.clone_from(&self.login_networks);
         let forwards = account.forward.len();

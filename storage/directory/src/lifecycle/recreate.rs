@@ -47,14 +47,12 @@ impl Directory {
         let predecessor = Box::pin(self.predecessor(old, factor)).await?;
         let old = &predecessor.account;
         let new = NewAccount {
-            address: old.address.clone(),
             name: old.name.clone(),
             password_hash: old.password_hash.clone(),
             quota_octets: old.quota_octets,
             forward: old.forward.clone(),
             shared: old.shared,
-            scram: Vec::new(),
-            enabled: true,
+            ..NewAccount::at(old.address.clone())
         };
         let mut account = self.prepare_account(new, init_mailboxes).await?;
         account.copy_settings(old);

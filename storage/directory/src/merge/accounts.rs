@@ -16,9 +16,9 @@ use crate::model::{Account, Domain, QuarantineDigest};
 use crate::records::{AccountRecord, CacheKey, DomainRecord, Fate, Link};
 use crate::store::Directory;
 use crate::tables::facts::{
-    DIGEST, ENABLED, FORWARD, FORWARD_PAUSED, HAS_LEFT, IDENTITY, NEEDS_SECOND_FACTOR, NETWORKS, PASSWORD,
-    PASSWORD_RESET, REVOCATIONS, SESSIONS, SHARED, STATE, TEMPORARY_PASSWORD, WITHDRAWN, password_of,
-    state_of, temporary_password_of,
+    DIGEST, ENABLED, FORWARD, FORWARD_PAUSED, HAS_LEFT, HIDDEN, IDENTITY, NEEDS_SECOND_FACTOR, NETWORKS,
+    PASSWORD, PASSWORD_RESET, REVOCATIONS, SESSIONS, SHARED, STATE, TEMPORARY_PASSWORD, WITHDRAWN,
+    password_of, state_of, temporary_password_of,
 };
 use crate::tables::{ACCOUNTS, BROWSER_SESSIONS, SECOND_FACTORS};
 use crate::{change_log, links};
@@ -67,6 +67,7 @@ fn restrict_account(account: &mut Account, former: &Account, change: &Change, re
         account.password_hash = None;
     }
     account.enabled &= !change.adds(ENABLED, false);
+    account.hidden |= change.adds(HIDDEN, true);
     account.has_left |= change.adds(HAS_LEFT, true);
     account.forward.retain(|target| !change.removes(FORWARD, target));
 }

@@ -10,7 +10,7 @@ use crate::groups::group_members::GroupMember;
 use crate::model::{AddressGroup, Alias, SendersOrigin};
 use crate::records::{AddressRecord, GroupMemberRecord, GroupRecord};
 use crate::store::Directory;
-use crate::tables::facts::{NAMED_SENDERS, OWNERS, SEND_AS, SENDERS, TARGETS};
+use crate::tables::facts::{HIDDEN, NAMED_SENDERS, OWNERS, SEND_AS, SENDERS, TARGETS};
 use crate::tables::{ACCOUNTS, GROUP_MEMBERSHIPS};
 
 /// Returns the address of an account in one region's directory.
@@ -89,6 +89,7 @@ impl Addresses<'_> {
             if group.owners.is_empty() {
                 group.owners.clone_from(&former.owners);
             }
+            group.hidden |= change.adds(HIDDEN, true);
             let before = (group.senders, group.named_senders.len());
             group.named_senders.retain(|sender| !senders.contains(sender));
             // `GroupSenders` begins with the widest choice, and `SendAs` ends with it.

@@ -4,11 +4,13 @@ use std::net::IpAddr;
 
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Login, Result, Secret, Timestamp};
 
-use super::setting::{NO_NETWORKS_YET, describe_settings, struct_with_settings};
+use super::setting::{NO_NETWORKS_YET, NOT_YET, describe_settings, struct_with_settings};
 use super::types::{ExternalIdentity, MailGroup, ScramKeys, TemporaryPassword};
 
 /// Longest display name of an account or group, and longest name of an app password or API token, in octets.
 pub(crate) const ACCOUNT_NAME_OCTETS: usize = 1000;
+/// Longest telephone number, job title or department, in octets. Active Directory allows titles of 128 characters.
+pub const ACCOUNT_DETAIL_OCTETS: usize = 512;
 
 /// Calls the macro `$then` with the settings of an account. They are in seven groups, because the view, the change and
 /// the file each keep the order in which their fields were released. A new setting goes to the end of the last group.
@@ -83,6 +85,46 @@ macro_rules! account_settings {
                 default: Vec::new(), changed_by: Domain, needs_mail_access: Always,
                 format: (LOGIN_NETWORKS, NO_NETWORKS_YET),
             }
+
+            /// Telephone number at work, for the company's address book.
+            #[view(default)]
+            phone: String {
+                default: String::new(), changed_by: Domain, needs_mail_access: Never,
+                format: (GROUPWARE, NOT_YET), check: |text| check_detail("phone", text),
+            }
+
+            /// Mobile telephone number, for the company's address book.
+            #[view(default)]
+            mobile: String {
+                default: String::new(), changed_by: Domain, needs_mail_access: Never,
+                format: (GROUPWARE, NOT_YET), check: |text| check_detail("mobile", text),
+            }
+
+            /// Job title, for the company's address book.
+            #[view(default)]
+            title: String {
+                default: String::new(), changed_by: Domain, needs_mail_access: Never,
+                format: (GROUPWARE, NOT_YET), check: |text| check_detail("title", text),
+            }
+
+            /// Department, for the company's address book.
+            #[view(default)]
+            department: String {
+                default: String::new(), changed_by: Domain, needs_mail_access: Never,
+                format: (GROUPWARE, NOT_YET), check: |text| check_detail("department", text),
+            }
+
+            /// Whether the company's address book and searches for colleagues leave the account out.
+            #[view(default)]
+            hidden: bool {
+                default: false, changed_by: Domain, needs_mail_access: Never, format: (GROUPWARE, NOT_YET),
+            }
+
+            /// Whether the shared mailbox is a room, which accepts invitations when it is free.
+            #[view(default)]
+            room: bool {
+                default: false, changed_by: Domain, needs_mail_access: Never, format: (GROUPWARE, NOT_YET),
+            }
         ]
         }
     };
@@ -152,6 +194,11 @@ impl Account {
         self.enabled && !self.shared
     }
 
+    /// Returns whether the company's address book has the account. A disabled person counts as one who has left.
+    pub fn is_listed(&self) -> bool {
+        !self.hidden && !self.has_left && (self.enabled || self.shared)
+    }
+
     /// Records that the account's user has left its source, or has returned.
     pub(crate) fn set_left(&mut self, has_left: bool) {
         self.has_left = has_left;
@@ -164,6 +211,17 @@ pub fn check_display_name(name: &str) -> Result<()> {
     let most = ACCOUNT_NAME_OCTETS;
     match name.len() > most || name.chars().any(char::is_control) {
         true => Err(Error::Invalid(format!("name: at most {most} octets, no control characters").into())),
+        false => Ok(()),
+    }
+}
+
+/// Checks a telephone number, job title or department. `setting` names it in the error.
+pub fn check_detail(setting: &str, text: &str) -> Result<()> {
+    let most = ACCOUNT_DETAIL_OCTETS;
+    match text.len() > most || text.chars().any(char::is_control) {
+        true => {
+            Err(Error::Invalid(format!("{setting}: at most {most} octets, no control characters").into()))
+        }
         false => Ok(()),
     }
 }

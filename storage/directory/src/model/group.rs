@@ -31,6 +31,8 @@ pub struct AddressGroup {
     pub senders_origin: SendersOrigin,
     /// Accounts that may use the group's address as their sender address.
     pub send_as: SendAs,
+    /// Whether the company's address book and searches for colleagues leave the group out.
+    pub hidden: bool,
     /// When it was created.
     pub created: Timestamp,
     /// Number of members, including suspended ones.

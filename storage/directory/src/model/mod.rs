@@ -2,9 +2,10 @@
 //! read with [`Secret::expose`](sterna_storage_types::Secret::expose).
 //!
 //! Reading order: `types`, `setting` (how a setting is declared), then `domain` and `account` with their settings,
-//! `group` and `role`.
+//! `details`, `group` and `role`.
 
 pub(crate) mod account;
+mod details;
 pub(crate) mod domain;
 mod group;
 mod role;
@@ -12,6 +13,7 @@ pub(crate) mod setting;
 mod types;
 
 pub use account::Account;
+pub use details::DetailsChange;
 pub use domain::{DEFAULT_QUARANTINE_DAYS, Domain};
 pub use group::{AddressGroup, GroupSenders, SendAs, SendersOrigin};
 pub use role::{AdminRole, RoleParts};

@@ -29,7 +29,7 @@ use sterna_storage_kv::{DataFormat, Transaction};
 use sterna_storage_types::{Error, Result};
 
 /// Error text for a setting that some nodes cannot read yet.
-pub(super) const NOT_YET: &str = "this setting needs all nodes to run this release";
+pub(crate) const NOT_YET: &str = "this setting needs all nodes to run this release";
 /// Like [`NOT_YET`], for the networks of a domain or an account.
 pub(super) const NO_NETWORKS_YET: &str = "login_networks needs all nodes to run this release";
 

@@ -51,6 +51,19 @@ pub(crate) struct AccountRecord {
     is_forward_paused: bool,
     #[serde(default)]
     withdrawn: Option<Timestamp>,
+    /// This field and the next five require `DataFormat::GROUPWARE`.
+    #[serde(default)]
+    phone: String,
+    #[serde(default)]
+    mobile: String,
+    #[serde(default)]
+    title: String,
+    #[serde(default)]
+    department: String,
+    #[serde(default)]
+    hidden: bool,
+    #[serde(default)]
+    room: bool,
 }
 
 impl Record for AccountRecord {
@@ -93,6 +106,12 @@ impl From<&Account> for AccountRecord {
             has_left: account.has_left,
             is_forward_paused: account.is_forward_paused,
             withdrawn: account.withdrawn,
+            phone: account.phone.clone(),
+            mobile: account.mobile.clone(),
+            title: account.title.clone(),
+            department: account.department.clone(),
+            hidden: account.hidden,
+            room: account.room,
             identity: account.identity.clone().map(|identity| (identity.issuer, identity.subject)),
         }
     }
@@ -126,6 +145,12 @@ impl From<AccountRecord> for Account {
             has_left: record.has_left,
             is_forward_paused: record.is_forward_paused,
             withdrawn: record.withdrawn,
+            phone: record.phone,
+            mobile: record.mobile,
+            title: record.title,
+            department: record.department,
+            hidden: record.hidden,
+            room: record.room,
             login_source: None,
             identity: record.identity.map(|(issuer, subject)| ExternalIdentity { issuer, subject }),
             login: None,

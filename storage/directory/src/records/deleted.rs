@@ -42,6 +42,8 @@ pub struct LastAccess {
     pub(crate) scripts: Digest,
     /// `None` if an earlier release has deleted the account.
     pub(crate) aliases: Option<Vec<Digest>>,
+    #[serde(default)]
+    pub(crate) hidden: bool,
 }
 
 impl Record for LastAccess {

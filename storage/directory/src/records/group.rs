@@ -26,6 +26,9 @@ pub(crate) struct GroupRecord {
     pub(crate) senders_origin: SendersOrigin,
     #[serde(default)]
     pub(crate) refused_senders: Vec<Address>,
+    /// Requires `DataFormat::GROUPWARE`.
+    #[serde(default)]
+    pub(crate) hidden: bool,
 }
 
 impl Record for GroupRecord {
@@ -46,6 +49,7 @@ impl From<&AddressGroup> for GroupRecord {
             refused_senders: group.refused_senders.clone(),
             senders_origin: group.senders_origin,
             send_as: group.send_as,
+            hidden: group.hidden,
             created: group.created,
             members: group.members,
             accounts: group.accounts.as_ref().map_or_else(Vec::new, |accounts| {
@@ -72,6 +76,7 @@ impl From<GroupRecord> for AddressGroup {
             refused_senders: record.refused_senders,
             senders_origin: record.senders_origin,
             send_as: record.send_as,
+            hidden: record.hidden,
             created: record.created,
             members: record.members,
         }

@@ -26,6 +26,10 @@ pub struct Link {
     pub has_suspended: bool,
     /// What else the source stores about the entry.
     pub data: Vec<u8>,
+    /// One bit for each setting of the company's address book that the entry has. Only those are removed when the
+    /// entry loses them.
+    #[serde(default)]
+    pub given_details: u8,
 }
 
 impl Record for Link {

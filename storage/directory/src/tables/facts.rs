@@ -13,6 +13,7 @@ use crate::records::{
 
 pub(crate) const ENABLED: &str = "enabled";
 pub(crate) const SHARED: &str = "shared";
+pub(crate) const HIDDEN: &str = "hidden";
 pub(crate) const PASSWORD: &str = "password";
 pub(crate) const TEMPORARY_PASSWORD: &str = "temporary password";
 pub(crate) const IDENTITY: &str = "single sign-on";
@@ -93,6 +94,8 @@ pub(crate) fn temporary_password_of(account: &Account) -> Option<&String> {
 }
 
 pub(crate) fn of_account(account: &Account) -> Facts {
+    // A setting that is newer than `FACTS_FORMAT` has no fact while it has its default, so earlier baselines stay valid.
+    let if_set = |text: &String| Some(text.clone()).filter(|text| !text.is_empty());
     Facts::existing()
         .with(ENABLED, account.enabled)
         .with(SHARED, account.shared)
@@ -108,6 +111,12 @@ pub(crate) fn of_account(account: &Account) -> Facts {
         .with("quota", account.quota_octets)
         .with("keep copy", account.keep_copy)
         .with("recipients per day", account.recipients_per_day)
+        .with_each("phone", if_set(&account.phone))
+        .with_each("mobile", if_set(&account.mobile))
+        .with_each("title", if_set(&account.title))
+        .with_each("department", if_set(&account.department))
+        .with_each(HIDDEN, account.hidden.then_some(true))
+        .with_each("room", account.room.then_some(true))
         .with_unreported(SESSIONS, account.session_epoch)
         .with_unreported(REVOCATIONS, account.revocations)
         .with_unreported(WITHDRAWN, account.withdrawn)
@@ -167,6 +176,7 @@ pub(super) fn group(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
         .with_each(NAMED_SENDERS, &group.named_senders)
         .with(SENDERS, group.senders)
         .with(SEND_AS, group.send_as)
+        .with_each(HIDDEN, group.hidden.then_some(true))
         .with("name", &group.name);
     Ok(Some(facts))
 }

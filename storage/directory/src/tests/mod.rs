@@ -7,6 +7,7 @@ mod dkim_keys;
 mod fixture;
 mod groups;
 mod keys;
+mod listing;
 mod local_replica;
 mod manage;
 mod many;
