@@ -1,1 +1,23 @@
-//! vCard: versions, searches and JSContact.
+//! vCard, without I/O: versions, searches and files.
+//!
+//! The octets that a client has stored are never rewritten. A [`Card`] is read from them whenever a request needs
+//! more than the octets, and keeps every property that it does not understand.
+//!
+//! In reading order: `dates`, `convert`, `card`; `retrieval`, `filter`, `search`; `colleague`, `file`.
+
+mod card;
+mod colleague;
+mod convert;
+mod dates;
+pub mod file;
+pub mod filter;
+mod retrieval;
+mod search;
+#[cfg(test)]
+mod tests;
+
+pub use card::{CARD_PROPERTIES, Card, Error, memory_octets, uuid_of};
+pub use colleague::{Colleague, Kind, Phone, PhoneKind};
+pub use convert::Version;
+pub use retrieval::{Retrieval, WantedProperty};
+pub use search::Field;
