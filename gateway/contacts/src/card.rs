@@ -78,10 +78,7 @@ impl Card {
 
     /// Returns the name to show: `FN`, or else the first other text that can stand for it. May be empty.
     pub fn name(&self) -> String {
-        let parts = self.tree.property("N").map(|name| name.texts(';')).unwrap_or_default();
-        // Prefix, given name, further names, surname, suffix.
-        let parts = [3, 1, 2, 0, 4].into_iter().filter_map(|at| parts.get(at)).map(|part| part.trim());
-        let composed = parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ");
+        let composed = self.tree.property("N").map(composed_name).unwrap_or_default();
         let others = ["NICKNAME", "ORG", "EMAIL", "TEL"]
             .into_iter()
             .filter_map(|name| self.tree.property(name)?.texts(';').into_iter().next());
@@ -136,6 +133,13 @@ impl fmt::Display for Card {
     fn fmt(&self, output: &mut fmt::Formatter<'_>) -> fmt::Result {
         self.tree.fmt(output)
     }
+}
+
+/// Returns the full name for the parts in `N`: prefix, given name, further names, surnames, suffix.
+pub(crate) fn composed_name(name: &Property) -> String {
+    let parts = name.texts(';');
+    let parts = [3, 1, 2, 0, 4].into_iter().filter_map(|at| parts.get(at)).map(|part| part.trim());
+    parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
 /// Returns whether a name in a request, with or without a group, stands for a property (RFC 6352 §10.4.2).

@@ -1,9 +1,9 @@
-//! vCard, without I/O: versions, searches and files.
+//! vCard, without I/O: versions, searches, files and JSContact.
 //!
 //! The octets that a client has stored are never rewritten. A [`Card`] is read from them whenever a request needs
 //! more than the octets, and keeps every property that it does not understand.
 //!
-//! In reading order: `dates`, `convert`, `card`; `retrieval`, `filter`, `search`; `colleague`, `file`.
+//! In reading order: `dates`, `convert`, `card`; `retrieval`, `filter`, `search`; `colleague`, `file`; `json`.
 
 mod card;
 mod colleague;
@@ -11,6 +11,7 @@ mod convert;
 mod dates;
 pub mod file;
 pub mod filter;
+pub mod json;
 mod retrieval;
 mod search;
 #[cfg(test)]
