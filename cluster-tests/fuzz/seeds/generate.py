@@ -90,6 +90,16 @@ def messages(seeds):
         seeds.add("imap", (7, 3), name.encode())
 
 
+def cards(seeds):
+    text = (HERE / "contacts.vcf").read_text()
+    seeds.add("vcard", (), text.encode("utf-16"))
+    for card in re.findall(r"BEGIN:VCARD.*?END:VCARD", text, re.DOTALL):
+        seeds.add("vcard", (), card.encode())
+    name = b'"name":{"components":[{"kind":"given","value":"a"}],"isOrdered":true}'
+    others = b'"emails":{"e":{"address":"a@b","label":"c"}},"localizations":{"de":{"name/full":"b"}}'
+    seeds.add("vcard", (), b'{"members":{"a":true},%b,%b}' % (name, others))
+
+
 def noise(seeds):
     source = random.Random(1)
     for number in range(64):
@@ -108,5 +118,6 @@ if __name__ == "__main__":
     all_seeds = Seeds(Path(sys.argv[1]))
     dialogues(all_seeds)
     messages(all_seeds)
+    cards(all_seeds)
     noise(all_seeds)
     findings(all_seeds)

@@ -67,3 +67,9 @@ fn records_target_accepts_its_seeds() {
     require!(needs::program("python3"));
     replay("records", targets::records::check);
 }
+
+#[test]
+fn vcard_target_accepts_its_seeds() {
+    require!(needs::program("python3"));
+    replay("vcard", targets::vcard::check);
+}

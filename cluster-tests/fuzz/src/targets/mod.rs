@@ -7,3 +7,4 @@ pub mod pop3;
 pub mod records;
 pub mod session;
 pub mod smtp;
+pub mod vcard;
