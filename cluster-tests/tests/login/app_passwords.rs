@@ -4,7 +4,7 @@ use base64::prelude::{BASE64_STANDARD, Engine as _};
 use sterna_cluster_tests::line_client::LineClient;
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 
-const PROTOCOLS: [&str; 5] = ["imap", "pop3", "smtp", "managesieve", "jmap"];
+const PROTOCOLS: [&str; 6] = ["imap", "pop3", "smtp", "managesieve", "jmap", "dav"];
 
 /// Returns whether a login with `password` succeeds over `protocol`.
 fn logs_in(server: &TestServer, protocol: &str, password: &str) -> bool {
@@ -17,6 +17,10 @@ fn logs_in(server: &TestServer, protocol: &str, password: &str) -> bool {
         "pop3" => (Service::Pop3, "+OK", format!("AUTH PLAIN {plain}"), "+OK", "app password"),
         "smtp" => (Service::Submission, "220", format!("AUTH PLAIN {plain}"), "235", "app password"),
         "jmap" => (Service::Http, "", request, "HTTP/1.1 200", "403"),
+        "dav" => {
+            let request = request.replace("GET /.well-known/jmap", "PROPFIND /dav/") + "Depth: 0\r\n";
+            (Service::Http, "", request, "HTTP/1.1 207", "403")
+        }
         _ => {
             (Service::ManageSieve, "OK", format!("AUTHENTICATE \"PLAIN\" \"{plain}\""), "OK", "app password")
         }

@@ -122,7 +122,7 @@ fn packages_use_only_lower_layers() {
 
 #[test]
 fn protocols_do_not_use_each_other() {
-    let protocols = ["imap", "pop3", "managesieve", "jmap"];
+    let protocols = ["imap", "pop3", "managesieve", "jmap", "dav"];
     for (user, used) in protocols.iter().flat_map(|user| protocols.map(|used| (user, used))) {
         let is_used = manifest(&format!("node/{user}")).contains(&format!("\nsterna-node-{used}"));
         assert!(!is_used, "{user} uses {used}: move what they share to node/mailbox or node/driver");

@@ -11,7 +11,7 @@ const LOGINS: &str = "sterna_logins_total";
 /// with the value zero.
 pub fn describe() {
     describe_counter!(LOGINS, "Login attempts. Those refused after too many failed logins count as locked");
-    for protocol in ["smtp", "imap", "pop3", "managesieve", "http", "jmap"] {
+    for protocol in ["smtp", "imap", "pop3", "managesieve", "http", "jmap", "dav"] {
         for result in ["ok", "refused", "locked", "unavailable"] {
             counter!(LOGINS, "protocol" => protocol, "result" => result).increment(0);
         }

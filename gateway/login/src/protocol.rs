@@ -18,13 +18,15 @@ pub enum Protocol {
     ManageSieve,
     /// JMAP, which reads and sends mail.
     Jmap,
+    /// CalDAV and CardDAV.
+    Dav,
 }
 
-sterna_storage_types::string_schema!(Protocol { "enum": ["imap", "pop3", "smtp", "managesieve", "jmap"] });
+sterna_storage_types::string_schema!(Protocol { "enum": ["imap", "pop3", "smtp", "managesieve", "jmap", "dav"] });
 
 impl Protocol {
     /// All protocols, in the order in which they are shown.
-    pub const ALL: [Self; 5] = [Self::Imap, Self::Pop3, Self::Smtp, Self::ManageSieve, Self::Jmap];
+    pub const ALL: [Self; 6] = [Self::Imap, Self::Pop3, Self::Smtp, Self::ManageSieve, Self::Jmap, Self::Dav];
 
     /// Returns the protocol's name for metrics, the API and stored records.
     pub fn name(self) -> &'static str {
@@ -34,6 +36,7 @@ impl Protocol {
             Self::Smtp => "smtp",
             Self::ManageSieve => "managesieve",
             Self::Jmap => "jmap",
+            Self::Dav => "dav",
         }
     }
 }

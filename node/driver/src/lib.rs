@@ -4,15 +4,20 @@
 //! Reading order: [`DriverContext`] (settings and services), [`ConnectionInfo`] and [`LoginRefusal`] (what a
 //! session learns from its driver), [`Driver`] (one connection), [`run`] (the loop over the commands of a
 //! [`Handler`]).
+//!
+//! JMAP and DAV share [`http_login`] and [`Permits`].
 
 mod command_loop;
 mod connection;
 mod connection_info;
 mod context;
+pub mod http_login;
+mod permits;
 mod refusal;
 
 pub use command_loop::{Flow, Handler, run};
 pub use connection::{CloseReason, Driver, OUTPUT_OCTETS};
 pub use connection_info::ConnectionInfo;
 pub use context::{DriverConfig, DriverContext};
+pub use permits::Permits;
 pub use refusal::LoginRefusal;

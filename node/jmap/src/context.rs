@@ -9,6 +9,7 @@ use sterna_gateway_login::Authenticator;
 use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::ip_network::Network;
+use sterna_node_driver::Permits;
 use sterna_node_mailbox::columns::ColumnCache;
 use sterna_node_mailbox::context::MailboxContext;
 use sterna_storage_bodies::BodyStore;
@@ -19,7 +20,6 @@ use tokio::sync::OwnedSemaphorePermit;
 
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
-use crate::protocol::permits::Permits;
 use crate::protocol::request_budget::JMAP_WAIT;
 use crate::store::folder_cache::FolderCache;
 use crate::web_push::PushClient;

@@ -8,7 +8,7 @@ import { t } from './i18n.js';
 import { confirm, dialog, showSecret } from './forms.js';
 import { attempt, badge, button, card, cardTitle, changed, checkbox, choice, field, pages, table } from './ui.js';
 
-const PROTOCOLS = { imap: 'IMAP', pop3: 'POP3', smtp: 'SMTP', managesieve: 'ManageSieve', jmap: 'JMAP' };
+const PROTOCOLS = { imap: 'IMAP', pop3: 'POP3', smtp: 'SMTP', managesieve: 'ManageSieve', jmap: 'JMAP', dav: 'CalDAV/CardDAV' };
 
 /** The protocols and the expiry date of a password. */
 function scope({ protocols, expires }) {
@@ -19,7 +19,7 @@ function scope({ protocols, expires }) {
 
 /** The fields of a new password. */
 function newPassword() {
-  const uses = { imap: t('read mail'), pop3: t('download mail'), smtp: t('send mail'), managesieve: t('change rules'), jmap: t('read and send mail') };
+  const uses = { imap: t('read mail'), pop3: t('download mail'), smtp: t('send mail'), managesieve: t('change rules'), jmap: t('read and send mail'), dav: t('use calendars and contacts') };
   const times = [30, 90, 365].map((days) => [days, t('After {days} days', { days })]);
   return [
     field(t('Name'), h('input', { name: 'name', required: true, placeholder: t('My phone') })),

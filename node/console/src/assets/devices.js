@@ -7,7 +7,7 @@ import { t } from './i18n.js';
 import { confirm } from './forms.js';
 import { attempt, badge, button, card, cardTitle, changed, notice, pages, table } from './ui.js';
 
-const PROTOCOLS = { imap: 'IMAP', pop3: 'POP3', smtp: 'SMTP', managesieve: 'ManageSieve', jmap: 'JMAP' };
+const PROTOCOLS = { imap: 'IMAP', pop3: 'POP3', smtp: 'SMTP', managesieve: 'ManageSieve', jmap: 'JMAP', dav: 'CalDAV/CardDAV' };
 // The first match wins. The order matters because a User-Agent contains several names: Edge also sends
 // "Chrome", Chrome also sends "Safari", and Android also sends "Linux".
 const BROWSERS = [['Edg', 'Edge'], ['Firefox', 'Firefox'], ['FxiOS', 'Firefox'], ['Chrome', 'Chrome'], ['CriOS', 'Chrome'], ['Safari', 'Safari']];

@@ -877,6 +877,7 @@ export const chinese = {
   'Reachable': '可连接',
   'Read': '读取',
   'read and send mail': '阅读和发送邮件',
+  'use calendars and contacts': '使用日历和联系人',
   'Read and write': '读取和写入',
   'read mail': '阅读邮件',
   'Read, write and send as': '读取、写入和代发',

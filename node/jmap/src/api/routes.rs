@@ -4,32 +4,28 @@
 //! (Bearer). Its further work is charged to the account.
 
 use std::collections::HashMap;
-use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
 use axum::body::{Body, BodyDataStream, Bytes};
 use axum::extract::{Extension, Path, Query, Request, State};
-use axum::http::header::{self, HeaderMap, HeaderName, HeaderValue};
+use axum::http::header::{self, HeaderMap, HeaderName};
 use axum::http::{Method, StatusCode};
 use axum::middleware::{self, Next};
-use axum::response::{IntoResponse, Response};
+use axum::response::{AppendHeaders, IntoResponse, Response};
 use axum::routing::{MethodRouter, get, post};
 use axum::{Json, Router};
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use futures::StreamExt as _;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanism, Proof};
-use sterna_gateway_login::{LoginError, Protocol};
-use sterna_gateway_net::budget::{self, Payer};
+use sterna_gateway_login::Protocol;
 use sterna_gateway_net::http_client::Client;
 use sterna_gateway_net::http_upgrade::Upgrade;
 use sterna_gateway_smtp::Peer;
+use sterna_node_driver::http_login::{HttpLogin, field, is_secure};
 use sterna_storage_directory::Account;
-use sterna_storage_types::{Credential, Error, Secret};
+use sterna_storage_types::{Credential, Error};
 
 use super::calls::{self, Caller, Failure, RequestError, RequestErrorType, RequestObject};
 use super::capabilities::JMAP_REQUEST_OCTETS;
@@ -161,79 +157,23 @@ async fn authenticate(
     mut request: Request,
     next: Next,
 ) -> Response {
-    let peer = client.peer.ip();
-    let Some(credentials) = credentials(request.headers()) else { return unauthorized(&context, "log in") };
-    if !is_secure(is_public, request.headers()) && !may_log_in_without_tls(&context, peer) {
-        return problem(StatusCode::FORBIDDEN, "the password would travel without encryption: use HTTPS");
-    }
-    let verified = context.services.authenticator.authenticate(&credentials, peer, Protocol::Jmap).await;
-    context.services.authenticator.login_ended(Protocol::Jmap, peer, &verified);
-    match verified {
-        Ok(Accepted::Continue(_)) => unauthorized(&context, "log in with a password or a token"),
-        Ok(Accepted::Account(account, credential)) => {
-            client.eviction.set_protected(true);
-            budget::charge_to(Payer::Account(account.id));
+    let login = HttpLogin {
+        authenticator: &context.services.authenticator,
+        trusted_networks: &context.config.trusted_networks,
+        protocol: Protocol::Jmap,
+        is_public,
+    };
+    let checked = login.check(&client, request.headers()).await;
+    match checked {
+        Ok((account, credential)) => {
             request.extensions_mut().insert(account);
             request.extensions_mut().insert(credential);
             next.run(request).await
         }
-        Err(error) => {
-            tracing::info!(%peer, login = credentials.logged_login(), %error, "JMAP login refused");
-            match error {
-                LoginError::Invalid => unauthorized(&context, "wrong login or password"),
-                LoginError::Disabled | LoginError::AppPasswordNeeded => {
-                    problem(StatusCode::FORBIDDEN, error.to_string())
-                }
-                LoginError::Locked { retry_after } => {
-                    let seconds = retry_after.as_secs().max(1).to_string();
-                    let response = problem(StatusCode::TOO_MANY_REQUESTS, error.to_string());
-                    ([(header::RETRY_AFTER, seconds)], response).into_response()
-                }
-                LoginError::Unavailable => problem(StatusCode::SERVICE_UNAVAILABLE, error.to_string()),
-            }
+        Err(refusal) => {
+            (AppendHeaders(refusal.fields), problem(refusal.status, refusal.detail)).into_response()
         }
     }
-}
-
-fn unauthorized(context: &JmapContext, detail: &str) -> Response {
-    let mut response = problem(StatusCode::UNAUTHORIZED, detail);
-    let basic = HeaderValue::from_static("Basic realm=\"mail\", charset=\"UTF-8\"");
-    response.headers_mut().append(header::WWW_AUTHENTICATE, basic);
-    if context.services.authenticator.mechanisms(None).list().any(|one| one == Mechanism::OAuthBearer) {
-        response.headers_mut().append(header::WWW_AUTHENTICATE, HeaderValue::from_static("Bearer"));
-    }
-    response
-}
-
-fn credentials(headers: &HeaderMap) -> Option<Credentials> {
-    let (scheme, value) = headers.get(header::AUTHORIZATION)?.to_str().ok()?.split_once(' ')?;
-    let value = value.trim();
-    let (login, proof) = if scheme.eq_ignore_ascii_case("basic") {
-        let text = String::from_utf8(STANDARD.decode(value).ok()?).ok()?;
-        let (login, password) = text.split_once(':')?;
-        (login.to_owned(), Proof::Password(Secret::new(password.to_owned())))
-    } else if scheme.eq_ignore_ascii_case("bearer") {
-        (String::new(), Proof::Token(Secret::new(value.to_owned())))
-    } else {
-        return None;
-    };
-    Some(Credentials { authorization_id: None, login, proof })
-}
-
-/// Returns whether the client may send a password without TLS. That is allowed from this machine and from
-/// trusted networks.
-fn may_log_in_without_tls(context: &JmapContext, peer: IpAddr) -> bool {
-    peer.to_canonical().is_loopback()
-        || context.config.trusted_networks.iter().any(|network| network.contains(peer))
-}
-
-fn forwarded<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
-    headers.get(name)?.to_str().ok()
-}
-
-fn is_secure(is_public: bool, headers: &HeaderMap) -> bool {
-    let protocol = forwarded(headers, "x-forwarded-proto");
-    is_public || protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("https"))
 }
 
 /// Returns this server's base URL, as the client addressed it.
@@ -242,9 +182,9 @@ fn base(context: &JmapContext, is_public: bool, headers: &HeaderMap) -> String {
         let is_allowed = |octet: u8| octet.is_ascii_alphanumeric() || b".-:[]".contains(&octet);
         !host.is_empty() && host.bytes().all(is_allowed)
     };
-    let proxied = forwarded(headers, "x-forwarded-host").filter(|_| !is_public);
+    let proxied = field(headers, "x-forwarded-host").filter(|_| !is_public);
     let host =
-        proxied.or_else(|| forwarded(headers, "host")).filter(is_host).unwrap_or(&context.config.host_name);
+        proxied.or_else(|| field(headers, "host")).filter(is_host).unwrap_or(&context.config.host_name);
     let scheme = if is_secure(is_public, headers) { "https" } else { "http" };
     format!("{scheme}://{host}")
 }
@@ -496,7 +436,7 @@ async fn events(
             .map(|types| types.split(',').map(str::to_owned).collect()),
         ends_after_change: query.closeafter.as_deref() == Some("state"),
         ping: (seconds > 0).then(|| Duration::from_secs(seconds.clamp(10, 900))),
-        last_id: forwarded(&headers, "last-event-id").map(str::to_owned),
+        last_id: field(&headers, "last-event-id").map(str::to_owned),
     };
     let text = |event: PushEvent| match event {
         PushEvent::Change(change, id) => format!("event: state\nid: {id}\ndata: {change}\n\n"),

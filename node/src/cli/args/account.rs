@@ -214,7 +214,7 @@ pub struct AppPasswordArgs {
     /// Create an app password with this name, and print it
     #[arg(long, value_name = "NAME", conflicts_with = "remove")]
     pub add: Option<String>,
-    /// Limit the app password to these protocols: imap, pop3, smtp, managesieve, jmap
+    /// Limit the app password to these protocols: imap, pop3, smtp, managesieve, jmap, dav
     #[arg(long, requires = "add", value_delimiter = ',', value_name = "PROTOCOL,…")]
     pub protocols: Option<Vec<Protocol>>,
     /// Days until the app password expires. Default: it does not expire
