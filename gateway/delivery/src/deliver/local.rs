@@ -359,7 +359,7 @@ impl LocalDelivery {
             target,
             message: new,
             limits: copy.limits,
-            arrival: Some(Arrival { id, is_queued: copy.is_queued, quarantine, source }),
+            arrival: Some(Arrival { id, is_queued: copy.is_queued, quarantine, source, invitation: None }),
         };
         let delivered = Box::pin(self.deliver_protected(delivery, message)).await?;
         let recipient = envelope.recipients[copy.recipient].address.to_string();

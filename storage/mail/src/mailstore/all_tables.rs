@@ -15,6 +15,7 @@ pub(crate) static TABLES: Tables = Tables::Joined(&[
     &records::metadata::TABLES,
     &records::import::TABLES,
     &records::hold::TABLES,
+    &records::invitation::TABLES,
     &sharing::tables::TABLES,
     &records::own_seen::TABLES,
     &activity::TABLES,

@@ -15,6 +15,7 @@ use super::records::hold::{LEGAL_HOLDS, LegalHold};
 use super::records::mailbox::{MAILBOXES, WHOLE_ACCOUNT, read_account};
 use super::sharing::acl::{Acl, AclChange, AclRecord, RightsChange};
 use super::sharing::acl_edit::{effective_acl, own_acl, write_acl};
+use super::sharing::collection_id::CollectionId;
 use super::sharing::rights::Rights;
 use super::sharing::tables::{ACLS, RIGHTS, rights_in};
 use super::{MailStore, MailboxName, TABLES};
@@ -107,7 +108,11 @@ impl RightsMerger<'_> {
                     acl.change(AclChange { grantee, is_negative, rights })?;
                 }
             }
-            if mailbox.mailbox != WHOLE_ACCOUNT && name_of(tx, mailbox).await?.is_none() {
+            let exists = match CollectionId::of_mailbox(mailbox.mailbox) {
+                Some(_) => !before.entries().is_empty(),
+                None => mailbox.mailbox == WHOLE_ACCOUNT || name_of(tx, mailbox).await?.is_some(),
+            };
+            if !exists {
                 return Ok(());
             }
             for &(grantee, is_negative, bit) in &former {
@@ -152,6 +157,9 @@ impl Merger for RightsMerger<'_> {
             }
             Some(Kind::Acl(mailbox)) => {
                 let owner = self.directory.owner(mailbox.account).await?;
+                if CollectionId::of_mailbox(mailbox.mailbox).is_some() {
+                    return Ok(Some(format!("shares of a calendar or address book of {owner}")));
+                }
                 let name = match name_of(&mut self.former.begin(), mailbox).await? {
                     None => name_of(&mut self.mail.inner.db.begin(), mailbox).await?,
                     name => name,

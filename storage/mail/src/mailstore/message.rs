@@ -201,6 +201,9 @@ pub struct Arrival {
     /// Set if the message has come through a backup region. The delivery then stores nothing if another entry or a
     /// merge has given the account a copy with the same fingerprint.
     pub source: Option<CopySource>,
+    /// Set if the message has an invitation: a few octets for the task that applies it to a calendar. They are not
+    /// encrypted at first. A withheld copy gets no task.
+    pub invitation: Option<Bytes>,
 }
 
 /// Identifies a copy that the account may also get in another way.

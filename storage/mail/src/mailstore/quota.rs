@@ -8,7 +8,7 @@ use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 use super::fates::beside;
 
 tables! {
-    /// The octets of the messages of an account, without expunged ones.
+    /// The octets of the messages, calendars and address books of an account, without what is deleted.
     pub(in crate::mailstore) USED_OCTETS: Counter {
         key: [b"A", account: AccountId, b"\x01"],
         database: Mail, stripe: Part("account"), owner: Account,
@@ -42,7 +42,7 @@ const USAGE_SHARDS: u8 = 16;
 /// Storage that an account uses.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Usage {
-    /// Octets of all messages, excluding expunged messages.
+    /// Octets of all messages, calendars and address books, excluding what is deleted.
     pub octets: u64,
     /// Number of messages.
     pub messages: u64,

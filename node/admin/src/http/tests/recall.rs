@@ -44,7 +44,13 @@ async fn mail_to_other_customer_blocks_no_recall() {
         target: MailboxTarget::Inbox,
         message,
         limits: Quota::default(),
-        arrival: Some(Arrival { id: own.id, is_queued: false, quarantine: None, source: None }),
+        arrival: Some(Arrival {
+            id: own.id,
+            is_queued: false,
+            quarantine: None,
+            source: None,
+            invitation: None,
+        }),
     };
     state.mail.deliver(delivery).await.expect("delivered");
     state.logs.trace.add(&[own]).await.expect("stored");

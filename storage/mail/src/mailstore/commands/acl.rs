@@ -11,6 +11,7 @@ use crate::mailstore::records::mailbox::{
 };
 use crate::mailstore::sharing::acl::{Acl, AclChange, Grantee, User};
 use crate::mailstore::sharing::acl_edit::{effective_acl, own_acl, write_acl};
+use crate::mailstore::sharing::collection_id::CollectionId;
 use crate::mailstore::sharing::grantees::group_grants_to;
 use crate::mailstore::sharing::rights::Rights;
 use crate::mailstore::sharing::tables::{ACL_REVISIONS, ACLS, GROUP_GRANTS};
@@ -186,7 +187,7 @@ impl MailStore {
 
     /// Changes an entry of a list whose owner is in `domain`. Unless shares may cross domains, an account of
     /// another domain can only lose rights, and cannot be added to the list.
-    async fn change_entry(
+    pub(super) async fn change_entry(
         &self,
         tx: &mut Transaction,
         domain: DomainId,
@@ -238,7 +239,7 @@ impl MailStore {
     /// index of those lists. Returns how many entries were removed. Can be repeated after an error.
     pub async fn repair_acls(&self, account: AccountId, deleted: &HashSet<AccountId>) -> Result<usize> {
         let mut removed = 0;
-        for mailbox in self.acl_mailboxes(account).await? {
+        for mailbox in self.list_ids(account).await? {
             let mailbox = MailboxKey { account, mailbox };
             let repair = async |tx: &mut Transaction| {
                 let domain = read_account(tx, account).await?.domain;
@@ -258,6 +259,13 @@ impl MailStore {
 
     /// Returns the mailboxes that have a list of their own. The list of the whole account has the id 0.
     pub async fn acl_mailboxes(&self, account: AccountId) -> Result<Vec<MailboxId>> {
+        let mut ids = self.list_ids(account).await?;
+        ids.retain(|id| CollectionId::of_mailbox(*id).is_none());
+        Ok(ids)
+    }
+
+    /// Like [`Self::acl_mailboxes`], with the collections.
+    async fn list_ids(&self, account: AccountId) -> Result<Vec<MailboxId>> {
         let mut tx = self.inner.db.begin();
         let mut lists = tx.range(ACLS.of(account).range(), RangeOptions::SNAPSHOT);
         let mut mailboxes = Vec::new();

@@ -5,7 +5,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use sterna_storage_bodies::{BodyStore, Owner};
-use sterna_storage_kv::{Transaction, idempotency};
+use sterna_storage_kv::{DataFormat, Transaction, idempotency};
 use sterna_storage_types::{
     AccountId, BodyId, Error, MailboxId, MailboxKey, OperationId, Result, Timestamp, Uid, boxed,
     spawn_detached,
@@ -15,6 +15,7 @@ use tokio::sync::oneshot;
 use crate::mailstore::delivery_batches::{DELIVERY_BATCH_OCTETS, LaneKey, PendingDelivery};
 use crate::mailstore::first_copy::FirstCopy;
 use crate::mailstore::quota::QuotaHeadroom;
+use crate::mailstore::records::invitation::INVITATION_NOTES;
 use crate::mailstore::records::mailbox::find_id;
 use crate::mailstore::records::message::{StoredMessage, encode_summary};
 use crate::mailstore::search_index::schedule::schedule_documents;
@@ -213,7 +214,11 @@ impl MailStore {
                 Some(withholding) => {
                     self.insert_withheld(tx, &mut edit, &delivery.message, withholding).await?
                 }
-                None => self.insert_message(tx, &mut edit, &delivery.message, now).await?,
+                None => {
+                    let uid = self.insert_message(tx, &mut edit, &delivery.message, now).await?;
+                    note_invitation(tx, delivery, mailbox.mailbox, uid).await?;
+                    uid
+                }
             };
             filed_octets += size;
             let delivered =
@@ -310,6 +315,21 @@ impl MailStore {
 /// Returns the fingerprint of a copy that the account may also get from another source.
 fn fingerprint_of(delivery: &Delivery) -> Option<OperationId> {
     Some(delivery.arrival.as_ref()?.source?.fingerprint)
+}
+
+async fn note_invitation(
+    tx: &mut Transaction,
+    delivery: &Delivery,
+    mailbox: MailboxId,
+    uid: Uid,
+) -> Result<()> {
+    if let Some(note) = delivery.arrival.as_ref().and_then(|arrival| arrival.invitation.as_ref())
+        && tx.may_write(DataFormat::GROUPWARE)
+    {
+        let now = tx.now().await?;
+        INVITATION_NOTES.at(delivery.account, now, mailbox, uid).set(tx, note);
+    }
+    Ok(())
 }
 
 async fn inbox_in(tx: &mut Transaction, account: AccountId) -> Result<MailboxId> {

@@ -4,6 +4,7 @@ pub(in crate::mailstore) mod accounts;
 pub(in crate::mailstore) mod acl;
 pub(in crate::mailstore) mod append;
 pub(in crate::mailstore) mod changes;
+pub(in crate::mailstore) mod collections;
 pub(in crate::mailstore) mod copies;
 pub(crate) mod copy_move;
 pub(in crate::mailstore) mod copy_resealed;

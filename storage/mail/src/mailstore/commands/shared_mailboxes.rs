@@ -14,6 +14,7 @@ use crate::mailstore::records::mailbox::{
     MAILBOXES, NAMES_REVISIONS, NameAllowance, check_key_count, mailboxes_within,
 };
 use crate::mailstore::sharing::account_rights::AccountRights;
+use crate::mailstore::sharing::collection_id::CollectionId;
 use crate::mailstore::sharing::grantees::group_grants_to;
 use crate::mailstore::sharing::rights::Rights;
 use crate::mailstore::sharing::tables::{
@@ -35,6 +36,11 @@ impl MailStore {
     /// Returns the other accounts that grant rights to the user. An access control list may grant them to the
     /// user directly, to one of its groups, or to everyone in the user's domain.
     pub async fn accounts_shared_with(&self, user: AccountId) -> Result<Vec<AccountId>> {
+        Ok(owners_of_mailboxes(&self.lists_naming(user).await?).into_iter().collect())
+    }
+
+    /// Returns the lists of other accounts that name the user, one of its groups or its domain.
+    pub(super) async fn lists_naming(&self, user: AccountId) -> Result<Vec<MailboxKey>> {
         let mut tx = self.inner.db.begin();
         tx.read_ahead(|| [Read::range(ACCOUNT_GRANTS.of(user).range())]);
         if let Some(domain) = self.inner.domains.get(&user) {
@@ -43,11 +49,11 @@ impl MailStore {
             });
         }
         let domain = self.domain(&mut tx, user).await?;
-        let mut accounts = self.owners_naming(&mut tx, user, domain).await?;
+        let mut lists = self.personal_grants(&mut tx, user, domain).await?;
         let pairs = tx.range(DOMAIN_GRANTS.of(domain).range(), RangeOptions::SNAPSHOT).collect().await?;
-        accounts.extend(DOMAIN_GRANTS.keys(&pairs)?.iter().map(|(_, mailbox)| mailbox.account));
-        accounts.remove(&user);
-        Ok(accounts.into_iter().collect())
+        lists.extend(DOMAIN_GRANTS.keys(&pairs)?.iter().map(|(_, list)| *list));
+        lists.retain(|list| list.account != user);
+        Ok(lists)
     }
 
     /// Returns the accounts that have granted the user [`Rights::ON_BEHALF`] on their INBOX. That right is never
@@ -56,7 +62,7 @@ impl MailStore {
         let mut tx = self.inner.db.begin();
         let domain = self.domain(&mut tx, user).await?;
         let mut accounts = Vec::new();
-        for owner in self.owners_naming(&mut tx, user, domain).await? {
+        for owner in owners_of_mailboxes(&self.personal_grants(&mut tx, user, domain).await?) {
             match self.rights(user, owner, &MailboxName::inbox()).await {
                 Ok(rights) if rights.sends_on_behalf() => accounts.push(owner),
                 Ok(_) | Err(Error::NotFound(_)) => {}
@@ -66,20 +72,19 @@ impl MailStore {
         Ok(accounts)
     }
 
-    /// Returns the accounts with a list that names the user or one of its groups. `domain` is the user's.
-    async fn owners_naming(
+    /// Returns the lists that name the user or one of its groups. `domain` is the user's.
+    async fn personal_grants(
         &self,
         tx: &mut Transaction,
         user: AccountId,
         domain: DomainId,
-    ) -> Result<BTreeSet<AccountId>> {
-        let mut accounts = BTreeSet::new();
+    ) -> Result<Vec<MailboxKey>> {
         let pairs = tx.range(ACCOUNT_GRANTS.of(user).range(), RangeOptions::SNAPSHOT).collect().await?;
-        accounts.extend(ACCOUNT_GRANTS.keys(&pairs)?.iter().map(|(_, mailbox)| mailbox.account));
+        let mut lists: Vec<_> = ACCOUNT_GRANTS.keys(&pairs)?.iter().map(|(_, list)| *list).collect();
         let range = GROUP_GRANTS.of(domain).range();
         let grants = group_grants_to(tx, self.inner.directory.get(), user, range).await?;
-        accounts.extend(grants.into_iter().map(|(owner, _)| owner));
-        Ok(accounts)
+        lists.extend(grants.into_iter().map(|(list, _)| list));
+        Ok(lists)
     }
 
     /// Returns for each of these accounts a number that changes with the mailboxes that it shares with the
@@ -99,7 +104,7 @@ impl MailStore {
             for value in values {
                 hasher.update(value.as_deref().unwrap_or(&[0]));
             }
-            let groups = groups.iter().filter(|(account, _)| account == owner).map(|(_, group)| !*group);
+            let groups = groups.iter().filter(|(list, _)| list.account == *owner).map(|(_, group)| !*group);
             let hidden = hidden.iter().filter(|key| key.account == *owner).map(|key| key.mailbox.0);
             for number in groups.chain(hidden) {
                 hasher.update(&number.to_le_bytes());
@@ -155,6 +160,11 @@ impl MailStore {
         let set = async |tx: &mut Transaction| subscribe_to_shared(tx, user, mailbox, subscribed).await;
         self.inner.db.run_idempotent(set).await
     }
+}
+
+fn owners_of_mailboxes(lists: &[MailboxKey]) -> BTreeSet<AccountId> {
+    let of_mailboxes = lists.iter().filter(|list| CollectionId::of_mailbox(list.mailbox).is_none());
+    of_mailboxes.map(|list| list.account).collect()
 }
 
 async fn unsubscribed(tx: &mut Transaction, user: AccountId) -> Result<Vec<MailboxKey>> {

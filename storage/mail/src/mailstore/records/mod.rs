@@ -7,6 +7,7 @@ pub(in crate::mailstore) mod deferred_task;
 pub(super) mod flag_ranges;
 pub(in crate::mailstore) mod hold;
 pub(in crate::mailstore) mod import;
+pub(in crate::mailstore) mod invitation;
 pub(crate) mod keywords;
 pub(crate) mod loss_epoch;
 pub(in crate::mailstore) mod mailbox;

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use futures::future::try_join_all;
 use sterna_storage_directory::{Account, Directory};
 use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, Address, Error, Result, boxed};
+use sterna_storage_types::{AccountId, Address, Error, MailboxKey, Result, boxed};
 
 use super::acl::{ACL_ENTRIES, Grantee};
 use super::tables::GROUP_GRANTS;
@@ -45,17 +45,17 @@ impl Grantee {
     }
 }
 
-/// Reads a range of [`GROUP_GRANTS`]. Returns owner and group of each grant to a group of the user.
+/// Reads a range of [`GROUP_GRANTS`]. Returns list and group of each grant to a group of the user.
 pub(in crate::mailstore) async fn group_grants_to(
     tx: &mut Transaction,
     directory: Option<&Directory>,
     user: AccountId,
     range: KeyRange,
-) -> Result<Vec<(AccountId, u64)>> {
+) -> Result<Vec<(MailboxKey, u64)>> {
     let mut grants = Vec::new();
     for (key, _) in tx.range(range, RangeOptions::SNAPSHOT).collect().await? {
         let (_, mailbox, group) = GROUP_GRANTS.parse(&key)?;
-        grants.push((mailbox.account, group));
+        grants.push((mailbox, group));
     }
     let Some(directory) = directory.filter(|_| !grants.is_empty()) else { return Ok(Vec::new()) };
     let named: BTreeSet<_> = grants.iter().map(|(_, group)| *group).collect();

@@ -11,8 +11,8 @@ use super::notifications::ShareNotification;
 use crate::mailstore::fates::beside;
 
 tables! {
-    /// The list of a mailbox, or with `WHOLE_ACCOUNT` that of the account. An account that is deleted keeps its lists
-    /// until it is purged, but at once loses the rights that those of others grant to it.
+    /// The list of a mailbox or a collection, or with `WHOLE_ACCOUNT` that of the account. An account that is deleted
+    /// keeps its lists until it is purged, but at once loses the rights that those of others grant to it.
     pub(in crate::mailstore) ACLS: AclRecord {
         key: [b"L", account: AccountId, b"\0", mailbox: MailboxId],
         database: Mail, stripe: Part("account"), owner: Account,

@@ -18,7 +18,7 @@ use crate::mailstore::records::{
 use crate::mailstore::search_index::records::{self as search, Urgency};
 use crate::mailstore::sharing::tables as shares;
 use crate::mailstore::withheld::{arrival, by_account, listing, recalled, requests};
-use crate::mailstore::{EmailKey, EmailList, TABLES, WithheldKind, quota};
+use crate::mailstore::{EmailKey, EmailList, INVITATION_NOTES, TABLES, WithheldKind, quota};
 
 // The ids are legible in the expected keys.
 const ANN: AccountId = AccountId(u64::from_be_bytes(*b"account1"));
@@ -146,6 +146,7 @@ fn of_tasks_and_recalls() -> Samples {
         (by_account::DUE_DIGESTS.key(ANN), b"qdaccount1"),
         (requests::RELEASE_REQUESTS.key(HOME, QUEUED, ANN), b"qqdomain_1queue_id__account1"),
         (recalled::RECALLED_BODIES.key(BODY), b"qrbody____________"),
+        (INVITATION_NOTES.key(ANN, since, FOLDER, uid(SHORT)), b"@iaccount1number64mailbox1nr32"),
         (at_loss::RECORDED_LOSSES.key(LONG), b"lunumber64"),
         (at_loss::STATES_AT_LOSS.key(LONG, INBOX), b"lunumber64account1mailbox1"),
         (at_loss::LOSS_TIMES.key(LONG), b"ltnumber64"),

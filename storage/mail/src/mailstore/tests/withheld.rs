@@ -40,7 +40,7 @@ impl Fixture {
     async fn arrive(&self, id: QueueId, quarantine_days: Option<u32>) -> DeliveredBody {
         let quarantine =
             quarantine_days.map(|days| Quarantine { reason: "test".into(), retention: DAY * days });
-        let arrival = Some(Arrival { id, is_queued: true, quarantine, source: None });
+        let arrival = Some(Arrival { id, is_queued: true, quarantine, source: None, invitation: None });
         let flags = Flags { keywords: ["work".parse().expect("a keyword")].into(), ..seen() };
         let message = self.message("Subject: x\r\n\r\n", flags).await;
         let body = message.body.id();

@@ -55,7 +55,7 @@ impl MailStore {
     }
 
     /// Runs a closure and applies it only once, even if a commit's outcome is unknown. Updates no views.
-    pub(in crate::mailstore) async fn run_exactly_once<T, F>(&self, body: F) -> Result<T>
+    pub async fn run_exactly_once<T, F>(&self, body: F) -> Result<T>
     where
         T: Send,
         F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T>,
