@@ -1,3 +1,18 @@
-//! iCalendar: time zones, recurrence and scheduling.
+//! iCalendar without I/O. Read in this order: `content` (the syntax), `time`, `rule` (recurrence), `zone`, and
+//! `object`, on which `query`, `busy` and `file` build.
 
+pub mod busy;
 pub mod content;
+pub mod file;
+mod object;
+pub mod query;
+mod rule;
+mod steps;
+pub mod time;
+pub mod zone;
+
+pub use object::{
+    Context, Invalid, Kind, MAX_ATTENDEES, MAX_OBJECT_OCTETS, MAX_OCCURRENCES, MAX_REQUEST_STEPS,
+    MAX_YEARLY_OCCURRENCES, Object, Occurrence, new_calendar,
+};
+pub use steps::{MAX_OBJECT_STEPS, TooComplex};

@@ -1,0 +1,100 @@
+//! When the owner of a calendar is busy (RFC 4791 §7.10).
+
+use crate::content::{Component, Property};
+use crate::object::{Context, Kind, Object, Walk};
+use crate::time::{Range, Time};
+
+/// `FBTYPE`.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Status {
+    /// `BUSY`.
+    Busy,
+    /// `BUSY-TENTATIVE`: the event is tentative, or the owner has not accepted it yet.
+    Tentative,
+}
+
+/// A period in which the owner is not free.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Period {
+    /// How firm it is.
+    pub status: Status,
+    /// In UTC.
+    pub range: Range,
+}
+
+/// Returns the merged periods of an event, cut to `range`. `is_owner` recognizes the value of the owner's
+/// `ATTENDEE`. If they are too costly to compute, all time from its first start counts as tentative.
+pub fn periods(
+    object: &Object,
+    range: Range,
+    is_owner: &dyn Fn(&str) -> bool,
+    context: &mut Context,
+) -> Vec<Period> {
+    let mut periods = Vec::new();
+    if object.kind() != Kind::Event {
+        return periods;
+    }
+    let is_complete = context.run(|floating, steps| {
+        object.items.values().all(|item| {
+            let Some(status) = status(object.component(item), is_owner) else { return true };
+            let found = Walk { object, floating, steps }.any_of(item, range, &mut |occurrence| {
+                periods.push(Period { status, range: occurrence.range.within(range) });
+                false
+            });
+            found.is_ok()
+        })
+    });
+    if !is_complete {
+        let first = object.items.values().filter_map(|item| item.start.as_ref());
+        let first = first.map(|start| object.zones().to_utc(start, &context.floating)).min();
+        let range = range.within(Range { start: first.unwrap_or(i64::MIN), ..Range::ALL });
+        periods = vec![Period { status: Status::Tentative, range }];
+    }
+    merge(&mut periods);
+    periods
+}
+
+/// Returns how an event occupies the owner's time, or `None` if it does not.
+pub fn status(event: &Component, is_owner: &dyn Fn(&str) -> bool) -> Option<Status> {
+    let own = event.all("ATTENDEE").find(|attendee| is_owner(attendee.value.trim()));
+    // Organizers often list themselves without an answer.
+    let is_organizer = event.value("ORGANIZER").is_none_or(is_owner);
+    let default = if is_organizer { "ACCEPTED" } else { "NEEDS-ACTION" };
+    let answer = own.map_or("ACCEPTED", |own| own.parameter("PARTSTAT").unwrap_or(default));
+    match answer.to_ascii_uppercase().as_str() {
+        _ if event.has_value("TRANSP", "TRANSPARENT") || event.has_value("STATUS", "CANCELLED") => None,
+        "DECLINED" | "DELEGATED" => None,
+        "ACCEPTED" if !event.has_value("STATUS", "TENTATIVE") => Some(Status::Busy),
+        _ => Some(Status::Tentative),
+    }
+}
+
+/// Joins periods of one status that touch, drops empty ones, and sorts all by their start.
+pub fn merge(periods: &mut Vec<Period>) {
+    periods.retain(|period| period.range.start < period.range.end);
+    periods.sort_unstable();
+    periods.dedup_by(|next, kept| {
+        let touches = next.status == kept.status && next.range.start <= kept.range.end;
+        if touches {
+            kept.range.end = kept.range.end.max(next.range.end);
+        }
+        touches
+    });
+    periods.sort_by_key(|period| period.range);
+}
+
+/// Returns a `VFREEBUSY` for `range`, with the periods merged. The caller adds a UID and, in a reply, the
+/// organizer and the attendee. `now` is in seconds since 1970.
+pub fn to_component(range: Range, mut periods: Vec<Period>, now: i64) -> Component {
+    merge(&mut periods);
+    let mut component = Component::new("VFREEBUSY");
+    for (name, time) in [("DTSTAMP", now), ("DTSTART", range.start), ("DTEND", range.end)] {
+        component.push(Time::utc(time).to_property(name));
+    }
+    for Period { status, range } in periods {
+        let value = format!("{}/{}", Time::utc(range.start), Time::utc(range.end));
+        let name = if status == Status::Busy { "BUSY" } else { "BUSY-TENTATIVE" };
+        component.push(Property::new("FREEBUSY", value).with_parameter("FBTYPE", name));
+    }
+    component
+}

@@ -1,0 +1,227 @@
+//! Splits an `.ics` file into calendar objects, and joins objects into one file.
+
+use std::collections::btree_map::Entry;
+use std::collections::{BTreeMap, BTreeSet};
+
+use crate::content::{self, Component, Property, Reader};
+use crate::object::{Invalid, Kind, MAX_OBJECT_OCTETS, Object, new_calendar};
+use crate::zone::{self, add_definitions, definition, is_global, used_names};
+
+/// Lines and parameters of one `VCALENDAR` in a file: some hundred thousand events.
+pub const MAX_FILE_ITEMS: usize = 20_000_000;
+
+const END: &str = "END:VCALENDAR\r\n";
+
+/// An `.ics` file. It yields its objects one by one, ready to be stored.
+#[derive(Debug, Default)]
+pub struct File {
+    /// The calendar's name, from `NAME` or `X-WR-CALNAME`.
+    pub name: Option<String>,
+    /// The calendar's description.
+    pub description: Option<String>,
+    /// The calendar's colour, as written.
+    pub color: Option<String>,
+    /// The name of the calendar's zone, from `X-WR-TIMEZONE`.
+    pub zone: Option<String>,
+    /// For each `VCALENDAR`, the zones that it defines.
+    definitions: Vec<BTreeMap<String, Component>>,
+    /// By UID, and then by `RECURRENCE-ID`.
+    groups: BTreeMap<String, BTreeMap<Option<Property>, Part>>,
+    refused: Vec<Refused>,
+}
+
+#[derive(Debug)]
+struct Part {
+    component: Component,
+    /// The number of its `VCALENDAR`.
+    calendar: usize,
+}
+
+/// A part of a file that cannot be stored.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Refused {
+    /// The title or else the UID. Empty if a whole `VCALENDAR` is unreadable.
+    pub title: String,
+    /// Why.
+    pub reason: Invalid,
+}
+
+impl File {
+    /// Reads a file in UTF-8, UTF-16 or Latin-1. It needs [`content::memory_octets`] of the decoded file.
+    pub fn read(octets: &[u8]) -> Self {
+        let mut file = Self::default();
+        for calendar in Reader::with_max_items(&content::decode_file(octets), MAX_FILE_ITEMS) {
+            match calendar {
+                Ok(calendar) if calendar.is("VCALENDAR") && !calendar.has_value("VERSION", "1.0") => {
+                    file.add_calendar(calendar);
+                }
+                Ok(_) => file.refuse(String::new(), Invalid::Format),
+                Err(error) => file.refuse(String::new(), error.into()),
+            }
+        }
+        if file.definitions.is_empty() && file.refused.is_empty() {
+            file.refuse(String::new(), content::Error::Empty.into());
+        }
+        file
+    }
+
+    fn refuse(&mut self, title: String, reason: Invalid) {
+        self.refused.push(Refused { title, reason });
+    }
+
+    fn add_calendar(&mut self, calendar: Component) {
+        for (field, names) in [
+            (&mut self.name, &["NAME", "X-WR-CALNAME"][..]),
+            (&mut self.description, &["DESCRIPTION", "X-WR-CALDESC"]),
+            (&mut self.color, &["X-APPLE-CALENDAR-COLOR", "COLOR"]),
+            (&mut self.zone, &["X-WR-TIMEZONE"]),
+        ] {
+            *field = field.take().or_else(|| names.iter().find_map(|name| calendar.text(name)));
+        }
+        let mut definitions = BTreeMap::new();
+        for component in calendar.components {
+            if component.is("VTIMEZONE") {
+                definitions.insert(component.text("TZID").unwrap_or_default(), component);
+            } else if Kind::from_name(&component.name).is_some() {
+                self.add_part(Part { component, calendar: self.definitions.len() });
+            } else {
+                self.refuse(component.name, Invalid::Component);
+            }
+        }
+        self.definitions.push(definitions);
+    }
+
+    /// Of two versions of a component, keeps the newer. Different events that share a UID are all kept.
+    fn add_part(&mut self, mut part: Part) {
+        let uid = part.component.value("UID").filter(|uid| !uid.is_empty()).map(content::unescape);
+        let uid = uid.unwrap_or_else(|| derive_uid(&mut part.component));
+        let id = part.component.property("RECURRENCE-ID").cloned();
+        let is_series = id.is_none();
+        let mut old = match self.groups.entry(uid).or_default().entry(id) {
+            Entry::Occupied(old) => old,
+            Entry::Vacant(place) => {
+                place.insert(part);
+                return;
+            }
+        };
+        let sequence =
+            |part: &Part| part.component.value("SEQUENCE").and_then(|n| n.parse().ok()).unwrap_or(0_i64);
+        let order = sequence(&part).cmp(&sequence(old.get()));
+        if is_series && order.is_eq() && !is_same_event(&part.component, &old.get().component) {
+            let uid = derive_uid(&mut part.component);
+            self.groups.entry(uid).or_default().insert(None, part);
+        } else if order.is_ge() {
+            old.insert(part);
+        }
+    }
+
+    fn object(&self, parts: Vec<Part>) -> Result<Object, Invalid> {
+        let mut zones = BTreeMap::new();
+        for part in &parts {
+            let defined = &self.definitions[part.calendar];
+            zones.extend(
+                used_names(&part.component).into_iter().filter_map(|name| defined.get_key_value(name)),
+            );
+        }
+        let mut calendar = new_calendar();
+        calendar.components.extend(zones.into_values().cloned());
+        calendar.components.extend(parts.into_iter().map(|part| part.component));
+        add_definitions(&mut calendar);
+        if calendar.to_string().len() > MAX_OBJECT_OCTETS {
+            return Err(Invalid::TooLarge(MAX_OBJECT_OCTETS));
+        }
+        let object = Object::new(calendar)?;
+        object.check()?;
+        Ok(object)
+    }
+}
+
+impl Iterator for File {
+    type Item = Result<Object, Refused>;
+
+    fn next(&mut self) -> Option<Self::Item> {
+        let Some((uid, parts)) = self.groups.pop_first() else { return self.refused.pop().map(Err) };
+        let title = parts.values().find_map(|part| part.component.text("SUMMARY")).unwrap_or(uid);
+        Some(self.object(parts.into_values().collect()).map_err(|reason| Refused { title, reason }))
+    }
+}
+
+fn is_same_event(one: &Component, other: &Component) -> bool {
+    one.name == other.name && ["DTSTART", "SUMMARY"].iter().all(|name| one.value(name) == other.value(name))
+}
+
+/// Gives the component a UID that depends on its content, so that a second import finds it again.
+fn derive_uid(component: &mut Component) -> String {
+    let mut content = component.clone();
+    // Programs set it to the time of the export.
+    content.remove("DTSTAMP");
+    let uid = blake3::hash(content.to_string().as_bytes()).to_hex()[..32].to_owned();
+    component.set(Property::new("UID", &*uid));
+    uid
+}
+
+/// Writes one `VCALENDAR` piece by piece: [`Joiner::begin`], [`Joiner::add`] for each object, [`Joiner::end`].
+#[derive(Debug, Default)]
+pub struct Joiner {
+    /// For a `TZID` and the hash of its definition, the `TZID` in the file.
+    written: BTreeMap<(String, [u8; 32]), String>,
+    taken: BTreeSet<String>,
+}
+
+impl Joiner {
+    /// Returns the first lines, with the calendar's name.
+    pub fn begin(&self, name: Option<&str>) -> String {
+        let mut calendar = new_calendar();
+        calendar.properties.extend(name.map(|name| Property::from_text("X-WR-CALNAME", name)));
+        let mut text = calendar.to_string();
+        text.truncate(text.len() - END.len());
+        text
+    }
+
+    /// Returns the components of an object's `VCALENDAR`, and the zones that the file still lacks. A zone is
+    /// renamed if the file has a different one of its name.
+    pub fn add(&mut self, mut calendar: Component) -> String {
+        let mut text = String::new();
+        let mut renamed = BTreeMap::new();
+        for (name, zone) in zone::definitions(&calendar).into_iter().filter(|(name, _)| !is_global(name)) {
+            let key = (name.clone(), *blake3::hash(zone.to_string().as_bytes()).as_bytes());
+            let new_name = self.written.entry(key).or_insert_with(|| {
+                let mut new_name = name.clone();
+                while !self.taken.insert(new_name.clone()) {
+                    new_name = format!("{new_name} {}", self.taken.len());
+                }
+                let mut zone = zone.clone();
+                zone.set(Property::from_text("TZID", &new_name));
+                text += &zone.to_string();
+                new_name
+            });
+            renamed.insert(name, new_name.clone());
+        }
+        calendar.remove_children("VTIMEZONE");
+        // An object's own definition may cover only its own years.
+        for name in used_names(&calendar).into_iter().filter(|name| is_global(name)) {
+            if self.taken.insert(name.to_owned()) {
+                text.extend(definition(name, 0).map(|zone| zone.to_string()));
+            }
+        }
+        for mut component in calendar.components {
+            rename_zones(&mut component, &renamed);
+            text += &component.to_string();
+        }
+        text
+    }
+
+    /// Returns the last line.
+    pub fn end(self) -> &'static str {
+        END
+    }
+}
+
+fn rename_zones(component: &mut Component, names: &BTreeMap<String, String>) {
+    for property in &mut component.properties {
+        if let Some(name) = property.parameter("TZID").and_then(|name| names.get(name)) {
+            property.set_parameter("TZID", name);
+        }
+    }
+    component.components.iter_mut().for_each(|child| rename_zones(child, names));
+}

@@ -1,0 +1,14 @@
+//! Time zones: those of the IANA database, under the names that programs give them, and those that a
+//! `VTIMEZONE` defines.
+
+mod defined;
+mod generate;
+mod iana;
+mod resolve;
+#[cfg(test)]
+mod tests;
+
+pub use generate::{add_definitions, definition};
+pub use iana::iana_name;
+pub(crate) use iana::is_global;
+pub use resolve::{Zone, Zones, definitions, used_names};
