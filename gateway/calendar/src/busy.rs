@@ -98,3 +98,43 @@ pub fn to_component(range: Range, mut periods: Vec<Period>, now: i64) -> Compone
     }
     component
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::samples::{event, range};
+
+    fn lines(event_lines: &str) -> Vec<String> {
+        let days = range("20270104T093000/20270106");
+        let object = event(&format!("DTSTART:20270104T090000Z|{event_lines}"));
+        let periods = periods(&object, days, &|address| address == "mailto:me@x", &mut Context::default());
+        let component = to_component(days, periods, 0);
+        component.all("FREEBUSY").map(|it| format!("{} {}", it.parameters[0].values[0], it.value)).collect()
+    }
+
+    #[test]
+    fn periods_are_cut_and_merged() {
+        let expected = ["BUSY 20270104T093000Z/20270104T110000Z", "BUSY 20270105T090000Z/20270105T110000Z"];
+        assert_eq!(lines("DURATION:PT1H|RRULE:FREQ=DAILY;BYHOUR=9,10"), expected);
+    }
+
+    #[test]
+    fn status_and_own_answer_decide() {
+        for free in ["TRANSP:TRANSPARENT", "STATUS:CANCELLED", "ATTENDEE;PARTSTAT=DECLINED:mailto:me@x"] {
+            assert_eq!(lines(&format!("DURATION:PT1H|{free}")), [""; 0]);
+        }
+        for (more, status) in [
+            ("STATUS:TENTATIVE", "BUSY-TENTATIVE "),
+            ("ORGANIZER:mailto:you@x|ATTENDEE:mailto:me@x", "BUSY-TENTATIVE "),
+            ("ORGANIZER:mailto:me@x|ATTENDEE:mailto:me@x|ATTENDEE;PARTSTAT=DECLINED:mailto:you@x", "BUSY "),
+        ] {
+            assert!(lines(&format!("DURATION:PT1H|{more}"))[0].starts_with(status), "{more}");
+        }
+    }
+
+    #[test]
+    fn costly_event_is_never_shown_as_free() {
+        let expected = ["BUSY-TENTATIVE 20270104T093000Z/20270106T000000Z"];
+        assert_eq!(lines("DURATION:PT1S|RRULE:FREQ=SECONDLY;INTERVAL=2"), expected);
+    }
+}

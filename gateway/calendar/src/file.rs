@@ -10,6 +10,9 @@ use crate::zone::{self, add_definitions, definition, is_global, used_names};
 /// Lines and parameters of one `VCALENDAR` in a file: some hundred thousand events.
 pub const MAX_FILE_ITEMS: usize = 20_000_000;
 
+/// Octets of a `VTIMEZONE`, which is copied into each object that uses it. Real ones have a few thousand.
+const MAX_ZONE_OCTETS: usize = 100_000;
+
 const END: &str = "END:VCALENDAR\r\n";
 
 /// An `.ics` file. It yields its objects one by one, ready to be stored.
@@ -81,7 +84,12 @@ impl File {
         let mut definitions = BTreeMap::new();
         for component in calendar.components {
             if component.is("VTIMEZONE") {
-                definitions.insert(component.text("TZID").unwrap_or_default(), component);
+                let name = component.text("TZID").unwrap_or_default();
+                if component.to_string().len() > MAX_ZONE_OCTETS {
+                    self.refuse(name, Invalid::TooLarge(MAX_ZONE_OCTETS));
+                } else {
+                    definitions.insert(name, component);
+                }
             } else if Kind::from_name(&component.name).is_some() {
                 self.add_part(Part { component, calendar: self.definitions.len() });
             } else {
@@ -224,4 +232,68 @@ fn rename_zones(component: &mut Component, names: &BTreeMap<String, String>) {
         }
     }
     component.components.iter_mut().for_each(|child| rename_zones(child, names));
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::samples::{OWN_ZONE, calendar, starts};
+
+    fn objects(text: &str) -> Vec<Object> {
+        File::read(text.as_bytes()).map(Result::unwrap).collect()
+    }
+
+    #[test]
+    fn file_is_split_by_uid_with_zones() {
+        let text = calendar(&format!(
+            "METHOD:REQUEST|X-WR-CALNAME:Büro|{OWN_ZONE}|\
+             BEGIN:VEVENT|UID:a|DTSTART;TZID=Own:20270104T090000|RRULE:FREQ=DAILY|END:VEVENT|\
+             BEGIN:VTODO|UID:b|DUE;TZID=Asia/Tokyo:20270104T090000|END:VTODO|\
+             BEGIN:VEVENT|UID:a|RECURRENCE-ID:20270105T080000Z|DTSTART:20270105T100000Z|END:VEVENT|\
+             BEGIN:VEVENT|UID:c|SUMMARY:Broken|DTSTART:soon|END:VEVENT"
+        ));
+        let wide: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
+        let latin: Vec<u8> = text.chars().map(|character| character as u8).collect();
+        for octets in [text.as_bytes(), &wide, &latin] {
+            let mut file = File::read(octets);
+            assert_eq!(file.name.as_deref(), Some("Büro"));
+            for (count, name) in [(2, "Own"), (1, "Asia/Tokyo")] {
+                let object = file.next().unwrap().unwrap();
+                assert_eq!(object.components().count(), count);
+                assert_eq!(Vec::from_iter(zone::definitions(object.calendar()).into_keys()), [name]);
+            }
+            let refused = Refused { title: "Broken".into(), reason: Invalid::Value("DTSTART") };
+            assert_eq!(file.map(Result::unwrap_err).collect::<Vec<_>>(), [refused]);
+        }
+        assert_eq!(File::read(b"<html>").map(|object| object.is_err()).collect::<Vec<_>>(), [true]);
+    }
+
+    #[test]
+    fn missing_and_shared_uids_lose_nothing() {
+        let event = |lines: &str| calendar(&format!("BEGIN:VEVENT|DTSTART:20270104|{lines}|END:VEVENT"));
+        let uid = |lines| objects(&event(lines))[0].uid().to_owned();
+        assert_eq!(uid("SUMMARY:a|DTSTAMP:20270101T000000Z"), uid("SUMMARY:a|DTSTAMP:20270202T000000Z"));
+        assert_ne!(uid("SUMMARY:a"), uid("SUMMARY:b"));
+        assert_eq!(
+            objects(&["UID:1|SUMMARY:a", "UID:1|SUMMARY:b", "UID:1|SUMMARY:a"].map(event).concat()).len(),
+            2
+        );
+        let newer = objects(&["UID:1|SUMMARY:a|SEQUENCE:2", "UID:1|SUMMARY:b"].map(event).concat());
+        assert_eq!(newer.iter().map(Object::searchable_text).collect::<Vec<_>>(), ["a"]);
+    }
+
+    #[test]
+    fn joined_zones_of_one_name_stay_apart() {
+        let mut joiner = Joiner::default();
+        let mut text = joiner.begin(Some("Work"));
+        for (uid, offset) in ["+0100", "+0500", "+0100"].iter().enumerate() {
+            let zone = OWN_ZONE.replace("+0100", offset);
+            let lines = format!("{zone}|BEGIN:VEVENT|UID:{uid}|DTSTART;TZID=Own:20270104T090000|END:VEVENT");
+            text += &joiner.add(content::parse(calendar(&lines).as_bytes()).unwrap());
+        }
+        text += joiner.end();
+        assert_eq!(text.matches("BEGIN:VTIMEZONE").count(), 2);
+        let times: Vec<_> = objects(&text).iter().map(|object| starts(object, "20270101/20280101")).collect();
+        assert_eq!(times, ["0104T0800", "0104T0400", "0104T0800"]);
+    }
 }

@@ -7,6 +7,8 @@ pub mod file;
 mod object;
 pub mod query;
 mod rule;
+#[cfg(test)]
+mod samples;
 mod steps;
 pub mod time;
 pub mod zone;

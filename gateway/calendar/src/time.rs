@@ -263,3 +263,26 @@ pub(crate) fn year_start(year: i64) -> i64 {
 pub(crate) fn weekday(seconds: i64) -> i64 {
     (seconds.div_euclid(DAY) + 3).rem_euclid(7)
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn values_are_read_and_written() {
+        for text in ["00010101", "20240229T235959", "99991231T235959Z"] {
+            assert_eq!(Time::parse(text).unwrap().to_string(), text);
+        }
+        assert_eq!(Time::parse("1970-01-01T00:01Z"), Some(Time::utc(60)));
+        for text in ["", "20230229", "00000101", "20270104T240000", "+0270104", "202701é"] {
+            assert_eq!(Time::parse(text), None, "{text}");
+        }
+        for text in ["P15DT5H0M20S", "-PT15M", "PT0S", "P1D"] {
+            assert_eq!(Duration::parse(text).unwrap().to_string(), text);
+        }
+        assert_eq!(Duration::parse("+P2W"), Some(Duration { days: 14, seconds: 0 }));
+        for text in ["P1M", "PT1", "1D", "P4000000000W"] {
+            assert_eq!(Duration::parse(text), None, "{text}");
+        }
+    }
+}

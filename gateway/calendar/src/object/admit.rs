@@ -6,6 +6,7 @@ use super::item::Kind;
 use super::occurrences::Walk;
 use super::read::Object;
 use crate::time::{DAY, Range};
+use crate::zone::{MAX_ZONES, used_names};
 
 /// Octets of a calendar object.
 pub const MAX_OBJECT_OCTETS: usize = 4 << 20;
@@ -38,6 +39,9 @@ impl Object {
         }
         if self.calendar().components.iter().any(|it| it.all("ATTENDEE").count() > MAX_ATTENDEES) {
             return Err(Invalid::TooManyAttendees(MAX_ATTENDEES));
+        }
+        if used_names(self.calendar()).len() > MAX_ZONES {
+            return Err(Invalid::Resource("fewer time zones"));
         }
         let Some(start) = self.anchor.as_ref().filter(|_| !self.rules.is_empty()) else { return Ok(()) };
         let year = Range { start: start.local - DAY, end: start.local + 366 * DAY };

@@ -9,8 +9,8 @@ use crate::content::{Component, Property};
 use crate::rule::WEEKDAYS;
 use crate::time::{DAY, Form, Time, civil, weekday, year_of, year_start};
 
-/// Definitions that are added to one calendar. Each takes thousands of look-ups.
-const MAX_ADDED: usize = 16;
+/// Zones that one object uses. Writing the definition of one takes thousands of look-ups.
+pub const MAX_ZONES: usize = 64;
 
 /// Seconds between two look-ups. The clocks of no zone change twice within this time.
 const PROBE_SECONDS: i64 = 5 * DAY;
@@ -46,7 +46,7 @@ pub fn add_definitions(calendar: &mut Component) {
     let times = properties.filter(|property| property.parameter("TZID").is_some()).flat_map(Time::list);
     let since = times.map(|time| time.local - DAY).min().unwrap_or(0);
     let missing = used_names(calendar).into_iter().filter(|name| !defined.contains_key(*name));
-    let added: Vec<_> = missing.filter_map(|name| definition(name, since)).take(MAX_ADDED).collect();
+    let added: Vec<_> = missing.filter_map(|name| definition(name, since)).take(MAX_ZONES).collect();
     calendar.components.splice(0..0, added);
 }
 

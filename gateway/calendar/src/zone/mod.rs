@@ -8,7 +8,7 @@ mod resolve;
 #[cfg(test)]
 mod tests;
 
-pub use generate::{add_definitions, definition};
+pub use generate::{MAX_ZONES, add_definitions, definition};
 pub use iana::iana_name;
 pub(crate) use iana::is_global;
 pub use resolve::{Zone, Zones, definitions, used_names};

@@ -9,7 +9,7 @@ use super::defined::Defined;
 use super::iana;
 use crate::content::{self, Component};
 use crate::steps::{MAX_OBJECT_STEPS, Steps};
-use crate::time::{DAY, Form, Time, midnight};
+use crate::time::{CALENDAR, DAY, Form, Time, midnight};
 
 /// A time zone. The default is UTC.
 #[derive(Clone, Debug, Default)]
@@ -46,6 +46,7 @@ impl Zone {
 
     /// Returns the seconds east of UTC at a time in UTC.
     pub fn offset(&self, utc: i64) -> i64 {
+        let utc = utc.clamp(CALENDAR.start, CALENDAR.end - 1);
         match &self.0 {
             Source::Utc => 0,
             Source::Iana(zone) => iana::offset(*zone, utc),
@@ -55,12 +56,13 @@ impl Zone {
 
     /// Converts UTC to local time.
     pub fn to_local(&self, utc: i64) -> i64 {
-        utc + self.offset(utc)
+        utc.saturating_add(self.offset(utc))
     }
 
     /// Converts local time to UTC. A time that the clocks skip or show twice has the offset from before the
     /// change (RFC 5545 §3.3.5).
     pub fn to_utc(&self, local: i64) -> i64 {
+        let local = local.clamp(i64::MIN + DAY, i64::MAX - DAY);
         let before = self.offset(local - DAY);
         let after = self.offset(local - before);
         local - if before != after && self.offset(local - after) == after { after } else { before }
