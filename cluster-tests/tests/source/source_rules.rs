@@ -207,6 +207,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
         "storage/bodies/src/objects/capabilities.rs",
         "age of a bucket check's leftover objects, by the bucket's timestamps; never for mail",
     ),
+    ("storage/groupware/src/store.rs", "when an object was changed, for display and to compare two regions"),
     ("storage/mail/src/account_index/", "the age of the last login"),
     ("storage/directory/src/lifecycle/deletion.rs", "store times converted for display; as in rename.rs"),
     (

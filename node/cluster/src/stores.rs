@@ -9,6 +9,7 @@ use sterna_storage_auxiliary::certificates::CertificateStore;
 use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::Directory;
+use sterna_storage_groupware::GroupwareStore;
 use sterna_storage_kv::{CommonFormat, Database};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_mail::queue::{Queue, QueueConfig};
@@ -91,6 +92,11 @@ impl Stores {
             cluster_key,
             moving,
         })
+    }
+
+    /// Returns the store of calendars and address books.
+    pub fn groupware(&self) -> GroupwareStore {
+        GroupwareStore::new(self.mail.clone(), self.cluster_key.clone())
     }
 
     /// Returns the stores to which a backup MX hands over the mail that it holds.

@@ -165,6 +165,7 @@ async fn remove_accounts(stores: &Stores) -> Result<()> {
                 Ok(()) | Err(Error::NotFound(_)) => {}
                 Err(error) => return Err(error),
             }
+            stores.groupware().delete_keys(account.id).await?;
             stores.queue.forget_sent(account.id).await?;
             stores.spam.delete(Owner::Account(account.id)).await?;
             stores.directory.forget_deleted_account(account.id).await?;

@@ -1,1 +1,45 @@
-//! The store of calendars and address books.
+//! The store of calendars and address books (`docs/develop/decisions/0045`). It knows octets, ids and times, and no
+//! format.
+//!
+//! Reading order: `model` (what callers see), `records`, `sealing` and `tables` (what is stored), `home` (an account in
+//! a transaction), `store`; then what a home offers: `collections`, `objects`, `write`, `token` and `changes`,
+//! `history`, `memory`, `sharing`, `outbox`; then the operations: `purge`, `restore`, `merge`.
+
+mod changes;
+mod collections;
+mod history;
+mod home;
+mod memory;
+mod merge;
+mod model;
+mod objects;
+mod outbox;
+mod purge;
+mod records;
+mod restore;
+mod sealing;
+mod sharing;
+mod store;
+mod tables;
+#[cfg(test)]
+mod tests;
+mod token;
+mod write;
+
+pub use changes::{CHANGES_PER_PAGE, IdChanges, NamedChanges};
+pub use collections::{COLLECTIONS_PER_ACCOUNT, PROPERTIES_OCTETS};
+pub use history::{DeletedCollection, Version};
+pub use home::{Home, HomeEdit};
+pub use memory::MEMORY_OCTETS;
+pub use merge::MergedHome;
+pub use model::{
+    Attributes, Collection, CollectionKind, CollectionSettings, Components, ETag, Lane, Memory, NAME_OCTETS,
+    OBJECT_OCTETS, Object, ObjectId, Properties, Span, UID_OCTETS,
+};
+pub use outbox::{PROGRESS_OCTETS, TASK_OCTETS, Task};
+pub use restore::RestoredHome;
+pub use sterna_storage_mail::mailstore::{CollectionId, CollectionRights};
+pub use store::{Edit, GroupwareStore};
+pub use tables::ALL as TABLES;
+pub use token::SyncToken;
+pub use write::OBJECTS_PER_COLLECTION;

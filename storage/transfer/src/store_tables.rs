@@ -10,4 +10,5 @@ pub(crate) static STORE_TABLES: Tables = Tables::Joined(&[
     &sterna_storage_bodies::TABLES,
     &sterna_storage_auxiliary::TABLES,
     &sterna_storage_mail::TABLES,
+    &sterna_storage_groupware::TABLES,
 ]);

@@ -141,6 +141,7 @@ impl KeyRotation {
         let mut secrets = stores.directory.reseal().await?;
         secrets += reseal(&stores.mail_db, &stores.cluster_key, &sterna_storage_auxiliary::TABLES).await?;
         stores.spam.renew_keys().await?;
+        secrets += stores.groupware().renew_keys().await?;
         secrets += Roster::new(stores.directory_db.clone(), file.key.clone()).reseal().await?;
         // The bucket comes last, so that its outage leaves nothing else undone.
         stores.bodies.copy_domain_keys(&domains).await?;

@@ -1,0 +1,47 @@
+//! What an account remembers about meetings, so that an old invitation revives none.
+
+use sterna_storage_kv::record::Record;
+use sterna_storage_types::{Result, boxed};
+
+use crate::home::{Home, HomeEdit};
+use crate::model::{Memory, UID_OCTETS, check_size};
+use crate::records::{Expiring, MemoryRecord, RememberedRecord};
+use crate::tables::MEETING_MEMORIES;
+
+/// Maximum size of [`Memory::details`]. It has room for a stamp of each attendee.
+pub const MEMORY_OCTETS: usize = 64 << 10;
+
+#[boxed]
+impl Home<'_> {
+    /// Returns what is remembered under a UID.
+    pub async fn memory(&mut self, uid: &str) -> Result<Option<Memory>> {
+        Ok(self.remembered(uid).await?.map(|record| record.memory))
+    }
+
+    pub(crate) async fn remembered(&mut self, uid: &str) -> Result<Option<RememberedRecord>> {
+        let key = MEETING_MEMORIES.key(self.account.id, self.keys.digest(uid));
+        let value = self.tx.get_snapshot(&key).await?;
+        value.map(|value| self.decode_memory(&key, &value)).transpose()
+    }
+
+    pub(crate) fn decode_memory(&self, key: &[u8], value: &[u8]) -> Result<RememberedRecord> {
+        self.keys.unseal_record(key, &MemoryRecord::decode(value)?.sealed)
+    }
+}
+
+impl HomeEdit<'_> {
+    /// Replaces what is remembered under a UID. It is kept for more than a year. May fail with `TooLarge`.
+    pub fn remember(&mut self, uid: &str, memory: &Memory) -> Result<()> {
+        check_size("a UID", uid.len(), UID_OCTETS)?;
+        check_size("the memory of a meeting", memory.details.len(), MEMORY_OCTETS)?;
+        let key = MEETING_MEMORIES.key(self.account.id, self.keys.digest(uid));
+        let remembered =
+            RememberedRecord { uid: uid.to_owned(), memory: memory.clone(), modified: self.time };
+        let sealed = self.keys.seal(&key, &remembered.encode());
+        let record = MemoryRecord { sequence: self.next_sequence(), at: self.now, sealed };
+        self.home.tx.set(key, record.encode());
+        self.schedule_purge(Expiring::Memories);
+        self.save();
+        Ok(())
+    }
+}

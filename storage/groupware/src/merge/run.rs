@@ -1,0 +1,121 @@
+//! Goes through the changes of a former primary region in their order. The commit that applies one also records its
+//! number, so a merge can be repeated, also with the data of another former node.
+
+use std::collections::HashMap;
+
+use sterna_storage_kv::{PageOptions, Pager, Transaction};
+use sterna_storage_types::{AccountId, Error, Result, boxed};
+
+use super::apply::{Separation, Verdict};
+use super::gap;
+use crate::home::Home;
+use crate::store::GroupwareStore;
+use crate::tables::OBJECT_VERSIONS;
+
+/// The numbers of changes in the merge of an account's collections.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct MergedHome {
+    /// In force now.
+    pub applied: u64,
+    /// Not in force, because this installation has a later change. The objects among them are in the history.
+    pub superseded: u64,
+    /// Left out, because the first of them is damaged in the former region.
+    pub failed: u64,
+}
+
+/// How far the log of a former region is known here.
+struct Position {
+    /// The id of the former region's era.
+    era: u64,
+    /// The last change that both regions have.
+    base: u64,
+    /// The last change that is merged.
+    merged: u64,
+    /// The former region's last change.
+    last: u64,
+}
+
+impl Home<'_> {
+    fn merged_through(&self, era: u64) -> u64 {
+        self.record.merged.iter().find(|(id, _)| *id == era).map_or(0, |(_, sequence)| *sequence)
+    }
+}
+
+#[boxed]
+impl GroupwareStore {
+    /// Returns whether the account `old` of a former primary region has changes that `account` lacks. Without an
+    /// `account`, returns whether `old` has stored anything.
+    pub async fn has_unmerged(
+        &self,
+        former: &Self,
+        old: AccountId,
+        account: Option<AccountId>,
+    ) -> Result<bool> {
+        let position = self.position(former, old, account).await?;
+        Ok(position.last > position.merged)
+    }
+
+    /// Applies the changes of the account `old` in a former primary region to `account`, which may be closed. Quotas are
+    /// ignored. Only what the former region had yet to send is sent.
+    pub async fn merge(&self, former: &Self, old: AccountId, account: AccountId) -> Result<MergedHome> {
+        let Position { era, base, merged, last } = self.position(former, old, Some(account)).await?;
+        let mut totals = MergedHome::default();
+        if last <= merged {
+            return Ok(totals);
+        }
+        let separation = self.separation(account, base).await?;
+        let places = gap::list(former, old, merged).await?;
+        let mut left = places.len() as u64;
+        for (sequence, place) in places {
+            let change = match former.open(&mut former.begin(), old).await?.change_at(place).await {
+                // The position stays, so that the data of another node can bring the rest.
+                Err(Error::Corrupt(_)) => return Ok(MergedHome { failed: left, ..totals }),
+                change => change?,
+            };
+            left -= 1;
+            let edit = self.edit();
+            let apply = async |tx: &mut Transaction| {
+                let mut home = edit.open_retained(tx, account).await?;
+                if home.merged_through(era) >= sequence {
+                    return Ok(Verdict::Internal);
+                }
+                let verdict = home.apply(&separation, &change).await?;
+                home.home.record.merged.retain(|(id, _)| *id != era);
+                home.home.record.merged.push((era, sequence));
+                home.save();
+                Ok(verdict)
+            };
+            let verdict = edit.run(apply).await?;
+            totals.applied += u64::from(verdict == Verdict::Applied);
+            totals.superseded += u64::from(verdict == Verdict::Superseded);
+        }
+        Ok(totals)
+    }
+
+    async fn position(&self, former: &Self, old: AccountId, account: Option<AccountId>) -> Result<Position> {
+        let mut tx = former.begin();
+        let source = former.open(&mut tx, old).await?;
+        let era = source.era();
+        let mut position = Position { era: era.id, base: 0, merged: 0, last: source.record.sequence };
+        if let Some(account) = account.filter(|_| position.last > 0) {
+            let mut tx = self.begin();
+            let home = self.open(&mut tx, account).await?;
+            if account == old {
+                let next = home.record.eras.iter().find(|own| own.losses > era.losses);
+                position.base = next.ok_or(Error::Invalid("no promotion is recorded".into()))?.base;
+            }
+            position.merged = position.base.max(home.merged_through(era.id));
+        }
+        Ok(position)
+    }
+
+    async fn separation(&self, account: AccountId, base: u64) -> Result<Separation> {
+        let mut deleted = HashMap::new();
+        let mut pager = Pager::new(OBJECT_VERSIONS.of(account).after(Some(base)), PageOptions::pairs(1_000));
+        while let Some(pairs) = pager.next(self.mail.database()).await? {
+            let versions = OBJECT_VERSIONS.values(&pairs)?.into_iter().filter(|version| version.is_deleted);
+            deleted.extend(versions.map(|version| (version.object, version.ended)));
+        }
+        Ok(Separation { base, deleted })
+    }
+}

@@ -1,0 +1,294 @@
+//! The outbox: tasks that are committed with the change that causes them. A node claims the first task of a lane for a
+//! while. Two nodes can still work on one task, but only the last claim can record progress or finish it.
+
+use std::collections::{BTreeSet, HashSet};
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_storage_kv::shards::ShardSet;
+use sterna_storage_kv::{PageOptions, Pager, Transaction};
+use sterna_storage_mail::mailstore::INVITATION_NOTES;
+use sterna_storage_types::{AccountId, Error, MailboxId, OperationId, Result, Timestamp, Uid, boxed};
+
+use crate::home::{Home, HomeEdit};
+use crate::model::{Lane, check_size};
+use crate::records::{LaneRecord, TaskRecord};
+use crate::store::{Edit, GroupwareStore};
+use crate::tables::{SCHEDULING_LANES, SCHEDULING_TASKS};
+
+/// Maximum size of the payload of a task. With an object of the largest size it fits into one transaction.
+pub const TASK_OCTETS: usize = 5 << 20;
+/// Maximum size of the progress of a task.
+pub const PROGRESS_OCTETS: usize = 64 << 10;
+/// Maximum tasks in a lane. They count in no quota.
+const LANE_TASKS: u64 = 10_000;
+/// Maximum size of their payloads.
+const LANE_OCTETS: u64 = 256 << 20;
+/// How long a claim lasts after it was made, or after the last progress.
+const CLAIM_LIFETIME: Duration = Duration::from_secs(20);
+/// Tasks or notes of a deleted account that one transaction discards.
+const DISCARDED_PAGE: PageOptions = PageOptions::pairs(50);
+
+/// A claimed task.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Task {
+    /// The account that has it.
+    pub account: AccountId,
+    /// Its lane.
+    pub lane: Lane,
+    /// What [`HomeEdit::add_task`] has returned.
+    pub number: u64,
+    /// Random, and the same in each attempt and after a merge. The ids of its steps can be derived from it.
+    pub id: OperationId,
+    /// The time since it was added.
+    pub age: Duration,
+    /// The number of its claims, with this one.
+    pub attempts: u32,
+    /// The delivered message that has caused it, if any. The payload is then the note of the delivery.
+    pub message: Option<(MailboxId, Uid)>,
+    /// What to do.
+    pub payload: Bytes,
+    /// What earlier attempts have recorded; empty at first.
+    pub progress: Bytes,
+    claim: u64,
+}
+
+/// A task with all that is stored about it.
+pub(crate) struct StoredTask {
+    pub(crate) id: OperationId,
+    pub(crate) created: Timestamp,
+    pub(crate) message: Option<(MailboxId, Uid)>,
+    pub(crate) payload: Bytes,
+    pub(crate) progress: Bytes,
+}
+
+impl Home<'_> {
+    #[boxed]
+    pub(crate) async fn stored_task(&mut self, lane: Lane, number: u64) -> Result<Option<StoredTask>> {
+        let account = self.account.id;
+        let Some(record) = SCHEDULING_TASKS.at(account, lane, number).get(self.tx).await? else {
+            return Ok(None);
+        };
+        let TaskRecord { id, created, size_octets, message, sealed } = record;
+        let progress = self.keys.unseal(&SCHEDULING_TASKS.key(account, lane, number), &sealed)?;
+        let progress = Bytes::copy_from_slice(progress.expose());
+        let payload = self.read_pieces(number, size_octets).await?;
+        let payload = payload.ok_or(Error::Corrupt("a scheduling task has no payload".into()))?;
+        Ok(Some(StoredTask { id, created, message, payload, progress }))
+    }
+}
+
+#[boxed]
+impl HomeEdit<'_> {
+    /// Adds a task at the end of a lane, and returns its number. Fails with `Overloaded` if the lane is full, or with
+    /// `TooLarge`.
+    pub async fn add_task(&mut self, lane: Lane, payload: Bytes) -> Result<u64> {
+        check_size("a scheduling message", payload.len(), TASK_OCTETS)?;
+        let state = SCHEDULING_LANES.at(self.account.id, lane).get(self.home.tx).await?.unwrap_or_default();
+        if state.tasks >= LANE_TASKS || state.octets >= LANE_OCTETS {
+            return Err(Error::Overloaded("too many scheduling messages of the account wait".into()));
+        }
+        let task = self.new_task(None, payload);
+        self.append_task(lane, &task).await
+    }
+
+    /// Records the progress of a task, and prolongs its claim. Fails with `Changed` if the claim is lost.
+    pub async fn save_progress(&mut self, task: &Task, progress: &[u8]) -> Result<()> {
+        check_size("the progress of a task", progress.len(), PROGRESS_OCTETS)?;
+        let (mut state, mut record) = self.claimed(task).await?;
+        record.sealed = self.keys.seal(&SCHEDULING_TASKS.key(task.account, task.lane, task.number), progress);
+        SCHEDULING_TASKS.at(task.account, task.lane, task.number).set(self.home.tx, &record);
+        state.blocked_until = Some(self.now.plus(CLAIM_LIFETIME));
+        SCHEDULING_LANES.at(task.account, task.lane).set(self.home.tx, &state);
+        self.save_keys();
+        Ok(())
+    }
+
+    /// Removes a task, so that the next one is due. Fails with `Changed` if the claim is lost.
+    pub async fn finish_task(&mut self, task: &Task) -> Result<()> {
+        let (state, record) = self.claimed(task).await?;
+        self.remove_task(task.lane, state, task.number, &record);
+        Ok(())
+    }
+
+    fn new_task(&self, message: Option<(MailboxId, Uid)>, payload: Bytes) -> StoredTask {
+        let id = OperationId::derived(&[&self.seed.to_be_bytes(), &self.new_id().to_be_bytes()]);
+        StoredTask { id, created: self.now, message, payload, progress: Bytes::new() }
+    }
+
+    pub(crate) async fn append_task(&mut self, lane: Lane, task: &StoredTask) -> Result<u64> {
+        let account = self.account.id;
+        let mut state = SCHEDULING_LANES.at(account, lane).get(self.home.tx).await?.unwrap_or_default();
+        state.tasks += 1;
+        state.octets += task.payload.len() as u64;
+        SCHEDULING_LANES.at(account, lane).set(self.home.tx, &state);
+        let number = self.next_sequence();
+        let sealed = self.keys.seal(&SCHEDULING_TASKS.key(account, lane, number), &task.progress);
+        let StoredTask { id, created, message, .. } = *task;
+        let record = TaskRecord { id, created, size_octets: task.payload.len(), message, sealed };
+        SCHEDULING_TASKS.at(account, lane, number).set(self.home.tx, &record);
+        self.write_pieces(number, &task.payload);
+        self.save();
+        Ok(number)
+    }
+
+    async fn claimed(&mut self, task: &Task) -> Result<(LaneRecord, TaskRecord)> {
+        if task.account != self.account.id {
+            return Err(Error::Invalid("the task is of another account".into()));
+        }
+        let state = SCHEDULING_LANES.at(task.account, task.lane).get(self.home.tx).await?;
+        let record = SCHEDULING_TASKS.at(task.account, task.lane, task.number).get(self.home.tx).await?;
+        state.filter(|state| state.claim == task.claim).zip(record).ok_or(Error::Changed("the task".into()))
+    }
+
+    /// Removes the first task of a lane. Returns the new state of the lane.
+    fn remove_task(&mut self, lane: Lane, state: LaneRecord, number: u64, record: &TaskRecord) -> LaneRecord {
+        let account = self.account.id;
+        SCHEDULING_TASKS.at(account, lane, number).clear(self.home.tx);
+        self.clear_pieces(number, record.size_octets);
+        let octets = state.octets.saturating_sub(record.size_octets as u64);
+        let state = LaneRecord { tasks: state.tasks.saturating_sub(1), octets, ..LaneRecord::default() };
+        match state.tasks {
+            0 => SCHEDULING_LANES.at(account, lane).clear(self.home.tx),
+            _ => SCHEDULING_LANES.at(account, lane).set(self.home.tx, &state),
+        }
+        state
+    }
+
+    /// Turns the oldest note of a delivery into a task. Returns whether there was one.
+    async fn adopt_note(&mut self) -> Result<bool> {
+        let notes = INVITATION_NOTES.of(self.account.id).range();
+        let page = self.home.tx.page(&notes, PageOptions::pairs(1).conflicting()).await?;
+        let Some((key, note)) = page.pairs.into_iter().next() else { return Ok(false) };
+        let (_, created, mailbox, uid) = INVITATION_NOTES.parse(&key)?;
+        self.home.tx.clear(key);
+        let task = StoredTask { created, ..self.new_task(Some((mailbox, uid)), note) };
+        self.append_task(Lane::Incoming, &task).await.map(|_| true)
+    }
+
+    async fn claim(&mut self, lane: Lane) -> Result<Option<Task>> {
+        let account = self.account.id;
+        let row = SCHEDULING_LANES.at(account, lane);
+        if !row.exists(self.home.tx).await? && !(lane == Lane::Incoming && self.adopt_note().await?) {
+            return Ok(None);
+        }
+        let mut state = row.get(self.home.tx).await?.unwrap_or_default();
+        if state.blocked_until.is_some_and(|until| until > self.now) {
+            return Ok(None);
+        }
+        let first =
+            self.home.tx.page(&SCHEDULING_TASKS.of(account).and(lane).range(), PageOptions::pairs(1)).await?;
+        let number = SCHEDULING_TASKS.keys(&first.pairs)?.first().map_or(0, |(.., number)| *number);
+        let Some(StoredTask { id, created, message, payload, progress }) =
+            self.stored_task(lane, number).await?
+        else {
+            row.clear(self.home.tx);
+            return Ok(None);
+        };
+        state.blocked_until = Some(self.now.plus(CLAIM_LIFETIME));
+        state.claim = self.seed;
+        state.attempts = state.attempts.saturating_add(1);
+        row.set(self.home.tx, &state);
+        let LaneRecord { attempts, claim, .. } = state;
+        let age = self.now.since(created);
+        Ok(Some(Task { account, lane, number, id, age, attempts, message, payload, progress, claim }))
+    }
+
+    /// Removes the first tasks of a lane.
+    async fn discard(&mut self, lane: Lane) -> Result<()> {
+        let account = self.account.id;
+        let mut state = SCHEDULING_LANES.at(account, lane).get(self.home.tx).await?.unwrap_or_default();
+        let page = self.home.tx.page(&SCHEDULING_TASKS.of(account).and(lane).range(), DISCARDED_PAGE).await?;
+        for ((.., number), record) in SCHEDULING_TASKS.entries(&page.pairs)? {
+            state = self.remove_task(lane, state, number, &record);
+        }
+        Ok(())
+    }
+}
+
+/// Claims a task. A deleted account sends and receives nothing more (invariant I13).
+async fn claim_or_discard(
+    edit: Edit<'_>,
+    tx: &mut Transaction,
+    account: AccountId,
+    lane: Lane,
+) -> Result<Option<Task>> {
+    let is_purged = match edit.open_retained(tx, account).await {
+        Ok(mut home) if !home.account.is_closed => return home.claim(lane).await,
+        Ok(mut home) => home.discard(lane).await.map(|()| false)?,
+        Err(Error::NotFound(_)) => true,
+        Err(error) => return Err(error),
+    };
+    if is_purged {
+        SCHEDULING_LANES.at(account, lane).clear(tx);
+    }
+    for (key, _) in tx.page(&INVITATION_NOTES.of(account).range(), DISCARDED_PAGE).await?.pairs {
+        tx.clear(key);
+    }
+    Ok(None)
+}
+
+#[boxed]
+impl GroupwareStore {
+    /// Returns the lanes in these shards that have a task to claim.
+    pub async fn due_lanes(&self, shards: ShardSet) -> Result<Vec<(AccountId, Lane)>> {
+        let database = self.mail.database();
+        let now = database.now().await?;
+        let mut due = BTreeSet::new();
+        let mut blocked = HashSet::new();
+        let mut lanes = Pager::new(SCHEDULING_LANES.all(), PageOptions::pairs(1_000));
+        while let Some(pairs) = lanes.next(database).await? {
+            for (lane, state) in SCHEDULING_LANES.entries(&pairs)? {
+                match state.blocked_until.is_some_and(|until| until > now) {
+                    true => blocked.insert(lane),
+                    false => due.insert(lane),
+                };
+            }
+        }
+        let mut notes = Pager::new(INVITATION_NOTES.all(), PageOptions::pairs(1_000));
+        while let Some(pairs) = notes.next(database).await? {
+            let accounts: Vec<_> =
+                INVITATION_NOTES.keys(&pairs)?.into_iter().map(|(account, ..)| account).collect();
+            notes.rest = INVITATION_NOTES.after(accounts.last().copied());
+            due.extend(accounts.into_iter().map(|account| (account, Lane::Incoming)));
+        }
+        Ok(due.into_iter().filter(|lane| shards.has_account(lane.0) && !blocked.contains(lane)).collect())
+    }
+
+    /// Claims the first task of a lane. Returns `None` if there is none, or if it is claimed or waits for a retry.
+    pub async fn claim(&self, account: AccountId, lane: Lane) -> Result<Option<Task>> {
+        let edit = self.edit();
+        edit.run(async |tx| claim_or_discard(edit, tx, account, lane).await).await
+    }
+
+    /// Returns whether a task is still to do.
+    pub async fn has_task(&self, account: AccountId, lane: Lane, number: u64) -> Result<bool> {
+        SCHEDULING_TASKS.at(account, lane, number).exists(&mut self.begin()).await
+    }
+
+    /// Like [`HomeEdit::save_progress`], in a commit of its own.
+    pub async fn save_progress(&self, task: &Task, progress: &[u8]) -> Result<()> {
+        let edit = self.edit();
+        edit.run(async |tx| edit.open(tx, task.account).await?.save_progress(task, progress).await).await
+    }
+
+    /// Like [`HomeEdit::finish_task`], in a commit of its own.
+    pub async fn finish_task(&self, task: &Task) -> Result<()> {
+        let edit = self.edit();
+        edit.run(async |tx| edit.open(tx, task.account).await?.finish_task(task).await).await
+    }
+
+    /// Ends a claim, unless it is lost already. The lane then waits for `delay`.
+    pub async fn retry_later(&self, task: &Task, delay: Duration) -> Result<()> {
+        let release = async |tx: &mut Transaction| {
+            let row = SCHEDULING_LANES.at(task.account, task.lane);
+            if let Some(state) = row.get(tx).await?.filter(|state| state.claim == task.claim) {
+                let until = tx.now().await?.plus(delay);
+                let blocked_until = (!delay.is_zero()).then_some(until);
+                row.set(tx, &LaneRecord { blocked_until, claim: 0, ..state });
+            }
+            Ok(())
+        };
+        self.mail.database().run_idempotent(release).await
+    }
+}

@@ -1,0 +1,193 @@
+//! The stored records. A `sequence` is the number of a change in its account. A field `sealed` is encrypted with the
+//! account's keys.
+
+use serde::{Deserialize, Serialize};
+use sterna_storage_kv::key_part;
+use sterna_storage_kv::record::Record;
+use sterna_storage_mail::mailstore::CollectionId;
+use sterna_storage_types::{MailboxId, OperationId, Timestamp, Uid};
+
+use crate::model::{Attributes, CollectionKind, Components, ETag, Memory, ObjectId, Properties};
+
+/// A keyed hash of a name or a UID.
+pub(crate) type Digest = [u8; 16];
+
+/// The counters of an account. Every change writes them, so they serialize its changes.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct HomeRecord {
+    /// The last change.
+    pub(crate) sequence: u64,
+    /// Oldest first.
+    pub(crate) eras: Vec<Era>,
+    /// By [`CollectionKind`].
+    pub(crate) kinds: [KindRecord; 3],
+    /// For each era of a former primary region, the last change that is merged.
+    pub(crate) merged: Vec<(u64, u64)>,
+}
+
+/// The time between two data losses. After a loss the numbers of the lost changes are used again.
+#[derive(Debug, Clone, Copy, Serialize, Deserialize)]
+pub(crate) struct Era {
+    /// The number of losses before it.
+    pub(crate) losses: u64,
+    /// The last change before it.
+    pub(crate) base: u64,
+    /// Marks the tokens up to `base`. It is computed, so readers know it before the era's first write.
+    pub(crate) base_id: u64,
+    /// Marks later tokens. It is random, since one backup can be restored twice.
+    pub(crate) id: u64,
+}
+
+/// The last changes among the collections of one kind.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct KindRecord {
+    /// Of objects.
+    pub(crate) objects: u64,
+    /// Of the collections themselves.
+    pub(crate) collections: u64,
+    /// The last deletion or undelete of a collection, which the logs of objects do not show.
+    pub(crate) objects_horizon: u64,
+    /// The last deletion of a collection that is purged.
+    pub(crate) collections_horizon: u64,
+}
+
+#[derive(Debug, Clone, Serialize, Deserialize)]
+pub(crate) struct CollectionRecord {
+    pub(crate) kind: CollectionKind,
+    pub(crate) components: Components,
+    pub(crate) is_default: bool,
+    pub(crate) name: Digest,
+    pub(crate) created: u64,
+    /// The last change of its settings.
+    pub(crate) configured: u64,
+    /// The time of that change, by the wall clock.
+    pub(crate) configured_at: Timestamp,
+    /// The last change of its settings or objects.
+    pub(crate) sequence: u64,
+    /// The time of that change, by the wall clock.
+    pub(crate) modified: Timestamp,
+    /// Its log is complete after this change.
+    pub(crate) horizon: u64,
+    pub(crate) objects: u64,
+    pub(crate) octets: u64,
+    pub(crate) tombstones: u64,
+    /// Set for a deleted collection: the time of the deletion by the store clock.
+    pub(crate) deleted: Option<Timestamp>,
+    /// Whether a part of it may be purged already.
+    pub(crate) is_purging: bool,
+}
+
+/// The name and properties of a collection, or a sharee's own properties. It is stored encrypted.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct PropertiesRecord {
+    pub(crate) name: String,
+    pub(crate) properties: Properties,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ObjectRecord {
+    pub(crate) collection: CollectionId,
+    pub(crate) sequence: u64,
+    pub(crate) created: u64,
+    pub(crate) content: u64,
+    pub(crate) size_octets: usize,
+    pub(crate) uid: Option<Digest>,
+    pub(crate) versions: Vec<u64>,
+    /// A [`DetailsRecord`].
+    pub(crate) sealed: Vec<u8>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct DetailsRecord {
+    pub(crate) attributes: Attributes,
+    pub(crate) etag: ETag,
+    pub(crate) modified: Timestamp,
+}
+
+/// Says that an object has left a name.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct TombstoneRecord {
+    pub(crate) object: ObjectId,
+    pub(crate) created: u64,
+    /// By the store clock.
+    pub(crate) at: Timestamp,
+    /// The name.
+    pub(crate) sealed: Vec<u8>,
+}
+
+/// A deleted or overwritten object. It owns the object's pieces.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct VersionRecord {
+    pub(crate) object: ObjectId,
+    pub(crate) kind: CollectionKind,
+    pub(crate) is_deleted: bool,
+    /// When it came into the history, by the store clock.
+    pub(crate) at: Timestamp,
+    /// When it was deleted or overwritten, by the wall clock.
+    pub(crate) ended: Timestamp,
+    /// An [`ObjectRecord`].
+    pub(crate) record: Vec<u8>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct MemoryRecord {
+    pub(crate) sequence: u64,
+    /// By the store clock.
+    pub(crate) at: Timestamp,
+    /// A [`RememberedRecord`].
+    pub(crate) sealed: Vec<u8>,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct RememberedRecord {
+    pub(crate) uid: String,
+    pub(crate) memory: Memory,
+    pub(crate) modified: Timestamp,
+}
+
+/// A lane that has tasks.
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(crate) struct LaneRecord {
+    pub(crate) tasks: u64,
+    pub(crate) octets: u64,
+    /// Until this time of the store clock the first task is claimed, or waits for its next attempt.
+    pub(crate) blocked_until: Option<Timestamp>,
+    /// The random number of the last claim.
+    pub(crate) claim: u64,
+    /// The claims of the first task so far.
+    pub(crate) attempts: u32,
+}
+
+/// A task. Its payload is stored in pieces, under its number.
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct TaskRecord {
+    pub(crate) id: OperationId,
+    /// By the store clock.
+    pub(crate) created: Timestamp,
+    pub(crate) size_octets: usize,
+    pub(crate) message: Option<(MailboxId, Uid)>,
+    /// The progress.
+    pub(crate) sealed: Vec<u8>,
+}
+
+/// What a purge deletes.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Expiring {
+    Versions = 0,
+    Collections = 1,
+    Tombstones = 2,
+    Memories = 3,
+}
+
+key_part!(Expiring { Versions, Collections, Tombstones, Memories });
+
+macro_rules! first_versions {
+    ($($record:ty),+) => {$(
+        impl Record for $record {
+            const VERSION: u8 = 1;
+        }
+    )+};
+}
+
+first_versions!(HomeRecord, CollectionRecord, PropertiesRecord, ObjectRecord, DetailsRecord, TombstoneRecord);
+first_versions!(VersionRecord, MemoryRecord, RememberedRecord, LaneRecord, TaskRecord);

@@ -1,0 +1,167 @@
+//! Restores an account's collections from a backup. It adds what is missing, and changes nothing that exists. It sends
+//! nothing, and neither shares nor cancelled meetings return (invariant I13).
+
+use bytes::Bytes;
+use sterna_storage_kv::{PageOptions, Pager, Transaction};
+use sterna_storage_mail::mailstore::{CollectionId, Quota};
+use sterna_storage_types::{AccountId, Error, Result, boxed};
+
+use crate::home::HomeEdit;
+use crate::model::{Collection, CollectionKind, CollectionSettings, Object, ObjectId};
+use crate::store::GroupwareStore;
+use crate::tables::MEETING_MEMORIES;
+use crate::write::Target;
+
+/// Objects that one transaction restores. Each takes a few round trips.
+const RESTORED_OBJECTS: usize = 50;
+/// Their size, apart from that of the first.
+const RESTORED_OCTETS: usize = 1 << 20;
+
+/// The numbers of objects in a restore.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
+pub struct RestoredHome {
+    /// Added.
+    pub restored: u64,
+    /// Left out, because the account has them or they are cancelled.
+    pub present: u64,
+    /// Left out, because they cannot be read or the account has reached a limit.
+    pub failed: u64,
+}
+
+#[boxed]
+impl GroupwareStore {
+    /// Adds what the account `old` has in `backup` to `account`, without regard to its quota. Safe to repeat.
+    pub async fn restore(&self, backup: &Self, old: AccountId, account: AccountId) -> Result<RestoredHome> {
+        let mut totals = RestoredHome::default();
+        for kind in [CollectionKind::Calendar, CollectionKind::AddressBook] {
+            let collections = backup.open(&mut backup.begin(), old).await?.collections(kind).await?;
+            for collection in &collections {
+                let edit = self.edit();
+                let target =
+                    match edit.run(async |tx| edit.open(tx, account).await?.counterpart(collection)).await {
+                        Err(Error::TooLarge(_)) => {
+                            totals.failed += collection.objects;
+                            continue;
+                        }
+                        target => target?,
+                    };
+                let mut after = 0;
+                loop {
+                    let batch = backup.next_batch(old, collection.id, after).await?;
+                    let Some((last, _)) = batch.last() else { break };
+                    after = last.sequence;
+                    let edit = self.edit();
+                    let add = async |tx: &mut Transaction| {
+                        edit.open(tx, account).await?.add_missing(target, &batch, totals).await
+                    };
+                    totals = edit.run(add).await?;
+                }
+            }
+        }
+        self.restore_memories(backup, old, account).await.map(|()| totals)
+    }
+
+    /// Returns the next objects of a collection, with their octets if those can be read.
+    async fn next_batch(
+        &self,
+        account: AccountId,
+        collection: CollectionId,
+        after: u64,
+    ) -> Result<Vec<(Object, Option<Bytes>)>> {
+        let mut tx = self.begin();
+        let mut home = self.open(&mut tx, account).await?;
+        let mut batch = Vec::new();
+        let mut octets = 0;
+        for object in home.objects_after(collection, after, RESTORED_OBJECTS).await? {
+            octets += object.size_octets;
+            if octets > RESTORED_OCTETS && !batch.is_empty() {
+                break;
+            }
+            let content = match home.content(&object).await {
+                Err(Error::Corrupt(_)) => None,
+                content => content?,
+            };
+            batch.push((object, content));
+        }
+        Ok(batch)
+    }
+
+    async fn restore_memories(&self, backup: &Self, old: AccountId, account: AccountId) -> Result<()> {
+        let mut pager = Pager::new(MEETING_MEMORIES.of(old).range(), PageOptions::pairs(RESTORED_OBJECTS));
+        while let Some(pairs) = pager.next(backup.mail.database()).await? {
+            let mut tx = backup.begin();
+            let source = backup.open(&mut tx, old).await?;
+            let records = pairs.iter().map(|(key, value)| source.decode_memory(key, value));
+            let records = records.collect::<Result<Vec<_>>>()?;
+            let edit = self.edit();
+            let add = async |tx: &mut Transaction| {
+                let mut home = edit.open(tx, account).await?;
+                for record in &records {
+                    if home.memory(&record.uid).await?.is_none() {
+                        home.remember(&record.uid, &record.memory)?;
+                    }
+                }
+                Ok(())
+            };
+            edit.run(add).await?;
+        }
+        Ok(())
+    }
+}
+
+impl HomeEdit<'_> {
+    /// Returns the collection with the id or else the name of one from elsewhere. Creates it if there is none.
+    fn counterpart(&mut self, other: &Collection) -> Result<CollectionId> {
+        let same = self.collections.contains_key(&other.id).then_some(other.id);
+        match same.or_else(|| self.collection_id(other.kind, &other.settings.name)) {
+            Some(id) => Ok(id),
+            None => self.create_collection(other.kind, &self.settings_for_copy(other)),
+        }
+    }
+
+    /// Returns the settings for a copy of a collection, which replaces no default.
+    pub(crate) fn settings_for_copy(&self, other: &Collection) -> CollectionSettings {
+        let is_default =
+            other.settings.is_default && !self.has_default(other.kind, other.settings.components);
+        CollectionSettings { is_default, ..other.settings.clone() }
+    }
+
+    #[boxed]
+    async fn add_missing(
+        &mut self,
+        collection: CollectionId,
+        batch: &[(Object, Option<Bytes>)],
+        mut totals: RestoredHome,
+    ) -> Result<RestoredHome> {
+        for (object, octets) in batch {
+            if self.has_or_refuses(collection, object).await? {
+                totals.present += 1;
+                continue;
+            }
+            let Some(octets) = octets else {
+                totals.failed += 1;
+                continue;
+            };
+            let attributes = &self.with_free_name(collection, &object.attributes).await?;
+            let target = Target { old: None, id: ObjectId(self.new_id()), collection, attributes };
+            match self.write(target, Some(octets), Quota::default()).await {
+                Ok(_) => totals.restored += 1,
+                Err(Error::TooLarge(_)) => totals.failed += 1,
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(totals)
+    }
+
+    /// Returns whether the account has an object of a backup, wherever it has moved, or has seen it cancelled.
+    async fn has_or_refuses(&mut self, collection: CollectionId, object: &Object) -> Result<bool> {
+        let attributes = &object.attributes;
+        let same = match attributes.uid.is_empty() {
+            true => self.object_named(collection, &attributes.name).await?,
+            false => self.object_with_uid(collection, &attributes.uid).await?,
+        };
+        Ok(same.is_some()
+            || self.object(object.id).await?.is_some()
+            || self.memory(&attributes.uid).await?.is_some_and(|memory| memory.cancels(attributes)))
+    }
+}

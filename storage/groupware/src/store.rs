@@ -1,0 +1,115 @@
+//! The handle of the store, and its transactions.
+
+use sterna_storage_kv::database::TransactionFn;
+use sterna_storage_kv::reseal::reseal;
+use sterna_storage_kv::{DataFormat, PageOptions, Transaction};
+use sterna_storage_mail::mailstore::MailStore;
+use sterna_storage_types::{AccountId, ClusterKey, Error, Result, Timestamp, boxed};
+
+use crate::home::{Home, HomeEdit};
+use crate::tables::{COLLECTIONS, GROUPWARE_KEYS, TABLES};
+
+/// Stores calendars and address books in the database of the mail store. It has no state, and is cheap to create.
+#[derive(Clone)]
+pub struct GroupwareStore {
+    pub(crate) mail: MailStore,
+    cluster_key: ClusterKey,
+}
+
+#[boxed]
+impl GroupwareStore {
+    /// Creates the handle.
+    pub fn new(mail: MailStore, cluster_key: ClusterKey) -> Self {
+        Self { mail, cluster_key }
+    }
+
+    /// Returns the mail store, which has the quota, the shares and the watches of accounts.
+    pub fn mail(&self) -> &MailStore {
+        &self.mail
+    }
+
+    /// Returns whether all nodes run a release that knows these tables. Until then edits fail with `Unavailable`.
+    pub fn is_writable(&self) -> bool {
+        self.mail.database().formats().includes(DataFormat::GROUPWARE)
+    }
+
+    /// Begins a transaction for reading. It lasts five seconds.
+    pub fn begin(&self) -> Transaction {
+        self.mail.database().begin()
+    }
+
+    /// Opens an account for reading, also a closed one. Fails with `NotFound` if it is purged.
+    pub async fn open<'t>(&self, tx: &'t mut Transaction, account: AccountId) -> Result<Home<'t>> {
+        Home::read(tx, &self.mail, &self.cluster_key, account, 0).await
+    }
+
+    /// Returns whether the account has any collection. Reads one key.
+    pub async fn is_used(&self, account: AccountId) -> Result<bool> {
+        let first = PageOptions::pairs(1);
+        Ok(!self.begin().page(&COLLECTIONS.of(account).range(), first).await?.pairs.is_empty())
+    }
+
+    /// Prepares one commit.
+    pub fn edit(&self) -> Edit<'_> {
+        Edit { store: self, seed: rand::random(), time: Timestamp::now() }
+    }
+
+    /// Wraps the keys of all accounts with the newest cluster key, and adds a key to each. Safe to repeat. Returns the
+    /// number of accounts that needed it.
+    pub async fn renew_keys(&self) -> Result<u64> {
+        reseal(self.mail.database(), &self.cluster_key, &TABLES).await
+    }
+
+    /// Deletes the keys of an account after [`MailStore::delete_account`], whose task clears all else.
+    pub async fn delete_keys(&self, account: AccountId) -> Result<()> {
+        let delete = async |tx: &mut Transaction| {
+            GROUPWARE_KEYS.at(account).clear(tx);
+            Ok(())
+        };
+        self.mail.database().run_idempotent(delete).await
+    }
+}
+
+/// One commit, which may change several accounts: `edit.run(async |tx| edit.open(tx, account).await?.put(…).await)`.
+#[derive(Clone, Copy)]
+pub struct Edit<'s> {
+    store: &'s GroupwareStore,
+    pub(crate) seed: u64,
+    time: Timestamp,
+}
+
+#[boxed]
+impl Edit<'_> {
+    /// Runs a closure, and commits what it has written exactly once, if it returns `Ok`. It runs again after a conflict,
+    /// so it must have no other effects.
+    pub async fn run<T, F>(&self, body: F) -> Result<T>
+    where
+        T: Send,
+        F: AsyncFn(&mut Transaction) -> Result<T> + for<'t> TransactionFn<'t, T>,
+    {
+        self.store.mail.run_exactly_once(body).await
+    }
+
+    /// Opens an account for changes. Fails with `NotFound` if it is deleted.
+    pub async fn open<'t>(&self, tx: &'t mut Transaction, account: AccountId) -> Result<HomeEdit<'t>> {
+        let home = self.open_retained(tx, account).await?;
+        if home.account.is_closed { Err(Error::NotFound("account".into())) } else { Ok(home) }
+    }
+
+    /// Like [`Self::open`], also for a closed account.
+    #[boxed]
+    pub(crate) async fn open_retained<'t>(
+        &self,
+        tx: &'t mut Transaction,
+        account: AccountId,
+    ) -> Result<HomeEdit<'t>> {
+        if !tx.may_write(DataFormat::GROUPWARE) {
+            return Err(Error::Unavailable(
+                "calendars and contacts wait until all nodes run this release".into(),
+            ));
+        }
+        let GroupwareStore { mail, cluster_key } = self.store;
+        let home = Home::read(tx, mail, cluster_key, account, self.seed).await?;
+        HomeEdit::begin(home, cluster_key, self.seed, self.time).await
+    }
+}
