@@ -14,8 +14,7 @@
 #   docker compose --file compose.yaml --file compose-bulwark.yaml up --detach
 services:
   sterna:
-    # Browsers connect to JMAP directly. Port 443 stays free for the proxy in front of Bulwark.
-    ports: ["8443:8443"]
+    # Browsers connect to JMAP directly, at the port 8443 of compose.yaml.
     networks:
       default: {aliases: ["${HOST_NAME:?}"]}
 

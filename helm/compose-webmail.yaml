@@ -1,4 +1,5 @@
 # Adds webmail (Roundcube), and calendars and contacts (Radicale), to compose.yaml. See docs/admin/webmail.md.
+# For Sterna's own calendars and contacts, remove the service `radicale`.
 #
 #   echo HOST_NAME=mail.example.org > .env      # the name in the server's certificate
 #   docker compose --file compose.yaml --file compose-webmail.yaml up --detach

@@ -13,6 +13,10 @@
 #   [pop3]
 #   pop3 = []
 #   pop3s = []
+#   [public]                    # calendars and contacts, and the settings for mail programs
+#   https = ["[::]:8443"]
+#   dav = true
+#   dav_port = 8443
 #
 #   docker compose up --detach
 #   docker compose exec sterna sterna domain add example.org
@@ -29,7 +33,8 @@ services:
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     ulimits: {nofile: 1048576, core: 0}
-    ports: ["25:2525", "587:2587", "465:2465", "143:2143", "993:2993"]
+    # Port 443 is left to the proxy of a webmail.
+    ports: ["25:2525", "587:2587", "465:2465", "143:2143", "993:2993", "8443:8443"]
     volumes:
       - data:/var/lib/sterna
       - ./sterna.toml:/etc/sterna/sterna.toml:ro

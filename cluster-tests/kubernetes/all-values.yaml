@@ -67,6 +67,7 @@ jobs:
     args: [import, maildir, ann@example.org, /old]
     volumes: [{name: old, persistentVolumeClaim: {claimName: old}}]
     volumeMounts: [{name: old, mountPath: /old}]
+dav: {public: true}
 jmap: {public: true, origins: [https://webmail.example.org]}
 ingress: {host: console.example.org, className: nginx, tlsSecret: console, annotations: {example.org/a: b}}
 namespaceOverride: post

@@ -150,6 +150,11 @@ jmap:
   # origins are then refused.
   origins: []
 
+dav:
+  # Turns calendars and contacts on, and serves CalDAV and CardDAV on mail.ports.https. Default: `helm install` turns them
+  # on, an upgrade keeps what is installed, and `helm template`, which cannot see that, leaves them off.
+  public: null
+
 # An Ingress for the console and JMAP. It switches `public.console` on, which also serves them on mail.ports.https.
 ingress:
   host: ""

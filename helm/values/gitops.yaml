@@ -8,6 +8,8 @@ bodies:
 backup:
   bucket: example-mail-backup
   region: eu-central-1
+# Calendars and contacts. Only `helm install` turns them on by itself.
+dav: {public: true}
 join: {existingSecret: join}
 adminApi: {existingSecret: admin}
 directory:

@@ -52,6 +52,9 @@
 {{- if and (.Values.jmap).public (not .Values.mail.ports.https) -}}
 {{- $wrong = append $wrong "jmap.public needs mail.ports.https, on which JMAP is served." -}}
 {{- end -}}
+{{- if and (.Values.dav).public (not .Values.mail.ports.https) -}}
+{{- $wrong = append $wrong "dav.public needs mail.ports.https, on which calendars and contacts are served." -}}
+{{- end -}}
 {{- range (.Values.jmap).origins -}}
 {{- if not (regexMatch "^[a-z][a-z0-9+.-]*://[^/*]+$" .) -}}
 {{- $wrong = append $wrong (printf "jmap.origins has %q: write an origin without a path, such as https://webmail.example.org." .) -}}

@@ -208,6 +208,20 @@ route:
 {{- end }}
 {{- end -}}
 
+{{/* "true" if calendars and contacts are on. The default is kept in .Release, because finding it takes several requests. */}}
+{{- define "sterna.hasDav" -}}
+{{- $isOn := (.Values.dav).public -}}
+{{- if kindIs "invalid" $isOn -}}
+{{- if not (hasKey .Release "HasDav") -}}
+{{- $installed := include "sterna.installed" . | fromJson -}}
+{{- $wasOn := contains "\ndav = true\n" ($installed.toml | default "") -}}
+{{- $_ := set .Release "HasDav" (or $wasOn (and $installed.isNew (not (.Values.config.public).calendar_host))) -}}
+{{- end -}}
+{{- $isOn = .Release.HasDav -}}
+{{- end -}}
+{{- if and $isOn .Values.mail.ports.https }}true{{ end -}}
+{{- end -}}
+
 {{/* The whole configuration as YAML: the settings derived from the values, overridden by `config`. */}}
 {{- define "sterna.config" -}}
 {{- $config := include "sterna.listenConfig" . | fromYaml -}}
@@ -236,6 +250,12 @@ route:
 {{- $_ := set $config.public "jmap" true -}}
 {{- if ne (int .Values.mail.ports.https) 443 -}}
 {{- $_ := set $config.public "jmap_url" (printf "https://%s:%d/.well-known/jmap" .Values.hostName (int .Values.mail.ports.https)) -}}
+{{- end -}}
+{{- end -}}
+{{- if include "sterna.hasDav" . -}}
+{{- $_ := set $config.public "dav" true -}}
+{{- if ne (int .Values.mail.ports.https) 443 -}}
+{{- $_ := set $config.public "dav_port" (int .Values.mail.ports.https) -}}
 {{- end -}}
 {{- end -}}
 {{- with (.Values.jmap).origins -}}
