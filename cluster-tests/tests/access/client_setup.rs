@@ -16,7 +16,7 @@ fn mail_programs_find_settings_and_log_in() {
     let http = free_port();
     let settings = format!(
         "[public]\nhttps = [\"127.0.0.1:{https}\"]\nhttp = [\"127.0.0.1:{http}\"]\nhost_name = \"localhost\"\n\
-         calendar_host = \"calendar.{DOMAIN}\"\nimaps_port = {}\nsubmissions_port = {}\n",
+         dav = true\ncalendar_host = \"calendar.{DOMAIN}\"\nimaps_port = {}\nsubmissions_port = {}\n",
         server.port(Service::Imaps),
         server.port(Service::Submissions)
     );
@@ -29,6 +29,7 @@ fn mail_programs_find_settings_and_log_in() {
         records.contains(&format!("_caldavs._tcp.{DOMAIN}. 3600 IN SRV 0 1 443 calendar.{DOMAIN}.")),
         "{records}"
     );
+    assert!(!records.contains("path="), "{records}");
     let mut script = python("client_setup.py");
     script.args([https.to_string(), http.to_string()]).arg(server.authority());
     run(script.args([&address("ann"), PASSWORD])).succeeded();

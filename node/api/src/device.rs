@@ -71,8 +71,10 @@ pub struct ClientSetupView {
     pub profile_signed: bool,
     /// URL at which a device can download the profile without a login; `null` if `public.https` is not set.
     pub profile_url: Option<String>,
+    /// URL for programs that use CalDAV or CardDAV; `null` if they are led to no server.
+    pub calendars_url: Option<String>,
     /// URL of the webmail; `null` if `public.webmail_url` is not set.
     pub webmail_url: Option<String>,
-    /// That URL as a QR code: an SVG image.
+    /// The URL of the profile as a QR code: an SVG image.
     pub profile_image: Option<String>,
 }

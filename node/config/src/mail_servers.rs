@@ -13,7 +13,25 @@ pub struct MailServers {
     pub imaps_port: u16,
     /// Port for SMTP submission with implicit TLS.
     pub submissions_port: u16,
-    /// Host name of the server for calendars and contacts. That server is reached at port 443, with the same
-    /// login as for mail.
-    pub calendar_host: Option<DomainName>,
+    /// The server for calendars and contacts, if mail programs are led to one.
+    pub calendars: Option<CalendarServer>,
+}
+
+/// A server for CalDAV and CardDAV over HTTPS, with the same login as for mail.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CalendarServer {
+    /// Its host name.
+    pub host_name: DomainName,
+    /// Its port.
+    pub port: u16,
+    /// The path of its services (RFC 6764 §4), if it is this installation. That of another server is not known.
+    pub own_path: Option<&'static str>,
+}
+
+impl CalendarServer {
+    /// Returns the URL at which programs begin to look for a user's calendars and address books.
+    pub fn url(&self) -> String {
+        let port = if self.port == 443 { String::new() } else { format!(":{}", self.port) };
+        format!("https://{}{port}{}", self.host_name, self.own_path.unwrap_or("/"))
+    }
 }

@@ -7,7 +7,7 @@ use sterna_storage_types::DomainName;
 use url::Url;
 
 use crate::error::InvalidSetting;
-use crate::mail_servers::MailServers;
+use crate::mail_servers::{CalendarServer, MailServers};
 
 /// `[public]`
 #[derive(Debug, Clone, PartialEq, Deserialize)]
@@ -23,7 +23,7 @@ pub struct PublicSection {
     pub imaps_port: u16,
     /// Port of submission over implicit TLS, as mail programs see it.
     pub submissions_port: u16,
-    /// Host name of the server for calendars and contacts (CalDAV and CardDAV at port 443), if there is one.
+    /// Host name of another server for calendars and contacts (CalDAV and CardDAV at port 443), if there is one.
     pub calendar_host: Option<DomainName>,
     /// URL of the webmail that users are led to, if there is one.
     pub webmail_url: Option<String>,
@@ -34,6 +34,8 @@ pub struct PublicSection {
     pub jmap: bool,
     /// Whether calendars and contacts are on, and the HTTPS port serves CalDAV and CardDAV.
     pub dav: bool,
+    /// Port of HTTPS, as calendar programs see it.
+    pub dav_port: u16,
     /// URL of the JMAP session that IMAP announces. If `None`, it follows from `host_name`.
     pub jmap_url: Option<String>,
     /// Maximum connections per listener.
@@ -55,6 +57,7 @@ impl Default for PublicSection {
             console: false,
             jmap: false,
             dav: false,
+            dav_port: 443,
             jmap_url: None,
             connections: 1_000,
             connections_per_source: 50,
@@ -98,11 +101,43 @@ impl PublicSection {
     /// Returns the settings that are announced to mail programs. `public_names` are the names of the
     /// installation, and must not be empty.
     pub fn mail_servers(&self, public_names: &[DomainName]) -> MailServers {
+        let host_name = self.host_name.as_ref().unwrap_or(&public_names[0]).clone();
+        let calendars = match &self.calendar_host {
+            Some(other) => Some(CalendarServer { host_name: other.clone(), port: 443, own_path: None }),
+            None => self.serves_dav().then(|| CalendarServer {
+                host_name: host_name.clone(),
+                port: self.dav_port,
+                own_path: Some("/dav/"),
+            }),
+        };
         MailServers {
-            host_name: self.host_name.as_ref().unwrap_or(&public_names[0]).clone(),
+            host_name,
             imaps_port: self.imaps_port,
             submissions_port: self.submissions_port,
-            calendar_host: self.calendar_host.clone(),
+            calendars,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn calendar_host_wins_over_own_calendars() {
+        let https = "https = [\"[::]:443\"]\n";
+        let other = "calendar_host = \"cal.example\"\n";
+        for (text, has_calendars, url) in [
+            (https.to_owned(), false, None),
+            ("dav = true".to_owned(), true, None),
+            (format!("{https}dav = true"), true, Some("https://mx.example/dav/")),
+            (format!("{https}dav = true\ndav_port = 8443"), true, Some("https://mx.example:8443/dav/")),
+            (format!("{https}{other}dav = true\ndav_port = 8443"), false, Some("https://cal.example/")),
+        ] {
+            let public: PublicSection = toml::from_str(&text).expect("valid");
+            let servers = public.mail_servers(&["mx.example".parse().expect("a name")]);
+            assert_eq!(servers.calendars.map(|server| server.url()).as_deref(), url, "{text}");
+            assert_eq!(public.has_calendars(), has_calendars, "{text}");
         }
     }
 }

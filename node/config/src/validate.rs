@@ -95,6 +95,7 @@ fn service_numbers(config: &Config) -> Vec<Number> {
         ("public.connections", config.public.connections as u64, connections.clone()),
         ("public.connections_per_source", config.public.connections_per_source as u64, connections),
         ("acme.dns.wait_seconds", config.acme.dns.wait_seconds, 0..=3600),
+        ("public.dav_port", config.public.dav_port.into(), 1..=65_535),
         ("public.imaps_port", config.public.imaps_port.into(), 1..=65_535),
         ("public.submissions_port", config.public.submissions_port.into(), 1..=65_535),
         ("login.hash_memory_kib", login.hash_memory_kib.into(), 8 * KIB..=PASSWORD_HASH_MEMORY_KIB.into()),

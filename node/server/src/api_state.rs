@@ -114,7 +114,6 @@ fn public(config: &Config, context: &NodeContext) -> PublicEndpoints {
             servers: config.public.mail_servers(&config.public_names()),
             tls: Some(context.tls.clone()),
         },
-        calendar_host: config.public.calendar_host.clone(),
         webmail_url: config.public.webmail_url.clone(),
         has_console: config.public.console && !config.public.https.is_empty(),
     }

@@ -52,6 +52,7 @@ pub(super) fn settings(demo_server: &DemoServer, screen: Screen) -> io::Result<(
         "  outgoing    SMTP port {} (TLS) or {submission} (STARTTLS)",
         ports.submissions
     ))?;
+    screen.line(format_args!("  calendars   CalDAV and CardDAV at http://127.0.0.1:{}/dav/", ports.http))?;
     for person in demo_server.people.both() {
         screen.line(format_args!(
             "  {:<11} login {}, password {}",

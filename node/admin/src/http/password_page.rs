@@ -162,10 +162,13 @@ fn next_steps(state: &ApiState, listener: ListenerKind, account: &Account) -> St
     let address = escaped(&account.address.to_string());
     let password =
         if account.second_factor { "An app password from My account" } else { "Your new password" };
+    let calendars = servers.calendars.as_ref().map_or(String::new(), |server| {
+        format!("<dt>Calendars and contacts</dt><dd>{}</dd>", escaped(&server.url()))
+    });
     steps += &format!(
         "<h2>Set up a phone or mail program</h2><p>Add a mail account there. If it asks for settings, enter these:</p>\
          <dl><dt>Incoming (IMAP)</dt><dd>{host}, port {}, SSL/TLS</dd><dt>Outgoing (SMTP)</dt><dd>{host}, port {}, \
-         SSL/TLS</dd><dt>User name</dt><dd>{address}</dd><dt>Password</dt><dd>{password}</dd></dl>",
+         SSL/TLS</dd>{calendars}<dt>User name</dt><dd>{address}</dd><dt>Password</dt><dd>{password}</dd></dl>",
         servers.imaps_port, servers.submissions_port
     );
     if let Some(url) = password_link::public_url(state, &signed_profile_path(&account.address)) {

@@ -75,8 +75,6 @@ pub struct PublicEndpoints {
     pub has_client_setup: bool,
     /// The settings that mail programs can request.
     pub client_setup: ClientSetup,
-    /// Host name of the server for calendars and contacts, for SRV records.
-    pub calendar_host: Option<DomainName>,
     /// URL of the webmail (`public.webmail_url`).
     pub webmail_url: Option<String>,
     /// Whether the public HTTPS port serves the console.

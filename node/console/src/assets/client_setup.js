@@ -15,6 +15,7 @@ export function clientSetup(address) {
       h('dl', { class: 'facts' },
         h('dt', {}, t('Incoming (IMAP)')), server(setup.imaps_port),
         h('dt', {}, t('Outgoing (SMTP)')), server(setup.submissions_port),
+        setup.calendars_url && [h('dt', {}, t('Calendars and contacts')), h('dd', { class: 'break' }, setup.calendars_url)],
         h('dt', {}, t('User name')), h('dd', {}, setup.login)),
       h('p', {}, setup.profile_image
         ? t('On an iPhone or iPad, scan the code with the camera, then install the profile in Settings. On a Mac, download it.')

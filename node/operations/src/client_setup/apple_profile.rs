@@ -1,7 +1,7 @@
 //! Configuration profile for Mail on Apple's devices, which users download and install.
 
 use aws_lc_rs::digest::{SHA256, digest};
-use sterna_node_config::mail_servers::MailServers;
+use sterna_node_config::mail_servers::{CalendarServer, MailServers};
 use sterna_storage_types::{Address, DomainName};
 
 use super::xml::escape;
@@ -9,12 +9,12 @@ use super::xml::escape;
 /// Returns the profile for an address, as a property list. The profile contains no password, because the
 /// device asks the user for it.
 pub(super) fn document(servers: &MailServers, address: &Address) -> String {
-    let MailServers { host_name, imaps_port, submissions_port, calendar_host } = servers;
+    let MailServers { host_name, imaps_port, submissions_port, calendars } = servers;
     // A new profile with the same identifiers replaces the old one.
     let profile = uuid("profile", address);
     let account = uuid("account", address);
-    let calendars = calendar_host.as_ref().map_or(String::new(), |calendar_host| {
-        let payload = |service| calendar_account(service, host_name, calendar_host, address);
+    let calendars = calendars.as_ref().map_or(String::new(), |server| {
+        let payload = |service| calendar_account(service, host_name, server, address);
         payload("CalDAV") + &payload("CardDAV")
     });
     let address = escape(&address.to_string());
@@ -64,11 +64,16 @@ pub(super) fn document(servers: &MailServers, address: &Address) -> String {
 fn calendar_account(
     service: &str,
     host_name: &DomainName,
-    calendar_host: &DomainName,
+    server: &CalendarServer,
     address: &Address,
 ) -> String {
     let kind = service.to_lowercase();
     let id = uuid(service, address);
+    let CalendarServer { host_name: calendar_host, port, own_path } = server;
+    let principal = own_path.map_or(String::new(), |path| {
+        let segment = path_segment(&address.to_string());
+        format!("      <key>{service}PrincipalURL</key><string>{path}principals/{segment}/</string>\n")
+    });
     let address = escape(&address.to_string());
     format!(
         "    <dict>
@@ -79,12 +84,21 @@ fn calendar_account(
       <key>PayloadDisplayName</key><string>{address}</string>
       <key>{service}AccountDescription</key><string>{address}</string>
       <key>{service}HostName</key><string>{calendar_host}</string>
-      <key>{service}Port</key><integer>443</integer>
+      <key>{service}Port</key><integer>{port}</integer>
       <key>{service}UseSSL</key><true/>
       <key>{service}Username</key><string>{address}</string>
-    </dict>
+{principal}    </dict>
 "
     )
+}
+
+/// Escapes a text for the path of a URL. The result needs no escaping in XML.
+fn path_segment(text: &str) -> String {
+    let escaped = |octet: u8| match octet.is_ascii_alphanumeric() || b"@-._~".contains(&octet) {
+        true => char::from(octet).to_string(),
+        false => format!("%{octet:02X}"),
+    };
+    text.bytes().map(escaped).collect()
 }
 
 /// Returns an identifier that is always the same for this account (RFC 9562 §5.8).

@@ -9,9 +9,10 @@ use sterna_storage_types::DomainName;
 pub(super) fn document(servers: &MailServers, domain: &DomainName) -> String {
     // Domain names need no escaping. Without `useGlobalPreferredServer` Thunderbird sends through another
     // account's server.
-    let MailServers { host_name, imaps_port, submissions_port, calendar_host } = servers;
-    let calendars = calendar_host.as_ref().map_or(String::new(), |host| {
-        service("addressBook", "carddav", host) + &service("calendar", "caldav", host)
+    let MailServers { host_name, imaps_port, submissions_port, calendars } = servers;
+    let calendars = calendars.as_ref().map_or(String::new(), |server| {
+        let url = server.url();
+        service("addressBook", "carddav", &url) + &service("calendar", "caldav", &url)
     });
     format!(
         r#"<?xml version="1.0" encoding="UTF-8"?>
@@ -42,12 +43,12 @@ pub(super) fn document(servers: &MailServers, domain: &DomainName) -> String {
 }
 
 /// Returns the XML element for a service that is reached by HTTPS.
-fn service(element: &str, kind: &str, host: &DomainName) -> String {
+fn service(element: &str, kind: &str, url: &str) -> String {
     format!(
         r#"  <{element} type="{kind}">
     <username>%EMAILADDRESS%</username>
     <authentication>http-basic</authentication>
-    <serverURL>https://{host}/</serverURL>
+    <serverURL>{url}</serverURL>
   </{element}>
 "#
     )

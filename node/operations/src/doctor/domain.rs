@@ -29,7 +29,9 @@ pub(super) async fn check_domain(
 
 async fn check_zone(resolver: &Resolver, domain: &str, wanted: &[DnsRecord]) -> Vec<Finding> {
     let hosts: Vec<String> = mail_hosts(wanted).collect();
-    let own = wanted.iter().filter(|record| record.kind == "TXT" && !is_spf(record));
+    // The path of calendars is not checked: without it, programs use the well-known URI (RFC 6764 §6).
+    let is_checked = |record: &DnsRecord| !is_spf(record) && !record.value.starts_with("path=");
+    let own = wanted.iter().filter(|record| record.kind == "TXT" && is_checked(record));
     let optional = wanted.iter().filter(|record| ["SRV", "CNAME"].contains(&&*record.kind));
     let active: Vec<_> = wanted.iter().filter(|record| record.key_state == Some(DkimState::Active)).collect();
     let (mail, senders, texts, others) = tokio::join!(

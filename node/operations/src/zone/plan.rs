@@ -51,6 +51,7 @@ fn version(text: &str) -> String {
     let tag = text.split(';').next().unwrap_or_default().trim().to_ascii_lowercase();
     match tag.split(' ').next() {
         Some(spf @ "v=spf1") => spf.to_owned(),
+        _ if tag.starts_with("path=") => "path".to_owned(),
         _ => tag.replace(' ', ""),
     }
 }
@@ -108,6 +109,7 @@ mod tests {
             (Text, key, &["t=s; p=AAAA"], [0, 0, 1, 1]),
             (Text, new_id.as_str(), &[old_id.as_str()], [1, 1, 0, 0]),
             (Text, new_id.as_str(), &["v=STSv1; id=20260101"], [0, 0, 1, 1]),
+            (Text, "path=/dav/", &["path=/other/"], [0, 0, 1, 1]),
             (Exchange, "10 mx.a.example.", &["5 mx.a.example."], [0; 4]),
             (Exchange, "10 mx.a.example.", &["10 old.example."], [1, 0, 1, 0]),
             (Service, "0 1 993 mx.a.example.", &["0 1 1993 mx.a.example."], [1, 1, 0, 0]),

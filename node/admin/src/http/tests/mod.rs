@@ -117,7 +117,6 @@ fn public() -> PublicEndpoints {
         mail_services: Config::default().mail_services(),
         has_client_setup: false,
         client_setup: ClientSetup { servers: Config::default().public.mail_servers(&names), tls: None },
-        calendar_host: None,
         webmail_url: None,
         has_console: false,
         names,

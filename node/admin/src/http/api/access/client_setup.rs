@@ -40,6 +40,7 @@ pub(in crate::http) async fn show(
         profile_signed,
         profile_image: profile_url.as_deref().and_then(qr_code::image),
         profile_url,
+        calendars_url: servers.calendars.as_ref().map(|server| server.url()),
         webmail_url: state.public.webmail_url.clone(),
     }))
 }

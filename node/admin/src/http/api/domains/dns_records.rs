@@ -6,6 +6,7 @@ use sterna_gateway_net::ServerTls;
 use sterna_gateway_net::ip_network::Network;
 use sterna_node_api::{DkimState, DnsQuery, DnsRecord};
 use sterna_node_cluster::mail_hosts::MailHosts;
+use sterna_node_config::mail_servers::CalendarServer;
 use sterna_node_operations::tls_policy;
 use sterna_storage_directory::Domain;
 use sterna_storage_types::DomainName;
@@ -63,8 +64,8 @@ pub(in crate::http::api) async fn needed(
     if state.public.has_client_setup {
         records.extend(client_setup(&name.0, &hosts.primary[0]));
     }
-    if let Some(host) = &state.public.calendar_host {
-        records.extend(services(&name.0, host, &[("caldavs", 443), ("carddavs", 443)]));
+    if let Some(server) = &state.public.client_setup.servers.calendars {
+        records.extend(calendars(&name.0, server));
     }
     if let Some(mode) = domain.mta_sts {
         let text = tls_policy::announcement(&tls_policy::text(mode, &hosts));
@@ -103,6 +104,18 @@ fn services(name: &DomainName, host: &DomainName, open: &[(&str, u16)]) -> impl 
         record(format!("_{service}._tcp.{name}"), "SRV", format!("0 1 {port} {host}."))
     };
     open.iter().map(srv)
+}
+
+/// Returns the records by which programs find calendars and contacts (RFC 6764 §3, §4).
+fn calendars(name: &DomainName, server: &CalendarServer) -> Vec<DnsRecord> {
+    let mut records = Vec::new();
+    for service in services(name, &server.host_name, &[("caldavs", server.port), ("carddavs", server.port)]) {
+        let path = |path| DnsRecord::new(service.name.clone(), "TXT", format!("path={path}"), false);
+        let path = server.own_path.map(path);
+        records.push(service);
+        records.extend(path);
+    }
+    records
 }
 
 /// Returns the records of a domain that has its mailboxes on another server. MX preference 10 is left unused,
