@@ -57,6 +57,9 @@ def entra_users() -> None:
     same(changed["name"], {"formatted": "Ann Müller", "familyName": "Stone", "givenName": "Anna"})
     address = "ann.stone@entra-2.example"
     same([account(address)["id"], account(address)["name"]], [before, "Ann <b>Stone</b>"])
+    same([account(address)["phone"], account(address)["department"]], ["555", "Sales"])
+    entra.patch(200, ann, {"op": "Remove", "path": ENTERPRISE + ":department"}, {"op": "Add", "path": "title", "value": "Cook"})
+    same([account(address)["title"], account(address)["department"]], ["Cook", ""])
     same([receivers("ann@entra.example"), receivers("sales@entra.example")], [[address], [address]])
 
     # A user in the recycle bin gets the object's id in front of its name.

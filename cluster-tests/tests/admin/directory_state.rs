@@ -26,17 +26,22 @@ recipients = ["cid@relayed.test"]
 [accounts."ann@example.test"]
 name = "Ann Müller"
 quota_octets = "5GB"
+phone = "+1 555 0100"
+title = "Cook"
 login_networks = ["127.0.0.1"]
 role = { domains = ["example.test"], mail_access = false }
 
 [accounts."support@example.test"]
 shared = true
+room = true
+hidden = true
 
 [aliases]
 "info@example.test" = ["ann@example.test", "support@example.test"]
 
 [groups."team@example.test"]
 list = true
+hidden = true
 owners = ["ann@example.test"]
 members = ["ann@example.test", "dora@elsewhere.test"]
 "#;

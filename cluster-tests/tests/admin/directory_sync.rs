@@ -868,10 +868,10 @@ fn shared_mailboxes_of_exchange_receive_mail() {
     require!(needs::program("slapd"));
     let disabled = |kind: u64| format!("userAccountControl: 514\nmsExchRecipientTypeDetails: {kind}\n");
     let contact = format!("dn: cn=Tax,{BASE}\nobjectClass: contact\ncn: Tax\nmail: {}\n\n", address("tax"));
-    let members = format!("member: {}\nmember: cn=Tax,{BASE}\n", dn(2));
+    let members = format!("member: {}\nmember: cn=Tax,{BASE}\nmsExchHideFromAddressLists: TRUE\n", dn(2));
     let ldap = OpenLdap::with_entries(
         &[
-            user(1, "ann", ""),
+            user(1, "ann", "telephoneNumber: 100\nmobile: 101\ntitle: Cook\ndepartment: Sales\n"),
             user(2, "info", &disabled(4)),
             user(3, "room", &disabled(16)),
             user(4, "van", &disabled(32).replace("514", "512")),
@@ -888,9 +888,16 @@ fn shared_mailboxes_of_exchange_receive_mail() {
         mail::deliver(&server, local, "booking");
         let shown = account(&server, local);
         assert_eq!([&shown["shared"], &shown["enabled"]], [true, true], "{local}");
+        assert_eq!(shown["room"], local != "info");
         assert!(!accepts(&server, local, PASSWORD), "{local}");
     }
     assert_eq!(state(&server)["groups"][address("all")]["members"], addresses(&["ann", "info"]));
+    assert_eq!(state(&server)["groups"][address("all")]["hidden"], true);
+    let ann = account(&server, "ann");
+    assert_eq!(
+        [&ann["phone"], &ann["mobile"], &ann["title"], &ann["department"]],
+        ["100", "101", "Cook", "Sales"]
+    );
     assert_eq!(json(&server, &["sync", "run"])["last_run"]["changes"], 0);
     for shown in [preview, server.cli(&["sync", "status"]).stdout] {
         for text in [address("former"), address("tax"), "no users of this source: 1".to_owned()] {

@@ -1,1 +1,3 @@
 //! Calendars, contacts and meetings, through CalDAV, CardDAV, JMAP and mail.
+
+mod directory;

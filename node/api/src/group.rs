@@ -29,6 +29,9 @@ pub struct AddressGroupView {
     pub refused_senders: Vec<Address>,
     /// Accounts that may send with the group's address as sender: `none`, `owners` or `members`.
     pub send_as: SendAs,
+    /// Whether the company's address book and searches for colleagues leave the group out.
+    #[serde(default)]
+    pub hidden: bool,
     /// Number of members.
     pub members: u32,
     /// When it was created, in milliseconds since 1970.
@@ -46,6 +49,7 @@ impl From<AddressGroup> for AddressGroupView {
             named_senders: group.named_senders,
             refused_senders: group.refused_senders,
             send_as: group.send_as,
+            hidden: group.hidden,
             members: group.members,
             created: group.created,
         }
@@ -88,6 +92,9 @@ pub struct GroupChange {
     /// Accounts that may send with the group's address as sender: `none`, `owners` or `members`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub send_as: Option<SendAs>,
+    /// Whether the company's address book and searches for colleagues leave the group out.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub hidden: Option<bool>,
 }
 
 /// A member of a group.

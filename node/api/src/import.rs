@@ -32,6 +32,18 @@ pub struct ImportedAccountView {
     /// Whether the user may log in; true by default. A suspended account still receives mail.
     #[serde(default = "is_enabled_by_default", skip_serializing_if = "Clone::clone")]
     pub enabled: bool,
+    /// Telephone number at work, for the company's address book.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub phone: String,
+    /// Mobile telephone number, for the company's address book.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub mobile: String,
+    /// Job title, for the company's address book.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub title: String,
+    /// Department, for the company's address book.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub department: String,
 }
 
 fn is_enabled_by_default() -> bool {

@@ -72,7 +72,8 @@ pub struct SyncProblemView {
 pub struct SyncPlanView {
     /// Identifies exactly these changes.
     pub id: String,
-    /// Number of accounts that are created or changed, or that leave a group.
+    /// Number of accounts that are created or changed, or that leave a group. Routine changes of the address
+    /// book do not count.
     pub changed_accounts: u64,
     /// Number of accounts that follow the source.
     pub managed_accounts: u64,

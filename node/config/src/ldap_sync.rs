@@ -49,6 +49,14 @@ pub struct LdapSyncSection {
     pub name_attributes: Vec<String>,
     /// Attributes with aliases.
     pub alias_attributes: Vec<String>,
+    /// Attributes with the telephone number at work. The first that an entry has counts.
+    pub phone_attributes: Vec<String>,
+    /// Attributes with the mobile number. The first that an entry has counts.
+    pub mobile_attributes: Vec<String>,
+    /// Attributes with the job title. The first that an entry has counts.
+    pub title_attributes: Vec<String>,
+    /// Attributes with the department. The first that an entry has counts.
+    pub department_attributes: Vec<String>,
     /// Whether groups are synced.
     pub groups: bool,
     /// Base DN of the search for groups; empty: `user_base`.
@@ -80,6 +88,10 @@ impl Default for LdapSyncSection {
             address_attribute: "mail".into(),
             name_attributes: texts(&["displayName", "cn"]),
             alias_attributes: texts(&["proxyAddresses", "mailAlternateAddress", "mailLocalAddress"]),
+            phone_attributes: texts(&["telephoneNumber"]),
+            mobile_attributes: texts(&["mobile"]),
+            title_attributes: texts(&["title"]),
+            department_attributes: texts(&["department"]),
             groups: true,
             group_base: String::new(),
             group_filter: "(|(objectClass=group)(objectClass=groupOfNames)(objectClass=groupOfUniqueNames)\

@@ -1,23 +1,24 @@
 //! Turns the matched entries of a source into a plan: for each entry the steps that people read, and the edit
-//! that makes them. A source sets only addresses, names, its own aliases, suspensions, its own members, and the
-//! senders of groups.
+//! that makes them. A source sets only addresses, names, details for the address book, its own aliases,
+//! suspensions, its own members, and the senders of groups.
 
 use std::collections::{BTreeSet, HashMap, HashSet};
 
 use serde_json::Value;
 use sterna_storage_directory::{
-    GroupSenders, Holder, Link, LinkEdit, LinkKind, Linked, Occupant, SourceAge, check_display_name,
-    interim_address,
+    DetailsChange, GroupSenders, Holder, Link, LinkEdit, LinkKind, Linked, Occupant, SourceAge,
+    check_display_name, interim_address,
 };
 use sterna_storage_types::{AccountId, Address, DomainId};
 
+use crate::details::{self, DetailsPlan};
 use crate::matching::{Matched, Matching, contains};
 use crate::model::{AccountState, DirectoryState, GroupState};
 use crate::plan::{Action, Difference, Kind, Step, address_steps};
 use crate::present::Present;
 use crate::problem::{Omission, Problem, Reason};
 use crate::senders::{self, Senders};
-use crate::source::{ListedSender, SyncSource, Wanted};
+use crate::source::{Entry, ListedSender, SyncSource, Wanted};
 
 /// Maximum aliases that a source manages for one account or group. They are listed in one stored record.
 const ENTRY_ALIASES: usize = 200;
@@ -189,11 +190,12 @@ impl Plan {
         Self { changes, ..Self::default() }
     }
 
-    /// Returns the number of accounts that are created or changed, or that leave a group.
+    /// Returns the number of accounts that are created or changed, or that leave a group. Routine changes of the
+    /// address book do not count.
     pub fn changed_accounts(&self) -> u64 {
         let mut ids = HashSet::new();
         for Change { edit, leaving, steps, .. } in &self.changes {
-            if edit.link.object.kind() == LinkKind::Account && !steps.is_empty() {
+            if edit.link.object.kind() == LinkKind::Account && !steps.iter().all(details::is_routine) {
                 ids.insert(&edit.link.id);
             }
             ids.extend(leaving.iter().map(|member| &member.id));
@@ -245,7 +247,7 @@ impl Planner<'_, '_> {
             is_gone: false,
             has_suspended: own.is_some_and(|link| link.has_suspended),
             data: entry.data.clone(),
-            given_details: 0,
+            given_details: own.map_or(0, |link| link.given_details),
         };
         let fate = if holder.is_some() { Fate::Kept } else { Fate::Created };
         let present_address = holder.map_or(address, |holder| &holder.address);
@@ -277,6 +279,7 @@ impl Planner<'_, '_> {
             self.left_out.push(Omission::PersonalAccount.of(&entry.label, address));
         }
         change.describe(holder, address, &removed)?;
+        change.set_details(entry, holder, address);
         match kind {
             LinkKind::Account => change.set_access(self.matching.source, holder, address),
             LinkKind::Group if entry.keeps_senders => {}
@@ -371,7 +374,7 @@ impl Planner<'_, '_> {
             }
         } else if !fields.is_empty() || !is_linked {
             change.senders = Some(wanted);
-            change.add_group_fields(address, fields);
+            change.add_fields(address, fields);
         }
     }
 
@@ -433,15 +436,29 @@ impl Change {
         }
     }
 
-    /// Puts fields at the start of the step that creates or changes the group.
-    fn add_group_fields(&mut self, address: &Address, mut fields: Vec<Difference>) {
+    fn set_details(&mut self, entry: &Entry, holder: Option<&Holder>, address: &Address) {
+        let Some(wanted) = &entry.details else { return };
+        let of_new = DetailsChange::default();
+        let present = holder.map_or(&of_new, |holder| &holder.details);
+        let mut plan = DetailsPlan::new(wanted, present, self.edit.link.given_details);
+        if self.is_shared && wanted.room == Some(true) {
+            plan.add_room();
+        }
+        self.edit.details = plan.change;
+        self.edit.link.given_details = plan.given;
+        self.add_fields(address, plan.fields);
+    }
+
+    /// Puts fields at the start of the step that creates or changes the account or group.
+    fn add_fields(&mut self, address: &Address, mut fields: Vec<Difference>) {
+        let kind = if self.edit.link.object.kind() == LinkKind::Group { Kind::Group } else { Kind::Account };
         let is_own =
-            |step: &Step| step.kind == Kind::Group && matches!(step.action, Action::Create | Action::Change);
+            |step: &Step| step.kind == kind && matches!(step.action, Action::Create | Action::Change);
         if let Some(at) = self.steps.iter().position(is_own) {
             fields.append(&mut self.steps[at].fields);
             self.steps[at].fields = fields;
         } else if !fields.is_empty() {
-            self.steps.push(Step { fields, ..Step::plain(Action::Change, Kind::Group, address) });
+            self.steps.push(Step { fields, ..Step::plain(Action::Change, kind, address) });
         }
     }
 

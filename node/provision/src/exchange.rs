@@ -19,6 +19,7 @@ pub(crate) const OTHER_RECIPIENTS: &str = "(&(mail=*)(|(objectClass=contact)(obj
 
 const TYPE_DETAILS: &str = "msExchRecipientTypeDetails";
 const DISPLAY_TYPE: &str = "msExchRecipientDisplayType";
+const IS_HIDDEN: &str = "msExchHideFromAddressLists";
 /// The address to which all mail of a user goes, after its type: `SMTP:ann@example.org`.
 const TARGET_ADDRESS: &str = "targetAddress";
 /// The DN of the recipient to which a mailbox forwards.
@@ -38,22 +39,45 @@ const UNMODERATED: [&str; 3] =
 
 /// Returns the attributes that this module reads.
 pub(crate) fn attributes() -> Vec<&'static str> {
-    let single =
-        [TYPE_DETAILS, DISPLAY_TYPE, NEEDS_LOGIN, IS_MODERATED, TARGET_ADDRESS, FORWARD_DN, FORWARD_ADDRESS];
+    let single = [
+        TYPE_DETAILS,
+        DISPLAY_TYPE,
+        IS_HIDDEN,
+        NEEDS_LOGIN,
+        IS_MODERATED,
+        TARGET_ADDRESS,
+        FORWARD_DN,
+        FORWARD_ADDRESS,
+    ];
     single.into_iter().chain(ALLOWED).chain(REFUSED).chain(UNMODERATED).collect()
 }
 
 /// Returns whether a user is a shared, room or equipment mailbox. Active Directory has those as disabled users.
 pub(crate) fn is_shared(user: &LdapEntry) -> bool {
-    // The bits of these three types, and of their remote forms in a hybrid organization.
-    const SHARED_TYPES: i64 = (1 << 2) | (1 << 4) | (1 << 5) | (1 << 33) | (1 << 34) | (1 << 35);
+    // The bit of a shared mailbox, and that of its remote form in a hybrid organization.
+    const SHARED_TYPES: i64 = (1 << 2) | (1 << 35);
+    is_room(user) || number(user, TYPE_DETAILS).is_some_and(|details| details & SHARED_TYPES != 0)
+}
+
+/// Returns whether a user is a room or equipment mailbox.
+pub(crate) fn is_room(user: &LdapEntry) -> bool {
+    // The bits of these two types, and of their remote forms.
+    const RESOURCE_TYPES: i64 = (1 << 4) | (1 << 5) | (1 << 33) | (1 << 34);
     // Rooms and equipment, and their synced forms.
     const RESOURCES: [i64; 4] = [7, 8, -2_147_481_850, -2_147_481_594];
-    let number = |attribute: &str| user.texts(attribute).first().and_then(|text| text.parse::<i64>().ok());
-    match number(TYPE_DETAILS) {
-        Some(details) => details & SHARED_TYPES != 0,
-        None => number(DISPLAY_TYPE).is_some_and(|kind| RESOURCES.contains(&kind)),
+    match number(user, TYPE_DETAILS) {
+        Some(details) => details & RESOURCE_TYPES != 0,
+        None => number(user, DISPLAY_TYPE).is_some_and(|kind| RESOURCES.contains(&kind)),
     }
+}
+
+/// Returns whether Exchange's address lists leave a recipient out, if its entry says so.
+pub(crate) fn is_hidden(recipient: &LdapEntry) -> Option<bool> {
+    flag(recipient, IS_HIDDEN)
+}
+
+fn number(user: &LdapEntry, attribute: &str) -> Option<i64> {
+    user.texts(attribute).first()?.parse().ok()
 }
 
 /// Returns the address or DN to which Exchange sends a user's mail. `domains` are those of the source.
@@ -262,5 +286,9 @@ mod tests {
             assert!(!is_shared(&found("cn=a", &[(TYPE_DETAILS, details)])), "{details}");
         }
         assert!(is_shared(&found("cn=a", &[(DISPLAY_TYPE, "7")])));
+        assert_eq!(
+            ["4", "16"].map(|details| is_room(&found("cn=a", &[(TYPE_DETAILS, details)]))),
+            [false, true]
+        );
     }
 }

@@ -59,8 +59,11 @@ impl Provisioner {
     }
 
     /// Returns the changes that give the source what it wants. Writes nothing.
-    pub async fn plan(&self, source: &SyncSource, wanted: Wanted) -> Result<Plan> {
+    pub async fn plan(&self, source: &SyncSource, mut wanted: Wanted) -> Result<Plan> {
         let Administration { directory, mail, .. } = &self.administration;
+        if !directory.may_store_details() {
+            wanted.users.iter_mut().chain(&mut wanted.groups).for_each(|entry| entry.details = None);
+        }
         let present = Box::pin(Present::read(directory, mail, source, &wanted)).await?;
         let source = source.clone();
         let plan = tokio::task::spawn_blocking(move || Plan::new(&source, &wanted, &present)).await;
@@ -171,7 +174,13 @@ impl<'a> Execution<'a> {
                 continue;
             }
             let name = change.edit.name.clone().unwrap_or_default();
-            new.push(NewAccount { name, shared: change.is_shared, ..NewAccount::at(change.address.clone()) });
+            let details = change.edit.details.clone();
+            new.push(NewAccount {
+                name,
+                details,
+                shared: change.is_shared,
+                ..NewAccount::at(change.address.clone())
+            });
             places.push(place);
         }
         if new.is_empty() {

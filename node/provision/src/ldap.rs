@@ -8,6 +8,7 @@ use futures::FutureExt as _;
 use sterna_gateway_login::{LdapEntry, LdapSearcher, ldap_id_text};
 use sterna_node_api::TypedAddress;
 use sterna_node_config::{LdapSource, LdapSyncSection};
+use sterna_storage_directory::DetailsChange;
 use sterna_storage_types::{Address, DomainName};
 
 use crate::exchange::{self, Restrictions};
@@ -62,7 +63,16 @@ async fn search(source: &LdapSource) -> Result<Wanted, String> {
 }
 
 fn attributes<'a>(sync: &'a LdapSyncSection, more: &[&'a str]) -> Vec<&'a str> {
-    let lists = sync.id_attributes.iter().chain(&sync.name_attributes).chain(&sync.alias_attributes);
+    let details = [
+        &sync.phone_attributes,
+        &sync.mobile_attributes,
+        &sync.title_attributes,
+        &sync.department_attributes,
+    ];
+    let lists = [&sync.id_attributes, &sync.name_attributes, &sync.alias_attributes]
+        .into_iter()
+        .chain(details)
+        .flatten();
     let names = lists.chain([&sync.address_attribute]).map(String::as_str).chain(more.iter().copied());
     let mut names: BTreeSet<&'a str> = names.collect();
     for name in exchange::attributes() {
@@ -115,7 +125,8 @@ fn wanted(sync: &LdapSyncSection, domains: &[DomainName], found: &Found) -> Resu
             };
             entry.senders = restrictions.rules()?;
         }
-        listed.push(Entry { is_disabled: false, hides_state: false, is_shared: false, ..entry });
+        let details = Some(DetailsChange { hidden: exchange::is_hidden(group), ..DetailsChange::default() });
+        listed.push(Entry { details, is_disabled: false, hides_state: false, is_shared: false, ..entry });
     }
     for (user, entry) in found.users.iter().zip(&entries) {
         let restricted =
@@ -205,11 +216,25 @@ fn entry(sync: &LdapSyncSection, found: &LdapEntry, problems: &mut Vec<Problem>)
         label: found.dn.clone(),
         address: primary.and_then(|text| parse(text, &found.dn, problems)),
         name: name.map(|name| name.trim().to_owned()),
+        details: Some(details(sync, found)),
         aliases: aliases.into_iter().filter_map(|text| parse(text, &found.dn, problems)).collect(),
         is_disabled: found.is_disabled,
         hides_state: found.hides_state && sync.needs_account_control,
         is_shared: exchange::is_shared(found),
         ..Entry::default()
+    }
+}
+
+fn details(sync: &LdapSyncSection, user: &LdapEntry) -> DetailsChange {
+    let first =
+        |names: &[String]| names.iter().find_map(|name| Some((*user.texts(name).first()?).to_owned()));
+    DetailsChange {
+        phone: first(&sync.phone_attributes),
+        mobile: first(&sync.mobile_attributes),
+        title: first(&sync.title_attributes),
+        department: first(&sync.department_attributes),
+        hidden: exchange::is_hidden(user),
+        room: Some(exchange::is_room(user)),
     }
 }
 

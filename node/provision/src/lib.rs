@@ -12,6 +12,7 @@
 mod account_mail;
 pub mod administration;
 mod changes;
+mod details;
 mod exchange;
 mod execute;
 mod ldap;
@@ -31,6 +32,7 @@ mod suspensions;
 mod tests;
 
 pub use changes::Plan;
+pub use details::SOURCE_DETAILS;
 pub use execute::{AuditLog, Outcome, Provisioner};
 pub use problem::{Problem, ProblemKind};
 pub use service::{SyncService, describe_metrics};

@@ -134,6 +134,7 @@ pub struct GroupState {
     pub senders: Option<GroupSenders>,
     pub named_senders: BTreeSet<TypedAddress>,
     pub send_as: SendAs,
+    pub hidden: bool,
     pub members: BTreeSet<TypedAddress>,
 }
 

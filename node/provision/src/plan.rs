@@ -214,9 +214,10 @@ fn targets<K: Ord + Clone, T: Serialize>(
 }
 
 /// Compares two values of a field. Case is ignored in addresses, domains and keywords such as `junk`, but not
-/// in the field `name`.
+/// in texts that people read.
 fn is_same(field: &str, old: &Value, new: &Value) -> bool {
-    old == new || field != "name" && old.to_string().to_lowercase() == new.to_string().to_lowercase()
+    let is_read = matches!(field, "name" | "phone" | "mobile" | "title" | "department");
+    old == new || !is_read && old.to_string().to_lowercase() == new.to_string().to_lowercase()
 }
 
 fn delete<'k, K: Ord + ToString + 'k, T>(

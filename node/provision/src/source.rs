@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use sterna_storage_directory::{GroupSenders, LinkKind};
+use sterna_storage_directory::{DetailsChange, GroupSenders, LinkKind};
 use sterna_storage_types::{Address, DomainName};
 
 use crate::problem::Problem;
@@ -73,6 +73,8 @@ pub struct Entry {
     pub address: Option<Address>,
     /// Its name; `None` leaves the name as it is.
     pub name: Option<String>,
+    /// What it has for the company's address book; `None` leaves that as it is. `room` counts only for a new account.
+    pub details: Option<DetailsChange>,
     /// Its further addresses. Those outside the source's domains are ignored.
     pub aliases: Vec<Address>,
     /// Whether its aliases stay as they are. `aliases` must then be empty.

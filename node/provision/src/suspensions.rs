@@ -24,7 +24,8 @@ impl Plan {
                 false => !has_concern,
             };
             if applies {
-                let link = Link { aliases: before.aliases.clone(), ..change.edit.link.clone() };
+                let aliases = before.aliases.clone();
+                let link = Link { aliases, given_details: before.given_details, ..change.edit.link.clone() };
                 let edit = LinkEdit { enabled: Some(false), ..LinkEdit::new(Some(before.clone()), link) };
                 let steps = vec![Step::plain(Action::Suspend, Kind::Account, &address)];
                 changes.push(Change { edit, steps, ..change.clone() });

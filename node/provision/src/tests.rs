@@ -7,8 +7,8 @@ use sterna_gateway_login::{Authenticator, LoginConfig};
 use sterna_node_api::GroupChange;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::{
-    Directory, GroupSenders, Holder, LinkKind, Linked, NewDomain, NewGroup, Occupant, Precondition,
-    interim_address,
+    DetailsChange, Directory, GroupSenders, Holder, LinkKind, Linked, NewDomain, NewGroup, Occupant,
+    Precondition, interim_address,
 };
 use sterna_storage_kv::{Database, MemoryEngine};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
@@ -272,4 +272,45 @@ async fn missing_forwarding_is_a_problem_of_each_run() {
         assert_eq!(Vec::from_iter(problems.iter().map(|problem| problem.reason)), ["not_forwarded"]);
     }
     assert_eq!(fixture.accounts().await.len(), 1);
+}
+
+fn user_with(number: usize, details: DetailsChange) -> Entry {
+    Entry {
+        id: number.to_string(),
+        address: Some(address(number)),
+        details: Some(details),
+        ..Entry::default()
+    }
+}
+
+#[tokio::test]
+async fn source_removes_only_details_that_it_gave() {
+    let fixture = Box::pin(Fixture::new()).await;
+    let directory = fixture.provisioner.directory();
+    let stored = async || directory.account_by_address(&address(0)).await.expect("reads").expect("exists");
+    let given =
+        DetailsChange { title: Some(" Head\r\ncook".into()), hidden: Some(true), ..DetailsChange::default() };
+    Box::pin(fixture.sync(&[user_with(0, given)])).await;
+    let account = stored().await;
+    assert_eq!((account.title.as_str(), account.hidden), ("Head cook", true));
+    let by_hand = directory.update_account(account.id, |account| {
+        account.phone = "100".into();
+        Ok(())
+    });
+    by_hand.await.expect("changed");
+    Box::pin(fixture.sync(&[user_with(0, DetailsChange::default())])).await;
+    let account = stored().await;
+    assert_eq!((account.phone.as_str(), account.title.as_str(), account.hidden), ("100", "", false));
+}
+
+#[tokio::test]
+async fn guard_counts_only_details_that_unhide() {
+    let fixture = Box::pin(Fixture::new()).await;
+    let hidden = DetailsChange { hidden: Some(true), ..DetailsChange::default() };
+    Box::pin(fixture.sync(&[user_with(0, hidden.clone()), user_with(1, DetailsChange::default())])).await;
+    let titled = DetailsChange { title: Some("Cook".into()), ..hidden };
+    let users = vec![user_with(0, DetailsChange::default()), user_with(1, titled)];
+    let plan = fixture.provisioner.plan(&fixture.source, Wanted { users, ..Wanted::default() }).await;
+    let plan = plan.expect("a plan");
+    assert_eq!((plan.steps().len(), plan.changed_accounts()), (2, 1));
 }

@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use crate::query::SCIM_PAGE_RESOURCES;
-use crate::schema::{Attribute, EXTERNAL_ID, GROUP, ResourceType, Type, USER};
+use crate::schema::{Attribute, ENTERPRISE_EXTENSION, EXTERNAL_ID, GROUP, ResourceType, Type, USER};
 
 /// Returns the features of the service.
 pub fn service_provider_config(base: &str) -> Value {
@@ -66,7 +66,8 @@ pub fn schemas(base: &str) -> Vec<Value> {
             own.map(|one| describe(one, one.name == kind.unique)).collect(),
         ));
         if let Some(extension) = kind.extension() {
-            schemas.push(schema(extension.name, &format!("Mail{}", kind.name), describe_parts(extension)));
+            let name = if extension.name == ENTERPRISE_EXTENSION { "EnterpriseUser" } else { "MailGroup" };
+            schemas.push(schema(extension.name, name, describe_parts(extension)));
         }
     }
     schemas

@@ -4,7 +4,7 @@ use icu_normalizer::ComposingNormalizerBorrowed;
 use serde_json::{Map, Value};
 
 use crate::error::{ScimError, ScimResult};
-use crate::schema::{Attribute, EXTERNAL_ID, MEMBERS, ResourceType, Type, find};
+use crate::schema::{Attribute, EXTERNAL_ID, MEMBERS, PHONE_NUMBERS, ResourceType, Type, find};
 
 /// Longest text in an attribute, in octets.
 const SCIM_TEXT_OCTETS: usize = 512;
@@ -29,7 +29,10 @@ impl Document {
         for (name, value) in fields {
             if let Some(attribute) = find(kind.attributes, name).filter(|attribute| attribute.name != MEMBERS)
             {
-                set(&mut attributes, attribute.name, checked(attribute, value)?);
+                match checked(attribute, value) {
+                    Err(_) if attribute.is_detail() => {}
+                    value => set(&mut attributes, attribute.name, value?),
+                }
             }
         }
         let document = Self { kind, attributes };
@@ -94,6 +97,18 @@ impl Document {
             |email: &Value| email["type"].as_str().is_some_and(|kind| kind.eq_ignore_ascii_case("work"));
         emails.sort_by_key(|email| (email["primary"] != true, !is_work(email)));
         emails.into_iter().filter_map(|email| text(&email["value"])).collect()
+    }
+
+    /// Returns a user's telephone number of one of these types, where `""` means no type. A primary one is preferred.
+    pub fn phone_number(&self, types: &[&str]) -> Option<&str> {
+        let has_type = |number: &&Value| {
+            let given = number["type"].as_str().unwrap_or_default();
+            types.iter().any(|wanted| wanted.eq_ignore_ascii_case(given))
+        };
+        let numbers = items(self.attributes.get(PHONE_NUMBERS)?).iter().filter(has_type);
+        let number = text(&numbers.min_by_key(|number| number["primary"] != true)?["value"])?;
+        // RFC 7643 §4.1.2 recommends the form of a URI.
+        Some(number.strip_prefix("tel:").unwrap_or(number))
     }
 
     /// Returns the name for a user's account. Keycloak and authentik may send only its parts.

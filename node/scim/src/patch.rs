@@ -87,6 +87,19 @@ impl Patch {
                 format!("a request changes at most {SCIM_PATCH_CHANGES} attributes"),
             ));
         }
+        match self.change_attribute(action, attribute, &path, value) {
+            Err(error) if attribute.is_detail() && error.keyword == Some("invalidValue") => Ok(()),
+            result => result,
+        }
+    }
+
+    fn change_attribute(
+        &mut self,
+        action: Action,
+        attribute: &Attribute,
+        path: &Path,
+        value: &Value,
+    ) -> ScimResult<()> {
         let old = self.document.attributes.get(attribute.name).unwrap_or(&Value::Null);
         let given = if action == Action::Remove { &Value::Null } else { value };
         let given = match (&path.part, attribute.kind) {
@@ -98,7 +111,7 @@ impl Patch {
         };
         let new = match attribute.kind {
             Type::List(_) if path.selection.is_some() || path.part.is_some() => {
-                change_selected(action, attribute, items(old), &path, &given)?
+                change_selected(action, attribute, items(old), path, &given)?
             }
             Type::List(_) if action == Action::Add => with_added(items(old), &checked(attribute, &given)?),
             Type::List(_) if action == Action::Remove && !value.is_null() => {

@@ -1,4 +1,4 @@
-//! The attributes that are kept (RFC 7643 §4). Others, such as telephone numbers and passwords, are accepted
+//! The attributes that are kept (RFC 7643 §4). Others, such as postal addresses and passwords, are accepted
 //! and dropped, because providers send them by default.
 
 /// The type of an attribute.
@@ -34,6 +34,12 @@ const fn text(name: &'static str, description: &'static str) -> Attribute {
 }
 
 impl Attribute {
+    /// Returns whether it is only for the company's address book. An invalid value of such an attribute is dropped,
+    /// so that it does not hold up the rest of a request, such as a suspension.
+    pub(crate) fn is_detail(&self) -> bool {
+        [TITLE, PHONE_NUMBERS, ENTERPRISE_EXTENSION].contains(&self.name)
+    }
+
     pub(crate) fn sub_attributes(&self) -> &'static [Attribute] {
         match self.kind {
             Type::Complex(subs) | Type::List(subs) => subs,
@@ -70,6 +76,12 @@ impl ResourceType {
 /// The extension that gives a group an address.
 pub const GROUP_EXTENSION: &str = "urn:ietf:params:scim:schemas:extension:sterna:2.0:Group";
 
+/// The extension of users for employees (RFC 7643 §4.3).
+pub const ENTERPRISE_EXTENSION: &str = "urn:ietf:params:scim:schemas:extension:enterprise:2.0:User";
+
+/// The job title of a user.
+pub const TITLE: &str = "title";
+pub(crate) const PHONE_NUMBERS: &str = "phoneNumbers";
 pub(crate) const EXTERNAL_ID: &str = "externalId";
 pub(crate) const MEMBERS: &str = "members";
 
@@ -87,6 +99,13 @@ const EMAIL: &[Attribute] = &[
     text("display", "The address for display"),
     text("type", "Its use, such as work"),
     attribute("primary", Type::Boolean, "Whether it is the address of the account"),
+];
+
+const PHONE_NUMBER: &[Attribute] = &[
+    text("value", "The number"),
+    text("display", "The number for display"),
+    text("type", "Its use, such as work or mobile"),
+    attribute("primary", Type::Boolean, "Whether it is the preferred number"),
 ];
 
 const MEMBER: &[Attribute] = &[
@@ -107,6 +126,13 @@ pub static USER: ResourceType = ResourceType {
         text("displayName", "The name of the account"),
         attribute("active", Type::Boolean, "Whether the account may log in"),
         attribute("emails", Type::List(EMAIL), "The address of the account, and its aliases"),
+        attribute(PHONE_NUMBERS, Type::List(PHONE_NUMBER), "The numbers in the company's address book"),
+        text(TITLE, "The job title in the company's address book"),
+        attribute(
+            ENTERPRISE_EXTENSION,
+            Type::Complex(&[text("department", "The department in the company's address book")]),
+            "An employee",
+        ),
     ],
 };
 

@@ -8,7 +8,7 @@ use crate::filter::Lookup;
 use crate::parser::{self, SCIM_FILTER_DEPTH, SCIM_FILTER_OCTETS};
 use crate::patch::{self, SCIM_PATCH_CHANGES};
 use crate::query::Query;
-use crate::schema::{GROUP, USER};
+use crate::schema::{ENTERPRISE_EXTENSION, GROUP, USER};
 
 fn ann() -> Value {
     json!({
@@ -85,7 +85,7 @@ fn patch_changes_selected_values() {
         { "op": "remove", "path": "emails[type eq \"home\"].value" },
         add,
         add,
-        { "op": "replace", "value": { "name.givenName": "Anna", "active": "False", "title": "dropped" } },
+        { "op": "replace", "value": { "name.givenName": "Anna", "active": "False", "nickName": "dropped" } },
     ]));
     let after = after.expect("valid");
     let emails = json!([
@@ -95,7 +95,27 @@ fn patch_changes_selected_values() {
     ]);
     assert_eq!(after["emails"], emails);
     assert_eq!(after["name"], json!({ "givenName": "Anna", "familyName": "O\"Neil" }));
+    assert_eq!((&after["active"], &after["nickName"]), (&json!(false), &Value::Null));
+}
+
+#[test]
+fn details_are_kept_unless_invalid() {
+    let after = patched(json!([
+        { "op": "add", "path": "phoneNumbers[type eq \"mobile\"].value", "value": "tel:+1-555-0101" },
+        { "op": "add", "path": "phoneNumbers", "value": [{ "type": "fax", "value": "2" }, { "value": "3" }] },
+        { "op": "add", "path": format!("{ENTERPRISE_EXTENSION}:department"), "value": "Sales" },
+        { "op": "add", "path": format!("{ENTERPRISE_EXTENSION}:manager"), "value": "someone" },
+        { "op": "replace", "value": { "title": "two\nlines", "active": false } },
+    ]));
+    let mut after = after.expect("valid");
     assert_eq!((&after["active"], &after["title"]), (&json!(false), &Value::Null));
+    after["title"] = json!(7);
+    let user = Document::read(&USER, &after).expect("valid");
+    assert_eq!(
+        [user.phone_number(&["mobile"]), user.phone_number(&["work", ""])],
+        [Some("+1-555-0101"), Some("3")]
+    );
+    assert_eq!(user.part(ENTERPRISE_EXTENSION, "department"), Some("Sales"));
 }
 
 #[test]

@@ -53,6 +53,8 @@ pub(super) struct Fields<'a> {
     pub(super) forward: Vec<TypedAddress>,
     pub(super) aliases: Vec<TypedAddress>,
     pub(super) enabled: bool,
+    /// Telephone number, mobile number, job title and department.
+    pub(super) details: [&'a str; 4],
 }
 
 impl Fields<'_> {
@@ -66,6 +68,7 @@ impl Fields<'_> {
             forward: Vec::new(),
             aliases: Vec::new(),
             enabled: true,
+            details: [""; 4],
         }
     }
 
@@ -78,6 +81,7 @@ impl Fields<'_> {
             mut forward,
             mut aliases,
             enabled,
+            details,
         } = self;
         if name.contains(char::REPLACEMENT_CHARACTER) {
             return Err(format!("the name {NOT_UTF8}"));
@@ -93,15 +97,31 @@ impl Fields<'_> {
             Password::Hash(hash) => (Some(hash), None),
             Password::Plain(password) => (None, Some(password)),
         };
-        // A cell can have line breaks, and exports with a fixed width pad with NUL.
-        let name = value(name.trim_end_matches('\0')).split_ascii_whitespace().collect::<Vec<_>>().join(" ");
+        let name = one_line(name);
+        let [phone, mobile, title, department] = details.map(one_line);
         if name.contains(char::is_control) {
             return Err("the name contains a control character".to_owned());
         }
         let enabled = enabled && !is_locked;
-        let view = ImportedAccountView { address, name, password_hash, quota_octets, forward, enabled };
+        let view = ImportedAccountView {
+            address,
+            name,
+            password_hash,
+            quota_octets,
+            forward,
+            enabled,
+            phone,
+            mobile,
+            title,
+            department,
+        };
         Ok(FileAccount { view, password, has_placeholder, aliases })
     }
+}
+
+/// Returns a value on one line. A cell can have line breaks, and exports with a fixed width pad with NUL.
+fn one_line(text: &str) -> String {
+    value(text.trim_end_matches('\0')).split_ascii_whitespace().collect::<Vec<_>>().join(" ")
 }
 
 /// Splits `Ann <ann@example.org>` into the name, which may be empty, and the address. Drops `mailto:` and `smtp:`.

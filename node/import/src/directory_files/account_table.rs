@@ -112,6 +112,9 @@ impl Columns {
             quota_octets,
             forward: addresses(self.get(row, Role::Forward))?,
             enabled: is_enabled(states)?,
+            // Exports put an apostrophe before `+`, which would begin a formula.
+            details: [Role::Phone, Role::Mobile, Role::Title, Role::Department]
+                .map(|role| self.get(row, role).trim_start_matches('\'')),
         }
         .into_account()
     }

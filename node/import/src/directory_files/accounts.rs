@@ -170,6 +170,21 @@ mod tests {
     }
 
     #[test]
+    fn details_of_all_forms_read_alike() {
+        for text in [
+            "Title,E-Mail,Job Title,Business Phone,Mobile Phone,部门\nDr.,a@b.example,\"Head\ncook\",1,2,Sales\n",
+            r#"{"address":"a@b.example","phone":"1","mobile":"2","title":"Head cook","department":"Sales"}"#,
+            "dn: cn=a\nmail: a@b.example\ntelephoneNumber: 1\nmobile: 2\ntitle: Head cook\ndepartment: Sales\n",
+        ] {
+            let view = lines(text).remove(0).account.expect("valid").view;
+            assert_eq!(
+                [view.phone, view.mobile, view.title, view.department],
+                ["1", "2", "Head cook", "Sales"]
+            );
+        }
+    }
+
+    #[test]
     fn passwd_quota_comes_from_default_rule() {
         for (extra, octets) in [
             ("userdb_quota_rule=*:bytes=1G", 1 << 30),

@@ -29,15 +29,17 @@ pub(super) fn of_value(value: Value) -> Result<FileAccount, String> {
         match (name.as_str(), StateField::named(&name)) {
             ("password_hash", _) => hash = text(value),
             ("quota_octets", _) => quota_octets = quota::parse(&text(value))?,
-            ("name" | "forward", _) if value.is_null() => {}
+            ("name" | "forward" | "phone" | "mobile" | "title" | "department", _) if value.is_null() => {}
             (_, Some(field)) => states.push((field, name, text(value))),
             _ => drop(others.insert(name, value)),
         }
     }
-    let ImportedAccountView { address, name, forward, .. } =
+    let ImportedAccountView { address, name, forward, phone, mobile, title, department, .. } =
         serde_json::from_value(others.into()).map_err(|error| error.to_string())?;
     let enabled =
         is_enabled(states.iter().map(|(field, name, text)| (*field, name.as_str(), text.as_str())))?;
     let password = password::parse(&hash, Expected::Hash)?;
-    Fields { name: &name, password, quota_octets, forward, enabled, ..Fields::at(address) }.into_account()
+    let details = [&phone, &mobile, &title, &department].map(String::as_str);
+    Fields { name: &name, password, quota_octets, forward, enabled, details, ..Fields::at(address) }
+        .into_account()
 }

@@ -17,7 +17,7 @@ use super::{further_addresses, quota};
 pub(super) const IMPORT_LINE_OCTETS: usize = 8 * 1024;
 
 /// Attributes that are read, in lower case, besides those about the state of the account.
-const ATTRIBUTES: [&str; 10] = [
+const ATTRIBUTES: [&str; 14] = [
     "mail",
     "userprincipalname",
     "uid",
@@ -28,6 +28,10 @@ const ATTRIBUTES: [&str; 10] = [
     "mailquota",
     "zimbramailquota",
     "mailforwardingaddress",
+    "telephonenumber",
+    "mobile",
+    "title",
+    "department",
 ];
 
 /// Classes of entries that have an address but no mailbox.
@@ -178,7 +182,10 @@ fn account<'a>(number: u64, entry: &'a Entry, domain: Option<&DomainName>) -> Op
         let further = further_addresses::NAMES.iter().chain(&["mail"]).flat_map(|name| values(entry, name));
         let further: Vec<_> = further.filter(|text| text.contains('@')).collect();
         let aliases = further_addresses::parse(&further.join(";"))?;
-        Fields { address, name: &name, password, quota_octets, forward, aliases, enabled }.into_account()
+        let details = ["telephonenumber", "mobile", "title", "department"].map(|name| value(entry, name));
+        let details = details.each_ref().map(|text| text.as_deref().unwrap_or_default());
+        Fields { address, name: &name, password, quota_octets, forward, aliases, enabled, details }
+            .into_account()
     });
     Some(AccountLine { number, account })
 }

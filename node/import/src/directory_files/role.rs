@@ -23,10 +23,14 @@ pub(super) enum Role {
     Forward,
     Aliases,
     State(StateField),
+    Phone,
+    Mobile,
+    Title,
+    Department,
 }
 
 /// The folded names of each role.
-const NAMES: [(Role, &str); 9] = [
+const NAMES: [(Role, &str); 13] = [
     (
         Role::Address,
         "address email emailaddress mail mailaddress username user login account primaryemail primaryemailaddress \
@@ -52,6 +56,13 @@ const NAMES: [(Role, &str); 9] = [
         Role::Forward,
         "forward forwardto forwardaddress forwardingsmtpaddress mailforwardingaddress weiterleitung 转发 转发地址 轉寄",
     ),
+    (
+        Role::Phone,
+        "phone telephone telephonenumber workphone businessphone officephone telefon téléphone 电话 办公电话 電話",
+    ),
+    (Role::Mobile, "mobile mobilephone mobil mobiltelefon handy 手机 手机号 手机号码 手機"),
+    (Role::Title, "title jobtitle employeetitle 职位 职务 職位 職稱"),
+    (Role::Department, "department abteilung 部门 部門"),
 ];
 
 impl Role {
@@ -88,6 +99,10 @@ impl Role {
             Self::Forward => "forward",
             Self::Aliases => "aliases",
             Self::State(_) => "state",
+            Self::Phone => "phone",
+            Self::Mobile => "mobile",
+            Self::Title => "title",
+            Self::Department => "department",
         }
     }
 }

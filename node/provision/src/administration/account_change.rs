@@ -57,6 +57,7 @@ impl Administration {
             if change.shared == Some(true) && !account.shared && password_hash.is_none() {
                 account.password_hash = None;
             }
+            account.room &= change.shared != Some(false);
             Ok(change.apply(account)?)
         };
         let account = self.directory.only_if(precondition).update_account(account.id, apply).await?;

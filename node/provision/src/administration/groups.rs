@@ -37,7 +37,7 @@ impl Administration {
     ) -> AdminResult<AddressGroup> {
         self.check_group(actor, address).await?;
         let fields = changed_fields(&change);
-        let GroupChange { name, owners, senders, named_senders, send_as } = change;
+        let GroupChange { name, owners, senders, named_senders, send_as, hidden } = change;
         // A form sends all fields, so there an unchanged value is no choice.
         let is_choice = senders.is_some() && owners.is_none();
         name.as_deref().map(check_display_name).transpose().in_field("name")?;
@@ -63,10 +63,14 @@ impl Administration {
             group.senders = senders.unwrap_or(group.senders);
             group.named_senders = named_senders.clone().unwrap_or_else(|| group.named_senders.clone());
             group.send_as = send_as.unwrap_or(group.send_as);
+            group.hidden = hidden.unwrap_or(group.hidden);
         };
         let group = match self.directory.only_if(precondition).update_group(address, apply).await {
-            // The name was checked above, so the error must concern the owners.
-            refused @ Err(Error::Invalid(_)) => refused.in_field("owners")?,
+            // The name was checked above, so the error must concern the owners or the data format.
+            refused @ Err(Error::Invalid(_)) => {
+                let is_too_new = hidden == Some(true) && !self.directory.may_store_details();
+                refused.in_field(if is_too_new { "hidden" } else { "owners" })?
+            }
             changed => changed?,
         };
         tracing::info!(group = %group.address, fields, "group changed");

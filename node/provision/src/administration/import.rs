@@ -1,7 +1,9 @@
 //! Creates many accounts at once, and checks an entry of an imported file without a change.
 
 use sterna_node_api::{ImportedAccountView, into_addresses};
-use sterna_storage_directory::{AccountCreation, NewAccount, check_display_name, check_targets};
+use sterna_storage_directory::{
+    AccountCreation, DetailsChange, NewAccount, check_display_name, check_targets,
+};
 use sterna_storage_types::{AccountId, Address, DomainId, Result, boxed};
 
 use super::actor::Actor;
@@ -11,7 +13,14 @@ use super::services::Administration;
 
 /// Returns the account to create. Fails if its password hash cannot be used.
 pub fn imported_account(view: ImportedAccountView) -> AdminResult<NewAccount> {
-    let ImportedAccountView { address, name, password_hash, quota_octets, forward, enabled } = view;
+    let details = DetailsChange {
+        phone: Some(view.phone),
+        mobile: Some(view.mobile),
+        title: Some(view.title),
+        department: Some(view.department),
+        ..DetailsChange::default()
+    };
+    let ImportedAccountView { address, name, password_hash, quota_octets, forward, enabled, .. } = view;
     let password_hash = check_hash(password_hash)?;
     let forward = into_addresses(forward);
     Ok(NewAccount {
@@ -20,6 +29,7 @@ pub fn imported_account(view: ImportedAccountView) -> AdminResult<NewAccount> {
         quota_octets,
         forward,
         enabled,
+        details,
         ..NewAccount::at(address.into_inner())
     })
 }

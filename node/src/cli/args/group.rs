@@ -77,6 +77,12 @@ pub struct GroupChanges {
     /// Accounts that may send with the group's address as sender
     #[arg(long, value_enum)]
     pub send_as: Option<SendAsChoice>,
+    /// Leave the group out of the company's address book and of searches for colleagues
+    #[arg(long, conflicts_with = "listed")]
+    pub hidden: bool,
+    /// Show the group there again
+    #[arg(long)]
+    pub listed: bool,
 }
 
 /// Members to add or remove.

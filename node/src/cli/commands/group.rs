@@ -43,14 +43,24 @@ impl ApiCommands {
             GroupCommand::List { domain } => self.list(domain, requests::groups, GROUP_COLUMNS).await,
             GroupCommand::Show { address } => self.show(&requests::group(&address)).await,
             GroupCommand::Set(changes) => {
-                let GroupChanges { address, name, owners, senders, named_senders, no_named_senders, send_as } =
-                    changes;
+                let hidden = (changes.hidden || changes.listed).then_some(changes.hidden);
+                let GroupChanges {
+                    address,
+                    name,
+                    owners,
+                    senders,
+                    named_senders,
+                    no_named_senders,
+                    send_as,
+                    ..
+                } = changes;
                 let change = GroupChange {
                     name,
                     owners: Some(owners).filter(|owners| !owners.is_empty()),
                     senders: senders.map(Into::into),
                     named_senders: (no_named_senders || !named_senders.is_empty()).then_some(named_senders),
                     send_as: send_as.map(Into::into),
+                    hidden,
                 };
                 ensure_change(&change, "group")?;
                 let changed = self.client.send(&requests::change_group(&address, &change)).await?;

@@ -61,7 +61,7 @@ pub(super) fn groups() -> Section {
         row(api::create_group(), Admins, Always, "Creates a group", group::create)
             .errors("404 without the domain; 409 if the address is in use."),
         row(api::group(), Group, Free, "Shows a group", group::show).shows_object(),
-        row(api::change_group(), Group, Except(&["name"]), "Changes a group", group::update),
+        row(api::change_group(), Group, Except(&["name", "hidden"]), "Changes a group", group::update),
         row(api::delete_group(), Group, ForOthers, "Deletes a group", group::delete)
             .details("Deletes its list of members too."),
         row(api::members(), Group, Free, "Lists the members of a group", group::members),

@@ -6,7 +6,9 @@ use async_trait::async_trait;
 use sterna_node_api::TypedAddress;
 use sterna_node_operations::audit_log::RecordedChange;
 use sterna_node_provision::plan::{Action, Kind, Step};
-use sterna_node_provision::{AuditLog, Plan, Problem, ProblemKind, Provisioner, SyncSource, Wanted};
+use sterna_node_provision::{
+    AuditLog, Plan, Problem, ProblemKind, Provisioner, SOURCE_DETAILS, SyncSource, Wanted,
+};
 use sterna_node_scim::error::ScimError;
 use sterna_storage_directory::{Holder, Occupant};
 use sterna_storage_types::{Address, DomainName};
@@ -122,9 +124,10 @@ impl Endpoint {
                 _ => true,
             },
             (Kind::Account, Action::Adopt | Action::Suspend | Action::Resume) => false,
-            (Kind::Account | Kind::Group, Action::Change) => {
-                step.fields.iter().any(|field| field.name != "name")
-            }
+            (Kind::Account | Kind::Group, Action::Change) => step
+                .fields
+                .iter()
+                .any(|field| field.name != "name" && !SOURCE_DETAILS.contains(&field.name.as_str())),
             _ => true,
         })
     }

@@ -4,7 +4,10 @@ use sterna_node_provision::plan::Action;
 use sterna_node_provision::{Entry, Wanted};
 use sterna_node_scim::document::Document;
 use sterna_node_scim::error::ScimError;
-use sterna_storage_directory::{Departure, Holder, Link, LinkKind, Linked, ScimId, ScimKind, ScimResource};
+use sterna_node_scim::schema::{ENTERPRISE_EXTENSION, TITLE};
+use sterna_storage_directory::{
+    Departure, DetailsChange, Holder, Link, LinkKind, Linked, ScimId, ScimKind, ScimResource,
+};
 use sterna_storage_types::Address;
 
 use super::endpoint::{Endpoint, document};
@@ -96,6 +99,7 @@ impl Endpoint {
                 let kept = Entry {
                     address: Some(holder.address.clone()),
                     name: None,
+                    details: None,
                     aliases: Vec::new(),
                     keeps_aliases: true,
                     is_disabled: true,
@@ -235,6 +239,7 @@ impl Endpoint {
             label,
             address,
             name: user.person_name(),
+            details: Some(details(user)),
             aliases,
             data,
             ..Entry::default()
@@ -286,6 +291,16 @@ impl Endpoint {
         let stored = self.put(USER, user, new).await?;
         self.note(new.unique_name(), changes, None).await;
         Ok(stored)
+    }
+}
+
+fn details(user: &Document) -> DetailsChange {
+    DetailsChange {
+        phone: user.phone_number(&["work", ""]).map(str::to_owned),
+        mobile: user.phone_number(&["mobile"]).map(str::to_owned),
+        title: user.text(TITLE).map(str::to_owned),
+        department: user.part(ENTERPRISE_EXTENSION, "department").map(str::to_owned),
+        ..DetailsChange::default()
     }
 }
 

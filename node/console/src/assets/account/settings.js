@@ -1,5 +1,6 @@
 // @ts-check
-// What an administrator changes about an account itself: name, quota, forwarding, address, suspension, deletion.
+// What an administrator changes about an account itself: name, quota, forwarding, entry in the address book, address,
+// suspension, deletion.
 
 import { call } from '../client.js';
 import { h } from '../dom.js';
@@ -29,9 +30,16 @@ export function settings(account, { role, address: own, defaults }) {
     field(t('Forward mail to'), h('textarea', { name: 'forward', rows: 2, value: forward.join('\n'), readonly: !mayForward }),
       t('One address on each line. The user cannot change this. Forwarding that the user has set is in the tab Filters.')),
     mayForward && checkbox(t('Keep a copy of forwarded mail'), 'keep_copy', account.keep_copy),
+    h('div', { class: 'fields' },
+      field(t('Job title'), h('input', { name: 'title', value: account.title })),
+      field(t('Department'), h('input', { name: 'department', value: account.department })),
+      field(t('Work phone'), h('input', { name: 'phone', type: 'tel', value: account.phone })),
+      field(t('Mobile phone'), h('input', { name: 'mobile', type: 'tel', value: account.mobile }))),
+    checkbox(t('Hide from the address book'), 'hidden', account.hidden),
+    account.shared && checkbox(t('A room that accepts invitations when it is free'), 'room', account.room),
   ];
-  const submit = async (/** @type {FormValues} */ { name, quota_octets, keep_copy, recipients_per_day: perDay, ...given }) => {
-    const body = { name, quota_octets, keep_copy, forward: words(given.forward), recipients_per_day: perDay === '' ? null : perDay && Number(perDay) };
+  const submit = async (/** @type {FormValues} */ { recipients_per_day: perDay, forward: targets, ...given }) => {
+    const body = { ...given, forward: words(targets), recipients_per_day: perDay === '' ? null : perDay && Number(perDay) };
     changed(t('Saved.'), await call('PATCH /accounts/{address}', { path: { address }, body, unchanged: account }));
     reloadPage();
   };

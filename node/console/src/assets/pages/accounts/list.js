@@ -139,6 +139,10 @@ function columns() {
     { title: t('Created'), sort: 'created', ...figure, value: (account) => exportedTime(account.created), cell: (account) => date(account.created) },
     { title: t('State'), kind: 'state', value: (account) => statesOf(account).map(([text]) => text).join(', '),
       cell: (account) => h('span', { class: 'row' }, statesOf(account).map(([text, kind]) => badge(text, kind))) },
+    { title: t('Job title'), kind: 'export', value: (account) => account.title },
+    { title: t('Department'), kind: 'export', value: (account) => account.department },
+    { title: t('Work phone'), kind: 'export', value: (account) => account.phone },
+    { title: t('Mobile phone'), kind: 'export', value: (account) => account.mobile },
   ];
 }
 

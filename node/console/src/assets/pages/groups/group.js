@@ -11,7 +11,7 @@ import { head, tabs } from '../../layout.js';
 import { href, reloadPage } from '../../location.js';
 import { readable } from '../../names.js';
 import { pagedList } from '../../paged_list.js';
-import { attempt, badge, button, card, changed, choice, field, notice } from '../../ui.js';
+import { attempt, badge, button, card, changed, checkbox, choice, field, notice } from '../../ui.js';
 
 /** @typedef {Schema<'AddressGroupView'>} Group */
 /** @typedef {Schema<'GroupMemberView'>} Member */
@@ -61,7 +61,7 @@ export async function showGroup(address, { role, address: own }) {
 
 /**
  * @param {Group} group
- * @param {boolean} mayChange whether the user may change more than the name
+ * @param {boolean} mayChange whether the user may change more than the name, and whether the group is hidden
  */
 function settings(group, mayChange) {
   const lines = (/** @type {string} */ name, /** @type {string[]} */ all) => h('textarea', { name, rows: 3, value: all.join('\n') });
@@ -74,6 +74,7 @@ function settings(group, mayChange) {
     h('div', { class: 'fields' },
       field(t('Additional senders'), lines('named_senders', group.named_senders), t('One address on each line')),
       field(t('Owners'), lines('owners', group.owners), t('Owners manage the group and receive its bounces'))),
+    checkbox(t('Hide from the address book'), 'hidden', group.hidden),
   ];
   if (group.refused_senders?.length) {
     const addresses = group.refused_senders.join(', ');

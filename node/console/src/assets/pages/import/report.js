@@ -57,6 +57,10 @@ export function columns(view) {
     forward: t('Forwarding'),
     aliases: t('Aliases'),
     state: t('State'),
+    phone: t('Work phone'),
+    mobile: t('Mobile phone'),
+    title: t('Job title'),
+    department: t('Department'),
   };
   const read = view.columns.flatMap(({ name, read_as: role }) => (role ? [h('li', {}, name, ' → ', h('strong', {}, roles[role] ?? role))] : []));
   const ignored = view.columns.filter((column) => !column.read_as).map((column) => column.name);
