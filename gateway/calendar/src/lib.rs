@@ -4,6 +4,7 @@
 pub mod busy;
 pub mod content;
 pub mod file;
+pub mod itip;
 mod object;
 pub mod query;
 mod rule;

@@ -1,0 +1,48 @@
+//! Calendar user addresses, as mail addresses in lower case.
+
+use crate::content::Property;
+
+/// Returns the address of an ORGANIZER or ATTENDEE, without `mailto:` and in lower case.
+pub fn address_of(property: &Property) -> String {
+    let value = property.value.trim().to_lowercase();
+    if let Some(address) = value.strip_prefix("mailto:") {
+        return address.trim().to_owned();
+    }
+    // Apple's clients name a user by a URN or by the URL of the principal, and add EMAIL (RFC 7986 §6.2).
+    match (property.parameter("EMAIL"), value.split_once("/principals/")) {
+        (Some(address), _) => address.trim().to_lowercase(),
+        (None, Some((_, name))) => name.trim_end_matches('/').replace("%40", "@"),
+        (None, None) => value,
+    }
+}
+
+/// Returns the group through which an attendee is invited.
+pub(super) fn group_of(attendee: &Property) -> Option<String> {
+    attendee.parameter("MEMBER").map(|group| address_of(&Property::new("ATTENDEE", group)))
+}
+
+/// The addresses of one calendar user, the main one first.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Addresses(Vec<String>);
+
+impl Addresses {
+    /// Takes mail addresses, without `mailto:`.
+    pub fn new(addresses: impl IntoIterator<Item = impl ToString>) -> Self {
+        Self(addresses.into_iter().map(|address| address.to_string().to_lowercase()).collect())
+    }
+
+    /// Returns whether an address in lower case is one of the user's.
+    pub fn contains(&self, address: &str) -> bool {
+        self.0.iter().any(|own| own == address)
+    }
+
+    pub(super) fn iter(&self) -> impl Iterator<Item = &str> {
+        self.0.iter().map(String::as_str)
+    }
+
+    /// Returns whether an address is in one of the user's domains.
+    pub(super) fn is_colleague(&self, address: &str) -> bool {
+        let domain = address.rfind('@').map(|at| &address[at..]);
+        domain.is_some_and(|domain| self.iter().any(|own| own.ends_with(domain)))
+    }
+}

@@ -1,0 +1,112 @@
+//! The argument and the results of receiving a message, and the order of messages.
+
+use super::address::Addresses;
+use super::dispatch::Dispatch;
+use super::meeting::Invalid;
+use super::part;
+use crate::content::Component;
+use crate::time::Time;
+
+/// How a message has arrived.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Origin {
+    /// By mail. It may concern only some occurrences.
+    Mail,
+    /// From a colleague's outbox. A request has all that the recipient is invited to, and a cancellation ends all.
+    Colleague,
+    /// Like `Colleague`, but it only brings an existing copy up to date.
+    Refresh,
+}
+
+/// A message for one calendar user.
+#[derive(Debug, Clone, Copy)]
+pub struct Received<'a> {
+    /// The recipient's object with the message's UID.
+    pub stored: Option<&'a Component>,
+    /// A calendar with METHOD.
+    pub message: &'a Component,
+    /// The addresses that the sender has been proved to have.
+    pub sender: &'a Addresses,
+    /// The recipient's addresses.
+    pub recipient: &'a Addresses,
+    /// The attendee, such as a group, that leads to the recipient of a request or to the sender of a reply.
+    pub via: Option<&'a str>,
+    /// How it has arrived.
+    pub origin: Origin,
+    /// Milliseconds since 1970.
+    pub now_ms: i64,
+}
+
+/// What to commit for a message.
+#[derive(Debug)]
+pub struct Applied {
+    /// The object to store.
+    pub object: Component,
+    /// Whether the object gets a new schedule tag (RFC 6638 §3.2.10).
+    pub changes_tag: bool,
+    /// A task that shows a reply to the other attendees. It has no notices, so it causes no further message.
+    pub dispatch: Option<Dispatch>,
+}
+
+/// Why a message changes nothing.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    /// The message or the stored object is no usable meeting.
+    #[error(transparent)]
+    Invalid(#[from] Invalid),
+    /// COUNTER, REFRESH, ADD, PUBLISH and others. The user reads them as mail.
+    #[error("only invitations, cancellations and answers change a calendar")]
+    Method,
+    /// The message, or the stored meeting, has another organizer.
+    #[error("the sender is not the organizer of the meeting")]
+    NotOrganizer,
+    /// A request or a cancellation names the recipient as organizer.
+    #[error("the recipient is the organizer of the meeting")]
+    OwnMeeting,
+    /// A reply, a cancellation or a refresh has no meeting or occurrence to change.
+    #[error("the meeting or the occurrence is not in the calendar")]
+    Unknown,
+    /// A reply has no answer of its sender.
+    #[error("the answer is not that of the sender")]
+    NotOwnAnswer,
+    /// The sender of a reply is no attendee. With [`Received::via`] it may succeed.
+    #[error("the sender is not invited")]
+    NotInvited,
+    /// The calendar has a later SEQUENCE or DTSTAMP.
+    #[error("the calendar has a newer version")]
+    Outdated,
+    /// The message has been applied before.
+    #[error("the calendar already has this version")]
+    Unchanged,
+    /// A reply would add more occurrences or attendees than the meeting can have.
+    #[error("the meeting would become too large")]
+    TooLarge,
+}
+
+/// Returns when a part of a message was sent, in milliseconds since 1970.
+pub(super) fn sent_at(part: &Component) -> i64 {
+    let seconds = part.property("DTSTAMP").and_then(Time::of).map_or(0, |time| time.local);
+    // Other programs repeat unknown properties in their own messages.
+    part::stamp(part)
+        .filter(|stamp| stamp.div_euclid(1000) == seconds)
+        .unwrap_or(seconds.saturating_mul(1000))
+}
+
+/// What orders the organizer's messages (RFC 5546 §2.1.5).
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Revision {
+    pub(super) sequence: u32,
+    pub(super) stamp: i64,
+}
+
+impl Revision {
+    /// Returns the revision of a part that has its stamp.
+    pub(super) fn of(part: &Component) -> Self {
+        Self { sequence: part::sequence(part), stamp: part::stamp(part).unwrap_or(0) }
+    }
+
+    /// Returns whether this revision of an occurrence is older than its series. Google counts their SEQUENCEs apart.
+    pub(super) fn precedes_series(self, series: Self) -> bool {
+        self.sequence < series.sequence && self.stamp < series.stamp
+    }
+}

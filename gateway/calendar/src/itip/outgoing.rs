@@ -1,0 +1,47 @@
+//! The argument and the results of a client's write.
+
+use super::address::Addresses;
+use super::dispatch::Dispatch;
+use super::meeting::Invalid;
+use crate::content::Component;
+
+/// A client's write to a calendar.
+#[derive(Debug, Clone, Copy)]
+pub struct Write<'a> {
+    /// The stored object.
+    pub old: Option<&'a Component>,
+    /// The client's object; `None` for a deletion.
+    pub new: Option<&'a Component>,
+    /// The addresses of the calendar's owner.
+    pub owner: &'a Addresses,
+    /// The address of the user that writes, if that is not the owner.
+    pub sent_by: Option<&'a str>,
+    /// Whether the request has a matching `If-Schedule-Tag-Match`, so that it may lack the latest answers.
+    pub merges_answers: bool,
+    /// False for `Schedule-Reply: F`.
+    pub sends_reply: bool,
+    /// Milliseconds since 1970.
+    pub now_ms: i64,
+}
+
+/// What to commit for a [`Write`].
+#[derive(Debug, Default)]
+pub struct Planned {
+    /// The object to store, unless it is the client's.
+    pub rewritten: Option<Component>,
+    /// Whether it is a scheduling object (RFC 6638 §3.1). Each write gives such an object a new schedule tag.
+    pub is_scheduling: bool,
+    /// The task for the outbox.
+    pub dispatch: Option<Dispatch>,
+}
+
+/// Why a write is refused.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+pub enum Forbidden {
+    /// The new object is no usable meeting.
+    #[error(transparent)]
+    Invalid(#[from] Invalid),
+    /// `CALDAV:allowed-attendee-scheduling-object-change`.
+    #[error("only the organizer can change the time, title, place or organizer of a meeting")]
+    AttendeeChange,
+}

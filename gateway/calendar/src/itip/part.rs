@@ -1,0 +1,139 @@
+//! Reads and edits one part of a meeting: the component of the series, or that of a single occurrence.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::address::{Addresses, address_of};
+use crate::content::{Component, Property};
+
+/// When the organizer has sent a part, in milliseconds since 1970; as a parameter, when an attendee has
+/// answered. DTSTAMP cannot order the messages: clients rewrite it, and it has whole seconds.
+pub(super) const STAMP: &str = "X-STERNA-STAMP";
+/// The SEQUENCE at which the organizer has last asked for answers, if it is not the present one.
+pub(super) const ASKED: &str = "X-STERNA-ASKED";
+/// The occurrences that an attendee, and not the organizer, has excluded; in seconds since 1970.
+pub(super) const DELETED: &str = "X-STERNA-DELETED";
+
+pub(super) const NEEDS_ACTION: &str = "NEEDS-ACTION";
+pub(super) const ACCEPTED: &str = "ACCEPTED";
+pub(super) const DECLINED: &str = "DECLINED";
+pub(super) const SCHEDULE_STATUS: &str = "SCHEDULE-STATUS";
+/// The SCHEDULE-STATUS of a message in the outbox (RFC 6638 §3.2.9).
+pub(super) const PENDING: &str = "1.0";
+
+/// Characters that a reply or a cancellation repeats of each text, so that its size does not follow the meeting's.
+const BRIEF_CHARACTERS: usize = 320;
+
+pub(super) fn sequence(part: &Component) -> u32 {
+    number(part, "SEQUENCE").unwrap_or(0)
+}
+
+/// Returns the lowest SEQUENCE of a reply that still counts.
+pub(super) fn asked(part: &Component) -> u32 {
+    number(part, ASKED).unwrap_or(sequence(part))
+}
+
+fn number(part: &Component, name: &str) -> Option<u32> {
+    part.value(name)?.parse().ok()
+}
+
+pub(super) fn set_sequence(part: &mut Component, number: u32) {
+    if sequence(part) != number {
+        part.set(Property::new("SEQUENCE", number.to_string()));
+    }
+}
+
+pub(super) fn stamp(part: &Component) -> Option<i64> {
+    part.value(STAMP)?.parse().ok()
+}
+
+pub(super) fn answer_stamp(attendee: &Property) -> Option<i64> {
+    attendee.parameter(STAMP)?.parse().ok()
+}
+
+/// Returns the stamp of a new message. It is later than the last one, even if the clocks of the nodes differ.
+pub(super) fn next_stamp(last: Option<i64>, now_ms: i64) -> i64 {
+    const DAY_MS: i64 = 86_400_000;
+    // A file can bring any stamp.
+    last.filter(|last| (now_ms..now_ms + DAY_MS).contains(last)).map_or(now_ms, |last| last + 1)
+}
+
+/// Sets or removes a property that has a plain value.
+pub(super) fn set_value(part: &mut Component, name: &str, value: Option<String>) {
+    match value {
+        Some(value) => part.set(Property::new(name, value)),
+        None => drop(part.remove(name)),
+    }
+}
+
+pub(super) fn is_cancelled(part: &Component) -> bool {
+    part.has_value("STATUS", "CANCELLED")
+}
+
+/// Returns whether the server sends the messages for an ORGANIZER or ATTENDEE (RFC 6638 §7.1).
+pub(super) fn is_served(user: &Property) -> bool {
+    user.parameter("SCHEDULE-AGENT").is_none_or(|agent| agent.eq_ignore_ascii_case("SERVER"))
+}
+
+/// Returns an attendee's PARTSTAT. An unknown one counts as none (RFC 5545 §3.2.12).
+pub(super) fn answer_of(attendee: &Property) -> &'static str {
+    let known = [ACCEPTED, DECLINED, "TENTATIVE", "DELEGATED", "COMPLETED", "IN-PROCESS"];
+    known.into_iter().find(|answer| attendee.has_parameter("PARTSTAT", answer)).unwrap_or(NEEDS_ACTION)
+}
+
+pub(super) fn set_answer(attendee: &mut Property, answer: &str) {
+    if answer_of(attendee) != answer {
+        attendee.set_parameter("PARTSTAT", answer);
+    }
+}
+
+/// Makes a parameter of `to` the same as in `from`.
+pub(super) fn copy_parameter(from: &Property, to: &mut Property, name: &str) {
+    to.set_parameter_values(name, from.parameter_values(name).map(str::to_owned).collect());
+}
+
+/// Returns the attendees by their addresses.
+pub(super) fn attendees(part: &Component) -> BTreeMap<String, &Property> {
+    part.all("ATTENDEE").map(|attendee| (address_of(attendee), attendee)).collect()
+}
+
+/// Returns the addresses to which the server sends a part. A cancelled part has none.
+pub(super) fn invited(part: &Component) -> BTreeSet<String> {
+    part.all("ATTENDEE")
+        .filter(|attendee| is_served(attendee) && !is_cancelled(part))
+        .map(address_of)
+        .collect()
+}
+
+pub(super) fn attendee<'a>(part: &'a Component, address: &str) -> Option<&'a Property> {
+    part.all("ATTENDEE").find(|attendee| address_of(attendee) == address)
+}
+
+pub(super) fn attendee_mut<'a>(part: &'a mut Component, address: &str) -> Option<&'a mut Property> {
+    part.all_mut("ATTENDEE").find(|attendee| address_of(attendee) == address)
+}
+
+/// Returns the first of a user's addresses that is an attendee.
+pub(super) fn listed<'a>(part: &Component, user: &'a Addresses) -> Option<&'a str> {
+    let attendees = attendees(part);
+    user.iter().find(|address| attendees.contains_key(*address))
+}
+
+/// Returns the ATTENDEE for a user that an invitation has reached through the address `via`.
+pub(super) fn member(address: &str, via: Option<&str>) -> Property {
+    let mut attendee = Property::new("ATTENDEE", format!("mailto:{address}"));
+    attendee.set_parameter_values("MEMBER", via.iter().map(|group| format!("mailto:{group}")).collect());
+    attendee.with_parameter("PARTSTAT", NEEDS_ACTION).with_parameter("RSVP", "TRUE")
+}
+
+pub(super) fn shortened(text: &str) -> String {
+    text.chars().take(BRIEF_CHARACTERS).collect()
+}
+
+/// Returns an ORGANIZER or ATTENDEE with no more than a reply or a cancellation needs.
+pub(super) fn brief(user: &Property) -> Property {
+    let mut brief = Property::new(&user.name, format!("mailto:{}", shortened(&address_of(user))));
+    for name in ["CN", "CUTYPE", "ROLE", "PARTSTAT", "MEMBER", "DELEGATED-TO", "DELEGATED-FROM"] {
+        brief.set_parameter_values(name, user.parameter(name).map(shortened).into_iter().collect());
+    }
+    brief
+}

@@ -1,0 +1,164 @@
+//! Applies a REPLY to the organizer's copy (RFC 5546 §3.2.3, RFC 6638 §4.2).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::address::address_of;
+use super::dispatch::{Dispatch, Sender};
+use super::incoming::{Applied, Received, Refusal};
+use super::meeting::{Growth, Id, MEETING_PARTS, Meeting};
+use super::part::{self, SCHEDULE_STATUS, STAMP, answer_of};
+use crate::content::{Component, Property};
+use crate::object::MAX_ATTENDEES;
+
+/// Up to this many attendees, each answer is shown to the others. In a larger meeting that would take quadratic
+/// work, so they are updated whenever another tenth has answered.
+const REFRESHED_ATTENDEES: usize = 30;
+
+pub(super) fn apply(
+    mut copy: Meeting,
+    message: &Meeting,
+    received: &Received<'_>,
+) -> Result<Applied, Refusal> {
+    // Outlook leaves ORGANIZER out.
+    let organizers = [Some(copy.organizer_address()), message.organizer.as_ref().map(address_of)];
+    if !organizers.iter().flatten().all(|organizer| received.recipient.contains(organizer)) {
+        return Err(Refusal::Unknown);
+    }
+    let own = message.parts.values().find_map(|part| part::listed(part, received.sender));
+    let own = own.ok_or(Refusal::NotOwnAnswer)?;
+    let answered = tally(&copy).values().filter(|has_answered| **has_answered).count();
+    let address = enlist(&mut copy, own, received)?;
+    let mut growth = Growth::new(&copy, message);
+    let occurring = copy.occurring(&message.parts.keys().flatten().copied().collect());
+    let mut outcome = Err(Refusal::Unknown);
+    let mut is_news = false;
+    let series = copy.series().map(|series| Known::of(series, &address));
+    for (id, reply) in &message.parts {
+        let Some(attendee) = part::attendee(reply, own) else { continue };
+        let known = match copy.parts.get(id) {
+            Some(part) => Known::of(part, &address),
+            None if id.is_some_and(|id| occurring.contains(&id)) => series.flatten(),
+            None => continue,
+        };
+        let checked = known.ok_or(Refusal::NotInvited).and_then(|known| known.check(reply));
+        outcome = outcome.or(checked);
+        let (Ok(()), Some(known)) = (checked, known) else { continue };
+        let mut ids = vec![*id];
+        match id {
+            None => ids.extend(following(&copy, message, &address, known)),
+            Some(id) if copy.parts.len() <= MEETING_PARTS && copy.detach(*id, &mut growth) => {}
+            Some(_) => return Err(Refusal::TooLarge),
+        }
+        is_news |= known.answer != answer_of(attendee);
+        for id in ids {
+            if let Some(listed) = copy.parts.get_mut(&id).and_then(|part| part::attendee_mut(part, &address))
+            {
+                record(listed, attendee, reply);
+            }
+        }
+    }
+    outcome?;
+    if copy.parts.len() > MEETING_PARTS {
+        return Err(Refusal::TooLarge);
+    }
+    let dispatch = (is_news && is_refresh_due(&copy, answered)).then(|| refresh(&mut copy, received.now_ms));
+    Ok(Applied { object: copy.into_calendar(), changes_tag: false, dispatch })
+}
+
+/// What the organizer knows of an attendee's answer to a part.
+#[derive(Clone, Copy)]
+struct Known {
+    answer: &'static str,
+    stamp: Option<i64>,
+    asked: u32,
+}
+
+impl Known {
+    fn of(part: &Component, address: &str) -> Option<Self> {
+        let attendee = part::attendee(part, address)?;
+        Some(Self {
+            answer: answer_of(attendee),
+            stamp: part::answer_stamp(attendee),
+            asked: part::asked(part),
+        })
+    }
+
+    fn check(self, reply: &Component) -> Result<(), Refusal> {
+        let is_outdated = part::sequence(reply) < self.asked || part::stamp(reply) < self.stamp;
+        if is_outdated { Err(Refusal::Outdated) } else { Ok(()) }
+    }
+}
+
+/// Returns the address under which the sender is an attendee. Adds a member of an invited group.
+fn enlist(copy: &mut Meeting, own: &str, received: &Received<'_>) -> Result<String, Refusal> {
+    let all = tally(copy);
+    let listed = [own].into_iter().chain(received.sender.iter()).find(|address| all.contains_key(*address));
+    let address = listed.unwrap_or(own);
+    let group = received.via.filter(|group| all.contains_key(*group));
+    match (listed, group) {
+        (None, None) => return Err(Refusal::NotInvited),
+        (None, Some(_)) if all.len() >= MAX_ATTENDEES => return Err(Refusal::TooLarge),
+        _ => {}
+    }
+    for part in copy.parts.values_mut() {
+        if group.is_some_and(|group| part::attendee(part, group).is_some())
+            && part::attendee(part, address).is_none()
+        {
+            part.push(part::member(address, group));
+        }
+    }
+    Ok(address.to_owned())
+}
+
+/// Returns the occurrences for which an answer to the series holds: those at their usual time, without an answer
+/// of their own. The attendee may not know that they have a part, since another attendee's reply can have made it.
+fn following(copy: &Meeting, message: &Meeting, address: &str, series: Known) -> Vec<Id> {
+    let usual = copy.period(None);
+    let follows = |(id, part): &(&Id, &Component)| {
+        !message.parts.contains_key(id)
+            && id.is_some_and(|start| copy.period(**id) == usual.map(|usual| usual.starting_at(start)))
+            && part::attendee(part, address).map(answer_of) == Some(series.answer)
+    };
+    copy.parts.iter().filter(follows).map(|(id, _)| *id).collect()
+}
+
+fn record(listed: &mut Property, attendee: &Property, reply: &Component) {
+    listed.set_parameter("PARTSTAT", answer_of(attendee));
+    listed.remove_parameter("RSVP");
+    part::copy_parameter(&part::brief(attendee), listed, "DELEGATED-TO");
+    let code = reply.value("REQUEST-STATUS").and_then(|status| status.split(';').next());
+    let is_code =
+        |code: &&str| (3..=8).contains(&code.len()) && code.chars().all(|c| c == '.' || c.is_ascii_digit());
+    listed.set_parameter(SCHEDULE_STATUS, code.filter(is_code).unwrap_or("2.0"));
+    listed.set_parameter(STAMP, part::stamp(reply).unwrap_or(0).to_string());
+}
+
+/// Returns each attendee, and whether it has ever replied.
+fn tally(copy: &Meeting) -> BTreeMap<String, bool> {
+    let mut tally = BTreeMap::new();
+    for attendee in copy.parts.values().flat_map(|part| part.all("ATTENDEE")) {
+        *tally.entry(address_of(attendee)).or_default() |= part::answer_stamp(attendee).is_some();
+    }
+    tally
+}
+
+fn is_refresh_due(copy: &Meeting, answered_before: usize) -> bool {
+    let tally = tally(copy);
+    let answered = tally.values().filter(|has_answered| **has_answered).count();
+    let tenths = |answered: usize| answered / tally.len().div_ceil(10);
+    let others: BTreeSet<_> = tally.keys().filter(|address| **address != copy.organizer_address()).collect();
+    match others.len() {
+        0 | 1 => false,
+        2..=REFRESHED_ATTENDEES => true,
+        _ => tenths(answered) > tenths(answered_before),
+    }
+}
+
+fn refresh(copy: &mut Meeting, now_ms: i64) -> Dispatch {
+    let stamp = part::next_stamp(copy.stamp(), now_ms);
+    copy.set_stamp(Some(stamp));
+    let sender = Sender { address: &copy.organizer_address(), sent_by: None, stamp };
+    let mut dispatch = sender.dispatch(&copy.uid, Some((copy, copy.live_parts())), None);
+    dispatch.refreshes = true;
+    dispatch
+}

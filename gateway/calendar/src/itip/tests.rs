@@ -1,0 +1,402 @@
+//! Meetings between users, with their calendars in memory.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::*;
+use crate::content::{Component, parse};
+
+const NOW_MS: i64 = 1_798_761_600_000;
+const WEEKLY: &str = "RRULE:FREQ=WEEKLY;COUNT=10\n";
+const BOB: &str = "ATTENDEE:mailto:bob@a.test\n";
+const EVE: &str = "ATTENDEE:mailto:eve@b.test\n";
+const SECOND: &str = "RECURRENCE-ID:20270111T080000Z\n";
+
+fn calendar(parts: &[&str]) -> Component {
+    let part = |lines: &&str| {
+        let times = match (lines.contains("DTSTART"), lines.contains("RECURRENCE-ID")) {
+            (true, _) => "",
+            (_, true) => "DTSTART:20270111T080000Z\nDURATION:PT1H\n",
+            _ => "DTSTART;TZID=Europe/Berlin:20270104T090000\nDURATION:PT1H\n",
+        };
+        format!("BEGIN:VEVENT\nUID:m\nORGANIZER:mailto:ann@a.test\nSUMMARY:Plan\n{times}{lines}END:VEVENT\n")
+    };
+    let parts: String = parts.iter().map(part).collect();
+    parse(format!("BEGIN:VCALENDAR\nVERSION:2.0\n{parts}END:VCALENDAR\n").as_bytes()).unwrap()
+}
+
+fn text(calendar: &Component) -> String {
+    calendar.to_string().replace("\r\n ", "").replace('\r', "")
+}
+
+fn edited(calendar: &Component, from: &str, to: &str) -> Component {
+    assert!(text(calendar).contains(from), "{from} is not in {calendar}");
+    parse(text(calendar).replace(from, to).as_bytes()).unwrap()
+}
+
+fn message(method: &str, parts: &[&str]) -> Component {
+    edited(&calendar(parts), "VERSION:2.0", &format!("METHOD:{method}"))
+}
+
+fn address(name: &str) -> String {
+    format!("{name}@{}.test", if name == "eve" { "b" } else { "a" })
+}
+
+/// Ann organizes. Eve is outside, and gets mail; all others are colleagues.
+#[derive(Default)]
+struct World {
+    copies: BTreeMap<String, Component>,
+    merges_answers: bool,
+    /// The messages of the last write.
+    sent: Vec<(Notice, Component)>,
+    refreshes: usize,
+}
+
+impl World {
+    fn with(parts: &[&str]) -> Self {
+        let mut world = Self::default();
+        world.put("ann", Some(calendar(parts))).unwrap();
+        world
+    }
+
+    /// Returns the methods and recipients of the messages.
+    fn put(&mut self, name: &str, new: Option<Component>) -> Result<String, Forbidden> {
+        let planned = plan(&Write {
+            old: self.copies.get(name),
+            new: new.as_ref(),
+            owner: &Addresses::new([address(name)]),
+            sent_by: None,
+            merges_answers: self.merges_answers,
+            sends_reply: true,
+            now_ms: NOW_MS,
+        })?;
+        match planned.rewritten.or(new) {
+            Some(copy) => self.copies.insert(name.to_owned(), copy),
+            None => self.copies.remove(name),
+        };
+        self.sent.clear();
+        if let Some(dispatch) = planned.dispatch {
+            self.deliver(name, &dispatch);
+        }
+        let line =
+            |(notice, _): &(Notice, _)| format!("{} {}", notice.method.name(), notice.recipients.join(" "));
+        Ok(self
+            .sent
+            .iter()
+            .map(line)
+            .collect::<Vec<_>>()
+            .join(", ")
+            .replace("@a.test", "")
+            .replace("@b.test", ""))
+    }
+
+    fn deliver(&mut self, from: &str, dispatch: &Dispatch) {
+        let messages = dispatch.messages();
+        for notice in &dispatch.notices {
+            let mail = messages.of_notice(notice).unwrap();
+            for to in &notice.recipients {
+                let name = to.split('@').next().unwrap();
+                let _ = match name == "eve" || from == "eve" {
+                    true => self.receive(from, name, &mail, Origin::Mail),
+                    false => {
+                        let whole = messages.whole_request(std::slice::from_ref(to));
+                        self.receive(from, name, whole.as_ref().unwrap_or(&mail), Origin::Colleague)
+                    }
+                };
+            }
+            self.sent.push((notice.clone(), mail));
+        }
+        self.refreshes += usize::from(dispatch.refreshes);
+        for to in messages.invited().filter(|to| dispatch.refreshes && to.starts_with("bob")) {
+            let _ = self.receive(
+                from,
+                "bob",
+                &messages.whole_request(&[to.to_owned()]).unwrap(),
+                Origin::Refresh,
+            );
+        }
+    }
+
+    fn receive(&mut self, from: &str, to: &str, message: &Component, origin: Origin) -> Result<(), Refusal> {
+        let applied = receive(&Received {
+            stored: self.copies.get(to),
+            message,
+            sender: &Addresses::new([address(from)]),
+            recipient: &Addresses::new([address(to)]),
+            via: (from == "mem" || to == "mem").then_some("team@a.test"),
+            origin,
+            now_ms: NOW_MS,
+        })?;
+        crate::Object::accept(applied.object.to_string().as_bytes()).unwrap();
+        self.copies.insert(to.to_owned(), applied.object);
+        if let Some(dispatch) = applied.dispatch {
+            assert!(dispatch.notices.is_empty());
+            self.deliver(to, &dispatch);
+        }
+        Ok(())
+    }
+
+    fn edit(&mut self, name: &str, from: &str, to: &str) -> Result<String, Forbidden> {
+        self.put(name, Some(edited(&self.copies[name], from, to)))
+    }
+
+    fn add(&mut self, name: &str, lines: &str) -> String {
+        let mut copy = self.copies[name].clone();
+        copy.components.extend(calendar(&[lines]).components);
+        self.put(name, Some(copy)).unwrap()
+    }
+
+    fn answer(&mut self, name: &str, answer: &str) -> String {
+        let mut copy = self.copies[name].clone();
+        let series = copy.children_mut("VEVENT").next().unwrap();
+        part::attendee_mut(series, &address(name)).unwrap().set_parameter("PARTSTAT", answer);
+        self.put(name, Some(copy)).unwrap()
+    }
+
+    /// Returns the answers of `name` in each part of the copy of `owner`.
+    fn answers(&self, owner: &str, name: &str) -> Vec<&'static str> {
+        let parts = self.copies[owner].children("VEVENT");
+        parts.filter_map(|part| part::attendee(part, &address(name))).map(part::answer_of).collect()
+    }
+
+    fn text(&self, name: &str) -> String {
+        text(&self.copies[name])
+    }
+}
+
+#[test]
+fn invitation_has_zone_and_nothing_personal() {
+    let personal = "CATEGORIES:secret\nX-MOZ-LASTACK:secret\nBEGIN:VALARM\nDESCRIPTION:secret\nEND:VALARM\n";
+    let client = "ATTENDEE;SCHEDULE-AGENT=CLIENT:mailto:cat@a.test\nATTENDEE:mailto:ann@a.test\n";
+    let world = World::with(&[&format!("{BOB}{EVE}{client}{personal}")]);
+    let [(notice, message)] = &world.sent[..] else { panic!("one message") };
+    assert_eq!(notice.recipients, ["bob@a.test", "eve@b.test"]);
+    let message = text(message);
+    assert!(message.contains("METHOD:REQUEST") && message.contains("TZID:Europe/Berlin"), "{message}");
+    assert!(!message.contains("secret") && !message.contains("SCHEDULE-"), "{message}");
+    assert_eq!(world.text("ann").matches("SCHEDULE-STATUS=1.0").count(), 2);
+    assert!(!world.text("bob").contains("METHOD"));
+}
+
+#[test]
+fn respelled_meeting_sends_nothing() {
+    let mut world = World::with(&[&format!("{WEEKLY}{BOB}")]);
+    for (from, to) in [
+        ("DURATION:PT1H", "DTEND:20270104T090000Z"),
+        ("FREQ=WEEKLY;COUNT=10", "FREQ=WEEKLY;INTERVAL=1;BYDAY=MO;UNTIL=20270308T080000Z"),
+        ("Europe/Berlin:", "Europe/Paris:"),
+        ("SUMMARY:Plan", "SUMMARY;LANGUAGE=en:Plan \nSTATUS:CONFIRMED\nLOCATION:\nX-MOZ-GENERATION:2"),
+        ("mailto:bob", "MAILTO:Bob"),
+    ] {
+        assert_eq!(world.edit("ann", from, to).as_deref(), Ok(""), "{to}");
+        assert_eq!(world.edit("bob", from, to).as_deref(), Ok(""), "{to}");
+    }
+}
+
+#[test]
+fn move_resets_answers_and_keeps_alarms() {
+    let mut world = World::with(&[&format!("{BOB}{EVE}")]);
+    for name in ["bob", "eve"] {
+        world.edit(name, "END:VEVENT", "BEGIN:VALARM\nTRIGGER:-PT7M\nEND:VALARM\nEND:VEVENT").unwrap();
+        assert_eq!(world.answer(name, "ACCEPTED"), "REPLY ann");
+    }
+    let late = world.sent[0].1.clone();
+    assert_eq!(world.answers("bob", "eve"), ["ACCEPTED"]);
+    assert_eq!(world.edit("ann", "Plan", "Review").unwrap(), "REQUEST bob eve");
+    assert_eq!([world.answers("bob", "bob"), world.answers("eve", "eve")], [["ACCEPTED"]; 2]);
+    assert_eq!(world.edit("ann", "T090000", "T100000").unwrap(), "REQUEST bob eve");
+    for name in ["bob", "eve"] {
+        assert_eq!([world.answers("ann", name), world.answers(name, name)], [["NEEDS-ACTION"]; 2]);
+        assert!(["-PT7M", "SEQUENCE:1", "Review"].iter().all(|part| world.text(name).contains(part)));
+    }
+    assert_eq!(world.receive("eve", "ann", &late, Origin::Mail), Err(Refusal::Outdated));
+}
+
+#[test]
+fn shortened_series_keeps_answers() {
+    let mut world = World::with(&[&format!("{WEEKLY}{BOB}")]);
+    world.answer("bob", "ACCEPTED");
+    assert_eq!(world.edit("ann", "COUNT=10", "UNTIL=20270201T000000Z").unwrap(), "REQUEST bob");
+    assert_eq!([world.answers("ann", "bob"), world.answers("bob", "bob")], [["ACCEPTED"]; 2]);
+    world.edit("ann", "UNTIL=20270201", "UNTIL=20270301").unwrap();
+    assert_eq!([world.answers("ann", "bob"), world.answers("bob", "bob")], [["NEEDS-ACTION"]; 2]);
+}
+
+#[test]
+fn moved_occurrence_is_sent_alone() {
+    let mut world = World::with(&[&format!("{WEEKLY}{BOB}{EVE}")]);
+    world.answer("eve", "ACCEPTED");
+    let accepted = EVE.replace(":mailto", ";PARTSTAT=ACCEPTED:mailto");
+    assert_eq!(
+        world.add("ann", &format!("{SECOND}DTSTART:20270112T080000Z\n{BOB}{accepted}")),
+        "REQUEST bob eve"
+    );
+    assert!(!text(&world.sent[0].1).contains("FREQ=WEEKLY"));
+    assert_eq!([world.answers("ann", "eve"), world.answers("eve", "eve")], [["ACCEPTED", "NEEDS-ACTION"]; 2]);
+    // Outlook and Google then send the series without that occurrence.
+    let series = message("REQUEST", &[&format!("DTSTAMP:20270102T000000Z\nLOCATION:Hall\n{WEEKLY}{EVE}")]);
+    world.receive("ann", "eve", &series, Origin::Mail).unwrap();
+    assert!(world.text("eve").contains("20270112T080000Z") && world.text("eve").contains("Hall"));
+}
+
+#[test]
+fn attendees_see_only_their_occurrences() {
+    let world = World::with(&[&format!("{WEEKLY}{BOB}"), &format!("{SECOND}LOCATION:Hall\n{EVE}")]);
+    assert!(world.text("bob").contains("EXDATE;TZID=Europe/Berlin:20270111T090000"));
+    assert!(!world.text("bob").contains("Hall") && !world.text("eve").contains("FREQ=WEEKLY"));
+}
+
+#[test]
+fn excluded_occurrence_is_cancelled() {
+    let mut world = World::with(&[&format!("{WEEKLY}{BOB}{EVE}")]);
+    let request = world.sent[0].1.clone();
+    assert_eq!(world.edit("ann", "COUNT=10", "COUNT=10\nEXDATE:20270111T080000Z").unwrap(), "CANCEL bob eve");
+    let cancel = world.sent[0].1.clone();
+    assert!(text(&cancel).contains("RECURRENCE-ID;TZID=Europe/Berlin:20270111T090000"));
+    assert!(world.text("bob").contains("EXDATE"));
+    assert_eq!(world.text("eve").matches("STATUS:CANCELLED").count(), 1);
+    assert_eq!(world.receive("ann", "eve", &cancel, Origin::Mail), Err(Refusal::Unchanged));
+    let _ = world.receive("ann", "eve", &request, Origin::Mail);
+    assert_eq!(world.text("eve").matches("STATUS:CANCELLED").count(), 1);
+    // Eve's series still has the SEQUENCE of the invitation.
+    world.answer("eve", "TENTATIVE");
+    assert_eq!(world.answers("ann", "eve"), ["TENTATIVE"]);
+}
+
+#[test]
+fn deleted_occurrence_is_declined_and_stays_deleted() {
+    let mut world = World::with(&[&format!("{WEEKLY}{BOB}{EVE}")]);
+    world.answer("bob", "ACCEPTED");
+    assert_eq!(world.edit("bob", "COUNT=10", "COUNT=10\nEXDATE:20270111T080000Z").unwrap(), "REPLY ann");
+    assert_eq!(world.answers("ann", "bob"), ["ACCEPTED", "DECLINED"]);
+    world.answer("eve", "ACCEPTED");
+    assert_eq!(world.answers("ann", "eve"), ["ACCEPTED"; 2]);
+    world.edit("ann", "Plan", "Review").unwrap();
+    assert!(world.text("bob").contains("EXDATE") && !world.text("bob").contains("RECURRENCE-ID"));
+}
+
+#[test]
+fn removed_attendee_alone_gets_cancellation() {
+    let mut world = World::with(&[&format!("{BOB}{EVE}")]);
+    let request = world.sent[0].1.clone();
+    assert_eq!(world.put("ann", Some(calendar(&[BOB]))).unwrap(), "CANCEL eve");
+    assert!(world.text("eve").contains("STATUS:CANCELLED") && !world.text("bob").contains("eve@"));
+    assert_eq!(world.receive("ann", "eve", &request, Origin::Mail), Err(Refusal::Outdated));
+    assert_eq!(world.put("ann", None).unwrap(), "CANCEL bob");
+    assert!(world.text("bob").contains("STATUS:CANCELLED"));
+    assert_eq!(world.put("bob", None).unwrap(), "");
+}
+
+#[test]
+fn forced_message_is_sent_once() {
+    let mut world = World::with(&[&format!("{BOB}{EVE}")]);
+    assert_eq!(
+        world.edit("ann", ":mailto:eve", ";SCHEDULE-FORCE-SEND=REQUEST:mailto:eve").unwrap(),
+        "REQUEST eve"
+    );
+    assert!(!world.text("ann").contains("FORCE"));
+}
+
+#[test]
+fn write_with_schedule_tag_keeps_newer_answers() {
+    let mut world = World::with(&[&format!("{WEEKLY}{BOB}ATTENDEE:mailto:team@a.test\n")]);
+    let read = world.copies["ann"].clone();
+    world.receive("ann", "mem", &world.sent[0].1.clone(), Origin::Colleague).unwrap();
+    world.answer("mem", "ACCEPTED");
+    world.add("bob", &format!("{SECOND}ATTENDEE;PARTSTAT=DECLINED:mailto:bob@a.test\n"));
+    world.merges_answers = true;
+    assert_eq!(world.put("ann", Some(read)).unwrap(), "");
+    assert_eq!(world.answers("ann", "bob"), ["NEEDS-ACTION", "DECLINED"]);
+    assert_eq!(world.answers("ann", "mem"), ["ACCEPTED"; 2]);
+}
+
+#[test]
+fn users_change_only_what_is_theirs() {
+    let mut world = World::with(&["ATTENDEE;PARTSTAT=ACCEPTED:mailto:bob@a.test\n"]);
+    assert_eq!([world.answers("ann", "bob"), world.answers("bob", "bob")], [["NEEDS-ACTION"]; 2]);
+    for (from, to) in [("T090000", "T100000"), ("Plan", "Party"), (":mailto:ann", ":mailto:bob")] {
+        assert_eq!(world.edit("bob", from, to), Err(Forbidden::AttendeeChange), "{to}");
+    }
+}
+
+#[test]
+fn only_answered_outside_invitation_is_declined() {
+    let mut world = World::with(&[&format!("{BOB}{EVE}")]);
+    let copy = world.copies["eve"].clone();
+    assert_eq!(world.put("eve", None).unwrap(), "");
+    assert_eq!(world.put("bob", None).unwrap(), "REPLY ann");
+    world.put("eve", Some(copy)).unwrap();
+    world.answer("eve", "ACCEPTED");
+    assert_eq!(world.put("eve", None).unwrap(), "REPLY ann");
+    let reply = text(&world.sent[0].1);
+    assert!(
+        ["DTSTART", "SUMMARY", "SEQUENCE", "DTSTAMP", "ORGANIZER", "VTIMEZONE"]
+            .iter()
+            .all(|it| reply.contains(it))
+    );
+    assert!(!reply.contains("bob"));
+    assert_eq!(world.answers("ann", "eve"), ["DECLINED"]);
+}
+
+#[test]
+fn forged_messages_change_nothing() {
+    let mut world = World::with(&[&format!("{BOB}{EVE}")]);
+    let cancel = message("CANCEL", &["SEQUENCE:9\n"]);
+    let reply = |name| message("REPLY", &[&format!("ATTENDEE;PARTSTAT=DECLINED:mailto:{}\n", address(name))]);
+    for (from, to, message, refusal) in [
+        ("eve", "bob", cancel.clone(), Refusal::NotOrganizer),
+        ("eve", "bob", edited(&cancel, "ann@a", "eve@b"), Refusal::NotOrganizer),
+        ("ann", "ann", cancel, Refusal::OwnMeeting),
+        ("eve", "ann", reply("bob"), Refusal::NotOwnAnswer),
+        ("cat", "ann", reply("cat"), Refusal::NotInvited),
+        ("eve", "bob", reply("eve"), Refusal::Unknown),
+        ("eve", "ann", edited(&reply("eve"), "UID:m", &format!("{SECOND}UID:m")), Refusal::Unknown),
+        ("eve", "ann", message("COUNTER", &[EVE]), Refusal::Method),
+    ] {
+        assert_eq!(world.receive(from, to, &message, Origin::Mail), Err(refusal), "{message}");
+    }
+}
+
+#[test]
+fn replies_without_organizer_apply_in_order() {
+    let mut world = World::with(&[EVE]);
+    let reply = |answer: &str, day: u8| {
+        let lines = format!("DTSTAMP:2027010{day}T000000Z\nATTENDEE;PARTSTAT={answer}:mailto:eve@b.test\n");
+        edited(&message("REPLY", &[&lines]), "ORGANIZER:mailto:ann@a.test\n", "")
+    };
+    assert_eq!(world.receive("eve", "ann", &reply("ACCEPTED", 3), Origin::Mail), Ok(()));
+    assert_eq!(world.receive("eve", "ann", &reply("ACCEPTED", 3), Origin::Mail), Err(Refusal::Unchanged));
+    assert_eq!(world.receive("eve", "ann", &reply("DECLINED", 2), Origin::Mail), Err(Refusal::Outdated));
+    let mut copy = world.copies["ann"].clone();
+    assert!(!record_deliveries(&mut copy, &[(address("eve"), Delivery::Sent)].into()));
+    assert!(text(&copy).contains("SCHEDULE-STATUS=2.0"));
+}
+
+#[test]
+fn cancellation_of_following_occurrences_ends_rule() {
+    let mut world = World::with(&[&format!("{WEEKLY}{EVE}")]);
+    let cancel = message("CANCEL", &["RECURRENCE-ID;RANGE=THISANDFUTURE:20270111T080000Z\nSEQUENCE:1\n"]);
+    world.receive("ann", "eve", &cancel, Origin::Mail).unwrap();
+    assert!(world.text("eve").contains("RRULE:FREQ=WEEKLY;UNTIL=20270111T075959Z"));
+}
+
+#[test]
+fn room_answers_each_part() {
+    let mut world = World::with(&[&format!("{WEEKLY}{BOB}"), &format!("{SECOND}{BOB}")]);
+    let planned =
+        answer(&world.copies["bob"], &Addresses::new([address("bob")]), &BTreeSet::from([None]), NOW_MS);
+    world.deliver("bob", &planned.dispatch.unwrap());
+    assert_eq!(world.answers("ann", "bob"), ["DECLINED", "ACCEPTED"]);
+}
+
+#[test]
+fn large_meeting_has_linear_costs() {
+    let attendees = |count| (0..count).map(|n| format!("ATTENDEE:mailto:u{n}@a.test\n")).collect::<String>();
+    assert_eq!(
+        World::default().put("ann", Some(calendar(&[&attendees(10_000)]))),
+        Err(Invalid::Attendees.into())
+    );
+    let mut world = World::with(&[&attendees(50)]);
+    assert_eq!(world.sent.len(), 1);
+    (0..50).for_each(|n| drop(world.answer(&format!("u{n}"), "ACCEPTED")));
+    assert_eq!(world.refreshes, 10);
+}

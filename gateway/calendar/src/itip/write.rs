@@ -1,0 +1,126 @@
+//! Decides what a write stores and sends (RFC 6638 §3.2).
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::address::{Addresses, address_of};
+use super::meeting::{Meeting, is_part};
+use super::outgoing::{Forbidden, Planned, Write};
+use super::part::{self, ACCEPTED, DECLINED, PENDING, SCHEDULE_STATUS};
+use super::{attendee, organizer};
+use crate::content::{Component, Property};
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Role {
+    Organizer,
+    Attendee,
+}
+
+fn role(calendar: &Component, owner: &Addresses) -> Option<Role> {
+    let parts = || calendar.components.iter().filter(|child| is_part(child));
+    if owner.contains(&address_of(parts().find_map(|part| part.property("ORGANIZER"))?)) {
+        return Some(Role::Organizer);
+    }
+    parts().any(|part| part::listed(part, owner).is_some()).then_some(Role::Attendee)
+}
+
+/// Returns whether the owner of an object organizes it or attends it (RFC 6638 §3.1).
+pub fn is_scheduling_object(calendar: &Component, owner: &Addresses) -> bool {
+    role(calendar, owner).is_some()
+}
+
+/// Returns what a client's write stores and sends.
+pub fn plan(write: &Write<'_>) -> Result<Planned, Forbidden> {
+    let with_role = |calendar| Some((role(calendar, write.owner)?, Meeting::read(calendar)));
+    // An import can have stored a meeting that a client could not.
+    let old = write.old.and_then(with_role).and_then(|(role, old)| Some((role, old.ok()?)));
+    let Some((role, new)) = write.new.and_then(with_role) else {
+        let dispatch = old.and_then(|(role, old)| match role {
+            Role::Organizer => organizer::remove(&old, write),
+            Role::Attendee => attendee::remove(&old, write),
+        });
+        return Ok(Planned { dispatch, ..Planned::default() });
+    };
+    let mut new = new?;
+    if old.as_ref().is_some_and(|(old_role, _)| *old_role != role) {
+        return Err(Forbidden::AttendeeChange);
+    }
+    let old = old.as_ref().map(|(_, old)| old);
+    let as_written = new.parts.clone();
+    let dispatch = match role {
+        Role::Organizer => organizer::change(old, &mut new, write),
+        Role::Attendee => attendee::change(old, &mut new, write)?,
+    };
+    let rewritten = (new.parts != as_written).then(|| new.into_calendar());
+    Ok(Planned { rewritten, is_scheduling: true, dispatch })
+}
+
+/// Answers for a room: declines the parts in `declined`, and accepts the others. A part is named by its
+/// RECURRENCE-ID in seconds since 1970, and the series by `None`. Declined parts take no time.
+pub fn answer(copy: &Component, room: &Addresses, declined: &BTreeSet<Option<i64>>, now_ms: i64) -> Planned {
+    let Ok(mut meeting) = Meeting::read(copy) else { return Planned::default() };
+    for (id, part) in &mut meeting.parts {
+        let (answer, time) =
+            if declined.contains(id) { (DECLINED, "TRANSPARENT") } else { (ACCEPTED, "OPAQUE") };
+        part.set(Property::new("TRANSP", time));
+        for own in part.all_mut("ATTENDEE").filter(|attendee| room.contains(&address_of(attendee))) {
+            own.set_parameter("PARTSTAT", answer);
+        }
+    }
+    let write = Write {
+        old: None,
+        new: None,
+        owner: room,
+        sent_by: None,
+        merges_answers: false,
+        sends_reply: true,
+        now_ms,
+    };
+    let dispatch = attendee::reply_to_all(&mut meeting, &write);
+    Planned { rewritten: Some(meeting.into_calendar()), is_scheduling: true, dispatch }
+}
+
+/// What has become of a message (RFC 6638 §3.2.9). This enum is stored, so only append variants.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
+pub enum Delivery {
+    /// It is in the recipient's calendar.
+    Delivered,
+    /// It is on its way by mail.
+    Sent,
+    /// The recipient does not exist.
+    UnknownUser,
+    /// The sender may not send it to this recipient.
+    NotAllowed,
+    /// It has failed, and may succeed another time.
+    Failed,
+    /// There is no way to deliver it.
+    Undeliverable,
+}
+
+impl Delivery {
+    fn code(self) -> &'static str {
+        match self {
+            Self::Delivered => "1.2",
+            Self::Sent => "1.1",
+            Self::UnknownUser => "3.7",
+            Self::NotAllowed => "3.8",
+            Self::Failed => "5.1",
+            Self::Undeliverable => "5.2",
+        }
+    }
+}
+
+/// Sets the SCHEDULE-STATUS of recipients in the sender's copy, and returns whether that has changed the copy.
+/// The status of a reply that has arrived meanwhile stays. The schedule tag must stay too.
+pub fn record_deliveries(copy: &mut Component, deliveries: &BTreeMap<String, Delivery>) -> bool {
+    let mut is_changed = false;
+    for user in copy.components.iter_mut().flat_map(|part| &mut part.properties) {
+        let Some(status) = user.parameter(SCHEDULE_STATUS) else { continue };
+        let Some(delivery) = deliveries.get(&address_of(user)) else { continue };
+        // An earlier message may have replaced the pending status.
+        if status == PENDING || (status.starts_with("1.") && *delivery > Delivery::Sent) {
+            user.set_parameter(SCHEDULE_STATUS, delivery.code());
+            is_changed = true;
+        }
+    }
+    is_changed
+}
