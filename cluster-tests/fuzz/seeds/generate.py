@@ -100,6 +100,13 @@ def cards(seeds):
     seeds.add("vcard", (), b'{"members":{"a":true},%b,%b}' % (name, others))
 
 
+def calendars(seeds):
+    text = (HERE / "events.ics").read_text()
+    seeds.add("calendar", (), text.encode("utf-16"))
+    for calendar in re.findall(r"BEGIN:VCALENDAR.*?END:VCALENDAR", text, re.DOTALL):
+        seeds.add("calendar", (), calendar.encode())
+
+
 def noise(seeds):
     source = random.Random(1)
     for number in range(64):
@@ -119,5 +126,6 @@ if __name__ == "__main__":
     dialogues(all_seeds)
     messages(all_seeds)
     cards(all_seeds)
+    calendars(all_seeds)
     noise(all_seeds)
     findings(all_seeds)

@@ -73,3 +73,9 @@ fn vcard_target_accepts_its_seeds() {
     require!(needs::program("python3"));
     replay("vcard", targets::vcard::check);
 }
+
+#[test]
+fn calendar_target_accepts_its_seeds() {
+    require!(needs::program("python3"));
+    replay("calendar", targets::calendar::check);
+}

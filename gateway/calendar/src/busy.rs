@@ -102,7 +102,7 @@ pub fn to_component(range: Range, mut periods: Vec<Period>, now: i64) -> Compone
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::{event, range};
+    use crate::test_samples::{event, range};
 
     fn lines(event_lines: &str) -> Vec<String> {
         let days = range("20270104T093000/20270106");

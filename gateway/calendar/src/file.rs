@@ -7,9 +7,6 @@ use crate::content::{self, Component, Property, Reader};
 use crate::object::{Invalid, Kind, MAX_OBJECT_OCTETS, Object, new_calendar};
 use crate::zone::{self, add_definitions, definition, is_global, used_names};
 
-/// Lines and parameters of one `VCALENDAR` in a file: some hundred thousand events.
-pub const MAX_FILE_ITEMS: usize = 20_000_000;
-
 /// Octets of a `VTIMEZONE`, which is copied into each object that uses it. Real ones have a few thousand.
 const MAX_ZONE_OCTETS: usize = 100_000;
 
@@ -53,7 +50,7 @@ impl File {
     /// Reads a file in UTF-8, UTF-16 or Latin-1. It needs [`content::memory_octets`] of the decoded file.
     pub fn read(octets: &[u8]) -> Self {
         let mut file = Self::default();
-        for calendar in Reader::with_max_items(&content::decode_file(octets), MAX_FILE_ITEMS) {
+        for calendar in Reader::of_file(&content::decode_file(octets)) {
             match calendar {
                 Ok(calendar) if calendar.is("VCALENDAR") && !calendar.has_value("VERSION", "1.0") => {
                     file.add_calendar(calendar);
@@ -237,7 +234,7 @@ fn rename_zones(component: &mut Component, names: &BTreeMap<String, String>) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::samples::{OWN_ZONE, calendar, starts};
+    use crate::test_samples::{OWN_ZONE, calendar, starts};
 
     fn objects(text: &str) -> Vec<Object> {
         File::read(text.as_bytes()).map(Result::unwrap).collect()

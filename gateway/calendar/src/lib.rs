@@ -8,9 +8,9 @@ pub mod itip;
 mod object;
 pub mod query;
 mod rule;
-#[cfg(test)]
-mod samples;
 mod steps;
+#[cfg(test)]
+mod test_samples;
 pub mod time;
 pub mod zone;
 

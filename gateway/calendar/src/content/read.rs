@@ -11,6 +11,9 @@ pub const MAX_DEPTH: usize = 8;
 /// Lines, parameters and parameter values of one object, together. Bounds the memory of its tree.
 pub const MAX_ITEMS: usize = 400_000;
 
+/// A file may have more than [`MAX_ITEMS`], if each has so many octets on average. Real ones have more.
+const FILE_OCTETS_PER_ITEM: usize = 8;
+
 /// Memory for one item, without its text: its structure, the spare room in its list, and small allocations.
 const ITEM_OCTETS: usize = 256;
 
@@ -44,14 +47,18 @@ pub fn parse(octets: &[u8]) -> Result<Component, Error> {
     if reader.next().is_some() { Err(Error::Several) } else { Ok(component) }
 }
 
-/// Returns how much memory to reserve for the trees of `octets`, if they are read without a limit on items.
+/// Returns how much memory to reserve for what [`parse`] or [`Reader::of_file`] makes of `octets`.
 pub fn memory_octets(octets: &[u8]) -> usize {
     let starts_item = |pair: &&[u8]| match pair {
-        [b'\r' | b'\n', next] => !next.is_ascii_whitespace(),
-        [first, next] => *first != b'\\' && matches!(next, b';' | b',' | b'='),
-        _ => false,
+        [b'\r' | b'\n', b' ' | b'\t' | b'\r' | b'\n'] => false,
+        _ => matches!(pair[0], b'\r' | b'\n' | b';' | b',' | b'='),
     };
-    (octets.windows(2).filter(starts_item).count() + 1) * ITEM_OCTETS + 3 * octets.len()
+    let items = octets.windows(2).filter(starts_item).count() + 1;
+    items.min(file_items(octets)) * ITEM_OCTETS + 3 * octets.len()
+}
+
+fn file_items(octets: &[u8]) -> usize {
+    MAX_ITEMS.max(octets.len() / FILE_OCTETS_PER_ITEM)
 }
 
 /// Yields the outermost components of a file. After an error it goes on with the next one of the same name.
@@ -61,6 +68,8 @@ pub struct Reader<'a> {
     /// The number of the line that `rest` begins with.
     line: usize,
     max_items: usize,
+    /// Whether each component lowers `max_items` for those that follow.
+    shares_items: bool,
     /// After an error, the name of the component to go on with.
     resume_at: Option<String>,
 }
@@ -68,12 +77,13 @@ pub struct Reader<'a> {
 impl<'a> Reader<'a> {
     /// Reads components of at most [`MAX_ITEMS`] each.
     pub fn new(octets: &'a [u8]) -> Self {
-        Self::with_max_items(octets, MAX_ITEMS)
+        Self { rest: octets, line: 1, max_items: MAX_ITEMS, shares_items: false, resume_at: None }
     }
 
-    /// Reads components with another limit, for a file that has a whole calendar in one.
-    pub fn with_max_items(octets: &'a [u8], max_items: usize) -> Self {
-        Self { rest: octets, line: 1, max_items, resume_at: None }
+    /// Reads components that are all kept, and can each be a whole calendar. They share one limit, which grows
+    /// with the file.
+    pub fn of_file(octets: &'a [u8]) -> Self {
+        Self { max_items: file_items(octets), shares_items: true, ..Self::new(octets) }
     }
 
     /// Takes a line as it stands in the file.
@@ -132,7 +142,10 @@ impl<'a> Reader<'a> {
                     if !component_name(&property).is_some_and(|name| open.0.is(name)) {
                         break;
                     }
-                    let Some(parent) = parents.pop() else { return Ok(open.0) };
+                    let Some(parent) = parents.pop() else {
+                        self.max_items = if self.shares_items { items_left } else { self.max_items };
+                        return Ok(open.0);
+                    };
                     let (closed, _) = std::mem::replace(&mut open, parent);
                     open.0.components.push(closed);
                 }

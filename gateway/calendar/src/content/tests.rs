@@ -46,8 +46,15 @@ fn broken_structure_is_refused() {
     assert_eq!(parse(b"BEGIN:A\nwhat\nEND:A"), Err(Error::Line(2)));
     assert_eq!(parse(b"BEGIN:A\nEND:A\nBEGIN:A\nEND:A"), Err(Error::Several));
     assert_eq!(parse(format!("BEGIN:A\n{}", "BEGIN:B\n".repeat(10_000)).as_bytes()), Err(Error::TooDeep));
-    let mut reader = Reader::with_max_items(b"BEGIN:A\nB;C=,,,,,,,,,,:\nEND:A", 10);
-    assert_eq!(reader.next(), Some(Err(Error::TooLarge)));
+}
+
+#[test]
+fn items_are_limited_in_objects_and_files() {
+    let component = |items| format!("BEGIN:A\nB;C={}:\nEND:A\n", ",".repeat(items));
+    assert_eq!(parse(component(MAX_ITEMS).as_bytes()), Err(Error::TooLarge));
+    let file = component(MAX_ITEMS / 2).repeat(2);
+    assert_eq!(Reader::new(file.as_bytes()).flatten().count(), 2);
+    assert_eq!(Reader::of_file(file.as_bytes()).nth(1), Some(Err(Error::TooLarge)));
 }
 
 #[test]

@@ -14,7 +14,10 @@ impl Object {
         if let Some(item) = self.items.get(&Some(self.key(id))) {
             return Ok(Some(self.component(item).clone()));
         }
-        Ok(self.occurrence(id, context)?.map(|occurrence| self.instance(&occurrence)))
+        let Some(mut occurrence) = self.occurrence(id, context)? else { return Ok(None) };
+        // Without it, the result would be a second series of an object that does not repeat.
+        occurrence.recurrence_id.get_or_insert_with(|| self.in_series_form(id));
+        Ok(Some(self.instance(&occurrence)))
     }
 
     /// Returns a component that describes this occurrence alone: with its times, and without rules.

@@ -4,8 +4,8 @@ use proptest::prelude::*;
 
 use super::*;
 use crate::content::Component;
-use crate::samples::{calendar, event, object, range, starts, time};
 use crate::steps::TooComplex;
+use crate::test_samples::{calendar, event, object, range, starts, time};
 use crate::time::{DAY, Range};
 use crate::zone::Zone;
 
@@ -23,6 +23,11 @@ fn each_refusal_names_its_precondition() {
         (part("END:VEVENT|BEGIN:VEVENT|UID:a"), "valid-calendar-object-resource"),
         (part("") + "|BEGIN:VTODO|UID:a|END:VTODO", "valid-calendar-object-resource"),
         (part("") + "|METHOD:REQUEST", "valid-calendar-object-resource"),
+        (part(&"RRULE:FREQ=DAILY|".repeat(9)), "valid-calendar-data"),
+        (
+            part(&String::from_iter((0..65).map(|n| format!("X-A;TZID={n}:|")))),
+            "valid-calendar-object-resource",
+        ),
         (part("RRULE:FREQ=SECONDLY"), "max-instances"),
         (part(&"ATTENDEE:mailto:a@x|".repeat(10_000)), "max-attendees-per-instance"),
         (part(&"X".repeat(MAX_OBJECT_OCTETS)), "max-resource-size"),
@@ -105,6 +110,8 @@ fn exception_is_made_only_for_an_occurrence() {
     for id in ["20270328T080000Z", "20270329T070000Z", "20270325T080000Z"] {
         assert_eq!(exception(&series, id), None, "{id}");
     }
+    let only = exception(&event("DTSTART:20270104"), "20270104").unwrap();
+    assert_eq!(only.value("RECURRENCE-ID"), Some("20270104"));
     let task = exception(&object("VTODO", "DUE;VALUE=DATE:20270104|RRULE:FREQ=WEEKLY"), "20270111").unwrap();
     assert_eq!((task.value("DUE"), task.value("DTSTART")), (Some("20270111"), None));
 }

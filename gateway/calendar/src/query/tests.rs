@@ -2,8 +2,8 @@
 
 use super::*;
 use crate::object::{Context, Kind, Object};
-use crate::samples::{event, object, range};
 use crate::steps::TooComplex;
+use crate::test_samples::{event, object, range};
 
 fn named(name: &str) -> ComponentFilter {
     ComponentFilter { name: name.into(), ..Default::default() }

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::content::Property;
-use crate::samples::{OWN_ZONE, calendar, event, starts, time};
+use crate::test_samples::{OWN_ZONE, calendar, event, starts, time};
 use crate::time::{DAY, Time};
 
 fn utc(zone: &Zone, local: &str) -> String {

@@ -1,0 +1,58 @@
+//! An iCalendar file.
+
+use sterna_gateway_calendar::file::{File, Joiner};
+use sterna_gateway_calendar::query::{ComponentFilter, Recurrence, Retrieval};
+use sterna_gateway_calendar::time::{DAY, Range};
+use sterna_gateway_calendar::zone::Zone;
+use sterna_gateway_calendar::{Context, Object, busy, content};
+
+use crate::memory::bounded;
+
+/// Memory that the limits on steps and on expansions allow for any input, in octets.
+const FIXED_OCTETS: usize = 48 << 20;
+
+/// Two months in 2027 in which the clocks change.
+const SPRING: Range = Range { start: 20_880 * DAY, end: 20_940 * DAY };
+
+/// Panics if an input violates an invariant.
+pub fn check(input: &[u8]) {
+    if let Ok(tree) = bounded(4096 + 2 * content::memory_octets(input), || content::parse(input)) {
+        let written = tree.to_string();
+        assert_eq!(content::parse(written.as_bytes()).expect("one component").to_string(), written);
+    }
+    bounded(FIXED_OCTETS + 8 * content::memory_octets(input), || {
+        if let Ok(object) = Object::parse(input) {
+            ask(&object);
+        }
+        let mut joiner = Joiner::default();
+        let mut text = joiner.begin(None);
+        for object in File::read(input).flatten() {
+            text += &joiner.add(object.into_calendar());
+        }
+        text += joiner.end();
+        content::parse(text.as_bytes()).expect("one calendar");
+    });
+}
+
+fn ask(object: &Object) {
+    let mut context = Context::new(Zone::named("Pacific/Auckland").expect("a known zone"));
+    let view = object.private_view().expect("a view of each object");
+    if let Ok(occurrences) = object.occurrences(SPRING, &mut context) {
+        assert!(occurrences.is_empty() || object.span().is_some_and(|span| span.overlaps(SPRING)));
+        assert!(!view.searchable_text().contains('@'), "a view names no one");
+        if let Some(id) = occurrences.last().and_then(|last| last.recurrence_id.as_ref()) {
+            assert_ne!(object.exception(id, &mut context), Ok(None), "each occurrence is found by its id");
+        }
+    }
+    for period in busy::periods(object, SPRING, &|_| true, &mut context) {
+        assert_eq!(period.range.within(SPRING), period.range);
+    }
+    for recurrence in [Recurrence::Expand(SPRING), Recurrence::Limit(SPRING)] {
+        let _ = Retrieval { recurrence, ..Default::default() }.apply(object, &mut context);
+    }
+    let mut filter = ComponentFilter { name: "VALARM".into(), range: Some(SPRING), ..Default::default() };
+    for name in [object.kind().name(), "VCALENDAR"] {
+        filter = ComponentFilter { name: name.into(), components: vec![filter], ..Default::default() };
+    }
+    filter.matches(object, &mut context);
+}
