@@ -3,7 +3,7 @@
 
 use super::text::decode;
 use super::tree::{Component, Parameter, Property};
-use super::write::is_in_name;
+use super::write::{is_allowed, is_in_name};
 
 /// Levels of components. The standards need four, and code that walks the tree is recursive.
 pub const MAX_DEPTH: usize = 8;
@@ -234,9 +234,10 @@ fn read_head<'a>(line: &'a [u8], items_left: &mut usize) -> Option<(Property, &'
             let (value, after) = take_parameter_value(after);
             rest = after;
             *items_left = items_left.checked_sub(1)?;
-            values.push(decode_carets(&decode(value, None)));
+            values.push(decode_carets(&decode(value, None).replace(|c| !is_allowed(c), "")));
         }
-        let name = decode(name, None).trim().to_ascii_uppercase();
+        // Without what the writer drops, so that writing does not change what a parameter means.
+        let name = decode(name, None).replace(|c| !is_in_name(c), "").to_ascii_uppercase();
         if !name.is_empty() {
             property.parameters.push(Parameter { name, values });
         }

@@ -25,6 +25,7 @@ fn sloppy_lines_are_read() {
     let text = b"\xef\xbb\xbfbegin:vcard\n\nfn:J\xc3\r\r\n \xb6rg\x0b\rNOTE:one\nand at 10:00\nORG:K\xf6ln\nend:VCARD \n\0";
     let expected = "BEGIN:VCARD\r\nFN:Jörg\r\nNOTE:one\\nand at 10:00\r\nORG:Köln\r\nEND:VCARD\r\n";
     assert_eq!(parse(text).unwrap().to_string(), expected);
+    assert_eq!(card(b"A;CHAR SET=x;ENCODING=QUOTED\x01-PRINTABLE:=41"), card(b"A:A"));
     assert_eq!(card(b"A;CN=\"Al\" B;;X=\":c").properties[0].parameter("CN"), Some("\"Al\" B"));
 }
 

@@ -40,6 +40,9 @@ pub(crate) struct Rule {
 impl Rule {
     /// Returns `None` for a rule that is malformed, or that needs RFC 7529. Unknown parts are ignored.
     pub(crate) fn parse(text: &str) -> Option<Self> {
+        if text.contains("\\n") {
+            return None;
+        }
         let mut rule = Self { interval: 1, ..Self::default() };
         let mut frequency = None;
         // Some programs escape the value as if it were text, or put spaces after commas.

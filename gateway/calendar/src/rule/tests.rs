@@ -94,9 +94,14 @@ fn rule_that_never_matches_ends() {
 
 #[test]
 fn malformed_rules_are_refused() {
-    for rule in
-        ["COUNT=2", "FREQ=OFTEN", "FREQ=DAILY;BYDAY=é", "FREQ=DAILY;BYMONTH=13", "RSCALE=CHINESE;FREQ=DAILY"]
-    {
+    for rule in [
+        "COUNT=2",
+        "FREQ=OFTEN",
+        "FREQ=DAILY;CO\\nUNT=2",
+        "FREQ=DAILY;BYDAY=é",
+        "FREQ=DAILY;BYMONTH=13",
+        "RSCALE=CHINESE;FREQ=DAILY",
+    ] {
         assert!(Rule::parse(rule).is_none(), "{rule}");
     }
     assert!(
