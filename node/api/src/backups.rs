@@ -130,6 +130,12 @@ pub struct RestoredView {
     /// Messages that were left out because they were recalled.
     #[serde(default)]
     pub recalled: u64,
+    /// Events, tasks and contacts restored.
+    #[serde(default)]
+    pub objects_restored: u64,
+    /// Those that cannot be read in the backup, or for which the account has no room.
+    #[serde(default)]
+    pub objects_failed: u64,
     /// The mailboxes.
     pub mailboxes: Vec<RestoredMailboxView>,
 }

@@ -169,7 +169,9 @@ impl HomeEdit<'_> {
     async fn claim(&mut self, lane: Lane) -> Result<Option<Task>> {
         let account = self.account.id;
         let row = SCHEDULING_LANES.at(account, lane);
-        if !row.exists(self.home.tx).await? && !(lane == Lane::Incoming && self.adopt_note().await?) {
+        let has_task =
+            row.exists(self.home.tx).await? || (lane == Lane::Incoming && self.adopt_note().await?);
+        if !has_task {
             return Ok(None);
         }
         let mut state = row.get(self.home.tx).await?.unwrap_or_default();

@@ -28,6 +28,15 @@ pub struct RestoredHome {
     pub failed: u64,
 }
 
+/// An object in a backup.
+struct Saved {
+    object: Object,
+    /// `None` if they cannot be read.
+    octets: Option<Bytes>,
+    /// The number of collections of its kind that have its UID.
+    copies: usize,
+}
+
 #[boxed]
 impl GroupwareStore {
     /// Adds what the account `old` has in `backup` to `account`, without regard to its quota. Safe to repeat.
@@ -47,9 +56,9 @@ impl GroupwareStore {
                     };
                 let mut after = 0;
                 loop {
-                    let batch = backup.next_batch(old, collection.id, after).await?;
-                    let Some((last, _)) = batch.last() else { break };
-                    after = last.sequence;
+                    let batch = backup.next_batch(old, collection, after).await?;
+                    let Some(last) = batch.last() else { break };
+                    after = last.object.sequence;
                     let edit = self.edit();
                     let add = async |tx: &mut Transaction| {
                         edit.open(tx, account).await?.add_missing(target, &batch, totals).await
@@ -61,18 +70,18 @@ impl GroupwareStore {
         self.restore_memories(backup, old, account).await.map(|()| totals)
     }
 
-    /// Returns the next objects of a collection, with their octets if those can be read.
+    /// Returns the next objects of a collection.
     async fn next_batch(
         &self,
         account: AccountId,
-        collection: CollectionId,
+        collection: &Collection,
         after: u64,
-    ) -> Result<Vec<(Object, Option<Bytes>)>> {
+    ) -> Result<Vec<Saved>> {
         let mut tx = self.begin();
         let mut home = self.open(&mut tx, account).await?;
         let mut batch = Vec::new();
         let mut octets = 0;
-        for object in home.objects_after(collection, after, RESTORED_OBJECTS).await? {
+        for object in home.objects_after(collection.id, after, RESTORED_OBJECTS).await? {
             octets += object.size_octets;
             if octets > RESTORED_OCTETS && !batch.is_empty() {
                 break;
@@ -81,7 +90,8 @@ impl GroupwareStore {
                 Err(Error::Corrupt(_)) => None,
                 content => content?,
             };
-            batch.push((object, content));
+            let copies = home.objects_with_uid(collection.kind, &object.attributes.uid).await?.len();
+            batch.push(Saved { object, octets: content, copies });
         }
         Ok(batch)
     }
@@ -130,11 +140,11 @@ impl HomeEdit<'_> {
     async fn add_missing(
         &mut self,
         collection: CollectionId,
-        batch: &[(Object, Option<Bytes>)],
+        batch: &[Saved],
         mut totals: RestoredHome,
     ) -> Result<RestoredHome> {
-        for (object, octets) in batch {
-            if self.has_or_refuses(collection, object).await? {
+        for saved @ Saved { object, octets, .. } in batch {
+            if self.has_or_refuses(collection, saved).await? {
                 totals.present += 1;
                 continue;
             }
@@ -154,13 +164,18 @@ impl HomeEdit<'_> {
     }
 
     /// Returns whether the account has an object of a backup, wherever it has moved, or has seen it cancelled.
-    async fn has_or_refuses(&mut self, collection: CollectionId, object: &Object) -> Result<bool> {
+    async fn has_or_refuses(&mut self, collection: CollectionId, saved: &Saved) -> Result<bool> {
+        let Saved { object, copies, .. } = saved;
         let attributes = &object.attributes;
-        let same = match attributes.uid.is_empty() {
-            true => self.object_named(collection, &attributes.name).await?,
-            false => self.object_with_uid(collection, &attributes.uid).await?,
+        let is_present = if attributes.uid.is_empty() {
+            self.object_named(collection, &attributes.name).await?.is_some()
+        } else {
+            // Many clients move an object by deleting it and writing it anew.
+            let kind = self.record_of(collection)?.kind;
+            let same = self.objects_with_uid(kind, &attributes.uid).await?;
+            same.len() >= (*copies).max(1) || same.iter().any(|one| one.collection == collection)
         };
-        Ok(same.is_some()
+        Ok(is_present
             || self.object(object.id).await?.is_some()
             || self.memory(&attributes.uid).await?.is_some_and(|memory| memory.cancels(attributes)))
     }

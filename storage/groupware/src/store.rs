@@ -7,7 +7,7 @@ use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_types::{AccountId, ClusterKey, Error, Result, Timestamp, boxed};
 
 use crate::home::{Home, HomeEdit};
-use crate::tables::{COLLECTIONS, GROUPWARE_KEYS, TABLES};
+use crate::tables::{COLLECTIONS, GROUPWARE_HOMES, GROUPWARE_KEYS, TABLES};
 
 /// Stores calendars and address books in the database of the mail store. It has no state, and is cheap to create.
 #[derive(Clone)]
@@ -47,6 +47,11 @@ impl GroupwareStore {
     pub async fn is_used(&self, account: AccountId) -> Result<bool> {
         let first = PageOptions::pairs(1);
         Ok(!self.begin().page(&COLLECTIONS.of(account).range(), first).await?.pairs.is_empty())
+    }
+
+    /// Returns whether anything was ever stored for the account.
+    pub async fn has_data(&self, account: AccountId) -> Result<bool> {
+        GROUPWARE_HOMES.at(account).exists(&mut self.begin()).await
     }
 
     /// Prepares one commit.

@@ -8,7 +8,7 @@ use sterna_gateway_delivery::backup_mx::{MergedQueue, merge_mail};
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_bodies::objects::ExpectedOwner;
 use sterna_storage_kv::merge::Unmerged;
-use sterna_storage_transfer::standby::{FormerPrimary, MergedMailbox, Refill, refill};
+use sterna_storage_transfer::standby::{FormerPrimary, MergedMailbox, Refill, merge_groupware, refill};
 use sterna_storage_types::{Address, Error, Result, boxed};
 use tokio::sync::Mutex;
 
@@ -124,7 +124,8 @@ impl RegionMerge {
         let bucket = body_storage::open_former(config, data, owner).await?;
         let key = crate::keys::key_file::for_reading(data, &stores.cluster_key);
         let former = FormerPrimary::open(node.databases.clone(), bucket, key, &stores.mail).await?;
-        let mut report = MergeReport::default();
+        let unmerged = merge_groupware(&former, &stores.groupware(), &stores.directory, is_dry_run).await?;
+        let mut report = MergeReport { unmerged, ..MergeReport::default() };
         if !is_dry_run {
             report.objects = Box::pin(refill(&former, &stores.mail_db, &stores.bodies)).await?;
         }

@@ -278,6 +278,7 @@ impl BackupService {
             directory,
             mail,
             bodies,
+            groupware: &self.0.stores.groupware(),
             spam,
             databases: &databases,
             tables: &ALL_TABLES,

@@ -197,6 +197,15 @@ impl ApiCommands {
                 .say("Its mail filter is inactive, because it may forward mail and was changed since.")?;
         }
         self.output.table(&field!(report, mailboxes).items(), RESTORED_COLUMNS)?;
+        let objects: u64 = field!(report, objects_restored).or_default();
+        if objects > 0 {
+            self.output.say(format!("{objects} events, tasks and contacts restored"))?;
+        }
+        let failed: u64 = field!(report, objects_failed).or_default();
+        if failed > 0 {
+            self.output
+                .warn(format!("{failed} events, tasks and contacts are damaged or exceed a limit."))?;
+        }
         let count = shown!(report, restored);
         let source = source_name(at, field!(report, restore_point).or_default());
         Ok(self.output.say(format!("{count} messages restored from {source}"))?)

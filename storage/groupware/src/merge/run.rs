@@ -43,22 +43,10 @@ impl Home<'_> {
 
 #[boxed]
 impl GroupwareStore {
-    /// Returns whether the account `old` of a former primary region has changes that `account` lacks. Without an
-    /// `account`, returns whether `old` has stored anything.
-    pub async fn has_unmerged(
-        &self,
-        former: &Self,
-        old: AccountId,
-        account: Option<AccountId>,
-    ) -> Result<bool> {
-        let position = self.position(former, old, account).await?;
-        Ok(position.last > position.merged)
-    }
-
     /// Applies the changes of the account `old` in a former primary region to `account`, which may be closed. Quotas are
     /// ignored. Only what the former region had yet to send is sent.
     pub async fn merge(&self, former: &Self, old: AccountId, account: AccountId) -> Result<MergedHome> {
-        let Position { era, base, merged, last } = self.position(former, old, Some(account)).await?;
+        let Position { era, base, merged, last } = self.position(former, old, account).await?;
         let mut totals = MergedHome::default();
         if last <= merged {
             return Ok(totals);
@@ -92,21 +80,17 @@ impl GroupwareStore {
         Ok(totals)
     }
 
-    async fn position(&self, former: &Self, old: AccountId, account: Option<AccountId>) -> Result<Position> {
+    async fn position(&self, former: &Self, old: AccountId, account: AccountId) -> Result<Position> {
         let mut tx = former.begin();
         let source = former.open(&mut tx, old).await?;
         let era = source.era();
-        let mut position = Position { era: era.id, base: 0, merged: 0, last: source.record.sequence };
-        if let Some(account) = account.filter(|_| position.last > 0) {
-            let mut tx = self.begin();
-            let home = self.open(&mut tx, account).await?;
-            if account == old {
-                let next = home.record.eras.iter().find(|own| own.losses > era.losses);
-                position.base = next.ok_or(Error::Invalid("no promotion is recorded".into()))?.base;
-            }
-            position.merged = position.base.max(home.merged_through(era.id));
-        }
-        Ok(position)
+        let last = source.record.sequence;
+        let mut tx = self.begin();
+        let home = self.open(&mut tx, account).await?;
+        let next = home.record.eras.iter().find(|own| own.losses > era.losses);
+        let next = next.ok_or(Error::Invalid("no promotion is recorded".into()))?;
+        let base = if account == old { next.base } else { 0 };
+        Ok(Position { era: era.id, base, merged: base.max(home.merged_through(era.id)), last })
     }
 
     async fn separation(&self, account: AccountId, base: u64) -> Result<Separation> {

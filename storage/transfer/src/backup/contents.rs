@@ -3,6 +3,7 @@
 use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::Directory;
+use sterna_storage_groupware::GroupwareStore;
 use sterna_storage_kv::{DataFormat, Database};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
@@ -26,6 +27,8 @@ pub struct BackupContents {
     pub databases: InstallationDatabases,
     /// Mailboxes.
     pub mail: MailStore,
+    /// Calendars and address books.
+    pub groupware: GroupwareStore,
     /// Message bodies.
     pub bodies: BodyStore,
     /// Domains, accounts, aliases.
@@ -93,10 +96,12 @@ impl BackupTarget {
             BodyStore::open_copy(mail.clone(), self.bucket.clone(), self.cluster_key.clone(), settings)
                 .await?;
         let settings = MailStoreConfig { single_node: true, ..MailStoreConfig::default() };
+        let mail_store = MailStore::new(mail.clone(), bodies.clone(), settings);
         Ok(BackupContents {
             summary: manifest.summary,
             is_point: found.is_point,
-            mail: MailStore::new(mail.clone(), bodies.clone(), settings),
+            groupware: GroupwareStore::new(mail_store.clone(), self.cluster_key.clone()),
+            mail: mail_store,
             directory: Directory::open(config.clone()).await?.with_cluster_key(self.cluster_key.clone()),
             spam: SpamStore::new(mail.clone(), config.clone(), self.cluster_key.clone()),
             databases: InstallationDatabases { mail, config },

@@ -8,6 +8,7 @@ use futures::TryStreamExt;
 use sterna_storage_auxiliary::spam::{Learner, SpamStore};
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_directory::{Account, Alias, DIRECTORY_PAGE_ITEMS, Directory, FilterScript, LastAccess};
+use sterna_storage_groupware::{GroupwareStore, RestoredHome};
 use sterna_storage_kv::table::Tables;
 use sterna_storage_mail::mailstore::{
     BodyRef, CopyFilter, DeliveredBody, MailStore, Mailbox, MailboxName, MessageMetadata, NewMessage, Quota,
@@ -75,6 +76,8 @@ pub struct RestoreTotals {
     pub is_script_inactive: bool,
     /// The result for each mailbox.
     pub folders: Vec<RestoredFolder>,
+    /// The result for calendars and address books. Only the restore of a whole account has them.
+    pub groupware: RestoredHome,
 }
 
 /// Restores accounts from an open backup.
@@ -85,6 +88,8 @@ pub struct AccountRestore<'a> {
     pub directory: &'a Directory,
     /// The installation's mailboxes.
     pub mail: &'a MailStore,
+    /// The installation's calendars and address books.
+    pub groupware: &'a GroupwareStore,
     /// The installation's message bodies.
     pub bodies: &'a BodyStore,
     /// The installation's spam filter.
@@ -176,6 +181,10 @@ impl AccountRestore<'_> {
             let of_folder = missing.iter().filter(|copy| copy.folder == Some(number)).copied().collect();
             let restored = messages.restore_folder(folder, of_folder, &mut by_text).await?;
             totals.folders.push(restored);
+        }
+        // They come last, so that damage to them keeps no mail from returning.
+        if selection.folder.is_none() && selection.filter.is_none() && selection.into.is_none() {
+            totals.groupware = self.groupware.restore(&self.backup.groupware, old.id, account.id).await?;
         }
         Ok(totals)
     }

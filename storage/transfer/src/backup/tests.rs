@@ -12,6 +12,7 @@ use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket};
 use sterna_storage_directory::{
     Alias, Directory, Domain, FilterScript, NewAccount, NewDomain, PersonalAlias,
 };
+use sterna_storage_groupware::{Attributes, CollectionKind, CollectionSettings, Components, GroupwareStore};
 use sterna_storage_kv::{Database, KeyRange, LocalConfig, LocalEngine};
 use sterna_storage_mail::mailstore::{
     FlagChange, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota, StoredIdentity,
@@ -135,6 +136,10 @@ impl Installation {
         personal
     }
 
+    fn groupware(&self) -> GroupwareStore {
+        GroupwareStore::new(self.mail.clone(), Secret::new(KEY).into())
+    }
+
     async fn back_up(&self) -> BackupSummary {
         self.run_with(KEEP_ALL, &|_| {}).await.expect("a backup")
     }
@@ -149,6 +154,7 @@ impl Installation {
             directory,
             mail,
             bodies,
+            groupware: &self.groupware(),
             spam: &self.spam,
             databases: &InstallationDatabases { mail: self.db.clone(), config: self.db.clone() },
             tables: &crate::ALL_TABLES,
@@ -719,4 +725,33 @@ async fn recall_outlasts_its_listing() {
 
     let totals = home.restore(backup.at, selection("ann@a.example")).await;
     assert_eq!((restored(&totals), totals.folders.iter().map(|folder| folder.recalled).sum::<u64>()), (0, 1));
+}
+
+#[tokio::test]
+async fn restore_of_whole_account_adds_its_contacts() {
+    let home = Installation::new().await;
+    let (ann, _) = home.account("ann@a.example").await;
+    let store = home.groupware();
+    let settings = CollectionSettings {
+        name: "contacts".into(),
+        components: Components::NONE,
+        is_default: true,
+        properties: BTreeMap::new(),
+    };
+    let card = Attributes { name: "bob.vcf".into(), uid: "bob".into(), ..Attributes::default() };
+    let edit = store.edit();
+    let create = edit.run(async |tx| {
+        let mut home = edit.open(tx, ann).await?;
+        let book = home.create_collection(CollectionKind::AddressBook, &settings)?;
+        home.put(book, &card, b"card", Quota::default()).await.map(|_| book)
+    });
+    let book = create.await.expect("commits");
+    let at = home.back_up().await.at;
+    let edit = store.edit();
+    edit.run(async |tx| edit.open(tx, ann).await?.delete_collection(book).await).await.expect("commits");
+
+    let inbox = RestoreSelection { folder: Some(named("INBOX")), ..selection("ann@a.example") };
+    assert_eq!(home.restore(at, inbox).await.groupware.restored, 0);
+    assert_eq!(home.restore(at, selection("ann@a.example")).await.groupware.restored, 1);
+    assert_eq!(home.mail.usage(ann).await.expect("reads").octets, 4);
 }

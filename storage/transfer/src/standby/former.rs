@@ -8,6 +8,7 @@ use bytes::Bytes;
 use futures::TryStreamExt as _;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, StagedBody};
 use sterna_storage_directory::Directory;
+use sterna_storage_groupware::GroupwareStore;
 use sterna_storage_kv::{Database, data_loss, idempotency};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig, Separation, WithheldMessage};
 use sterna_storage_types::{
@@ -27,6 +28,7 @@ pub struct FormerPrimary {
     /// Its domains and accounts.
     pub directory: Directory,
     pub(super) mail: MailStore,
+    pub(super) groupware: GroupwareStore,
     pub(super) bodies: BodyStore,
     pub(super) database: Database,
     /// Sequence number of the data loss that this installation recorded when it took over from the former
@@ -60,14 +62,15 @@ impl FormerPrimary {
             )
         })?;
         let settings = BodyStoreConfig { cache_octets: REHEARSED_CACHE_OCTETS, ..BodyStoreConfig::default() };
-        let bodies = BodyStore::open_copy(database.clone(), bucket, cluster_key, settings).await?;
+        let bodies = BodyStore::open_copy(database.clone(), bucket, cluster_key.clone(), settings).await?;
         let settings = MailStoreConfig { single_node: true, ..MailStoreConfig::default() };
         let mail = MailStore::new(database.clone(), bodies.clone(), settings);
         let stopped = database.now().await?;
         let promoted = now.time_of_loss(loss).await?;
         let quarantine = mail.quarantine_by_body(stopped).await?;
         let directory = Directory::open(config).await?;
-        Ok(Self { directory, mail, bodies, database, loss, stopped, promoted, quarantine })
+        let groupware = GroupwareStore::new(mail.clone(), cluster_key);
+        Ok(Self { directory, mail, groupware, bodies, database, loss, stopped, promoted, quarantine })
     }
 
     /// Returns its mail database.

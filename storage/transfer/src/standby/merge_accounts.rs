@@ -5,8 +5,10 @@ use std::collections::HashMap;
 
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::merge::Unmerged;
+use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_types::{AccountId, Address, DomainId, Result, boxed};
 
+use super::former::FormerPrimary;
 use super::merge::{AccountMerge, MergedMailbox};
 
 /// Number of closed accounts that are read at once.
@@ -41,30 +43,9 @@ impl AccountMerge<'_> {
             if received == 0 {
                 continue;
             }
-            let open = self.former.directory.account(old).await?.map(|account| account.address.clone());
-            let address = match directory.account(old).await? {
-                Some(account) => Some(account.address.clone()),
-                None if open.is_some() => open.clone(),
-                None => closed_address(directory, domain, old).await?,
-            };
-            let target = match (self.mail.retained_domain(old).await?, &address) {
-                (Some(domain), _) => Some((old, domain)),
-                // The address of a purged account may belong to someone else now.
-                (None, _) if open.is_none() || self.mail.had_account_at(self.former.loss, old).await? => None,
-                (None, None) => None,
-                (None, Some(address)) => match directory.account_by_address(address).await? {
-                    // An older account is someone else's: the former region has renamed or deleted it.
-                    Some(account) if !self.mail.had_account_at(self.former.loss, account.id).await? => {
-                        Some((account.id, account.domain))
-                    }
-                    _ => {
-                        merged.missing.push((address.clone(), received));
-                        continue;
-                    }
-                },
-            };
-            match (target, address) {
-                (Some((account, domain)), Some(address)) => {
+            match Counterpart::find(self.former, self.mail, directory, old, domain).await? {
+                Counterpart::Missing(address) => merged.missing.push((address, received)),
+                Counterpart::Found(address, account, domain) => {
                     let mailboxes = Box::pin(self.run(old, account, domain)).await?;
                     if mailboxes.iter().any(|mailbox| mailbox.disputed > 0) {
                         let change = "has older mail that was released, restored or moved in the former region, \
@@ -73,7 +54,7 @@ impl AccountMerge<'_> {
                     }
                     merged.mailboxes.extend(mailboxes.into_iter().map(|mailbox| (address.clone(), mailbox)));
                 }
-                (_, address) => {
+                Counterpart::Purged(address) => {
                     let name =
                         address.map_or_else(|| format!("account {old}"), |address| address.to_string());
                     let change = "has received mail in the former region, which is not added: it is deleted";
@@ -82,6 +63,50 @@ impl AccountMerge<'_> {
             }
         }
         Ok(merged)
+    }
+}
+
+/// What this installation has in place of an account of the former primary region.
+pub(super) enum Counterpart {
+    /// This account, which may be closed.
+    Found(Address, AccountId, DomainId),
+    /// Nothing: only the former region has created it.
+    Missing(Address),
+    /// Nothing: it is deleted for good.
+    Purged(Option<Address>),
+}
+
+impl Counterpart {
+    /// Finds the counterpart of `old`, which is in `domain`. `mail` and `directory` are those of this installation.
+    #[boxed]
+    pub(super) async fn find(
+        former: &FormerPrimary,
+        mail: &MailStore,
+        directory: &Directory,
+        old: AccountId,
+        domain: DomainId,
+    ) -> Result<Self> {
+        let open = former.directory.account(old).await?.map(|account| account.address.clone());
+        let address = match directory.account(old).await? {
+            Some(account) => Some(account.address.clone()),
+            None if open.is_some() => open.clone(),
+            None => closed_address(directory, domain, old).await?,
+        };
+        let Some(address) = address else { return Ok(Self::Purged(None)) };
+        if let Some(domain) = mail.retained_domain(old).await? {
+            return Ok(Self::Found(address, old, domain));
+        }
+        // The address of a purged account may belong to someone else now.
+        if open.is_none() || mail.had_account_at(former.loss, old).await? {
+            return Ok(Self::Purged(Some(address)));
+        }
+        Ok(match directory.account_by_address(&address).await? {
+            // An older account is someone else's: the former region has renamed or deleted it.
+            Some(account) if !mail.had_account_at(former.loss, account.id).await? => {
+                Self::Found(address, account.id, account.domain)
+            }
+            _ => Self::Missing(address),
+        })
     }
 }
 

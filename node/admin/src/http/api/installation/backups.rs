@@ -160,6 +160,8 @@ fn restored(outcome: RestoreOutcome) -> RestoredView {
         account_suspended: totals.is_suspended,
         password_removed: totals.is_password_removed,
         script_inactive: totals.is_script_inactive,
+        objects_restored: totals.groupware.restored,
+        objects_failed: totals.groupware.failed,
         recalled: mailboxes.iter().map(|mailbox| mailbox.recalled).sum(),
         restored: mailboxes.iter().map(|mailbox| mailbox.restored).sum(),
         mailboxes,

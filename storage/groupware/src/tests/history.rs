@@ -1,0 +1,130 @@
+//! The history, its purge, and the tokens that a purge ends.
+
+use sterna_storage_types::Error;
+
+use super::{CALENDAR, Region, UNLIMITED, change, read, settings};
+use crate::write::{TOMBSTONES_PER_COLLECTION, VERSIONS_PER_OBJECT};
+use crate::{Memory, SyncToken};
+
+impl Region {
+    pub(super) async fn token(&self) -> SyncToken {
+        read!(self, self.ann, |home| home.sync_token(self.calendar)).unwrap()
+    }
+
+    pub(super) async fn accepts(&self, token: SyncToken) -> bool {
+        read!(self, self.ann, |home| home.sync(self.calendar, Some(token), 10).await).unwrap().is_some()
+    }
+}
+
+#[tokio::test]
+async fn versions_return_and_block_no_uid() {
+    let region = Region::new().await;
+    let Region { ann, calendar, .. } = region;
+    region.put("a", "first").await;
+    region.put("a", "second").await;
+    region.delete(&region.put("b", "deleted").await).await;
+    let again = region.put("b", "again").await;
+    let versions = read!(region, ann, |home| home.versions(None, 10).await).unwrap();
+    let undelete = async |at: usize| {
+        change!(region, ann, |home| home.undelete(versions[at].number, calendar, UNLIMITED).await)
+    };
+    assert!(matches!(undelete(0).await, Err(Error::Exists(_))));
+    region.delete(&again).await;
+    undelete(0).await.unwrap();
+    undelete(1).await.unwrap();
+    assert_eq!(region.texts().await, ["work/a=first", "work/b=deleted"]);
+    assert_eq!(region.history().await, ["first", "deleted", "again", "second"]);
+    assert_eq!(region.usage().await, 12);
+}
+
+#[tokio::test]
+async fn endless_rewrites_keep_oldest_and_newest_versions() {
+    for is_held in [false, true] {
+        let region = Region::new().await;
+        if is_held {
+            region.mail.begin_hold(region.ann, "case").await.unwrap();
+        }
+        for number in 0..=30 {
+            region.put("a", &number.to_string()).await;
+        }
+        let history = region.history().await;
+        assert_eq!(history.len(), if is_held { 30 } else { VERSIONS_PER_OBJECT });
+        assert_eq!([&history[0], &history[history.len() - 1]], ["0", "29"]);
+    }
+}
+
+#[tokio::test]
+async fn deleted_collection_returns_with_its_objects() {
+    let region = Region::new().await;
+    let Region { ann, calendar, .. } = region;
+    let object = region.put("a", "text").await;
+    let token = region.token().await;
+    let [objects, collections] =
+        read!(region, ann, |home| [home.objects_state(CALENDAR), home.collections_state(CALENDAR)]);
+    change!(region, ann, |home| home.delete_collection(calendar).await).unwrap();
+    let namesake = region.create("work").await;
+    read!(region, ann, |home| {
+        assert_eq!(home.object(object.id).await.unwrap(), None);
+        assert_eq!(home.objects_with_uid(CALENDAR, "uid of a").await.unwrap(), []);
+        assert_eq!(home.sync(namesake, Some(token), 10).await.unwrap(), None);
+        assert_eq!(home.object_changes(CALENDAR, &[namesake], objects, 10).await.unwrap(), None);
+        let changes = home.collection_changes(CALENDAR, collections).await.unwrap().unwrap();
+        assert_eq!([changes.created, changes.destroyed], [[namesake], [calendar]]);
+        assert_eq!(
+            home.deleted_collections(None, 10).await.unwrap()[0].collection.settings,
+            settings("work")
+        );
+    });
+    assert_eq!(region.usage().await, 0);
+    change!(region, ann, |home| home.undelete_collection(calendar, UNLIMITED).await).unwrap();
+    region.purge_after(20).await;
+    assert!(region.texts().await[0].ends_with("/a=text") && !region.accepts(token).await);
+    assert_eq!(region.usage().await, 4);
+}
+
+#[tokio::test]
+async fn purge_waits_for_window_and_hold() {
+    let region = Region::new().await;
+    let Region { ann, calendar, .. } = region;
+    for number in 0..20 {
+        region.put(&number.to_string(), "old").await;
+        region.put(&number.to_string(), "new").await;
+    }
+    region.delete(&region.put("gone", "gone").await).await;
+    change!(region, ann, |home| home.remember("uid", &Memory::default())).unwrap();
+    change!(region, ann, |home| home.delete_collection(calendar).await).unwrap();
+    region.purge_after(13).await;
+    region.mail.begin_hold(ann, "case").await.unwrap();
+    region.purge_after(100).await;
+    assert_eq!(region.history().await.len(), 21);
+    assert!(read!(region, ann, |home| home.deleted_collections(None, 10).await).unwrap()[0].is_complete);
+    region.mail.end_hold(ann).await.unwrap();
+    region.purge_after(16).await;
+    let left = ["GROUPWARE_HOMES", "GROUPWARE_KEYS", "GROUPWARE_PURGES", "MEETING_MEMORIES"];
+    assert_eq!(region.filled_tables().await, left);
+    region.purge_after(300).await;
+    assert_eq!(region.filled_tables().await, left[..2]);
+}
+
+#[tokio::test]
+async fn token_before_dropped_tombstone_is_refused() {
+    let region = Region::new().await;
+    let object = region.put("a", "text").await;
+    region.put("b", "text").await;
+    let before = region.token().await;
+    region.delete(&object).await;
+    let after = region.token().await;
+    region.purge_after(80).await;
+    assert!(region.accepts(before).await);
+    region.purge_after(30).await;
+    assert!(!region.accepts(before).await && region.accepts(after).await);
+    for _ in 0..=TOMBSTONES_PER_COLLECTION {
+        assert!(region.accepts(after).await);
+        region.delete(&region.put("a", "text").await).await;
+    }
+    assert!(!region.accepts(after).await);
+    // A first sync needs no tombstones, however old its position is.
+    region.put("c", "text").await;
+    let first = read!(region, region.ann, |home| home.sync(region.calendar, None, 1).await).unwrap().unwrap();
+    assert!(first.has_more && first.removed.is_empty() && region.accepts(first.token).await);
+}

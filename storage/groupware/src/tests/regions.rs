@@ -1,0 +1,157 @@
+//! Data losses, the restore of an account, and the merge of a former primary region.
+
+use sterna_storage_mail::mailstore::Grantee;
+use sterna_storage_types::Timestamp;
+
+use super::{Region, change, event, read};
+use crate::{Attributes, Memory, MergedHome, RestoredHome};
+
+const CANCELLED: Memory = Memory { revision: 0, is_cancelled: true, details: Vec::new() };
+
+/// Waits until the next change gets a later time.
+async fn later() {
+    let now = Timestamp::now();
+    while Timestamp::now() == now {
+        tokio::task::yield_now().await;
+    }
+}
+
+impl Region {
+    async fn merge(&self, former: &Self) -> MergedHome {
+        self.store.merge(&former.store, self.ann, self.ann).await.unwrap()
+    }
+}
+
+#[tokio::test]
+async fn tokens_from_before_loss_are_refused() {
+    let south = Region::new().await;
+    let shared = south.token().await;
+    let north = south.promoted().await;
+    let twice = south.promoted().await;
+    south.put("a", "lost").await;
+    let unwritten = north.token().await;
+    north.put("b", "text").await;
+    twice.put("c", "text").await;
+    for token in [shared, south.token().await, twice.token().await] {
+        assert!(!north.accepts(token).await);
+    }
+    assert!(north.accepts(unwritten).await && north.accepts(north.token().await).await);
+}
+
+#[tokio::test]
+async fn restore_adds_missing_objects_and_sends_nothing() {
+    let region = Region::new().await;
+    let Region { ann, calendar, .. } = region;
+    let bob = region.account("bob@a.example").await;
+    region.share(Grantee::Account(bob), "lr").await.unwrap();
+    let home = region.create("home").await;
+    region.put_in(home, &event("changed"), "twin").await;
+    let mut objects = Vec::new();
+    for name in ["changed", "deleted", "cancelled", "moved"] {
+        objects.push(region.put(name, "old").await);
+    }
+    region.add_task("invitation").await;
+    let backup = region.copy().await;
+    region.store.finish_task(&region.claim().await.unwrap()).await.unwrap();
+    region.put("changed", "new").await;
+    for object in &objects[1..] {
+        region.delete(object).await;
+    }
+    region.put_in(region.create("new").await, &event("moved"), "old").await;
+    change!(region, ann, |edit| edit.remember("uid of cancelled", &CANCELLED)).unwrap();
+    change!(region, ann, |edit| edit.delete_collection(home).await).unwrap();
+    let token = region.token().await;
+
+    for (restored, present) in [(2, 3), (0, 5)] {
+        let totals = region.store.restore(&backup.store, ann, ann).await.unwrap();
+        assert_eq!(totals, RestoredHome { restored, present, failed: 0 });
+    }
+    assert_eq!(
+        region.texts().await,
+        ["home/changed=twin", "new/moved=old", "work/changed=new", "work/deleted=old"]
+    );
+    let changes = read!(region, ann, |home| home.sync(calendar, Some(token), 10).await).unwrap().unwrap();
+    assert_eq!((changes.changed.len(), region.claim().await), (1, None));
+
+    let anew = region.account("anna@a.example").await;
+    region.store.restore(&backup.store, ann, anew).await.unwrap();
+    assert_eq!(region.texts_of(anew).await, backup.texts().await);
+    assert_eq!(read!(region, anew, |home| home.rights_of(bob).await).unwrap().collections, []);
+}
+
+#[tokio::test]
+async fn merge_applies_changes_of_gap_once() {
+    let south = Region::new().await;
+    let doomed = south.create("doomed").await;
+    let deleted = south.put("deleted", "deleted").await;
+    let moved = south.put("moved", "moved").await;
+    south.put("changed", "old").await;
+    let north = south.promoted().await;
+    let created = south.put("created", "created").await;
+    let lagging = south.copy().await;
+    south.put("changed", "new").await;
+    south.delete(&deleted).await;
+    south.delete(&south.put("brief", "brief").await).await;
+    let home = south.create("home").await;
+    change!(south, south.ann, |edit| edit.move_object(moved.id, home, "there").await).unwrap();
+    change!(south, south.ann, |edit| edit.delete_collection(doomed).await).unwrap();
+    south.add_task("invitation").await;
+    let token = north.token().await;
+
+    assert_eq!(north.merge(&lagging).await.applied, 1);
+    assert_eq!(north.merge(&south).await, MergedHome { applied: 5, superseded: 0, failed: 0 });
+    assert_eq!((north.texts().await, north.usage().await), (south.texts().await, south.usage().await));
+    assert_eq!(north.history().await, ["old", "deleted", "brief"]);
+    assert!(north.accepts(token).await);
+    let task = north.claim().await.unwrap();
+    assert_eq!(task.id, south.claim().await.unwrap().id);
+    north.store.finish_task(&task).await.unwrap();
+    north.delete(&created).await;
+    assert_eq!([north.merge(&south).await, north.merge(&lagging).await], [MergedHome::default(); 2]);
+    assert_eq!((north.texts().await.len(), north.claim().await), (2, None));
+}
+
+#[tokio::test]
+async fn later_change_wins_and_other_is_kept() {
+    let south = Region::new().await;
+    let mut objects = Vec::new();
+    for name in ["a", "b", "c", "d"] {
+        objects.push(south.put(name, "old").await);
+    }
+    let north = south.promoted().await;
+    north.put("a", "a north").await;
+    south.put("b", "b south").await;
+    south.put("c", "c south").await;
+    south.delete(&objects[3]).await;
+    south.put_in(south.create("both").await, &event("e"), "e south").await;
+    later().await;
+    south.put("a", "a south").await;
+    north.put("b", "b north").await;
+    north.delete(&objects[2]).await;
+    north.put("d", "d north").await;
+    north.put_in(north.create("both").await, &event("e"), "e north").await;
+
+    assert_eq!(north.merge(&south).await.superseded, 4);
+    assert_eq!(north.texts().await, ["both/e=e north", "work/a=a south", "work/b=b north", "work/d=d north"]);
+    assert_eq!(north.history().await[4..], ["b south", "c south", "e south", "a north"]);
+}
+
+#[tokio::test]
+async fn cancellations_of_gap_stay_in_force() {
+    let south = Region::new().await;
+    south.put("marked", "old").await;
+    let deleted = south.put("deleted", "old").await;
+    let north = south.promoted().await;
+    south.put_in(south.calendar, &Attributes { is_cancelled: true, ..event("marked") }, "cancelled").await;
+    south.delete(&deleted).await;
+    change!(south, south.ann, |home| home.remember("uid of deleted", &CANCELLED)).unwrap();
+    change!(north, north.ann, |home| home.remember("uid of invited", &CANCELLED)).unwrap();
+    later().await;
+    south.put("invited", "cancelled in the north").await;
+    north.put("marked", "with an alarm").await;
+    north.put("deleted", "with an alarm").await;
+
+    north.merge(&south).await;
+    assert_eq!(north.texts().await, ["work/marked=cancelled"]);
+    assert_eq!(read!(north, north.ann, |home| home.memory("uid of deleted").await).unwrap(), Some(CANCELLED));
+}
