@@ -17,7 +17,7 @@ use crate::tables::{
 /// Maximum objects of a collection. One transaction can list their ids.
 pub const OBJECTS_PER_COLLECTION: u64 = 250_000;
 /// Maximum removals in the change log of a collection. The oldest makes room for a new one.
-pub(crate) const TOMBSTONES_PER_COLLECTION: u64 = if cfg!(test) { 50 } else { 100_000 };
+pub(crate) const TOMBSTONES_PER_COLLECTION: u64 = 100_000;
 /// Maximum overwritten versions of one object in the history, without a legal hold. The oldest stays until it expires.
 pub(crate) const VERSIONS_PER_OBJECT: usize = 10;
 

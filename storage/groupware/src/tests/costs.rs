@@ -66,5 +66,6 @@ async fn view_of_week_takes_few_round_trips() {
     add(&region, 0..100).await;
     engine.take_round_trips();
     assert_eq!(view_week(&region).await, 100);
-    assert_eq!(engine.take_round_trips(), 4);
+    // The home takes two, since it goes through the leader. The index, the records and the octets take one each.
+    assert_eq!(engine.take_round_trips(), 5);
 }

@@ -118,10 +118,13 @@ async fn token_before_dropped_tombstone_is_refused() {
     assert!(region.accepts(before).await);
     region.purge_after(30).await;
     assert!(!region.accepts(before).await && region.accepts(after).await);
-    for _ in 0..=TOMBSTONES_PER_COLLECTION {
-        assert!(region.accepts(after).await);
-        region.delete(&region.put("a", "text").await).await;
-    }
+    region.delete(&region.put("a", "text").await).await;
+    let object = region.put("a", "text").await;
+    let at_limit = change!(region, region.ann, |home| {
+        home.collections.entry(region.calendar).and_modify(|one| one.tombstones = TOMBSTONES_PER_COLLECTION);
+        home.delete(object.id).await
+    });
+    at_limit.unwrap();
     assert!(!region.accepts(after).await);
     // A first sync needs no tombstones, however old its position is.
     region.put("c", "text").await;

@@ -128,7 +128,7 @@ async fn followers_of_tokens_end_equal_to_model() {
         );
         assert_eq!(
             region.usage().await,
-            model.values().map(|object| object.size_octets as u64).sum(),
+            model.values().map(|object| object.size_octets as u64).sum::<u64>(),
             "{replay}"
         );
     }

@@ -1,5 +1,9 @@
 //! Data losses, the restore of an account, and the merge of a former primary region.
 
+use sterna_storage_auxiliary::webhooks::WebhookStore;
+use sterna_storage_kv::merge::{EraVersion, note_promotion};
+use sterna_storage_kv::moving::DatabaseRole;
+use sterna_storage_mail::former_changes::{DatabasePair, FormerChanges, record_baseline};
 use sterna_storage_mail::mailstore::Grantee;
 use sterna_storage_types::Timestamp;
 
@@ -154,4 +158,30 @@ async fn cancellations_of_gap_stay_in_force() {
     north.merge(&south).await;
     assert_eq!(north.texts().await, ["work/marked=cancelled"]);
     assert_eq!(read!(north, north.ann, |home| home.memory("uid of deleted").await).unwrap(), Some(CANCELLED));
+}
+
+#[tokio::test]
+async fn merge_withdraws_shares_and_grants_none() {
+    let south = Region::new().await;
+    let bob = south.account("bob@a.example").await;
+    let cai = south.account("cai@a.example").await;
+    south.share(Grantee::Account(bob), "lrw").await.unwrap();
+    let north = south.promoted().await;
+    let Region { database: here, directory, mail, .. } = &north;
+    for role in [DatabaseRole::Config, DatabaseRole::Mail] {
+        note_promotion(here, role, EraVersion { era: 0, version: 1 }).await.unwrap();
+    }
+    record_baseline(here, here).await.unwrap();
+    mail.skip_lost_ids().await.unwrap();
+    south.share(Grantee::Account(bob), "l").await.unwrap();
+    south.share(Grantee::Account(cai), "lr").await.unwrap();
+
+    let pair =
+        || DatabasePair { former: &south.database, former_version: EraVersion { era: 0, version: 2 }, here };
+    let webhooks = &WebhookStore::new(here.clone(), north.key.clone());
+    let changes =
+        FormerChanges { config_db: pair(), mail_db: pair(), directory, mail, webhooks, is_dry_run: false };
+    let lines = changes.run().await.unwrap();
+    assert_eq!(lines[0].object, "shares of a calendar or address book of ann@a.example");
+    assert_eq!([north.rights_of(bob).await, north.rights_of(cai).await], ["l", ""]);
 }

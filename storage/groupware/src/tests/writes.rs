@@ -5,9 +5,12 @@ use sterna_storage_mail::mailstore::Quota;
 use sterna_storage_types::Error;
 
 use super::{CALENDAR, Region, UNLIMITED, change, event, read, settings};
+use crate::records::LaneRecord;
+use crate::tables::SCHEDULING_LANES;
 use crate::{
-    Attributes, COLLECTIONS_PER_ACCOUNT, CollectionKind, CollectionSettings, Lane, OBJECT_OCTETS,
-    PROPERTIES_OCTETS, Span, TASK_OCTETS,
+    Attributes, COLLECTIONS_PER_ACCOUNT, CollectionKind, CollectionSettings, Lane, MEMORY_OCTETS, Memory,
+    NAME_OCTETS, OBJECT_OCTETS, OBJECTS_PER_COLLECTION, PROGRESS_OCTETS, PROPERTIES_OCTETS, Span,
+    TASK_OCTETS, UID_OCTETS,
 };
 
 #[tokio::test]
@@ -141,4 +144,37 @@ async fn nothing_is_written_before_all_nodes_upgrade() {
     let mixed = Region::open(Database::shared(engine, CommonFormat::of_cluster()), region.key.clone()).await;
     let refused = change!(mixed, region.ann, |home| home.create_collection(CALENDAR, &settings("home")));
     assert!(matches!(refused, Err(Error::Unavailable(_))) && !mixed.store.is_writable());
+}
+
+#[tokio::test]
+async fn values_over_their_limits_are_refused() {
+    let region = Region::new().await;
+    let Region { ann, calendar, .. } = region;
+    region.add_task("task").await;
+    let task = region.claim().await.unwrap();
+    let long = |octets: usize| "x".repeat(octets + 1);
+    let name = Attributes { name: long(NAME_OCTETS), ..event("a") };
+    let uid = Attributes { uid: long(UID_OCTETS), ..event("a") };
+    let memory = Memory { details: long(MEMORY_OCTETS).into(), ..Memory::default() };
+    let mut properties = settings("shared").properties;
+    let mut tx = region.store.begin();
+    let mut home = region.store.edit().open(&mut tx, ann).await.unwrap();
+    let mut outcomes = vec![
+        home.put(calendar, &name, b"", UNLIMITED).await.map(drop),
+        home.put(calendar, &uid, b"", UNLIMITED).await.map(drop),
+        home.remember("uid", &memory),
+        home.save_progress(&task, long(PROGRESS_OCTETS).as_bytes()).await,
+    ];
+    home.collections.entry(calendar).and_modify(|one| one.objects = OBJECTS_PER_COLLECTION);
+    outcomes.push(home.put(calendar, &event("a"), b"", UNLIMITED).await.map(drop));
+    properties.insert("colour".into(), long(4 << 10));
+    outcomes.push(home.set_sharee_properties(ann, calendar, &properties).await);
+    assert!(outcomes.iter().all(|outcome| matches!(outcome, Err(Error::TooLarge(_)))), "{outcomes:?}");
+    for full in [
+        LaneRecord { tasks: 10_000, ..LaneRecord::default() },
+        LaneRecord { octets: 256 << 20, ..LaneRecord::default() },
+    ] {
+        SCHEDULING_LANES.at(ann, Lane::Outgoing).set(home.transaction(), &full);
+        assert!(matches!(home.add_task(Lane::Outgoing, "task".into()).await, Err(Error::Overloaded(_))));
+    }
 }
