@@ -363,12 +363,14 @@ mod tests {
 
     use sterna_storage_bodies::BodyStoreConfig;
     use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
+    use sterna_storage_groupware::{CollectionKind, CollectionSettings, Components, GroupwareStore};
     use sterna_storage_kv::{KeyRange, MemoryEngine, RangeOptions, Transaction, record_data_loss};
     use sterna_storage_mail::mailstore::{FlagChange, MailStoreConfig};
     use sterna_storage_types::{Flags, Secret, SystemFlag, Timestamp, UidSet};
 
     use super::*;
     use crate::migrate::InstallationDatabases;
+    use crate::standby::merge_groupware::merge_groupware;
 
     const KEY: [u8; 32] = [7; 32];
 
@@ -513,6 +515,41 @@ mod tests {
             }
             let north = Region::over(north.database, folder.path()).await;
             assert_eq!(north.merge(&south, folder.path(), &ann).await, expected);
+        }
+    }
+
+    #[tokio::test]
+    async fn calendar_of_gap_waits_for_its_account() {
+        let folder = tempfile::tempdir().expect("a folder");
+        let south = Region::over(Database::new(MemoryEngine::new()), folder.path()).await;
+        let north = Region::over(copy_of(&south.database).await, folder.path()).await;
+        let [there, here] =
+            [&south, &north].map(|one| GroupwareStore::new(one.mail.clone(), Secret::new(KEY).into()));
+        let old = south.create_ann().await.id;
+        let settings = CollectionSettings {
+            name: "work".into(),
+            components: Components::EVENT,
+            is_default: true,
+            properties: BTreeMap::new(),
+        };
+        let edit = there.edit();
+        let create = edit
+            .run(async |tx| edit.open(tx, old).await?.create_collection(CollectionKind::Calendar, &settings));
+        create.await.expect("commits");
+        north.promote().await;
+        let merge = async |is_dry_run| {
+            let databases =
+                InstallationDatabases { mail: south.database.clone(), config: south.database.clone() };
+            let bucket = BodyStore::local_folder(folder.path()).await.expect("a folder").into();
+            let former = FormerPrimary::open(databases, bucket, Secret::new(KEY).into(), &north.mail).await;
+            let directory = Directory::open(north.database.clone()).await.expect("opens");
+            merge_groupware(&former.expect("opens"), &here, &directory, is_dry_run).await.expect("merges")
+        };
+        assert_eq!(merge(false).await[0].object, "calendars and contacts of ann@a.example");
+        let ann = north.create_ann().await.id;
+        for is_dry_run in [true, false] {
+            assert_eq!(merge(is_dry_run).await, []);
+            assert_eq!(here.is_used(ann).await.expect("reads"), !is_dry_run);
         }
     }
 
