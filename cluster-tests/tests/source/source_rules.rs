@@ -180,6 +180,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("gateway/delivery/src/withheld/release.rs", "queue ids; return paths that expire"),
     ("gateway/delivery/src/scripts/mail_filter.rs", "return paths that expire"),
     ("gateway/delivery/src/scripts/notices.rs", "Date"),
+    ("gateway/delivery/src/inbound/meeting_mail.rs", "Date"),
     ("gateway/delivery/src/queue/groups.rs", "queue ids; signatures that expire"),
     ("storage/directory/src/access/second_factor.rs", "when a second factor was created, for display"),
     ("node/admin/src/http/second_factor.rs", "codes of authenticator apps"),

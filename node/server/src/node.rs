@@ -281,7 +281,7 @@ impl NodeStart<'_> {
             sync: background::sync_service(config, &stores, administration(config, &stores, &authenticator)),
             intake: config.policy.learns().then(intake),
             webhooks: background::webhooks(config, &stores)?,
-            deliverer: Deliverer::with_limits(parts, config.smtp.sending_limits())
+            deliverer: Deliverer::with_settings(parts, config.smtp.sending_limits(), None)
                 .with_domain_checks(DomainChecks::new(&config.policy))
                 .with_blocked_senders(BlockedSenders::new(&config.policy, stores.spam.clone())),
             stores,

@@ -23,8 +23,10 @@ use tokio::sync::oneshot;
 use super::envelope::{DeliveryTarget, Envelope, Recipient};
 use super::first_attempt::{self, QueuedMessage};
 use super::handoff::Handoff;
+use super::invitations::HasCalendars;
 use super::journal::JournalCopy;
 use super::local::{LocalDelivery, LocalMessage};
+use super::paths::DeliveryPath;
 use super::routes::Route;
 use super::sending_limits::{self, SendingLimits};
 use super::submission_status::{self, Submitted};
@@ -95,13 +97,17 @@ struct Inner {
 impl Deliverer {
     /// Creates a deliverer without daily limits for scripts and groups.
     pub fn new(parts: DelivererParts) -> Self {
-        Self::with_limits(parts, SendingLimits::default())
+        Self::with_settings(parts, SendingLimits::default(), None)
     }
 
-    /// Creates a deliverer from its dependencies.
-    pub fn with_limits(parts: DelivererParts, limits: SendingLimits) -> Self {
+    /// Creates a deliverer from its dependencies. Without `has_calendars`, mail changes no calendar.
+    pub fn with_settings(
+        parts: DelivererParts,
+        limits: SendingLimits,
+        has_calendars: Option<HasCalendars>,
+    ) -> Self {
         let DelivererParts { database, bodies, mail, queue, drain, trace } = parts;
-        let local = LocalDelivery::new(database.clone(), bodies.clone(), mail, trace.clone());
+        let local = LocalDelivery::new(database.clone(), bodies.clone(), mail, trace.clone(), has_calendars);
         Self {
             inner: Arc::new(Inner {
                 database,
@@ -222,7 +228,10 @@ impl Deliverer {
         if message.envelope.recipients.is_empty() {
             return Err(Error::Invalid("a message without recipients".into()));
         }
-        let needs_entry = message.submission.is_some() || message.envelope.is_scheduled();
+        // Only an entry reserves the id, by which a calendar's task finds out that it has sent its message.
+        let is_of_task =
+            message.envelope.routes.as_ref().is_some_and(|routes| routes.usual.path == DeliveryPath::Meeting);
+        let needs_entry = is_of_task || message.submission.is_some() || message.envelope.is_scheduled();
         match message.journal.is_empty() && !needs_entry && expand::can_skip_queue(&message.envelope) {
             true => self.accept_to_inbox(message).await,
             false => self.accept_to_queue(message).await,

@@ -131,6 +131,24 @@ pub struct Envelope {
     /// local copies are recognized by their content.
     #[serde(default)]
     pub is_handed_over: bool,
+    /// What is known about the address in From.
+    #[serde(default)]
+    pub author_check: AuthorCheck,
+}
+
+/// Whether the address in From is authenticated.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub enum AuthorCheck {
+    /// This server has written or copied the message, a quarantine has released it, or an earlier release has
+    /// queued it.
+    #[default]
+    NotApplicable,
+    /// SPF, DKIM or a trusted ARC sealer confirms its domain, or the submitting account may use it.
+    Confirmed,
+    /// Nothing confirms it.
+    Failed,
+    /// The message has come over LMTP or from a trusted relay, or the checks are switched off.
+    Unchecked,
 }
 
 /// The archives that get a copy of a message, and the message's original recipients. The copies list these
@@ -306,6 +324,7 @@ impl Envelope {
             submission: None,
             checked_domains: None,
             is_handed_over: false,
+            author_check: AuthorCheck::NotApplicable,
         }
     }
 
@@ -638,6 +657,7 @@ mod tests {
             tenure: None,
             submission: None,
             is_handed_over: false,
+            author_check: AuthorCheck::NotApplicable,
         }
     }
 
@@ -646,7 +666,7 @@ mod tests {
         let written = Envelope { verdict: None, holds_on_failure: false, ..envelope(Vec::new()) };
         let octets = written.encode();
         // Each field that was added later takes one octet if it has its default.
-        for missing in 1..=19 {
+        for missing in 1..=20 {
             assert_eq!(Envelope::decode(&octets[..octets.len() - missing]).expect("decodes"), written);
         }
     }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures::{StreamExt, stream};
 use sterna_gateway_checks::phishing::{PHISHING_KEYWORD, is_impersonation};
 use sterna_gateway_checks::spam_fields;
-use sterna_gateway_message::offload;
+use sterna_gateway_message::{Summary, offload};
 use sterna_gateway_net::budget::{Reservation, committing, copying};
 use sterna_gateway_sieve::{self as sieve, HeaderEdit};
 use sterna_storage_auxiliary::statistics::Measure;
@@ -30,6 +30,7 @@ use tokio::sync::OnceCell;
 
 use super::envelope::{DeliveryTarget, Envelope, RecipientState, local_operation};
 use super::failure::RecipientFailure;
+use super::invitations::{HasCalendars, Invitation, calendar_parts};
 use super::marking::is_marked_redirect;
 use super::marks::{EXTERNAL_FIELD, EXTERNAL_KEYWORD, remove_forged};
 use super::{metrics, quarantine, served_targets};
@@ -48,6 +49,8 @@ pub struct LocalMessage {
     octets: Bytes,
     /// ENVELOPE, BODYSTRUCTURE and PREVIEW, stored with each copy.
     summary: Bytes,
+    /// Whether the message has a part that may change a calendar.
+    has_calendar_part: bool,
     /// The body of the message's queue entry, shared by the copies in [`Envelope::body_domain`].
     queued_body: Option<BodyRef>,
     /// The queued body from which this version of the message is made, and its octets.
@@ -67,18 +70,32 @@ struct Place {
     flags: Flags,
     /// Why this mailbox was chosen, for the message trace.
     reason: &'static str,
+    /// The note for the recipient's calendar.
+    invitation: Option<Bytes>,
 }
 
 #[boxed]
 impl LocalMessage {
     /// Wraps the message and computes its summary. `entry` is its queue entry, if it has one.
     pub async fn new(octets: Bytes, entry: Option<&Entry>, memory: Option<Reservation>) -> Result<Self> {
-        let summary = offload::summarize(octets.clone()).await;
-        let summary =
-            summary.map_err(|_| Error::Unavailable("cannot create the message's summary".into()))?;
+        let summary = offload::run(octets.clone(), |octets| {
+            let summary = Summary::from_message(octets);
+            let has_calendar_part = calendar_parts(&summary.structure).next().is_some();
+            (summary.encode().unwrap_or_default(), has_calendar_part)
+        });
+        let (summary, has_calendar_part) =
+            summary.await.map_err(|_| Error::Unavailable("cannot create the message's summary".into()))?;
         let queued_body = entry.map(|entry| BodyRef { id: entry.body, size: entry.body_size });
         let source = entry.map(|entry| (entry.body, octets.clone()));
-        Ok(Self { octets, summary, queued_body, source, is_edited: false, _memory: memory })
+        Ok(Self {
+            octets,
+            summary,
+            has_calendar_part,
+            queued_body,
+            source,
+            is_edited: false,
+            _memory: memory,
+        })
     }
 
     /// Identifies the message's queue entry. The body distinguishes a merged entry from a hand-over with the same id.
@@ -122,11 +139,18 @@ pub struct LocalDelivery {
     bodies: BodyStore,
     mail: MailStore,
     trace: Trace,
+    has_calendars: Option<HasCalendars>,
 }
 
 impl LocalDelivery {
-    pub(super) fn new(database: Database, bodies: BodyStore, mail: MailStore, trace: Trace) -> Self {
-        Self { database, bodies, mail, trace }
+    pub(super) fn new(
+        database: Database,
+        bodies: BodyStore,
+        mail: MailStore,
+        trace: Trace,
+        has_calendars: Option<HasCalendars>,
+    ) -> Self {
+        Self { database, bodies, mail, trace, has_calendars }
     }
 
     /// Returns the mailboxes.
@@ -246,7 +270,8 @@ impl LocalDelivery {
         let redirected = envelope.edits_for(copy.recipient).map(|edits| edits.filing(copy.account));
         let Some(filing) = envelope.filing(copy.account).or(redirected.as_ref()) else {
             let (target, reason) = usual_mailbox(envelope, copy);
-            let place = Place { operation, target, flags: Flags::default(), reason };
+            let invitation = self.invitation_note(envelope, message, copy).await?;
+            let place = Place { operation, target, flags: Flags::default(), reason, invitation };
             return self.store(envelope, message, copy, place).await;
         };
         if filing.copies.is_empty() {
@@ -254,6 +279,8 @@ impl LocalDelivery {
             let step = steps::step("discarded").with("recipient", recipient).with("reason", MAIL_FILTER);
             self.trace.record(step.of(copy.id));
         }
+        let is_sent_copy = |mailbox| envelope.sent_copy == Some((copy.account, mailbox));
+        let first_received = filing.copies.iter().position(|filed| !filed.mailbox.is_some_and(is_sent_copy));
         for (number, filed) in filing.copies.iter().enumerate() {
             // The first copy uses the operation id that it would have without a script.
             let operation = match number {
@@ -261,13 +288,17 @@ impl LocalDelivery {
                 _ => OperationId::derived(&[&operation.0, &(number as u64).to_be_bytes()]),
             };
             let (target, reason) = match filed.mailbox {
-                Some(mailbox) if envelope.sent_copy == Some((copy.account, mailbox)) => {
+                Some(mailbox) if is_sent_copy(mailbox) => {
                     (MailboxTarget::Mailbox(mailbox), "copy of sent mail")
                 }
                 Some(mailbox) => (MailboxTarget::Mailbox(mailbox), MAIL_FILTER),
                 None => usual_mailbox(envelope, copy),
             };
-            let place = Place { operation, target, flags: filed.stored_flags(), reason };
+            let invitation = match first_received == Some(number) {
+                true => self.invitation_note(envelope, message, copy).await?,
+                false => None,
+            };
+            let place = Place { operation, target, flags: filed.stored_flags(), reason, invitation };
             if filed.edits == 0 {
                 self.store_or_keep(envelope, message, copy, place).await?;
                 continue;
@@ -289,6 +320,21 @@ impl LocalDelivery {
             copying(message.octets.len() + filing.octets(), Box::pin(store_edited)).await?;
         }
         Ok(())
+    }
+
+    /// Returns the note with which a copy changes its recipient's calendar, if it may.
+    async fn invitation_note(
+        &self,
+        envelope: &Envelope,
+        message: &LocalMessage,
+        copy: &LocalCopy,
+    ) -> Result<Option<Bytes>> {
+        let Some(has_calendars) = self.has_calendars.as_ref().filter(|_| message.has_calendar_part) else {
+            return Ok(None);
+        };
+        let invitation =
+            Invitation { id: copy.id, envelope, position: copy.recipient, octets: &message.octets };
+        Box::pin(invitation.note(has_calendars, &self.trace)).await
     }
 
     /// Stores one copy. Falls back to INBOX if the mailbox was deleted after the script ran.
@@ -359,7 +405,13 @@ impl LocalDelivery {
             target,
             message: new,
             limits: copy.limits,
-            arrival: Some(Arrival { id, is_queued: copy.is_queued, quarantine, source, invitation: None }),
+            arrival: Some(Arrival {
+                id,
+                is_queued: copy.is_queued,
+                quarantine,
+                source,
+                invitation: place.invitation,
+            }),
         };
         let delivered = Box::pin(self.deliver_protected(delivery, message)).await?;
         let recipient = envelope.recipients[copy.recipient].address.to_string();

@@ -9,7 +9,7 @@
 //! [`Deliverer`] (takes responsibility for a message), [`AutomaticMail`] (messages that this server
 //! generates), [`journal`] (copies for archives), `queue_id` (reserves queue ids), [`LocalDelivery`] (copies
 //! for local accounts), `quarantine` (the header of a copy in quarantine), `served_targets` (where its message has gone),
-//! `first_attempt` (the first delivery of a queued message), `handoff` (passes entries
+//! [`invitations`] (which copies may change a calendar), `first_attempt` (the first delivery of a queued message), `handoff` (passes entries
 //! to the worker), `claim_end` (retries the commit that ends a claim on a queue entry), [`redirect`] (new
 //! recipients for queued mail), [`RecipientFailure`], [`signatures`] (DKIM, for submitted mail and reports)
 //! and [`storage_reply`] (SMTP replies for storage errors).
@@ -28,6 +28,7 @@ pub(crate) mod further_domains;
 pub mod group_delivery;
 pub mod group_senders;
 mod handoff;
+pub mod invitations;
 pub mod journal;
 pub mod list_bounces;
 mod local;

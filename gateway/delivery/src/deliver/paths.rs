@@ -97,4 +97,6 @@ paths! {
     Journal: Author, Nothing;
     /// Queued mail that an administrator has redirected.
     QueueRedirect: Author, AsBefore;
+    /// An invitation, cancellation or answer from an account's calendar. Needs `DataFormat::GROUPWARE`.
+    Meeting: Author, Sender;
 }

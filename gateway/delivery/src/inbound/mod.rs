@@ -5,6 +5,7 @@ mod blocked_senders;
 mod footer;
 mod footer_reach;
 mod group_rules;
+pub mod meeting_mail;
 mod message_trace;
 mod milter_changes;
 pub mod mx;

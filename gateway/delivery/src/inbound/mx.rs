@@ -26,6 +26,7 @@ use super::rate_limits::{RateLimits, Source};
 use super::receive::{PendingMessage, queued_reply};
 use super::recipients::{Admission, RELAYING_DENIED, RecipientLookup, RecipientResolver, recipient_domains};
 use super::{report_address, teams};
+use crate::deliver::envelope::AuthorCheck;
 use crate::deliver::expand::ResolvedRecipient;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::storage_reply::{self, TRY_AGAIN};
@@ -346,6 +347,8 @@ impl MxPolicy {
             TRY_AGAIN
         })?;
         let verdict = judged.verdict.clone();
+        message.author_check =
+            if judged.is_author_confirmed { AuthorCheck::Confirmed } else { AuthorCheck::Failed };
         message.judged = Some(judged);
         let score = f64::from(verdict.score_tenths) / 10.0;
         tracing::info!(id = %message.id, action = ?verdict.action, reason = %verdict.reason, score, "judged");

@@ -23,7 +23,7 @@ use super::acceptor::Acceptor;
 use super::recipients::{Admission, RecipientResolver, recipient_domains};
 use super::submission_options::SubmissionOptions;
 use super::{routing, sent_copy};
-use crate::deliver::envelope::{Envelope, Journal, Origin, Recipient};
+use crate::deliver::envelope::{AuthorCheck, Envelope, Journal, Origin, Recipient};
 use crate::deliver::forwarding::{RestrictedForwards, Restriction, TRACE_RECIPIENTS};
 use crate::deliver::metrics;
 use crate::deliver::paths::{Counted, DeliveryPath};
@@ -81,6 +81,8 @@ pub struct PendingMessage {
     path: DeliveryPath,
     /// The confirmed authors, if a recipient is a group.
     pub(super) authors: Vec<Address>,
+    /// Whether the address in From is authenticated.
+    pub(super) author_check: AuthorCheck,
     /// What the submitting account has asked for besides the delivery.
     pub(super) options: Box<SubmissionOptions>,
 }
@@ -114,8 +116,15 @@ impl PendingMessage {
             judged: None,
             path,
             authors: Vec::new(),
+            author_check: AuthorCheck::Unchecked,
             options: Box::default(),
         }
+    }
+
+    /// Replaces the queue id by one that each attempt to send the message has.
+    pub(super) fn with_id(self, id: QueueId) -> Self {
+        spans::record_message(id);
+        Self { id, ..self }
     }
 
     /// Rejects the message with `554 5.4.6` if it has more than `HOPS` Received fields.
@@ -352,6 +361,7 @@ impl PendingMessage {
             account_verdicts: account_verdicts.unwrap_or_default(),
             fails_dmarc_elsewhere,
             sender_tls,
+            author_check: self.author_check,
             ..Envelope::new(sender.clone(), recipients, body_domain, origin)
         })
     }

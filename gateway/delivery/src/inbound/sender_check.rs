@@ -56,6 +56,8 @@ pub(super) struct Author {
     pub(super) shared: Option<Arc<Account>>,
     /// Whether that is a person. Sender must then be set to the account that sends the message.
     pub(super) is_on_behalf: bool,
+    /// Whether the message is resent, so that From was not checked.
+    pub(super) is_resent: bool,
     /// Whether the message is resent, and From or Sender names another domain of this system.
     pub(super) names_other_domain: bool,
 }
@@ -242,7 +244,13 @@ pub(super) async fn check_header(account: Sender<'_>, message: &[u8]) -> Result<
             Ok(Some(Identity::Own)) => None,
             Ok(Some(Identity::Shared(owner))) => Some(owner).filter(|_| is_new),
             Ok(Some(Identity::Person(person))) if is_new && has_one_author && author.is_none() => {
-                return Ok(Author { address, shared: Some(person), is_on_behalf: true, names_other_domain });
+                return Ok(Author {
+                    address,
+                    shared: Some(person),
+                    is_on_behalf: true,
+                    is_resent: false,
+                    names_other_domain,
+                });
             }
             Ok(Some(Identity::Person(_)) | None) => return Err(NOT_YOUR_FROM),
             Err(error) => {
@@ -250,7 +258,13 @@ pub(super) async fn check_header(account: Sender<'_>, message: &[u8]) -> Result<
                 return Err(TRY_AGAIN);
             }
         };
-        author.get_or_insert(Author { address, shared, is_on_behalf: false, names_other_domain });
+        author.get_or_insert(Author {
+            address,
+            shared,
+            is_on_behalf: false,
+            is_resent: !is_new,
+            names_other_domain,
+        });
     }
     author.ok_or(BAD_FROM)
 }

@@ -38,6 +38,7 @@ use super::recipients::{Admission, RecipientLookup, RecipientResolver, recipient
 use super::resent;
 use super::sender_check::{NOT_YOUR_FROM, Sender, check_envelope_sender, check_header};
 use super::teams;
+use crate::deliver::envelope::AuthorCheck;
 use crate::deliver::expand::ResolvedRecipient;
 use crate::deliver::paths::DeliveryPath;
 use crate::deliver::signatures;
@@ -87,7 +88,14 @@ pub struct Submission {
 pub async fn serve(service: ServerContext, submission: Arc<Submission>, connection: Connection) {
     let host = service.config.host_name.clone();
     let milters = submission.milters.session();
-    let policy = SubmissionPolicy { shared: submission, host, account: None, mechanism: None, milters };
+    let policy = SubmissionPolicy {
+        shared: submission,
+        host,
+        account: None,
+        has_session: true,
+        mechanism: None,
+        milters,
+    };
     driver::serve(service, connection, policy).await;
 }
 
@@ -133,14 +141,8 @@ impl Submission {
         account: Arc<Account>,
         outgoing: OutgoingMessage,
     ) -> Result<QueueId, SendError> {
-        let milters = self.milters.session();
-        let mut policy = SubmissionPolicy {
-            shared: self.clone(),
-            host: host.to_owned(),
-            account: Some(account),
-            mechanism: Some("HTTP"),
-            milters,
-        };
+        let mut policy = SubmissionPolicy::without_session(self.clone(), host, account);
+        policy.has_session = true;
         let mut transaction = Transaction {
             client_helo: Helo { name: "http".into(), is_ehlo: true },
             sender: outgoing.sender,
@@ -195,10 +197,12 @@ impl Submission {
     }
 }
 
-struct SubmissionPolicy {
+pub(super) struct SubmissionPolicy {
     shared: Arc<Submission>,
     host: String,
     account: Option<Arc<Account>>,
+    /// Whether the account has logged in, so that its session can end.
+    has_session: bool,
     /// The kind of login, for milters.
     mechanism: Option<&'static str>,
     milters: MilterSession,
@@ -248,7 +252,7 @@ impl Policy for SubmissionPolicy {
     async fn check_sender(&mut self, peer: &Peer, transaction: &Transaction<Admission>) -> Result<(), Reply> {
         let directory = self.shared.recipients.directory();
         let known = self.account.as_ref().ok_or(LOGIN_FIRST)?;
-        let account = match session_validity::check(directory, known).await {
+        let account = match self.validity(known).await {
             SessionValidity::Valid(current) => self.account.insert(current),
             SessionValidity::Revoked => return Err(REVOKED),
             SessionValidity::Unknown => return Err(TRY_AGAIN),
@@ -330,6 +334,20 @@ impl Policy for SubmissionPolicy {
 }
 
 impl SubmissionPolicy {
+    /// Returns the policy for mail that the server sends for an account.
+    pub(super) fn without_session(shared: Arc<Submission>, host: &str, account: Arc<Account>) -> Self {
+        let milters = shared.milters.session();
+        let host = host.to_owned();
+        Self { shared, host, account: Some(account), has_session: false, mechanism: Some("HTTP"), milters }
+    }
+
+    async fn validity(&self, account: &Arc<Account>) -> SessionValidity {
+        match self.has_session {
+            true => session_validity::check(self.shared.recipients.directory(), account).await,
+            false => SessionValidity::Valid(account.clone()),
+        }
+    }
+
     fn record_refusal(
         &self,
         peer: &Peer,
@@ -341,12 +359,10 @@ impl SubmissionPolicy {
         message_trace::record_refusal(self.shared.acceptor.trace(), peer, transaction, refusal);
     }
 
-    async fn take(&mut self, peer: &Peer, message: PendingMessage) -> Result<QueueId, Reply> {
+    pub(super) async fn take(&mut self, peer: &Peer, message: PendingMessage) -> Result<QueueId, Reply> {
         let account = self.account.clone().ok_or(LOGIN_FIRST)?;
         // A client can keep a transaction open for a long time after MAIL.
-        if let SessionValidity::Revoked =
-            session_validity::check(self.shared.recipients.directory(), &account).await
-        {
+        if let SessionValidity::Revoked = self.validity(&account).await {
             return Err(REVOKED);
         }
         let mut traced = MessageTrace::new(self.shared.acceptor.trace(), &message, peer, Some(&account));
@@ -370,6 +386,7 @@ impl SubmissionPolicy {
             traced.note_on_behalf(&author.address, &account.address);
         }
         message.sent_as = author.shared;
+        message.author_check = if author.is_resent { AuthorCheck::Failed } else { AuthorCheck::Confirmed };
         message.check_hops()?;
         message.check_groups(directory, Submitted::By(account)).await?;
         message.submitter = Some(Submitter {

@@ -6,26 +6,26 @@ use sterna_storage_types::{Address, Timestamp};
 const PLAIN_TEXT: &str = "Content-Type: text/plain; charset=utf-8\r\nContent-Transfer-Encoding: 8bit\r\n";
 
 /// Content of an automatic message.
-pub(super) struct AutomaticMessage<'a> {
-    pub(super) author_name: &'a str,
-    pub(super) author: &'a Address,
+pub(crate) struct AutomaticMessage<'a> {
+    pub(crate) author_name: &'a str,
+    pub(crate) author: &'a Address,
     /// Names and values of To and of further fields. Empty ones are left out.
-    pub(super) fields: &'a [(&'a str, &'a str)],
-    pub(super) subject: &'a str,
+    pub(crate) fields: &'a [(&'a str, &'a str)],
+    pub(crate) subject: &'a str,
     /// Value of Auto-Submitted (RFC 3834 §5, RFC 5436 §2.7.1).
-    pub(super) kind: &'a str,
+    pub(crate) kind: &'a str,
     /// The Message-ID and References fields of the message that is being answered.
-    pub(super) in_reply_to: Option<(&'a str, Option<&'a str>)>,
+    pub(crate) in_reply_to: Option<(&'a str, Option<&'a str>)>,
     /// Whether `text` begins with a MIME header. Only its `Content-*` fields are used.
-    pub(super) is_mime: bool,
-    pub(super) text: &'a str,
-    pub(super) host: &'a str,
-    pub(super) now: Timestamp,
+    pub(crate) is_mime: bool,
+    pub(crate) text: &'a str,
+    pub(crate) host: &'a str,
+    pub(crate) now: Timestamp,
 }
 
 impl AutomaticMessage<'_> {
     /// Returns the message in US-ASCII, with lines of permitted length.
-    pub(super) fn compose(&self) -> Vec<u8> {
+    pub(crate) fn compose(&self) -> Vec<u8> {
         let author = match one_line(self.author_name) {
             name if name.is_empty() => received::path(self.author),
             name => {

@@ -26,6 +26,7 @@ pub mod return_path;
 
 pub(crate) use compiling::ScriptCache;
 pub use compiling::parse_within_budget;
+pub(crate) use compose::AutomaticMessage;
 pub use follow_up::FollowUp;
 pub use mail_filter::MailFilter;
 pub use notices::Notices;
