@@ -191,6 +191,7 @@ async fn remove_domains(stores: &Stores, now: Timestamp) -> Result<()> {
                 .delete_domain(domain)
                 .await?;
             stores.mail.purge_domain(domain).await?;
+            stores.groupware().delete_listing(domain).await?;
             stores.mail.account_index().forget_domain(domain).await?;
             stores.bodies.erase_domain_key(domain).await?;
             stores.directory.forget_deleted_domain(domain).await?;

@@ -3,12 +3,14 @@
 //!
 //! Reading order: `model` (what callers see), `records`, `sealing` and `tables` (what is stored), `home` (an account in
 //! a transaction), `store`; then what a home offers: `collections`, `objects`, `write`, `token` and `changes`,
-//! `history`, `memory`, `sharing`, `outbox`; then the operations: `purge`, `restore`, `merge`.
+//! `history`, `memory`, `sharing`, `outbox`; a domain's `listing`;
+//! then the operations: `purge`, `restore`, `merge`.
 
 mod changes;
 mod collections;
 mod history;
 mod home;
+mod listing;
 mod memory;
 mod merge;
 mod model;
@@ -37,6 +39,7 @@ pub use model::{
     OBJECT_OCTETS, Object, ObjectId, Properties, Span, UID_OCTETS,
 };
 pub use outbox::{PROGRESS_OCTETS, TASK_OCTETS, Task};
+pub use records::{ListedCard, ListingHead};
 pub use restore::RestoredHome;
 pub use sterna_storage_mail::mailstore::{CollectionId, CollectionRights};
 pub use store::{Edit, GroupwareStore};

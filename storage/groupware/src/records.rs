@@ -191,3 +191,42 @@ macro_rules! first_versions {
 
 first_versions!(HomeRecord, CollectionRecord, PropertiesRecord, ObjectRecord, DetailsRecord, TombstoneRecord);
 first_versions!(VersionRecord, MemoryRecord, RememberedRecord, LaneRecord, TaskRecord);
+
+/// How far the changes of a domain's own address book are numbered.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ListingHead {
+    /// The state of the directory that the cards were made from.
+    pub state: String,
+    /// The data losses of the database before the epoch began.
+    pub(crate) losses: u64,
+    /// A random number that identifies the series of numbers.
+    pub epoch: u64,
+    /// The number of the last change.
+    pub sequence: u64,
+}
+
+impl Record for ListingHead {
+    const VERSION: u8 = 1;
+}
+
+/// A present or removed card of a domain's own address book.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ListedCard {
+    /// The id of its account or group.
+    pub id: u64,
+    /// A hash of the card; `None` if it is removed.
+    pub hash: Option<u64>,
+    /// The number of the change that has last added it.
+    pub created: u64,
+    /// The number of its last change.
+    pub sequence: u64,
+}
+
+#[derive(Debug, Serialize, Deserialize)]
+pub(crate) struct ListingPiece {
+    pub(crate) cards: Vec<ListedCard>,
+}
+
+impl Record for ListingPiece {
+    const VERSION: u8 = 1;
+}

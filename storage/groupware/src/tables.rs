@@ -5,12 +5,12 @@ use bytes::Bytes;
 use sterna_storage_kv::table::{Fates, Tables, presets};
 use sterna_storage_kv::{fates, tables};
 use sterna_storage_mail::mailstore::CollectionId;
-use sterna_storage_types::AccountId;
+use sterna_storage_types::{AccountId, DomainId};
 
 use crate::model::{Lane, ObjectId};
 use crate::records::{
-    CollectionRecord, Digest, Expiring, HomeRecord, LaneRecord, MemoryRecord, ObjectRecord, TaskRecord,
-    TombstoneRecord, VersionRecord,
+    CollectionRecord, Digest, Expiring, HomeRecord, LaneRecord, ListingHead, ListingPiece, MemoryRecord,
+    ObjectRecord, TaskRecord, TombstoneRecord, VersionRecord,
 };
 use crate::sealing::{KeysRecord, reseal_keys};
 
@@ -132,6 +132,20 @@ tables! {
         restore: Dropped("a restore sends nothing"), merge: By("GroupwareStore::merge"),
         rotation: Derived("GROUPWARE_KEYS"),
         ..presets::TASK
+    }
+    /// The head of the numbered changes of a domain's own address book.
+    pub(crate) LISTING_HEADS: ListingHead {
+        key: [b"@h", domain: DomainId],
+        database: Mail, stripe: Subspace, owner: Domain,
+        deletion: By("GroupwareStore::delete_listing"),
+        ..presets::INTERNAL
+    }
+    /// Its cards, without their content.
+    pub(crate) LISTING_PIECES: ListingPiece {
+        key: [b"@i", domain: DomainId, piece: u16],
+        database: Mail, stripe: Subspace, owner: Domain,
+        deletion: By("GroupwareStore::delete_listing"),
+        ..presets::INTERNAL
     }
     /// The lanes of the outbox that have tasks.
     pub(crate) SCHEDULING_LANES: LaneRecord {
