@@ -1,1 +1,53 @@
-//! Calendars, contacts and meetings, for all protocols.
+//! [`Groupware`], the one service behind CalDAV, CardDAV, JMAP, imports and the admin API. Each call names the user
+//! that makes it, and checks that user's rights against the current directory.
+//!
+//! Reading order:
+//! - `error`, `rights`, `model`, `conditions`: what callers see
+//! - `book`: the cards of a company; `service`: the handle, and how a call finds its rights
+//! - `index`: what the store knows about an object; `defaults`: what each account has
+//! - `company`, `principals`: the directory as users see it
+//! - `home`, `collections`, `sharing`: calendars and address books
+//! - `select`, `changes`, `busy`: reads
+//! - `write`, `transfer`, `history`: writes
+//! - `scheduling`: delivers what the writes send
+
+mod book;
+mod busy;
+mod changes;
+mod collections;
+mod company;
+mod conditions;
+mod defaults;
+mod error;
+mod history;
+mod home;
+mod index;
+mod model;
+mod principals;
+mod rights;
+mod scheduling;
+mod select;
+mod service;
+mod sharing;
+#[cfg(any(test, feature = "testing"))]
+pub mod testing;
+#[cfg(test)]
+mod tests;
+mod transfer;
+mod write;
+
+pub use book::Book;
+pub use changes::{Changes, ChangesSince, NamedChanges, States};
+pub use collections::{CollectionChange, Deletion, NewCollection};
+pub use conditions::{Conditions, Tags};
+pub use error::{Error, Result};
+pub use model::{COMPANY_BOOK, Collection, CollectionKey, Item, Scope, property};
+pub use rights::{Access, Action, Level};
+pub use select::{Items, Query, Select};
+pub use service::{Groupware, GroupwareConfig, GroupwareServices};
+pub use sharing::Share;
+pub use sterna_storage_groupware::{
+    CollectionId, CollectionKind, Components, DeletedCollection, OBJECT_OCTETS, ObjectId, Properties, Version,
+};
+pub use transfer::Transfer;
+pub use write::{Delete, Put, Sending, Written};

@@ -49,6 +49,7 @@ pub(super) fn api_state(
         administration: administration(config, stores, &context.authenticator),
         authenticator: context.authenticator.clone(),
         jmap: Some(jmap),
+        groupware: context.groupware.clone(),
         mail: stores.mail.clone(),
         queue: stores.queue.clone(),
         bodies: stores.bodies.clone(),

@@ -78,6 +78,7 @@ fn store_workers(config: &Config, context: &NodeContext, sharing: &WorkSharing) 
     }
     workers.extend(stores.bodies.workers(sharing));
     workers.extend(stores.mail.workers());
+    workers.push(stores.groupware().purge_worker());
     workers.extend(stores.mail.account_index().worker());
     if config.search.index {
         let indexer = Indexer::new(stores.mail.clone(), config.search.document_converter());

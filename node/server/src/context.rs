@@ -14,6 +14,7 @@ use sterna_gateway_net::{Drain, ServerTls};
 use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_cluster::stores::Stores;
+use sterna_node_groupware::Groupware;
 use sterna_node_jmap::web_push::PushClient;
 use sterna_node_operations::acme::Acme;
 use sterna_node_operations::backups::BackupService;
@@ -41,6 +42,8 @@ pub struct NodeContext {
     /// Accepts messages. A node has only one `Deliverer`, because the `Deliverer` passes new queue entries
     /// directly to the node's queue worker.
     pub deliverer: Deliverer,
+    /// Calendars and contacts, for all protocols.
+    pub groupware: Groupware,
     /// Checks logins.
     pub authenticator: Authenticator,
     /// Certificates for TLS.

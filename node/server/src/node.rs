@@ -24,6 +24,7 @@ use sterna_node_cluster::readiness::{Readiness, STORES_CHECK_INTERVAL};
 use sterna_node_cluster::stores::{Metadata, Stores};
 use sterna_node_cluster::{ClusterNode, Restart, formation};
 use sterna_node_config::{Config, data_folder};
+use sterna_node_groupware::{Groupware, GroupwareConfig, GroupwareServices};
 use sterna_node_jmap::web_push::{PushClient, VapidKey};
 use sterna_node_operations::acme::Acme;
 use sterna_node_operations::backups::BackupService;
@@ -284,6 +285,7 @@ impl NodeStart<'_> {
             deliverer: Deliverer::with_settings(parts, config.smtp.sending_limits(), None)
                 .with_domain_checks(DomainChecks::new(&config.policy))
                 .with_blocked_senders(BlockedSenders::new(&config.policy, stores.spam.clone())),
+            groupware: groupware(config, &stores, &budget),
             stores,
             authenticator,
             tls,
@@ -442,4 +444,18 @@ impl Workers {
         self.tasks.close();
         self.tasks.wait().await;
     }
+}
+
+/// Returns the service for calendars and contacts.
+fn groupware(config: &Config, stores: &Stores, budget: &Budget) -> Groupware {
+    let services = GroupwareServices {
+        store: stores.groupware(),
+        directory: stores.directory.clone(),
+        budget: budget.clone(),
+    };
+    let settings = GroupwareConfig {
+        has_calendars: config.public.has_calendars(),
+        list_principals: config.sharing.list_principals,
+    };
+    Groupware::new(services, settings)
 }

@@ -1,0 +1,53 @@
+//! The periods in which an account is busy.
+
+use sterna_gateway_calendar::busy::{self, Period};
+use sterna_gateway_calendar::content::Property;
+use sterna_gateway_calendar::itip::{Addresses, address_of};
+use sterna_gateway_calendar::time::Range;
+use sterna_gateway_calendar::{Context, Object as CalendarObject};
+use sterna_gateway_net::budget::compute;
+use sterna_storage_groupware::CollectionKind;
+use sterna_storage_types::{AccountId, Error as StorageError, boxed};
+
+use crate::error::{Error, Result};
+use crate::model::Scope;
+use crate::rights::Action;
+use crate::select::{Query, Select};
+use crate::service::Groupware;
+
+/// Maximum busy periods of one answer, before those that touch are joined.
+const BUSY_PERIODS: usize = 50_000;
+
+#[boxed]
+impl Groupware {
+    /// Returns the merged busy periods of one calendar, or of all of an account that are not transparent. Fails with
+    /// `NotFound` if the user may not see them, and with `TooLarge` if they are too many.
+    pub async fn busy_periods(&self, user: AccountId, scope: Scope, range: Range) -> Result<Vec<Period>> {
+        let (_, grants) = self.open(&mut self.store.begin(), user, scope.owner()).await?;
+        let is_colleague = grants.user.domain == grants.owner.domain;
+        if !is_colleague && grants.permitted(CollectionKind::Calendar, Action::SeeBusy).is_empty() {
+            return Err(Error::not_found("account"));
+        }
+        let addresses = Addresses::new(self.calendar_addresses(&grants.owner).await?);
+        let is_owner = |value: &str| addresses.contains(&address_of(&Property::new("ATTENDEE", value)));
+        let query = Query::with_content(Select::Range(range));
+        let mut items = self.select_for(user, scope, query, Action::SeeBusy).await?;
+        let mut context = Context::default();
+        let mut periods = Vec::new();
+        while let Some(item) = items.next().await? {
+            context.floating = items.zone(&item);
+            let of_item = || match CalendarObject::parse(&item.content.unwrap_or_default()) {
+                Ok(object) => busy::periods(&object, range, &is_owner, &mut context),
+                Err(_) => Vec::new(),
+            };
+            periods.extend(compute(of_item).await);
+            if periods.len() > BUSY_PERIODS {
+                return Err(
+                    StorageError::TooLarge("too many busy periods: ask for a shorter time".into()).into()
+                );
+            }
+        }
+        busy::merge(&mut periods);
+        Ok(periods)
+    }
+}

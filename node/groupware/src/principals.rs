@@ -1,0 +1,123 @@
+//! The accounts and groups that a user can find, and the addresses under which an account takes part in meetings.
+
+use std::sync::Arc;
+
+use sterna_gateway_message::collation::unicode_casemap;
+use sterna_gateway_net::budget::compute;
+use sterna_storage_directory::{Account, ListingEntry};
+use sterna_storage_mail::mailstore::Grantee;
+use sterna_storage_types::{AccountId, Address, boxed};
+
+use crate::book::Book;
+use crate::error::Result;
+use crate::service::Groupware;
+
+/// Maximum aliases that count as calendar addresses of an account.
+const CALENDAR_ADDRESSES: usize = 200;
+/// Levels of aliases that the lookup of a principal follows.
+const PRINCIPAL_ALIAS_LEVELS: usize = 4;
+
+#[boxed]
+impl Groupware {
+    /// Returns the addresses of an account, its own first, then its aliases and identities. Show them to no other user:
+    /// a personal alias hides its account.
+    pub async fn calendar_addresses(&self, account: &Account) -> Result<Vec<Address>> {
+        let mut addresses = self.directory.addresses_of(account, CALENDAR_ADDRESSES).await?;
+        let identities = self.store.mail().identities(account.id).await?;
+        for address in identities.into_iter().filter_map(|(_, identity)| identity.email?.parse().ok()) {
+            if !addresses.contains(&address) && self.directory.may_send_as(account.id, &address).await? {
+                addresses.push(address);
+            }
+        }
+        Ok(addresses)
+    }
+
+    /// Returns an account or group, listed or not, if the user may see it: in its own domain, or an account of any
+    /// domain if shares may cross domains. [`Grantee::Domain`] has no entry.
+    pub async fn principal(&self, user: AccountId, grantee: Grantee) -> Result<Option<ListingEntry>> {
+        let user = self.account(user).await?;
+        Ok(match grantee {
+            Grantee::Account(id) => {
+                let is_open = self.store.mail().shares_across_domains();
+                let account = self.directory.account(id).await?;
+                account.filter(|account| account.domain == user.domain || is_open).as_deref().map(Into::into)
+            }
+            Grantee::Group(id) => self.directory.group_by_id(user.domain, id).await?.as_ref().map(Into::into),
+            Grantee::Domain => None,
+        })
+    }
+
+    /// Like [`Self::principal`], by an address. Follows the aliases of the user's domain that have one target, but no
+    /// personal alias of another user.
+    pub async fn principal_at(&self, user: AccountId, address: &Address) -> Result<Option<ListingEntry>> {
+        let own_domain = self.account(user).await?.domain;
+        let mut address = address.clone();
+        for _ in 0..=PRINCIPAL_ALIAS_LEVELS {
+            if let Some(account) = self.directory.account_by_address(&address).await? {
+                return self.principal(user, Grantee::Account(account.id)).await;
+            }
+            if self.directory.domain(address.domain()).await?.is_none_or(|domain| domain.id != own_domain) {
+                break;
+            }
+            if let Some(group) = self.directory.group(&address).await? {
+                return Ok(Some((&group).into()));
+            }
+            let Some(alias) = self.directory.alias(&address).await? else { break };
+            let [target] = &alias.targets[..] else { break };
+            let personal = self.directory.as_personal(own_domain, std::slice::from_ref(&alias)).await?;
+            if personal.iter().any(Option::is_some) && !self.directory.may_send_as(user, &address).await? {
+                break;
+            }
+            address = target.clone();
+        }
+        Ok(None)
+    }
+
+    /// Returns the accounts and groups that the user may list. With `list_principals` off, that is only its own.
+    pub async fn principals(&self, user: AccountId) -> Result<Arc<Book>> {
+        let user = self.account(user).await?;
+        if self.config.list_principals {
+            return self.company_book(user.domain).await;
+        }
+        let mut book = Book::new(user.domain);
+        book.add((&*user).into());
+        Ok(Arc::new(book))
+    }
+
+    /// Returns at most `limit` of [`Self::principals`] that have each word of a text in their name or address. A whole
+    /// address finds what [`Self::principal_at`] does.
+    pub async fn search_principals(
+        &self,
+        user: AccountId,
+        text: &str,
+        limit: usize,
+    ) -> Result<Vec<ListingEntry>> {
+        if let Ok(address) = text.trim().parse()
+            && let Some(entry) = self.principal_at(user, &address).await?
+        {
+            return Ok(vec![entry]);
+        }
+        let book = self.principals(user).await?;
+        let words = Words::new(text);
+        let matches = |entry: &&ListingEntry| words.are_in(&format!("{}\n{}", entry.name, entry.address));
+        Ok(compute(|| book.entries().filter(matches).take(limit).cloned().collect()).await)
+    }
+}
+
+/// Maximum words of a search. Further ones are ignored.
+const SEARCHED_WORDS: usize = 32;
+
+/// The words of a search, in which case does not matter.
+pub(crate) struct Words(Vec<String>);
+
+impl Words {
+    pub(crate) fn new(text: &str) -> Self {
+        Self(text.split_whitespace().take(SEARCHED_WORDS).map(unicode_casemap).collect())
+    }
+
+    /// Returns whether the text contains each word.
+    pub(crate) fn are_in(&self, text: &str) -> bool {
+        let text = unicode_casemap(text);
+        self.0.iter().all(|word| text.contains(word))
+    }
+}

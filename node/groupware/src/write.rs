@@ -1,0 +1,390 @@
+//! Stores and deletes objects. The long work is done on the object as it was read. The commit finds it unchanged, or
+//! the write begins again. A meeting is committed together with the messages that it causes.
+
+use bytes::Bytes;
+use sterna_gateway_calendar::itip::{self, Addresses, Planned, address_of, working_octets};
+use sterna_gateway_calendar::{Object as CalendarObject, content};
+use sterna_gateway_contacts::Card;
+use sterna_gateway_net::budget::{committing, compute};
+use sterna_storage_groupware::{
+    Attributes, CollectionId, CollectionKind, ETag, Edit, Home, HomeEdit, Lane, Memory, OBJECT_OCTETS, Object,
+};
+use sterna_storage_kv::Transaction;
+use sterna_storage_kv::record::Record;
+use sterna_storage_mail::mailstore::Quota;
+use sterna_storage_types::{AccountId, Error as StorageError, Timestamp, boxed};
+
+use crate::conditions::Conditions;
+use crate::error::{Error, Result, outcome};
+use crate::index::{attributes_of, is_masked, is_organized, item_of, next_schedule_tag};
+use crate::model::{CollectionKey, Item};
+use crate::rights::Action;
+use crate::scheduling::Task;
+use crate::service::{GROUPWARE_WAIT, Grants, Groupware};
+
+/// How often a write begins again because others have changed its object meanwhile.
+const WRITE_ATTEMPTS: usize = 16;
+
+/// Which messages the write of a meeting sends.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Sending {
+    /// All that RFC 6638 demands.
+    Scheduled,
+    /// The same, but an attendee's deletion does not decline: `Schedule-Reply: F`.
+    NoReply,
+    /// None, and the octets are stored as they are: an import, or JMAP without `sendSchedulingMessages`.
+    Nothing,
+}
+
+/// An object to store.
+#[derive(Debug, Clone, Copy)]
+pub struct Put<'a> {
+    /// Its name in the collection.
+    pub name: &'a str,
+    /// An iCalendar object or a vCard.
+    pub octets: &'a [u8],
+    /// What must hold for the object that has the name.
+    pub conditions: &'a Conditions,
+    /// What a meeting sends.
+    pub sending: Sending,
+}
+
+/// An object to delete.
+#[derive(Debug, Clone, Copy)]
+pub struct Delete<'a> {
+    /// Its name in the collection.
+    pub name: &'a str,
+    /// What must hold for it.
+    pub conditions: &'a Conditions,
+    /// What a meeting sends.
+    pub sending: Sending,
+}
+
+/// The result of a write.
+#[derive(Debug, Clone)]
+pub struct Written {
+    /// The object as it was committed, without its content.
+    pub item: Item,
+    /// Whether its name was free.
+    pub is_created: bool,
+    /// Whether the stored octets differ from the client's. The client must then get no ETag (RFC 4791 §5.3.4).
+    pub is_rewritten: bool,
+}
+
+/// Whether a write stores [`Put::octets`].
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Content {
+    Stored,
+    Deleted,
+}
+
+struct Committed {
+    written: Written,
+    /// Whether the outbox has a new task.
+    has_task: bool,
+}
+
+/// A write, and the object that it replaces.
+struct Attempt<'a> {
+    user: AccountId,
+    key: CollectionKey,
+    put: Put<'a>,
+    content: Content,
+    old: Option<Object>,
+}
+
+/// What to commit.
+#[derive(Default)]
+struct Plan {
+    /// `None` for a deletion.
+    attributes: Option<Attributes>,
+    rewritten: Option<String>,
+    task: Option<Bytes>,
+    /// Whether the owner, as the organizer, makes the change known.
+    is_announced: bool,
+    quota: Quota,
+}
+
+#[boxed]
+impl Groupware {
+    /// Creates or replaces an object. The caller has reserved the memory of its octets.
+    pub async fn put(&self, user: AccountId, key: CollectionKey, put: Put<'_>) -> Result<Written> {
+        let committed = self.write(user, key, put, Content::Stored).await?;
+        if committed.has_task {
+            self.send_scheduled(key.owner).await;
+        }
+        Ok(committed.written)
+    }
+
+    /// Moves an object to the history.
+    pub async fn delete(&self, user: AccountId, key: CollectionKey, delete: Delete<'_>) -> Result<()> {
+        if self.commit_deletion(user, key, delete).await? {
+            self.send_scheduled(key.owner).await;
+        }
+        Ok(())
+    }
+
+    /// Returns whether the deletion has left a task in the outbox.
+    pub(crate) async fn commit_deletion(
+        &self,
+        user: AccountId,
+        key: CollectionKey,
+        delete: Delete<'_>,
+    ) -> Result<bool> {
+        let Delete { name, conditions, sending } = delete;
+        let put = Put { name, octets: &[], conditions, sending };
+        Ok(self.write(user, key, put, Content::Deleted).await?.has_task)
+    }
+
+    /// Commits a write, and leaves its task in the outbox.
+    #[boxed]
+    async fn write(
+        &self,
+        user: AccountId,
+        key: CollectionKey,
+        put: Put<'_>,
+        content: Content,
+    ) -> Result<Committed> {
+        for _ in 0..WRITE_ATTEMPTS {
+            if let Some(committed) = self.try_write(Attempt { user, key, put, content, old: None }).await? {
+                return Ok(committed);
+            }
+        }
+        Err(StorageError::Overloaded("too many concurrent changes of one object".into()).into())
+    }
+
+    /// Returns `None` if the object has changed meanwhile.
+    #[boxed]
+    async fn try_write(&self, mut attempt: Attempt<'_>) -> Result<Option<Committed>> {
+        let Attempt { user, key, put, .. } = attempt;
+        let mut tx = self.store.begin();
+        let (mut home, grants) = self.open(&mut tx, user, key.owner).await?;
+        attempt.old = home.object_named(key.id, put.name).await?;
+        let kind = attempt.check(&grants)?;
+        let organized = attempt
+            .old
+            .as_ref()
+            .filter(|old| kind == CollectionKind::Calendar && is_organized(&old.attributes));
+        let mut octets = 2 * put.octets.len() + content::memory_octets(put.octets);
+        let mut memory = self.reserve(octets + organized.map_or(0, |old| old.size_octets)).await?;
+        let mut old = None;
+        if let Some(object) = organized {
+            old = self.store.open(&mut self.store.begin(), key.owner).await?.content(object).await?;
+            octets += old.as_deref().map_or(0, content::memory_octets);
+        }
+        let mut plan = Plan::default();
+        if kind == CollectionKind::Calendar {
+            memory.grow_to(octets, GROUPWARE_WAIT).await?;
+            let accept = || (attempt.content == Content::Stored).then(|| CalendarObject::accept(put.octets));
+            let new = compute(accept).await.transpose()?;
+            let has_organizer =
+                |new: &CalendarObject| new.components().any(|part| part.property("ORGANIZER").is_some());
+            let mut addresses = None;
+            if old.is_some() || new.as_ref().is_some_and(has_organizer) {
+                memory.grow_to(octets + working_octets(octets), GROUPWARE_WAIT).await?;
+                addresses = Some(Addresses::new(self.calendar_addresses(&grants.owner).await?));
+            }
+            plan = compute(|| attempt.plan_event(&grants, addresses.as_ref(), old.as_deref(), new)).await?;
+        } else if attempt.content == Content::Stored {
+            let uid = compute(|| Card::parse(put.octets).map(|card| card.uid())).await?;
+            let name = put.name.to_owned();
+            plan.attributes =
+                Some(Attributes { uid: uid.unwrap_or_else(|| name.clone()), name, ..Default::default() });
+        }
+        plan.quota = Quota::of(&self.directory, &grants.owner).await?;
+        let edit = self.store.edit();
+        let commit = async |tx: &mut Transaction| outcome(self.commit(edit, tx, &attempt, &plan).await);
+        committing(edit.run(commit)).await?
+    }
+
+    #[boxed]
+    async fn commit(
+        &self,
+        edit: Edit<'_>,
+        tx: &mut Transaction,
+        attempt: &Attempt<'_>,
+        plan: &Plan,
+    ) -> Result<Option<Committed>> {
+        let Attempt { user, key, put, old, .. } = attempt;
+        let mut home = edit.open(tx, key.owner).await?;
+        let grants = self.grants(&mut home, *user).await?;
+        if home.object_named(key.id, put.name).await? != *old {
+            return Ok(None);
+        }
+        attempt.check(&grants)?;
+        if plan.task.is_some() {
+            check_schedule(&grants, key.id)?;
+        }
+        let object = match (&plan.attributes, old) {
+            (Some(attributes), _) => {
+                check_place(&mut home, &grants, key.id, attributes, old.as_ref()).await?;
+                let octets = plan.rewritten.as_ref().map_or(put.octets, String::as_bytes);
+                home.put(key.id, attributes, octets, plan.quota).await?
+            }
+            (None, Some(old)) => home.delete(old.id).await?,
+            (None, None) => return Err(Error::not_found("object")),
+        };
+        if let Some(task) = &plan.task {
+            home.add_task(Lane::Outgoing, task.clone()).await?;
+        }
+        if plan.is_announced {
+            let is_cancelled = plan.attributes.is_none() || object.attributes.is_cancelled;
+            remember(&mut home, &object.attributes, is_cancelled).await?;
+        }
+        let item = item_of(&object, grants.access(key.id));
+        let written = Written { item, is_created: old.is_none(), is_rewritten: plan.rewritten.is_some() };
+        Ok(Some(Committed { written, has_task: plan.task.is_some() }))
+    }
+}
+
+impl Attempt<'_> {
+    /// Checks the rights and the conditions, and returns the kind of the collection.
+    fn check(&self, grants: &Grants) -> Result<CollectionKind> {
+        let action = match (self.content, &self.old) {
+            (Content::Deleted, _) => Action::Remove,
+            (Content::Stored, Some(_)) => Action::Change,
+            (Content::Stored, None) => Action::Add,
+        };
+        let kind = grants.check(self.key.id, action)?;
+        if kind == CollectionKind::Inbox && action != Action::Remove {
+            return Err(Error::denied("only the server adds to the scheduling inbox"));
+        }
+        match &self.old {
+            Some(old) => check_unmasked(grants, self.key.id, &old.attributes)?,
+            None if action == Action::Remove && self.put.conditions.if_match.is_none() => {
+                return Err(Error::not_found("object"));
+            }
+            None => {}
+        }
+        self.put.conditions.check(self.old.as_ref())?;
+        if self.put.octets.len() > OBJECT_OCTETS { Err(Error::ObjectTooLarge) } else { Ok(kind) }
+    }
+
+    /// Decides what the write of a calendar object stores and sends. `owner` is present if an organizer is involved.
+    fn plan_event(
+        &self,
+        grants: &Grants,
+        owner: Option<&Addresses>,
+        old: Option<&[u8]>,
+        new: Option<CalendarObject>,
+    ) -> Result<Plan> {
+        let now_ms = Timestamp::now().as_millis();
+        let old = old.and_then(|octets| content::parse(octets).ok());
+        let mut plan = Plan::default();
+        let mut planned = Planned::default();
+        if let Some(owner) = owner {
+            let sent_by = (!grants.is_owner()).then(|| grants.user.address.to_string());
+            let write = itip::Write {
+                old: old.as_ref(),
+                new: new.as_ref().map(CalendarObject::calendar),
+                owner,
+                sent_by: sent_by.as_deref(),
+                merges_answers: self.put.conditions.if_schedule_tag.is_some(),
+                sends_reply: self.put.sending != Sending::NoReply,
+                now_ms,
+            };
+            if self.put.sending == Sending::Nothing {
+                // Otherwise a writer could prepare what the owner's next change sends.
+                if !grants.access(self.key.id).may(Action::Schedule) && itip::plan(&write)?.dispatch.is_some()
+                {
+                    check_schedule(grants, self.key.id)?;
+                }
+                planned.is_scheduling = write.new.is_some_and(|new| itip::is_scheduling_object(new, owner));
+            } else {
+                planned = itip::plan(&write)?;
+                let parts = write.new.or(write.old).into_iter().flat_map(|calendar| &calendar.components);
+                let organizer = parts.filter_map(|part| part.property("ORGANIZER")).map(address_of).next();
+                plan.is_announced =
+                    planned.dispatch.is_some() && organizer.is_some_and(|one| owner.contains(&one));
+            }
+        }
+        plan.task = planned.dispatch.map(|dispatch| Task::new(dispatch, &grants.user).encode());
+        let Some(mut new) = new else { return Ok(plan) };
+        if let Some(calendar) = planned.rewritten {
+            new = CalendarObject::new(calendar)?;
+            plan.rewritten = Some(new.to_string());
+        }
+        let former =
+            self.old.as_ref().and_then(|old| Some((old.etag, old.attributes.schedule_tag.as_deref()?)));
+        let schedule_tag = planned.is_scheduling.then(|| match former {
+            // An import that is repeated changes nothing.
+            Some((etag, tag))
+                if self.put.sending == Sending::Nothing && etag == ETag::of(self.put.octets) =>
+            {
+                tag.to_owned()
+            }
+            _ => next_schedule_tag(former.map(|(_, tag)| tag), now_ms),
+        });
+        plan.attributes = Some(attributes_of(&new, self.put.name, schedule_tag)?);
+        Ok(plan)
+    }
+}
+
+fn check_schedule(grants: &Grants, collection: CollectionId) -> Result<()> {
+    match grants.access(collection).may(Action::Schedule) {
+        true => Ok(()),
+        false => Err(Error::denied("only a delegate can send invitations and answers for an active owner")),
+    }
+}
+
+pub(crate) fn check_unmasked(
+    grants: &Grants,
+    collection: CollectionId,
+    attributes: &Attributes,
+) -> Result<()> {
+    match is_masked(attributes, grants.access(collection)) {
+        true => Err(Error::denied("only the owner and its delegates can write private events")),
+        false => Ok(()),
+    }
+}
+
+/// Checks that a collection may take an object with these attributes in the place of `old`.
+#[boxed]
+pub(crate) async fn check_place(
+    home: &mut Home<'_>,
+    grants: &Grants,
+    collection: CollectionId,
+    attributes: &Attributes,
+    old: Option<&Object>,
+) -> Result<()> {
+    check_unmasked(grants, collection, attributes)?;
+    let stored = home.collection(collection).await?.ok_or_else(|| Error::not_found("collection"))?;
+    if !stored.settings.components.contains(attributes.components) {
+        return Err(Error::UnsupportedComponent);
+    }
+    let conflict = |other: &Object| Error::UidConflict { id: other.id, name: other.attributes.name.clone() };
+    // A card may gain or lose its UID.
+    let lacks_uid = |one: &Attributes| stored.kind == CollectionKind::AddressBook && one.uid == one.name;
+    if let Some(old) = old
+        && old.attributes.uid != attributes.uid
+        && !lacks_uid(&old.attributes)
+        && !lacks_uid(attributes)
+    {
+        return Err(conflict(old));
+    }
+    for other in home.objects_with_uid(stored.kind, &attributes.uid).await? {
+        if old.is_some_and(|old| old.id == other.id) {
+            continue;
+        }
+        if other.collection == collection {
+            return Err(conflict(&other));
+        }
+        if attributes.schedule_tag.is_some() && other.attributes.schedule_tag.is_some() {
+            if !grants.access(other.collection).may(Action::Read) {
+                return Err(Error::denied("the meeting is already in another calendar of the owner"));
+            }
+            let key = CollectionKey { owner: grants.owner.id, id: other.collection };
+            return Err(Error::DuplicateMeeting { key, id: other.id, name: other.attributes.name });
+        }
+    }
+    Ok(())
+}
+
+/// Records that the organizer has cancelled a meeting, so that no restore revives it, or that it takes place after all.
+async fn remember(home: &mut HomeEdit<'_>, attributes: &Attributes, is_cancelled: bool) -> Result<()> {
+    let known = home.memory(&attributes.uid).await?.unwrap_or_default();
+    if is_cancelled || known.is_cancelled {
+        home.remember(&attributes.uid, &Memory { revision: attributes.revision, is_cancelled, ..known })?;
+    }
+    Ok(())
+}
