@@ -105,6 +105,13 @@ def calendars(seeds):
     seeds.add("calendar", (), text.encode("utf-16"))
     for calendar in re.findall(r"BEGIN:VCALENDAR.*?END:VCALENDAR", text, re.DOTALL):
         seeds.add("calendar", (), calendar.encode())
+    for patch in (
+        b'{"participants/a":{"calendarAddress":"mailto:b@example.test","roles":{"chair":true}}}',
+        b'{"alerts/a":{"trigger":{"offset":"-PT5M"}},"locations/a":{"name":"b"},"example.test:a":[1]}',
+        b'{"timeZone":null,"duration":"P1D","recurrenceRule":{"frequency":"weekly","byDay":[{"day":"mo"}]}}',
+        b'{"recurrenceOverrides":{"2027-01-05T09:00:00":{"title":"a"},"2027-01-06T09:00:00":{"excluded":true}}}',
+    ):
+        seeds.add("calendar", (), patch)
 
 
 def noise(seeds):

@@ -5,6 +5,7 @@ pub mod busy;
 pub mod content;
 pub mod file;
 pub mod itip;
+pub mod json;
 mod object;
 pub mod query;
 mod rule;

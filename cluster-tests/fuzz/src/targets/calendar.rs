@@ -1,10 +1,10 @@
-//! An iCalendar file.
+//! An iCalendar file, or a patch of an event in JSCalendar.
 
 use sterna_gateway_calendar::file::{File, Joiner};
 use sterna_gateway_calendar::query::{ComponentFilter, Recurrence, Retrieval};
 use sterna_gateway_calendar::time::{DAY, Range};
 use sterna_gateway_calendar::zone::Zone;
-use sterna_gateway_calendar::{Context, Object, busy, content};
+use sterna_gateway_calendar::{Context, Kind, Object, busy, content, json};
 
 use crate::memory::bounded;
 
@@ -13,6 +13,10 @@ const FIXED_OCTETS: usize = 48 << 20;
 
 /// Two months in 2027 in which the clocks change.
 const SPRING: Range = Range { start: 20_880 * DAY, end: 20_940 * DAY };
+
+/// The event that patches are applied to.
+const SERIES: &str = "BEGIN:VCALENDAR\nBEGIN:VEVENT\nUID:a\nDTSTART;TZID=Europe/Berlin:20270104T090000\n\
+                      RRULE:FREQ=DAILY\nEND:VEVENT\nEND:VCALENDAR\n";
 
 /// Panics if an input violates an invariant.
 pub fn check(input: &[u8]) {
@@ -32,6 +36,25 @@ pub fn check(input: &[u8]) {
         text += joiner.end();
         content::parse(text.as_bytes()).expect("one calendar");
     });
+    bounded(FIXED_OCTETS + 4 * json::memory_octets(input), || match serde_json::from_slice(input) {
+        Ok(patch) => edit(SERIES.as_bytes(), &patch),
+        Err(_) => edit(input, &json::Json::from_iter([("title".to_owned(), "new".into())])),
+    });
+}
+
+fn edit(stored: &[u8], patch: &json::Json) {
+    let Some(object) = Object::accept(stored).ok().filter(|object| object.kind() == Kind::Event) else {
+        return;
+    };
+    let view = json::View::of(&object);
+    let old = view.event();
+    let mut new = old.clone();
+    json::patch::apply(&mut new, patch);
+    let author = json::Author { addresses: &["mailto:ann@example.test".to_owned()], now: SPRING.start };
+    if let Ok(edited) = view.update(&old, new, author) {
+        assert_eq!(edited.uid(), object.uid());
+        json::View::of(&Object::parse(edited.to_string().as_bytes()).expect("one object")).event();
+    }
 }
 
 fn ask(object: &Object) {
