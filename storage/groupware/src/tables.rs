@@ -142,7 +142,7 @@ tables! {
     }
     /// Its cards, without their content.
     pub(crate) LISTING_PIECES: ListingPiece {
-        key: [b"@i", domain: DomainId, piece: u16],
+        key: [b"@j", domain: DomainId, piece: u16],
         database: Mail, stripe: Subspace, owner: Domain,
         deletion: By("GroupwareStore::delete_listing"),
         ..presets::INTERNAL
