@@ -2,6 +2,7 @@
 
 use futures::future::join_all;
 use sterna_gateway_calendar::time::Range;
+use sterna_storage_groupware::Lane;
 
 use super::{MEETING, outcome, text};
 use crate::CollectionKind::Calendar;
@@ -122,6 +123,7 @@ async fn import_keeps_octets_and_sends_nothing() -> Result<()> {
     assert!(!first.is_rewritten && first.item.schedule_tag.is_some());
     assert_eq!(it.groupware.put(it.ann, key, put).await?.item, first.item);
     assert_eq!(text(&it.groupware.item(it.ann, key, "one", true).await?), meeting);
+    assert!(it.store.claim(it.ann, Lane::Outgoing).await?.is_none());
     let stale = Conditions { if_schedule_tag: first.item.schedule_tag, ..Conditions::default() };
     let client = Put { conditions: &stale, sending: Sending::Scheduled, ..put };
     assert_eq!(outcome(it.groupware.put(it.ann, key, client).await), "ok");
