@@ -62,6 +62,8 @@ async fn set_up(company: &Company) -> Result<()> {
     let it = &company.it;
     it.retry(START_TIMEOUT, async || it.check_health().await).await?;
     company.found().await?;
+    company.furnish().await?;
+    it.retry(START_TIMEOUT, async || company.discover().await).await?;
     let founded = it.world.now();
     it.world.sleep(SETUP_COPY_TIME).await;
     let is_copied = async || {

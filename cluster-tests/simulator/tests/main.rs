@@ -66,7 +66,7 @@ fn destroyed_region_is_replaced() {
 #[test]
 fn isolated_region_merges_and_replays() {
     require!(simulation());
-    assert_sound("--twice --from 3", &["phase: takeover", "phase: merge done"]);
+    assert_sound("--twice --from 3", &["phase: takeover", "phase: merge done", "audit: meetings"]);
 }
 
 #[test]

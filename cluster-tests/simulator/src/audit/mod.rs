@@ -1,7 +1,8 @@
 //! Compares the healed installation with the ledger. It reads through the same protocols as users and operators do.
 //!
-//! Reading order: `verdict`, `operator`, `mailboxes`, then `copies`, `stores` and `takeover`.
+//! Reading order: `verdict`, `operator`, `mailboxes`, then `copies`, `calendars`, `stores` and `takeover`.
 
+mod calendars;
 mod copies;
 mod mailboxes;
 mod operator;

@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
+use super::calendars;
 use super::mailboxes::{Mail, difference, read_all};
 use crate::installation::Node;
 use crate::load::{Company, FEATURES};
@@ -157,6 +158,7 @@ pub(super) async fn check_backups(company: &Company, node: &Node, mail: &Mail) -
         it.retry(STEP_TIMEOUT, async || it.look(&it.spare, "/domains").await).await.context("trial copy")?;
         let copy = read_all(company, &it.spare, !has_lost_bodies).await?;
         difference(mail, &copy).map_or(Ok(()), |evidence| Err(anyhow::Error::msg(evidence)))?;
+        calendars::check_objects(company, &it.spare).await?;
         it.world.count("phase: backup restored and compared");
     }
     Ok(())

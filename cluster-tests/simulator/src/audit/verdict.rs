@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use anyhow::Result;
 
-use super::{copies, mailboxes, operator, stores, takeover};
+use super::{calendars, copies, mailboxes, operator, stores, takeover};
 use crate::load::Company;
 
 /// Longer than the longest backoff of TCP.
@@ -35,12 +35,16 @@ pub(crate) async fn audit(company: &Company, times_takeover: bool) {
         settle().await;
     }
     let node = it.region(it.primary_region.get())[0];
+    // This waits for the outboxes, which also send mail.
+    step(company, "I1: calendars cannot be read", calendars::check_objects(company, node)).await;
     step(company, "I3: quarantined mail cannot be released", operator::empty_quarantine(company, node)).await;
     settle().await;
     it.tell("auditor", format!("reads all mail at {}", node.name));
     let mail = step(company, "I1: mail cannot be read", mailboxes::read_all(company, node, true)).await;
     copies::check(company, &mail);
     step(company, "I12: stored data cannot be read", stores::check_features(company, node)).await;
+    step(company, "I2: a client that follows sync tokens differs", calendars::check_device(company, node))
+        .await;
     stores::check_revocations(company).await;
     step(company, "I12: a rotation of the key is undone", stores::check_keys(company)).await;
     step(company, "I5: bodies cannot be verified", stores::check_bodies(company, node)).await;

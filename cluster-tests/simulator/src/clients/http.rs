@@ -1,4 +1,4 @@
-//! Reads requests and responses of HTTP/1.1, and makes requests with JSON.
+//! Reads requests and responses of HTTP/1.1, and makes requests.
 
 use anyhow::{Context, Result};
 use serde_json::Value;
@@ -44,9 +44,13 @@ pub(crate) async fn request(
 ) -> Result<(u16, String)> {
     let body = if body.is_null() { String::new() } else { body.to_string() };
     let kind = if body.is_empty() { "" } else { "Content-Type: application/json\r\n" };
+    send(stream, request, &format!("Authorization: {authorization}\r\n{kind}"), &body).await
+}
+
+/// Like [`request`], with any header lines and any body.
+pub(crate) async fn send(stream: &Stream, request: &str, fields: &str, body: &str) -> Result<(u16, String)> {
     stream.write(format!(
-        "{request} HTTP/1.1\r\nHost: localhost\r\nAuthorization: {authorization}\r\nConnection: close\r\n\
-         {kind}Content-Length: {}\r\n\r\n{body}",
+        "{request} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n{fields}Content-Length: {}\r\n\r\n{body}",
         body.len()
     ));
     let response = Message::read(stream).await?;

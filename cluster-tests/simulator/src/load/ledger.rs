@@ -7,6 +7,7 @@ use base64::prelude::BASE64_STANDARD;
 use rand::rngs::SmallRng;
 use rand::{RngCore, SeedableRng};
 
+use super::agenda::Agenda;
 use super::numbers::Numbers;
 use crate::installation::{Attempt, History, Loss};
 use crate::world::MachineId;
@@ -122,6 +123,7 @@ pub(crate) struct Ledger {
     pub(crate) newcomers: BTreeMap<String, Attempt>,
     pub(crate) leavers: Vec<Leaver>,
     pub(crate) stored: Vec<Stored>,
+    pub(crate) agenda: Agenda,
     /// The lines of all merge reports that the operator has confirmed.
     pub(crate) reported: Vec<String>,
     pub(super) names: usize,

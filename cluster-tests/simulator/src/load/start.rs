@@ -59,6 +59,10 @@ impl Company {
         }
         self.repeat(10.0, async |this, random| this.use_pop3(random).await);
         self.repeat(1.2, async |this, random| this.administer(random).await);
+        self.repeat(0.8, async |this, _| {
+            this.spawn(async |this, random| drop(this.use_calendars(random).await))
+        });
+        self.repeat(1.0, async |this, random| this.follow_any(random).await);
         for _ in 0..RUSHING_CLIENTS {
             self.spawn(async |this, random| this.rush(random).await);
         }
