@@ -23,6 +23,7 @@ from http.client import HTTPConnection
 from pathlib import Path
 from typing import Any
 
+from dav_requests import DavUser, card, event, people
 from jmap_users import SETUP, Object, User, deliver
 
 NODE = SETUP["nodes"][0]
@@ -253,6 +254,39 @@ def delivery() -> None:
         send("someone@far.test", ["sterna-reports@example.test"], message("report", report))
 
 
+def dav(address: str) -> DavUser:
+    return DavUser(NODE["http"], address, SETUP["password"])
+
+
+def change_calendars(owner: str, attendee: str, name: str) -> None:
+    """Stores, overwrites and deletes objects and calendars whose names begin with `name`. Cancels one of two meetings."""
+    user = dav(owner)
+    user.send("PUT", f"{user.contacts}contacts/{name}.vcf", card(name, "Friend"))
+    path = f"{user.calendars}calendar/{name}"
+    for title in ("Breakfast", "Lunch"):
+        user.send("PUT", f"{path}.ics", event(name, f"SUMMARY:{title}"))
+    for ending in ("-held", "-cancelled"):
+        user.send("PUT", f"{path}{ending}.ics", event(name + ending, *people(owner, attendee)))
+    user.send("DELETE", f"{path}-cancelled.ics")
+    for ending in ("", "-old"):
+        user.send("MKCALENDAR", f"{user.calendars}{name}{ending}/")
+    user.send("DELETE", f"{user.calendars}{name}-old/")
+
+
+def calendars() -> None:
+    change_calendars(ANN, BOB, "work")
+    change_calendars(BOB, ANN, "plans")
+    invitation = event("mailed", *people(OLGA, ANN), method="REQUEST")
+    fields = f"To: {ANN}\r\nContent-Type: text/calendar; method=REQUEST\r\n"
+    with smtplib.SMTP_SSL("localhost", NODE["submissions"], "client.example", timeout=60, context=TLS) as smtp:
+        smtp.login(OLGA, SETUP["password"])
+        smtp.sendmail(OLGA, [ANN], message("invitation", invitation, fields, OLGA))
+    ann = dav(ANN)
+    # The first reader numbers the changes of the company's address book.
+    ann.members(ann.contacts + "directory/")
+    wait_for("the invitation", lambda: "UID:mailed" in ann.send("GET", f"{ann.calendars}calendar/"))
+
+
 def exchange(one: Path, other: Path) -> None:
     """Swaps two names atomically, so that the server never finds one of them missing."""
     at_fdcwd, rename_exchange = -100, 2
@@ -288,6 +322,9 @@ def shares() -> None:
         user.call("Email/query", accountId=owner.id)
         imap(user, f"SELECT {shared}", "STORE 1 +FLAGS (\\Seen)", "STORE 1 -FLAGS (\\Seen)", f"UNSUBSCRIBE {shared}")
         user.call("Email/query", accountId=owner.id)
+        sterna(f"calendar share {owner.address} {mailbox.lower()} --with {user.address}")
+        guest = dav(user.address)
+        guest.colour(guest.shared_calendar(), "#FF0000FF")
 
 
 def push(address: str, method: str, **arguments: object) -> Object:
@@ -335,6 +372,9 @@ def gap() -> None:
     """Changes each table that a merge applies or reports, in a primary region whose standby is down."""
     send("someone@far.test", [BOB], message("gap"))
     send("someone@held.test", [BOB], message("held", sender="someone@held.test"))
+    change_calendars(BOB, CARL, "gap")
+    bob = dav(BOB)
+    bob.colour(bob.shared_calendar(), "#0000FFFF")
     provider = Provider()
     ids = {user["userName"]: user["id"] for user in provider.send("GET", "/Users")[1]["Resources"]}
     [group] = provider.send("GET", "/Groups")[1]["Resources"]

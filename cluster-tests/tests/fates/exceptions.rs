@@ -143,6 +143,8 @@ pub(super) const PROMPT_TASKS: &[&str] = &[
     "DRAIN_TASKS",
     "CHECKPOINT_TASKS",
     "TRIM_TASKS",
+    "INVITATION_NOTES",
+    "SCHEDULING_LANES",
 ];
 
 /// The tasks with which the index of accounts follows their storage and logins.

@@ -46,7 +46,9 @@ impl Trial {
         let surroundings = Surroundings::start();
         let main = surroundings.start_original(engine);
         let mut trial = Self { engine, main, surroundings, broken: BTreeSet::new(), filled: BTreeSet::new() };
-        trial.fill("directory provisioning mailboxes large_mailboxes jmap delivery bodies checks access");
+        trial.fill(
+            "directory provisioning mailboxes large_mailboxes jmap delivery calendars bodies checks access",
+        );
         // The shutdown stores what is buffered, and the recovery from a data loss has tables of its own.
         trial.main.server.stop();
         trial.main.look();
@@ -134,7 +136,7 @@ impl Trial {
         self.absorb(&mut copy.observer);
     }
 
-    /// Exports the directory and ann's mail, and imports both into a new installation.
+    /// Exports the directory and ann's mail, calendars and contacts, and imports them into a new installation.
     pub(super) fn export(&mut self) {
         let [file, maildir] = ["directory.toml", "maildir"].map(|name| self.surroundings.path(name));
         fs::write(&file, self.main.cli("export --directory")).expect("a writable folder");
@@ -144,6 +146,7 @@ impl Trial {
         other.server.run();
         other.cli(&format!("apply --file {}", file.display()));
         other.cli(&format!("import maildir {ANN} {}", maildir.display()));
+        other.cli(&format!("import calendars {ANN} {}", maildir.display()));
         other.server.stop();
         self.broken.extend(promises::export(&self.main.look(), &other.look()));
     }
