@@ -7,6 +7,7 @@ use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::server::TestServer;
 
 use super::pair::{Places, await_copies, await_subjects, is_primary, send};
+use crate::support::calendars::{accept, invite};
 use crate::support::incoming::json;
 
 #[test]
@@ -14,6 +15,7 @@ fn three_promoted_standbys_survive_loss_of_one() {
     let places = Places::new();
     let (mut south, mut north) = places.start::<3>();
     send(&south, "long").expect("accepted");
+    invite(&south, "meeting");
     north.iter().for_each(await_copies);
     south.kill();
     fs::remove_dir_all(places.path("south")).expect("a folder");
@@ -26,6 +28,7 @@ fn three_promoted_standbys_survive_loss_of_one() {
     wait_for("a leader", || crate::support::mail::messages_now(&north[1], "ann"));
     wait_for("the other two to accept mail", || send(&north[1], "after").ok());
     await_subjects(&north[1], &["long", "held", "after"]);
+    accept(&north[2], "meeting");
 }
 
 #[test]
@@ -43,11 +46,13 @@ fn former_primary_merges_and_becomes_standby() {
     for subject in ["alone", "long, alone"] {
         send(&south, subject).expect("accepted");
     }
+    invite(&south, "alone");
     south.kill();
     north.cli(&["region", "promote", "--accept-loss"]);
     north.run();
     north.cli(&["cluster", "key", "rotate"]);
     send(&north, "after").expect("accepted");
+    invite(&north, "after");
 
     rejoin(&mut south, &north);
     await_merge(&south);
@@ -58,6 +63,8 @@ fn former_primary_merges_and_becomes_standby() {
     north.kill();
     fs::remove_dir_all(places.path("north")).expect("a folder");
     await_subjects(&south, &all);
+    accept(&south, "alone");
+    accept(&south, "after");
 }
 
 pub(crate) fn rejoin(removed: &mut TestServer, promoted: &TestServer) {

@@ -1,5 +1,6 @@
 //! Steps that several tests share.
 
+pub(crate) mod calendars;
 pub(crate) mod https_service;
 pub(crate) mod incoming;
 pub(crate) mod jmap_objects;
