@@ -19,6 +19,10 @@ import urllib.parse
 import urllib.request
 
 HERE = pathlib.Path(__file__).parent
+sys.path.append(str(HERE.resolve().parent / "clients"))
+
+from dav_requests import DavUser, card, event, people
+
 PASSWORD = "correct horse battery"
 ANN, BOB = "ann@example.org", "bob@example.org"
 IMAP, MX, SUBMISSIONS, HTTP = 2143, 2525, 2465, 28425
@@ -49,8 +53,8 @@ domain_private_networks = ["127.0.0.1"]
 [log]
 level = "info,sterna=debug"
 """
-# Recovery addresses need it. The sample is stored without it.
-PUBLIC = '[public]\nhttps = ["127.0.0.1:28443"]\n'
+# Recovery addresses and calendars need it. The sample is stored without it.
+PUBLIC = '[public]\nhttps = ["127.0.0.1:28443"]\ndav = true\n'
 # So do backups.
 BACKUP = '[backup]\nstore = "folder"\nfolder = "backup"\ninterval_seconds = 0\n'
 BODIES = "[bodies]\nstaging_octets = 65536\nsegment_age_seconds = 1\n"
@@ -252,6 +256,44 @@ def help_themselves(command, folder):
     command("domain", "set", "example.net", "--quarantine-digest", "off")
 
 
+def meet(command):
+    """Stores calendars, contacts, meetings, a booked room, a share, and the history of objects and of a calendar."""
+    room = "room@example.org"
+    command("account", "add", room, "--shared")
+    command("account", "set", room, "--room")
+    command("account", "set", BOB, "--phone", "+1 555 0100", "--title", "Buyer")
+    command("account", "set", "moved@example.org", "--hidden")
+    ann, bob = (DavUser(HTTP, address, PASSWORD) for address in (ANN, BOB))
+    own, work, old = (f"{ann.calendars}{name}/" for name in ("calendar", "work", "old"))
+    # The photo makes several pieces.
+    photo = base64.b64encode(random.Random(40).randbytes(90_000)).decode()
+    ann.send("PUT", ann.contacts + "contacts/friend.vcf", card("friend", "Friend", f"PHOTO;ENCODING=b;TYPE=JPEG:{photo}"))
+    ann.send("PUT", ann.contacts + "contacts/deleted.vcf", card("deleted", "Deleted friend"))
+    ann.send("DELETE", ann.contacts + "contacts/deleted.vcf")
+    for calendar in (work, old):
+        ann.send("MKCALENDAR", calendar)
+    ann.colour(work, "#FF0000FF")
+    for title in ("First title", "Second title"):
+        ann.send("PUT", work + "weekly.ics", event("weekly", f"SUMMARY:{title}", "RRULE:FREQ=WEEKLY"))
+    ann.send("PUT", work + "private.ics", event("private", "SUMMARY:Doctor", "CLASS:PRIVATE"))
+    ann.send("PUT", old + "old.ics", event("old", "SUMMARY:In a deleted calendar"))
+    ann.send("DELETE", old)
+    command("calendar", "share", ANN, "work", "--with", BOB)
+    bob.colour(bob.shared_calendar(), "#0000FFFF")
+
+    ann.send("PUT", own + "cancelled.ics", event("cancelled", "SUMMARY:Cancelled", *people(ANN, BOB)))
+    ann.send("DELETE", own + "cancelled.ics")
+    ann.send("PUT", own + "meeting.ics", event("meeting", "SUMMARY:Meeting", *people(ANN, BOB, room)))
+    copies = lambda: [path for path in bob.members(bob.calendars + "calendar/") if "UID:meeting" in bob.send("GET", path)]
+    unfolded = lambda user, path: user.send("GET", path).replace("\r\n ", "")
+    answers = lambda: unfolded(ann, own + "meeting.ics").count("PARTSTAT=ACCEPTED")
+    wait_for("the invitation and the room", lambda: copies() and answers() == 1)
+    [path] = copies()
+    lines = unfolded(bob, path).split("\r\n")
+    bob.send("PUT", path, "\r\n".join(line.replace("=NEEDS-ACTION", "=ACCEPTED") if BOB in line else line for line in lines))
+    wait_for("the answer", lambda: answers() == 2)
+
+
 def make(sterna, target, engine, bodies):
     with tempfile.TemporaryDirectory() as folder:
         folder = pathlib.Path(folder)
@@ -277,6 +319,7 @@ def make(sterna, target, engine, bodies):
             submit()
             filter_mail(command)
             administer(command)
+            meet(command)
             command("backup", "run")
             help_themselves(command, folder)
             # Ann's first read builds the index for the guests of Bob's account.
@@ -287,12 +330,15 @@ def make(sterna, target, engine, bodies):
             command("backup", "run")
             state = [sys.executable, HERE / "state.py", "127.0.0.1", str(IMAP)]
             state = subprocess.run(state, check=True, stdout=subprocess.PIPE).stdout
+            calendars = [sys.executable, HERE / "calendars.py", str(HTTP)]
+            calendars = subprocess.run(calendars, check=True, stdout=subprocess.PIPE).stdout
         finally:
             server.terminate()
             server.wait()
         log.unlink()
         (folder / "sterna.toml").write_text(CONFIGURATION + bodies)
         (target / f"{engine}.json").write_bytes(state)
+        (target / f"{engine}-calendars.json").write_bytes(calendars)
         if engine == "local":
             emails["list"].sort(key=lambda email: email["id"])
             (target / "jmap.json").write_text(json.dumps(emails, separators=(",", ":"), sort_keys=True) + "\n")

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use serde_json::{Value, json};
+use sterna_cluster_tests::dav_client::DavClient;
 use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::jmap_client::JmapClient;
 use sterna_cluster_tests::programs::{run, run_with};
@@ -14,7 +15,7 @@ use sterna_cluster_tests::{needs, require};
 use sterna_fdb_server::TestDatabase;
 use tempfile::TempDir;
 
-use crate::support::moving;
+use crate::support::{calendars, moving};
 
 fn samples() -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("released")
@@ -55,6 +56,14 @@ fn assert_opens(version: &Path, engine: &str, settings: impl Fn(&Path) -> String
     for _ in 0..2 {
         server.run();
         assert_eq!(state(&server), expected, "{} of {}", engine, version.display());
+        if let Ok(calendars) = fs::read(version.join(format!("{engine}-calendars.json"))) {
+            let port = server.port(Service::Http).to_string();
+            let found =
+                run(Command::new("python3").arg(samples().join("calendars.py")).arg(port)).succeeded();
+            let [found, expected] = [found.stdout.as_bytes(), &calendars]
+                .map(|json| serde_json::from_slice::<Value>(json).expect("JSON"));
+            assert_eq!(found, expected, "calendars in {} of {}", engine, version.display());
+        }
         let queue = server.cli(&["queue", "list", "--json"]).stdout;
         assert_eq!(queue.matches("\"sender\"").count(), 1, "{queue}");
         let count = |listed: &str| serde_json::from_str::<Vec<Value>>(listed).ok().map(|all| all.len());
@@ -117,6 +126,49 @@ fn released_jmap_ids_and_states_stay_valid() {
         let new = client.import(b"Subject: New\r\n\r\nText\r\n").expect("stored");
         let changes = client.call("Email/changes", json!({"sinceState": former["state"]})).expect("changes");
         assert_eq!([&changes["created"], &changes["updated"]], [&json!([new["id"]]), &json!([])]);
+    }
+}
+
+/// Uses what a listing does not read: the indexes, the change log, the history, and the records of a meeting.
+#[test]
+fn released_calendars_keep_history_and_meetings() {
+    for version in versions("local-calendars") {
+        let (_folder, mut server, _) = unpack(&version, "local", |_| String::new());
+        server.run();
+        let [ann, bob] =
+            ["ann@example.org", "bob@example.org"].map(|address| DavClient::new(&server, address));
+        let former = fs::read(version.join("local-calendars.json")).expect("a sample");
+        let former: Value = serde_json::from_slice(&former).expect("JSON");
+        let range = "<c:time-range start='20990101T000000Z' end='20990108T000000Z'/>";
+        let events = format!(
+            "<c:comp-filter name='VCALENDAR'><c:comp-filter name='VEVENT'>{range}</c:comp-filter></c:comp-filter>"
+        );
+        let week = format!("<d:prop><d:getetag/></d:prop><c:filter>{events}</c:filter>");
+        let found = ann.report(&ann.calendars("work/"), "c:calendar-query", &week).hrefs();
+        assert_eq!(found, [ann.calendars("work/weekly.ics")]);
+
+        let history = server.cli(&["calendar", "deleted", &ann.address, "--json"]).stdout;
+        let history: Vec<Value> = serde_json::from_str(&history).expect("a list");
+        for title in ["Deleted friend", "First title"] {
+            let id = history.iter().find(|one| one["title"] == title).expect("a version")["id"].to_string();
+            server.cli(&["calendar", "undelete", &ann.address, "--id", id.trim_matches('"')]);
+        }
+        assert!(ann.get(&ann.calendars("work/weekly.ics")).body.contains("First title"));
+        let book = ann.contacts("contacts/");
+        let changes =
+            ann.sync(&book, former[&book]["sync-token"].as_str().expect("a token"), None).expect("changes");
+        assert_eq!(
+            changes.changed.iter().map(|(path, _)| path).collect::<Vec<_>>(),
+            [&format!("{book}deleted.vcf")]
+        );
+        server.cli(&["calendar", "undelete", &ann.address, "--collection", "old"]);
+        ann.get(&ann.calendars("old/old.ics")).expect(200);
+
+        let is_invited =
+            || calendars::find(&bob, "meeting").is_some_and(|copy| copy.value("STATUS") != Some("CANCELLED"));
+        assert!(is_invited());
+        ann.delete(&ann.calendars("calendar/meeting.ics")).expect(204);
+        wait_for("the cancellation", || (!is_invited()).then_some(()));
     }
 }
 
