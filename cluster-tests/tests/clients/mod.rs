@@ -16,3 +16,4 @@ pub(crate) mod sieve_connect;
 pub(crate) mod smtp_source;
 pub(crate) mod swaks;
 pub(crate) mod transcripts;
+pub(crate) mod vdirsyncer;
