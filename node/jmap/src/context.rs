@@ -10,6 +10,7 @@ use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::ip_network::Network;
 use sterna_node_driver::Permits;
+use sterna_node_groupware::Groupware;
 use sterna_node_mailbox::columns::ColumnCache;
 use sterna_node_mailbox::context::MailboxContext;
 use sterna_storage_bodies::BodyStore;
@@ -62,6 +63,8 @@ pub struct JmapServices {
     pub bodies: BodyStore,
     /// Accounts, domains and their quotas.
     pub directory: Directory,
+    /// Contacts and calendars.
+    pub groupware: Groupware,
     /// Verifies logins.
     pub authenticator: Authenticator,
     /// Memory budget of all sessions of the node.

@@ -1,5 +1,5 @@
-//! JMAP for mail (RFC 8620, RFC 8621), served on the same HTTP ports as the accounts' web pages. JMAP uses
-//! the same mailboxes, search and logins as IMAP, and sends mail in the same way as SMTP submission.
+//! JMAP for mail (RFC 8620, RFC 8621) and contacts (RFC 9610), served on the same HTTP ports as the accounts' web
+//! pages. JMAP uses the same mailboxes, search and logins as IMAP, and sends mail in the same way as SMTP submission.
 //!
 //! - **Email:** a message in two mailboxes is one Email, whose id is the EMAILID of IMAP. The mail store keeps
 //!   an index of each account's Emails, with their Threads, counts and changes (`store::emails`).
@@ -13,10 +13,12 @@
 //!
 //! In reading order, in which each module uses only earlier ones: `protocol`, `mime`, `store`, `web_push`,
 //! `console_script`, `context`, `accounts`, `request`, `objects` (what all types have in common), `email`, `methods`,
-//! `push`, `api`.
+//! `collections` (what contacts and calendars have in common), `contacts`, `push`, `api`.
 
 mod accounts;
 mod api;
+mod collections;
+mod contacts;
 mod context;
 mod email;
 mod methods;

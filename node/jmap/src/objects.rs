@@ -276,6 +276,17 @@ impl SetResults {
         }
     }
 
+    /// Returns the response to `/copy`, which only creates.
+    pub(crate) fn into_copy_response(self, account: &str, from: &str, old: &str, new: &str) -> Value {
+        let mut response = self.into_value(account, old, new);
+        let members = response.as_object_mut().expect("an object");
+        members.retain(|name, _| {
+            !["updated", "destroyed", "notUpdated", "notDestroyed"].contains(&name.as_str())
+        });
+        response["fromAccountId"] = from.into();
+        response
+    }
+
     /// Returns the response to `/set`. `old` and `new` are the states before and after the call.
     pub(crate) fn into_value(self, account: &str, old: &str, new: &str) -> Value {
         let unless_empty = |map: Map<String, Value>| if map.is_empty() { Value::Null } else { map.into() };

@@ -8,6 +8,7 @@ use std::sync::atomic::AtomicU64;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use sterna_gateway_smtp::Peer;
+use sterna_node_groupware::Groupware;
 use sterna_storage_directory::Account;
 use sterna_storage_mail::mailstore::{MailStore, Quota};
 use sterna_storage_types::{AccountId, Credential};
@@ -29,7 +30,7 @@ pub(crate) struct Request<'c> {
     pub(crate) context: &'c JmapContext,
     /// The account that has logged in.
     pub(crate) user: Arc<Account>,
-    /// The account that the running call names: the user's own, or one that shares mailboxes with the user.
+    /// The account that the running call names: the user's own, or one that shares something with the user.
     pub(crate) account: Arc<Account>,
     /// The credential with which the client has logged in.
     pub(crate) credential: Credential,
@@ -61,6 +62,10 @@ impl<'c> Request<'c> {
 
     pub(crate) fn store(&self) -> &'c MailStore {
         &self.context.services.store
+    }
+
+    pub(crate) fn groupware(&self) -> &'c Groupware {
+        &self.context.services.groupware
     }
 
     pub(crate) fn finder(&self) -> EmailFinder<'c> {
@@ -110,13 +115,13 @@ impl<'c> Request<'c> {
 /// What a method returns.
 pub(crate) struct Responses {
     pub(crate) own: Value,
-    /// The response of an `Email/set` that the method has called implicitly, or its error.
-    pub(crate) email_set: Option<Value>,
+    /// The response of a `/set` that the method has called implicitly, or its error.
+    pub(crate) implicit_set: Option<Value>,
 }
 
 impl From<Value> for Responses {
     fn from(own: Value) -> Self {
-        Self { own, email_set: None }
+        Self { own, implicit_set: None }
     }
 }
 

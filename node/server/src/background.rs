@@ -164,7 +164,7 @@ pub(crate) fn sending_workers(config: &Config, context: &NodeContext) -> anyhow:
     let Stores { directory, mail, .. } = context.stores.clone();
     let mut workers = Vec::new();
     if let Some(client) = context.push.clone() {
-        workers.push(push_worker(mail, directory, client, context.budget.clone()));
+        workers.push(push_worker(mail, directory, context.groupware.clone(), client, context.budget.clone()));
     }
     if config.reports.send {
         workers.push(mail_delivery::report_sender(config, context)?.worker(context.drain.clone()));

@@ -272,10 +272,12 @@ impl ResponseList {
         let copies = budget.output();
         let arguments = Value::Object(resolve(arguments, &self.list, &copies).await?);
         let converted = budget.hold(copies.octets()).await?;
-        let Responses { own, email_set } = method.call(request, arguments).await?;
+        let Responses { own, implicit_set } = method.call(request, arguments).await?;
         drop((copies, converted));
+        // A copy destroys objects of its own type, and a submission changes Emails.
+        let set = format!("{}/set", name.strip_suffix("/copy").unwrap_or("Email"));
         let implicit =
-            email_set.map(|value| (if value["type"].is_string() { "error" } else { "Email/set" }, value));
+            implicit_set.map(|value| (if value["type"].is_string() { "error" } else { set.as_str() }, value));
         for (name, value) in [(name, own)].into_iter().chain(implicit) {
             match self.add((name.to_owned(), value, id.to_owned())).await {
                 // Any other error would tell the client that nothing has changed (RFC 8620 §3.6.2).

@@ -3,6 +3,7 @@
 
 use serde_json::{Value, json};
 use sterna_gateway_smtp::codec::hold::{self, FUTURE_RELEASE_MAX};
+use sterna_node_groupware::CollectionKind;
 use sterna_storage_mail::mailstore::{MAILBOX_NAME_LEVELS, max_stored_octets};
 use sterna_storage_types::Timestamp;
 use sterna_storage_types::calendar::Day;
@@ -31,12 +32,16 @@ pub(crate) const QUOTA: &str = "urn:ietf:params:jmap:quota";
 pub(crate) const BLOB: &str = "urn:ietf:params:jmap:blob";
 pub(crate) const SIEVE: &str = "urn:ietf:params:jmap:sieve";
 pub(crate) const PRINCIPALS: &str = "urn:ietf:params:jmap:principals";
+pub(crate) const CONTACTS: &str = "urn:ietf:params:jmap:contacts";
+pub(crate) const CALENDARS: &str = "urn:ietf:params:jmap:calendars";
 const WEBSOCKET: &str = "urn:ietf:params:jmap:websocket";
 pub(crate) const VAPID: &str = "urn:ietf:params:jmap:webpush-vapid";
 
 /// Capabilities that clients can name in `using`.
-pub(crate) const ALL: [&str; 11] =
-    [CORE, MAIL, SUBMISSION, VACATION, SIEVE, QUOTA, BLOB, WEBSOCKET, VAPID, PRINCIPALS, MAIL_SHARE];
+pub(crate) const ALL: [&str; 13] = [
+    CORE, MAIL, SUBMISSION, VACATION, SIEVE, QUOTA, BLOB, WEBSOCKET, VAPID, PRINCIPALS, MAIL_SHARE, CONTACTS,
+    CALENDARS,
+];
 
 /// Returns the capabilities of the server. `base` is its base URL.
 pub(crate) fn server(message_octets: u64, base: &str) -> Value {
@@ -109,11 +114,21 @@ pub(crate) fn account(message_octets: u64) -> Value {
     })
 }
 
+/// Returns the name and the value of an account's capability for a kind of collections.
+pub(crate) fn of_collections(kind: CollectionKind, may_create: bool) -> (&'static str, Value) {
+    match kind {
+        CollectionKind::AddressBook => {
+            (CONTACTS, json!({"maxAddressBooksPerCard": 1, "mayCreateAddressBook": may_create}))
+        }
+        _ => (CALENDARS, json!({"maxCalendarsPerEvent": 1, "mayCreateCalendar": may_create})),
+    }
+}
+
 /// Returns the primary account for each capability (`primaryAccounts`).
 pub(crate) fn primary_accounts(account: &str) -> Value {
-    // `CORE`, `WEBSOCKET` and `VAPID` do not apply to accounts.
+    // `CORE`, `WEBSOCKET` and `VAPID` do not apply to accounts. Not all accounts have the others.
     ALL.iter()
-        .filter(|name| ![CORE, WEBSOCKET, VAPID].contains(name))
+        .filter(|name| ![CORE, WEBSOCKET, VAPID, CONTACTS, CALENDARS].contains(name))
         .map(|name| ((*name).to_owned(), account.into()))
         .collect::<serde_json::Map<_, _>>()
         .into()

@@ -3,12 +3,12 @@
 use futures::future::BoxFuture;
 use serde_json::Value;
 
-use super::capabilities::{self, BLOB, CORE, MAIL, PRINCIPALS, QUOTA, SIEVE, SUBMISSION, VACATION};
+use super::capabilities::{self, BLOB, CONTACTS, CORE, MAIL, PRINCIPALS, QUOTA, SIEVE, SUBMISSION, VACATION};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::rights::Right;
 use crate::request::{Request, Responses};
-use crate::{accounts, api, email, methods, push};
+use crate::{accounts, api, contacts, email, methods, push};
 
 /// A row of the table.
 pub(crate) struct Method {
@@ -83,6 +83,15 @@ const METHODS: &[Method] = methods! {
     "ShareNotification/set"         PRINCIPALS  Change     methods::share_notification::set;
     "ShareNotification/query"       PRINCIPALS  Read       methods::share_notification::query;
     "ShareNotification/queryChanges" PRINCIPALS  Read       methods::share_notification::query_changes;
+    "AddressBook/get"               CONTACTS    ReadContacts   contacts::books::get;
+    "AddressBook/changes"           CONTACTS    ReadContacts   contacts::books::changes;
+    "AddressBook/set"               CONTACTS    ChangeContacts contacts::books::set;
+    "ContactCard/get"               CONTACTS    ReadContacts   contacts::get::get;
+    "ContactCard/changes"           CONTACTS    ReadContacts   contacts::get::changes;
+    "ContactCard/query"             CONTACTS    ReadContacts   contacts::query::query;
+    "ContactCard/queryChanges"      CONTACTS    ReadContacts   contacts::query::query_changes;
+    "ContactCard/set"               CONTACTS    ChangeContacts contacts::set::set;
+    "ContactCard/copy"              CONTACTS    ChangeContacts contacts::set::copy;
 };
 
 impl Method {
@@ -166,7 +175,9 @@ pub(super) mod tests {
             let other = right.other_account(sterna_storage_types::AccountId(1), Some("A2"));
             assert_eq!(other == Ok(None), has_no_account, "{name}");
             let is_mail = ["Mailbox", "Thread", "Email", "SearchSnippet", "Blob"].contains(&kind);
-            assert_eq!(right.reaches_shared_accounts(), is_mail, "{name}");
+            let is_collected = ["AddressBook", "ContactCard", "Calendar", "CalendarEvent"].contains(&kind);
+            assert_eq!(right.collections().is_some(), is_collected, "{name}");
+            assert_eq!(right.reaches_shared_accounts(), is_mail || is_collected, "{name}");
             assert!(METHODS[..at].iter().all(|earlier| earlier.name != *name), "{name} has two rows");
         }
     }

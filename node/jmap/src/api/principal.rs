@@ -12,7 +12,7 @@ use sterna_storage_mail::mailstore::Grantee;
 use sterna_storage_types::{AccountId, Address};
 
 use super::session;
-use crate::accounts::SharedAccount;
+
 use crate::methods::principal_ids::PrincipalIds;
 use crate::methods::share_with::visible_account;
 use crate::objects::{
@@ -139,11 +139,10 @@ impl Principal {
         let user = &request.user;
         let Grantee::Account(id) = self.grantee else { return Ok(Value::Null) };
         let object = match id {
-            _ if id == user.id => Some(session::own_account(user, context.message_octets())),
-            _ if owners.contains(&id) => match SharedAccount::read(context, user.id, id).await? {
-                Some(shared) => Some(session::shared_account(context, user, &shared).await?),
-                None => None,
-            },
+            _ if id == user.id => Some(session::own_account(context, user).await?),
+            _ if owners.contains(&id) => {
+                Box::pin(session::shared_account(context, user, id, |_| true)).await?
+            }
             _ => None,
         };
         Ok(object.map_or(Value::Null, |object| json!({ids::account(id): object})))
@@ -156,7 +155,7 @@ async fn current_state(request: &Request<'_>) -> MethodResult<String> {
     let domain = directory.listing_state(request.user.domain).await?;
     // The owners of shares may be in other domains.
     let mut owners = Vec::new();
-    for owner in request.store().accounts_shared_with(request.user.id).await? {
+    for owner in request.store().accounts_granting_rights(request.user.id).await? {
         owners.push(directory.account(owner).await?.map(|account| account.name.clone()));
     }
     Ok(state::of_content(&(domain, shares, owners)))
@@ -167,7 +166,7 @@ pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
     given.check(&PROPERTIES)?;
     let state = current_state(request).await?;
     let mut held = request.budget.hold(0).await?;
-    let owners = request.store().accounts_shared_with(request.user.id).await?;
+    let owners = request.store().accounts_granting_rights(request.user.id).await?;
     let principal_ids = PrincipalIds::of(request.context, request.user.id).await?;
     let mut principals = Vec::new();
     match &given.ids {
@@ -273,7 +272,7 @@ pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
     let filter = Filter::parse(filter.as_ref(), condition)?;
     let sort = Comparator::checked(sort.as_deref(), &["name", "email"])?;
     let state = current_state(request).await?;
-    let mut reachable = request.store().accounts_shared_with(request.user.id).await?;
+    let mut reachable = request.store().accounts_granting_rights(request.user.id).await?;
     reachable.push(request.user.id);
     let mut held = request.budget.hold(0).await?;
     let mut found = Vec::new();

@@ -58,8 +58,8 @@ fn endpoints() -> [(&'static str, Access, MethodRouter<Arc<JmapContext>>); 8] {
         ("/.well-known/jmap", (Right::Login, OtherSites::Read), get(show_session)),
         ("/jmap/session", (Right::Login, OtherSites::Read), get(show_session)),
         ("/jmap/api", (Right::Login, OtherSites::PostJson), post(call)),
-        ("/jmap/upload/{account}/", (Right::ChangeMail, OtherSites::PostFile), post(upload)),
-        ("/jmap/upload/{account}", (Right::ChangeMail, OtherSites::PostFile), post(upload)),
+        ("/jmap/upload/{account}/", (Right::Upload, OtherSites::PostFile), post(upload)),
+        ("/jmap/upload/{account}", (Right::Upload, OtherSites::PostFile), post(upload)),
         ("/jmap/download/{account}/{blob}/{*name}", (Right::ReadMail, OtherSites::Read), get(download)),
         ("/jmap/eventsource", (Right::Login, OtherSites::Read), get(events)),
         ("/jmap/ws", (Right::Login, OtherSites::Nothing), get(open_socket)),
@@ -109,7 +109,12 @@ async fn check_right(
             request.extensions_mut().insert(Viewer::new(account.id, &named));
             next.run(request).await
         }
-        Err(error) if error.kind() == ErrorType::AccountNotFound => {
+        Err(error)
+            if matches!(
+                error.kind(),
+                ErrorType::AccountNotFound | ErrorType::AccountNotSupportedByMethod
+            ) =>
+        {
             problem(StatusCode::NOT_FOUND, "there is no such account")
         }
         Err(error) if error.kind() == ErrorType::AccountReadOnly => {

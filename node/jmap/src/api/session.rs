@@ -1,13 +1,13 @@
 //! The session object (RFC 8620 §2).
 
-use serde_json::{Value, json};
+use serde_json::{Map, Value, json};
 use sterna_storage_directory::Account;
 use sterna_storage_mail::mailstore::Rights;
 use sterna_storage_types::AccountId;
 
-use super::capabilities::{self, BLOB, CORE, MAIL, PRINCIPALS};
-use crate::accounts::SharedAccount;
-use crate::context::JmapContext;
+use super::capabilities::{self, BLOB, CALENDARS, CONTACTS, CORE, MAIL, PRINCIPALS};
+use crate::accounts::{KINDS, SharedCollections, SharedMail};
+use crate::context::{JmapContext, JmapServices};
 use crate::methods::principal_ids::PrincipalIds;
 use crate::methods::share_with::MAIL_SHARE;
 use crate::objects::object_of;
@@ -22,15 +22,15 @@ const JMAP_SHARED_ACCOUNTS: usize = 200;
 /// The capability of an account that names its owner (RFC 9670 §1.5.2).
 const OWNER: &str = "urn:ietf:params:jmap:principals:owner";
 
-/// Returns the session object without shared accounts. All URLs in it are absolute and begin with `base`,
-/// because some clients do not accept relative URLs.
+/// Returns the session object without what [`add_shared_accounts`] adds. All URLs in it are absolute and begin with
+/// `base`, because some clients do not accept relative URLs.
 pub(crate) fn session(context: &JmapContext, account: &Account, base: &str) -> Value {
     let message_octets = context.message_octets();
     let id = ids::account(account.id);
     let address = account.address.to_string();
     let mut session = json!({
         "capabilities": capabilities::server(message_octets, base),
-        "accounts": {&id: own_account(account, message_octets)},
+        "accounts": {&id: own_mail_account(account, message_octets)},
         "primaryAccounts": capabilities::primary_accounts(&id),
         "username": address,
         "apiUrl": format!("{base}/jmap/api"),
@@ -54,8 +54,8 @@ pub(super) fn session_state(context: &JmapContext, account: &Account, base: &str
     context.session_states.get_with(key, || session(context, account, base)["state"].take())
 }
 
-/// Returns the Account object of the user's own account.
-pub(super) fn own_account(user: &Account, message_octets: u64) -> Value {
+/// Returns the Account object of the user's own account, for mail.
+fn own_mail_account(user: &Account, message_octets: u64) -> Value {
     let mut capabilities = capabilities::account(message_octets);
     capabilities[PRINCIPALS] = json!({"currentUserPrincipalId": ids::account(user.id)});
     capabilities[OWNER] = owner(user, ids::account(user.id));
@@ -67,29 +67,59 @@ fn owner(user: &Account, principal: String) -> Value {
     object_of([("accountIdForPrincipal", ids::account(user.id).into()), ("principalId", principal.into())])
 }
 
-/// Returns the Account object of an account that shares mailboxes with the user.
+/// Returns the Account object of the user's own account.
+pub(super) async fn own_account(context: &JmapContext, user: &Account) -> MethodResult {
+    let mut account = own_mail_account(user, context.message_octets());
+    if context.services.groupware.is_enabled_for(user.id).await? {
+        for (name, value) in KINDS.map(|kind| capabilities::of_collections(kind, true)) {
+            account["accountCapabilities"][name] = value;
+        }
+    }
+    Ok(account)
+}
+
+/// Returns the Account object of another account, if it shares something with the user. Its mailboxes are enough if
+/// `counts` accepts them.
 pub(super) async fn shared_account(
     context: &JmapContext,
     user: &Account,
-    shared: &SharedAccount,
-) -> MethodResult {
-    let store = &context.services.store;
-    let account = &shared.account;
-    let mut all = capabilities::account(context.message_octets());
-    let mut kept: Value =
-        [CORE, MAIL, MAIL_SHARE, BLOB].into_iter().map(|name| (name, all[name].take())).collect();
-    let top_level = store.top_level_rights(user.id, account.id).await?;
-    kept[MAIL]["mayCreateTopLevelMailbox"] = top_level.contains(Rights::CREATE).into();
+    other: AccountId,
+    counts: fn(SharedMail) -> bool,
+) -> MethodResult<Option<Value>> {
+    let JmapServices { store, directory, groupware, .. } = &context.services;
+    let Some(account) = directory.account(other).await? else { return Ok(None) };
+    let mail = SharedMail::read(context, user.id, other).await?;
+    let collections = SharedCollections::read(groupware, user.id, other).await?;
+    if !mail.is_some_and(counts) && collections.kinds.is_empty() {
+        return Ok(None);
+    }
+    let mut kept = json!({CORE: {}});
+    let mut may_create = false;
+    if mail.is_some() {
+        let mut all = capabilities::account(context.message_octets());
+        [MAIL, MAIL_SHARE, BLOB].into_iter().for_each(|name| kept[name] = all[name].take());
+        may_create = store.top_level_rights(user.id, other).await?.contains(Rights::CREATE);
+        kept[MAIL]["mayCreateTopLevelMailbox"] = may_create.into();
+    }
+    for kind in collections.kinds {
+        let (name, value) = capabilities::of_collections(kind, may_create && account.shared);
+        kept[name] = value;
+    }
     if account.domain == user.domain || store.shares_across_domains() {
-        kept[OWNER] = owner(user, PrincipalIds::of(context, user.id).await?.of_account(account));
+        kept[OWNER] = owner(user, PrincipalIds::of(context, user.id).await?.of_account(&account));
     }
     let name = account.address.to_string();
-    Ok(
-        json!({"name": name, "isPersonal": false, "isReadOnly": shared.is_read_only, "accountCapabilities": kept}),
-    )
+    let is_read_only = mail.is_none_or(|mail| mail.is_read_only) && !collections.is_writable;
+    Ok(Some(
+        json!({"name": name, "isPersonal": false, "isReadOnly": is_read_only, "accountCapabilities": kept}),
+    ))
 }
 
-/// Adds the accounts in which the user is subscribed to a mailbox (RFC 9670 §1.4) to its session object.
+/// Adds what the store decides to a session object: the accounts in which the user is subscribed to a mailbox
+/// (RFC 9670 §1.4) or may read a collection, and the capabilities for contacts and calendars.
+///
+/// Whether the user's own account has these is no part of the state, because each request for mail would have to
+/// read it. Clients notice within a day, when the state changes anyway.
 pub(super) async fn add_shared_accounts(
     context: &JmapContext,
     budget: &RequestBudget,
@@ -97,18 +127,26 @@ pub(super) async fn add_shared_accounts(
     session: &mut Value,
 ) -> MethodResult<()> {
     add_to_state(&mut session["state"], &shares_state(context, user.id).await?);
-    let mut count = 0;
-    for owner in context.services.store.accounts_shared_with(user.id).await? {
+    let own = ids::account(user.id);
+    let mut accounts = Map::from_iter([(own.clone(), own_account(context, user).await?)]);
+    for owner in context.services.store.accounts_granting_rights(user.id).await? {
         budget.pause().await;
-        let shared = SharedAccount::read(context, user.id, owner).await?;
-        if let Some(shared) = shared.filter(|shared| shared.is_subscribed) {
-            session["accounts"][ids::account(owner)] = shared_account(context, user, &shared).await?;
-            count += 1;
-        }
-        if count == JMAP_SHARED_ACCOUNTS {
+        let shared = Box::pin(shared_account(context, user, owner, |mail| mail.is_subscribed)).await?;
+        accounts.extend(shared.map(|shared| (ids::account(owner), shared)));
+        if accounts.len() > JMAP_SHARED_ACCOUNTS {
             break;
         }
     }
+    for name in [CONTACTS, CALENDARS] {
+        let has = |account: &Value| account["accountCapabilities"][name].is_object();
+        if accounts.values().any(has) {
+            session["capabilities"][name] = json!({});
+        }
+        if has(&accounts[&own]) {
+            session["primaryAccounts"][name] = own.as_str().into();
+        }
+    }
+    session["accounts"] = accounts.into();
     Ok(())
 }
 
@@ -116,7 +154,7 @@ pub(super) async fn add_shared_accounts(
 /// needs it, so it is computed from revisions, without reading a mailbox.
 pub(super) async fn shares_state(context: &JmapContext, user: AccountId) -> MethodResult<String> {
     let services = &context.services;
-    let owners = services.store.accounts_shared_with(user).await?;
+    let owners = services.store.accounts_granting_rights(user).await?;
     if owners.is_empty() {
         return Ok(String::new());
     }

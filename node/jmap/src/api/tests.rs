@@ -67,6 +67,7 @@ async fn start(database: Database, folder: &TempDir) -> JmapContext {
         advisor: None,
     });
     let services = JmapServices {
+        groupware: sterna_node_groupware::testing::service(&store, &directory),
         store,
         bodies,
         directory,

@@ -15,6 +15,7 @@ use crate::objects::{JMAP_OBJECTS_IN_SET, SetResults, check_state};
 use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids::{self, EmailId};
+use crate::protocol::rights::Right;
 use crate::request::{Request, Responses, arguments};
 use crate::store::folders::Folders;
 
@@ -42,8 +43,14 @@ pub(crate) async fn copy(request: &mut Request<'_>, given: Value) -> MethodResul
         return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
     let target = request.account.clone();
-    let source =
-        accounts::open_source(request.context, &request.user, &given.from_account_id, target.id).await?;
+    let source = accounts::open_source(
+        request.context,
+        &request.user,
+        Right::ReadMail,
+        &given.from_account_id,
+        target.id,
+    )
+    .await?;
     let old = state(request, given.if_in_state).await?;
     request.account = source.clone();
     state(request, given.if_from_in_state).await?;
@@ -69,17 +76,13 @@ pub(crate) async fn copy(request: &mut Request<'_>, given: Value) -> MethodResul
         copied.extend(id.filter(|_| created.is_ok()));
         results.create(request, key, created);
     }
-    let mut own =
-        results.into_value(&ids::account(target.id), &old, &request.recent_mail().await?.email_state());
-    let members = own.as_object_mut().expect("an object");
-    members
-        .retain(|name, _| !["updated", "destroyed", "notUpdated", "notDestroyed"].contains(&name.as_str()));
-    own["fromAccountId"] = given.from_account_id.into();
-    let email_set = match given.on_success_destroy_original {
+    let new = request.recent_mail().await?.email_state();
+    let own = results.into_copy_response(&ids::account(target.id), &given.from_account_id, &old, &new);
+    let implicit_set = match given.on_success_destroy_original {
         Some(true) => Some(destroy(request, source, copied, given.destroy_from_if_in_state).await),
         _ => None,
     };
-    Ok(Responses { own, email_set })
+    Ok(Responses { own, implicit_set })
 }
 
 /// Returns the state of the Emails of the request's account. Fails if the client expects another.

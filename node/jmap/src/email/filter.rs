@@ -19,7 +19,7 @@ use crate::store::folders::Folders;
 /// Maximum conditions in a filter.
 pub(crate) const JMAP_FILTER_CONDITIONS: usize = 200;
 /// Maximum number of search terms in a filter, as in IMAP. Each term requires a search of the messages.
-const JMAP_FILTER_TEXTS: usize = 64;
+pub(crate) const JMAP_FILTER_TEXTS: usize = 64;
 /// The header fields in which the condition `text` looks.
 const TEXT_FIELDS: [&str; 5] = ["from", "to", "cc", "bcc", "subject"];
 
@@ -342,7 +342,7 @@ impl TextScope {
 
 /// Splits a text into words and quoted phrases, each of which must be found. Any part of a word matches, so a
 /// `*` that marks a prefix is dropped. Bulwark appends one to each word.
-fn words(text: &str) -> Vec<String> {
+pub(crate) fn words(text: &str) -> Vec<String> {
     let unmarked = |word: &mut String| std::mem::take(word).trim_end_matches('*').to_owned();
     let mut words = Vec::new();
     let mut word = String::new();

@@ -13,6 +13,7 @@ use crate::objects::JMAP_OBJECTS_IN_SET;
 use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids;
+use crate::protocol::rights::Right;
 use crate::request::{Request, arguments};
 use crate::store::blobs::{BlobId, BlobReader, BlobSource, UPLOAD_BUFFER_OCTETS, store_upload};
 use crate::store::folders::Viewer;
@@ -29,8 +30,14 @@ pub(crate) async fn copy(request: &Request<'_>, given: Value) -> MethodResult {
     if blob_ids.len() > JMAP_OBJECTS_IN_SET {
         return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
-    let source =
-        accounts::open_source(request.context, &request.user, &from_account_id, request.id()).await?;
+    let source = accounts::open_source(
+        request.context,
+        &request.user,
+        Right::ReadMail,
+        &from_account_id,
+        request.id(),
+    )
+    .await?;
     let blobs = BlobReader { viewer: Viewer::new(request.user.id, &source), ..request.blobs() };
     let mut copied = Map::new();
     let mut not_copied = Map::new();

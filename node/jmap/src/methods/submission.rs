@@ -65,7 +65,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
             Some(Box::pin(email::set::set(request, arguments)).await.unwrap_or_else(MethodError::into_value));
     }
     let own = results.into_value(&ids::account(request.id()), &old, &new);
-    Ok(Responses { own, email_set: implicit })
+    Ok(Responses { own, implicit_set: implicit })
 }
 
 /// Creates, updates and destroys submissions. Returns the results, and the Email of each submission for which that has

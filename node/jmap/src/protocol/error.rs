@@ -1,10 +1,12 @@
 //! Errors of method calls, and errors for single objects in `/set` calls (RFC 8620 §3.6.2, §5.3).
 
 use serde_json::{Map, Value, json};
+use sterna_node_groupware::Error as GroupwareError;
 use sterna_node_mailbox::error::MailboxError;
 use sterna_storage_types::Error;
 
 use super::error_type::ErrorType;
+use super::ids;
 
 /// Longest description of an error, in octets. A description may quote the request.
 const DESCRIPTION_OCTETS: usize = 500;
@@ -58,6 +60,21 @@ impl From<Error> for MethodError {
         }
         tracing::error!(%error, "JMAP call failed");
         Self::new(ErrorType::ServerFail)
+    }
+}
+
+impl From<GroupwareError> for MethodError {
+    fn from(error: GroupwareError) -> Self {
+        match error {
+            GroupwareError::InvalidToken => Self::new(ErrorType::CannotCalculateChanges),
+            // The share has ended during the call.
+            GroupwareError::Storage(Error::NotFound(_)) => Self::new(ErrorType::AccountNotFound),
+            GroupwareError::Storage(Error::Denied(why)) => {
+                Self::described(ErrorType::Forbidden, why.to_string())
+            }
+            GroupwareError::Storage(error) => error.into(),
+            error => Self::invalid(error.to_string()),
+        }
     }
 }
 
@@ -135,6 +152,26 @@ impl From<Error> for SetError {
                 tracing::error!(%error, "JMAP change failed");
                 Self::new(ErrorType::ServerFail, "internal error")
             }
+        }
+    }
+}
+
+impl From<GroupwareError> for SetError {
+    fn from(error: GroupwareError) -> Self {
+        let why = error.to_string();
+        match error {
+            GroupwareError::Storage(Error::Changed(_)) => Self::new(ErrorType::StateMismatch, why),
+            GroupwareError::Storage(error) => error.into(),
+            GroupwareError::ObjectTooLarge => Self::new(ErrorType::TooLarge, why),
+            GroupwareError::UidConflict { id, .. } | GroupwareError::DuplicateMeeting { id, .. } => {
+                Self::new(ErrorType::AlreadyExists, "another object has this uid")
+                    .with("existingId", ids::object(id))
+            }
+            GroupwareError::InvalidProperty(name) => Self::invalid([name], why),
+            GroupwareError::Meeting(_) | GroupwareError::DefaultCollection | GroupwareError::NotEmpty => {
+                Self::new(ErrorType::Forbidden, why)
+            }
+            _ => Self::invalid::<&str>([], why),
         }
     }
 }

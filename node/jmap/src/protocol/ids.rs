@@ -7,12 +7,15 @@
 //! | Mailbox | `F7-1700000000` | MAILBOXID of IMAP |
 //! | Email | `M` and 48 digits | EMAILID of IMAP |
 //! | Thread | `T` and 16 digits | THREADID of IMAP |
+//! | AddressBook, Calendar | `C` and 16 digits | |
+//! | ContactCard, CalendarEvent | `O` and up to 16 digits | |
 
 use std::collections::HashMap;
 use std::fmt;
 use std::str::FromStr;
 
 use data_encoding::HEXLOWER;
+use sterna_node_groupware::ObjectId;
 use sterna_node_mailbox::object_id;
 use sterna_storage_mail::mailstore::MessageMetadata;
 use sterna_storage_types::AccountId;
@@ -20,6 +23,11 @@ use sterna_storage_types::AccountId;
 /// Returns the identifier of an account.
 pub(crate) fn account(id: AccountId) -> String {
     format!("A{}", id.0)
+}
+
+/// Returns the identifier of a card or an event.
+pub(crate) fn object(id: ObjectId) -> String {
+    format!("O{:x}", id.0)
 }
 
 /// Resolves an id. An ordinary id is returned unchanged; `#` followed by a creation id resolves to the id of

@@ -1,6 +1,6 @@
 //! The PatchObject of an update (RFC 8620 §5.3).
 
-use serde_json::Value;
+use serde_json::{Map, Value};
 
 use super::error::SetError;
 use super::error_type::ErrorType;
@@ -63,6 +63,33 @@ impl Patch {
         }
         Ok(*current == self.value)
     }
+}
+
+/// Applies patches to an object. Fails if a path leads into an array, or through something that does not exist.
+pub(crate) fn apply(object: &mut Map<String, Value>, patches: Vec<Patch>) -> Result<(), SetError> {
+    for Patch { path, mut tokens, value } in patches {
+        let name = tokens.pop().unwrap_or_default();
+        let parent =
+            tokens.iter().try_fold(&mut *object, |parent, token| parent.get_mut(token)?.as_object_mut());
+        let parent = parent.ok_or_else(|| invalid_patch(format!("{path} does not exist")))?;
+        match value {
+            Value::Null => parent.remove(&name),
+            value => parent.insert(name, value),
+        };
+    }
+    Ok(())
+}
+
+/// Returns the properties in which `new` differs from `old`, with null for those that it lacks.
+pub(crate) fn differences(old: &Map<String, Value>, new: &Map<String, Value>) -> Map<String, Value> {
+    let mut changed = Map::new();
+    for name in old.keys().chain(new.keys().filter(|name| !old.contains_key(*name))) {
+        let value = new.get(name).unwrap_or(&Value::Null);
+        if old.get(name).unwrap_or(&Value::Null) != value {
+            changed.insert(name.clone(), value.clone());
+        }
+    }
+    changed
 }
 
 /// Fails if one of the patches would change `object`, which has the properties that a client cannot set.

@@ -1,6 +1,7 @@
 //! The rights that methods and endpoints need. Each states its right in a table: the methods in `dispatch`,
 //! and the endpoints in `routes`. What is in neither table is denied.
 
+use sterna_node_groupware::CollectionKind;
 use sterna_storage_types::AccountId;
 
 use super::error::{MethodError, MethodResult};
@@ -8,8 +9,8 @@ use super::error_type::ErrorType;
 use super::ids;
 
 /// What a caller must be allowed to do. A caller has all rights on its own account. On an account that shares
-/// mailboxes with it, it has only those that [`Right::reaches_shared_accounts`] names, and the methods check
-/// its rights on each mailbox.
+/// something with it, it has only those that [`Right::reaches_shared_accounts`] names, and the methods check
+/// its rights on each mailbox or collection.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Right {
     /// Read what belongs to the caller's login. No account is named.
@@ -22,6 +23,18 @@ pub(crate) enum Right {
     ChangeMail,
     /// Change the mailboxes of the named account. A user that may only read them can still subscribe.
     SetMailboxes,
+    /// Upload a file for the named account. The file is stored in the caller's own.
+    Upload,
+    /// Read the address books of the named account.
+    ReadContacts,
+    /// Change them. A user that may only read them can still subscribe.
+    ChangeContacts,
+    /// Read the calendars of the named account.
+    #[expect(dead_code, reason = "calendars have no methods")]
+    ReadCalendars,
+    /// Change them. A user that may only read them can still subscribe.
+    #[expect(dead_code, reason = "calendars have no methods")]
+    ChangeCalendars,
     /// Read what belongs to the owner of the named account.
     Read,
     /// Change what belongs to the owner of the named account.
@@ -48,12 +61,22 @@ impl Right {
 
     /// Returns whether a caller can have the right on an account other than its own.
     pub(crate) fn reaches_shared_accounts(self) -> bool {
-        matches!(self, Self::ReadMail | Self::ChangeMail | Self::SetMailboxes)
+        matches!(self, Self::ReadMail | Self::ChangeMail | Self::SetMailboxes | Self::Upload)
+            || self.collections().is_some()
+    }
+
+    /// Returns the kind of the collections that the right is about.
+    pub(crate) fn collections(self) -> Option<CollectionKind> {
+        match self {
+            Self::ReadContacts | Self::ChangeContacts => Some(CollectionKind::AddressBook),
+            Self::ReadCalendars | Self::ChangeCalendars => Some(CollectionKind::Calendar),
+            _ => None,
+        }
     }
 
     /// Returns whether the right allows changes.
     pub(crate) fn allows_changes(self) -> bool {
-        !matches!(self, Self::Login | Self::Read | Self::ReadMail)
+        !matches!(self, Self::Login | Self::Read | Self::ReadMail | Self::ReadContacts | Self::ReadCalendars)
     }
 }
 

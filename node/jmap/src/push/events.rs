@@ -12,7 +12,7 @@ use tokio::time::Instant;
 
 use super::feed::Feed;
 use super::states::{self, TYPES};
-use crate::context::JmapContext;
+use crate::context::{JmapContext, JmapServices};
 use crate::protocol::request_budget::RequestBudget;
 
 /// How long changes are collected before a client is notified of them.
@@ -66,8 +66,9 @@ pub(crate) async fn events(
         .types
         .map(|wanted| TYPES.into_iter().map(str::to_owned).filter(|name| wanted.contains(name)).collect());
     let last_event = Instant::now();
-    let feed =
-        Feed::new(context.services.store.clone(), context.services.directory.clone(), account.id, None);
+    let JmapServices { store, directory, groupware, .. } = &context.services;
+    let groupware = states::wants_collections(options.types.as_deref()).then(|| groupware.clone());
+    let feed = Feed::new(store.clone(), directory.clone(), groupware, account.id, None);
     let mut watcher = Watcher { context, account, options, feed, known, last_event, is_over: false };
     let missed = watcher.changed().await?;
     let later = stream::unfold(watcher, |mut watcher| async move {

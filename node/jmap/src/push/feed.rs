@@ -8,6 +8,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures::FutureExt as _;
 use futures::future::select_all;
+use sterna_node_groupware::Groupware;
 use sterna_storage_directory::{Account, Directory};
 use sterna_storage_kv::Watch;
 use sterna_storage_mail::mailstore::{MailStore, MailboxName, Rights};
@@ -15,7 +16,8 @@ use sterna_storage_types::{AccountId, DomainId, Error, Result};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep_until};
 
-use super::states::States;
+use super::states::{COLLECTION_TYPES, States};
+use crate::accounts::{KINDS, SharedCollections};
 use crate::methods::identity::Identities;
 use crate::methods::scripts::Scripts;
 use crate::methods::{quota, share_notification, sieve_get, submission_get, vacation};
@@ -65,6 +67,8 @@ type IdentitySources = (Option<Bytes>, BTreeSet<AccountId>);
 pub(crate) struct Feed {
     store: MailStore,
     directory: Directory,
+    /// `None` if the client wants neither contacts nor calendars.
+    groupware: Option<Groupware>,
     user: AccountId,
     limit: Option<WatchLimit>,
     states: States,
@@ -88,6 +92,7 @@ impl Feed {
     pub(crate) fn new(
         store: MailStore,
         directory: Directory,
+        groupware: Option<Groupware>,
         user: AccountId,
         limit: Option<WatchLimit>,
     ) -> Self {
@@ -95,6 +100,7 @@ impl Feed {
             directory_changes: directory.subscribe_to(user),
             store,
             directory,
+            groupware,
             user,
             limit,
             states: States::default(),
@@ -107,6 +113,10 @@ impl Feed {
             next_check: Instant::now() + JMAP_PUSH_CHECK_INTERVAL,
             retry_at: None,
         }
+    }
+
+    pub(crate) fn has_collections(&self) -> bool {
+        self.groupware.is_some()
     }
 
     /// Returns the current states. `user` is the user's current record. After an error, [`Self::changed`] returns soon,
@@ -122,6 +132,7 @@ impl Feed {
             let submissions = submission_get::state(&self.store, user.id).await?;
             self.states.set(user.id, "EmailSubmission", submissions);
             self.read_names().await?;
+            self.read_collections(user.id).await?;
             self.identity_sources.0 = self.store.identities_revision(user.id).await?;
         }
         if self.arm(Subject::Grants(user.domain)).await? || has_changed || self.directory_version.is_none() {
@@ -131,7 +142,7 @@ impl Feed {
         for owner in self.shared.clone() {
             budget.pause().await;
             if let Err(error) = self.read_shared(owner).await {
-                tracing::debug!(%error, account = %owner, "cannot read the JMAP states of a shared account");
+                tracing::debug!(?error, account = %owner, "cannot read the JMAP states of a shared account");
                 self.watches.remove(&Subject::Account(owner));
                 is_complete = false;
             }
@@ -186,7 +197,6 @@ impl Feed {
     async fn read_mail(&mut self, viewer: Viewer) -> Result<()> {
         let folders = Folders::read_for(&self.store, viewer).await?;
         if !viewer.is_owner() && !folders.list.iter().any(|folder| folder.mailbox.subscribed) {
-            self.states.retain(|account| account != viewer.account);
             return Ok(());
         }
         let mail = Mail::of_folders(&self.store, viewer, folders.into()).await?;
@@ -194,6 +204,24 @@ impl Feed {
         self.states.set(viewer.account, "Thread", mail.thread_state());
         self.states.set(viewer.account, "Mailbox", mail.mailbox_state().encode());
         self.states.set(viewer.account, "EmailDelivery", mail.delivery_state());
+        Ok(())
+    }
+
+    /// Reads the types of contacts and calendars. An account without collections costs one key.
+    async fn read_collections(&mut self, owner: AccountId) -> MethodResult<()> {
+        let Some(groupware) = &self.groupware else { return Ok(()) };
+        let kinds = match owner == self.user {
+            true if groupware.is_used(owner).await? => KINDS.to_vec(),
+            true => Vec::new(),
+            false => Box::pin(SharedCollections::read(groupware, self.user, owner)).await?.kinds,
+        };
+        for (kind, [collections, objects]) in COLLECTION_TYPES {
+            if kinds.contains(&kind) {
+                let states = groupware.states(self.user, owner, kind).await?;
+                self.states.set(owner, collections, states.collections);
+                self.states.set(owner, objects, states.objects);
+            }
+        }
         Ok(())
     }
 
@@ -213,7 +241,10 @@ impl Feed {
 
     /// Reads which accounts are shared with the user, and forgets the others.
     async fn list_shared(&mut self) -> Result<()> {
-        let mut shared = self.store.accounts_shared_with(self.user).await?;
+        let mut shared = match self.has_collections() {
+            true => self.store.accounts_granting_rights(self.user).await?,
+            false => self.store.accounts_shared_with(self.user).await?,
+        };
         shared.truncate(JMAP_PUSHED_ACCOUNTS);
         let user = self.user;
         let is_kept = |account: AccountId| account == user || shared.contains(&account);
@@ -224,11 +255,12 @@ impl Feed {
         Ok(())
     }
 
-    async fn read_shared(&mut self, owner: AccountId) -> Result<()> {
+    async fn read_shared(&mut self, owner: AccountId) -> MethodResult<()> {
         if !self.arm(Subject::Account(owner)).await? {
             return Ok(());
         }
         self.identity_sources.1.remove(&owner);
+        self.states.retain(|account| account != owner);
         let read = async {
             let account = self.directory.account(owner).await?.ok_or(Error::NotFound("account".into()))?;
             if account.shared
@@ -239,10 +271,10 @@ impl Feed {
             self.read_mail(Viewer::new(self.user, &account)).await
         };
         match read.await {
-            Err(Error::NotFound(_)) => self.states.retain(|account| account != owner),
+            Err(Error::NotFound(_)) => {}
             read => read?,
         }
-        Ok(())
+        self.read_collections(owner).await
     }
 
     /// Reads the types that derive from the directory, if they may have changed.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde_json::Value;
 use sterna_gateway_login::session_validity;
 use sterna_gateway_net::budget::Budget;
+use sterna_node_groupware::Groupware;
 use sterna_storage_directory::{Account, Directory, MaybeStale};
 use sterna_storage_kv::Watch;
 use sterna_storage_kv::shards::Duty;
@@ -17,7 +18,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::feed::{Feed, JMAP_PUSH_CHECK_INTERVAL, WatchLimit};
-use super::states::{AccountChange, States, state_change};
+use super::states::{AccountChange, States, state_change, wants_collections};
 use super::subscription::credential_mark;
 use crate::protocol::request_budget::RequestBudget;
 use crate::store::state::of_content;
@@ -36,6 +37,7 @@ const PUSH_MESSAGE_ACCOUNTS: usize = 8;
 pub(crate) struct NotifierContext {
     pub(crate) store: MailStore,
     pub(crate) directory: Directory,
+    pub(crate) groupware: Groupware,
     pub(crate) client: PushClient,
     /// Limits the number of accounts that are read at the same time.
     pub(crate) reads: Semaphore,
@@ -154,8 +156,11 @@ impl Notifier {
             self.feed = None;
             return Ok(());
         };
-        let new =
-            || Feed::new(context.store.clone(), context.directory.clone(), id, Some(context.watches.clone()));
+        let is_wanted = live.iter().any(|one| wants_collections(one.types.as_deref()));
+        self.feed.take_if(|feed| feed.has_collections() != is_wanted);
+        let groupware = is_wanted.then(|| context.groupware.clone());
+        let watches = Some(context.watches.clone());
+        let new = || Feed::new(context.store.clone(), context.directory.clone(), groupware, id, watches);
         let feed = self.feed.get_or_insert_with(new);
         let read = |budget: RequestBudget| async move { feed.read(&budget, &account).await };
         let states = Box::pin(RequestBudget::run(&context.budget, read)).await;

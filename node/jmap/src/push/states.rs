@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, HashSet};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use serde_json::{Map, Value, json};
+use sterna_node_groupware::CollectionKind;
 use sterna_storage_types::AccountId;
 
 use crate::protocol::ids;
 
-/// The types that are pushed. Accounts that are shared with the user have only the first four.
-pub(crate) const TYPES: [&str; 10] = [
+/// The types that are pushed. Accounts that are shared with the user have only the first four and the last four.
+pub(crate) const TYPES: [&str; 14] = [
     "Email",
     "Thread",
     "Mailbox",
@@ -21,12 +22,28 @@ pub(crate) const TYPES: [&str; 10] = [
     "SieveScript",
     "Quota",
     "ShareNotification",
+    "AddressBook",
+    "ContactCard",
+    "Calendar",
+    "CalendarEvent",
 ];
+
+/// For each kind of collections, their type and that of their objects.
+pub(super) const COLLECTION_TYPES: [(CollectionKind, [&str; 2]); 2] = [
+    (CollectionKind::AddressBook, ["AddressBook", "ContactCard"]),
+    (CollectionKind::Calendar, ["Calendar", "CalendarEvent"]),
+];
+
+/// Returns whether a client that has asked for these types gets contacts or calendars.
+pub(super) fn wants_collections(types: Option<&[String]>) -> bool {
+    let is_wanted = |name: &String| COLLECTION_TYPES.iter().any(|(_, names)| names.contains(&name.as_str()));
+    types.is_none_or(|types| types.iter().any(is_wanted))
+}
 
 /// Octets of a hash of a state. A subscription stores one hash for each type of each account.
 const HASH_OCTETS: usize = 5;
 /// Longest id of an event that is decoded, in octets. That of a user with the most shared accounts is shorter.
-const EVENT_ID_OCTETS: usize = 4096;
+const EVENT_ID_OCTETS: usize = 6144;
 
 /// The state of each type in each account of a user.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -309,7 +309,9 @@ fn apply(
 async fn update(request: &Request<'_>, id: &str, patch: &Value) -> Result<Value, SetError> {
     let id = find(request, id).await?;
     let directory = request.context.services.directory.clone();
-    let mut feed = Feed::new(request.store().clone(), directory, request.id(), Some(WatchLimit::new(0)));
+    let groupware = Some(request.groupware().clone());
+    let mut feed =
+        Feed::new(request.store().clone(), directory, groupware, request.id(), Some(WatchLimit::new(0)));
     let states = match patch.get("verificationCode") {
         Some(_) => Box::pin(feed.read(&request.budget, &request.user)).await?,
         None => States::default(),

@@ -7,6 +7,7 @@ use std::time::Duration;
 use async_trait::async_trait;
 use bytes::Bytes;
 use sterna_gateway_net::budget::{Budget, Payer};
+use sterna_node_groupware::Groupware;
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Watch;
 use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, ShardSet, Shards, Work, Worker, wait_for_watch};
@@ -61,10 +62,16 @@ impl Work for PushWorker {
 }
 
 /// Returns the worker that sends the push messages of this node's shards.
-pub fn push_worker(store: MailStore, directory: Directory, client: PushClient, budget: Budget) -> Worker {
+pub fn push_worker(
+    store: MailStore,
+    directory: Directory,
+    groupware: Groupware,
+    client: PushClient,
+    budget: Budget,
+) -> Worker {
     let reads = Semaphore::new(PUSH_CONCURRENT_READS);
     let watches = WatchLimit::new(PUSH_WATCHES);
-    let context = Arc::new(NotifierContext { store, directory, client, reads, budget, watches });
+    let context = Arc::new(NotifierContext { store, directory, groupware, client, reads, budget, watches });
     let work = PushWorker { context, notifiers: HashMap::new(), started: None, watch: None };
     Worker::new("push", PUSH_LIST_INTERVAL, Box::new(work))
         .on_duty(Duty::Push)

@@ -20,6 +20,7 @@ pub(super) fn build(
         store: context.stores.mail.clone(),
         bodies: context.stores.bodies.clone(),
         directory: context.stores.directory.clone(),
+        groupware: context.groupware.clone(),
         authenticator: context.authenticator.clone(),
         budget: context.budget.clone(),
         drain: context.drain.clone(),

@@ -153,6 +153,12 @@ impl MailStore {
         })
     }
 
+    /// Returns the other accounts that share mailboxes or collections with the user.
+    pub async fn accounts_granting_rights(&self, user: AccountId) -> Result<Vec<AccountId>> {
+        let lists = self.lists_naming(user).await?;
+        Ok(lists.iter().map(|list| list.account).collect::<BTreeSet<_>>().into_iter().collect())
+    }
+
     /// Returns the other accounts in which the list of a collection, or that of the whole account, names the user,
     /// one of its groups or its domain.
     pub async fn accounts_sharing_collections(&self, user: AccountId) -> Result<Vec<AccountId>> {

@@ -1,0 +1,113 @@
+//! The properties `myRights` and `shareWith` of a collection (RFC 9670 §4).
+
+use serde_json::{Map, Value};
+use sterna_node_groupware::{Action, Collection, CollectionKey, Share};
+use sterna_storage_mail::mailstore::Rights;
+
+use crate::methods::principal_ids::PrincipalIds;
+use crate::protocol::error::{MethodResult, SetError};
+use crate::request::Request;
+
+/// The members of an object of rights, each with the rights that it stands for. They may overlap.
+pub(crate) type RightsTable = &'static [(&'static str, Rights)];
+
+/// Stands for `mayDelete`. Only an owner has it, so it is never granted.
+pub(crate) const MAY_DELETE: Rights = Rights::DELETE_MAILBOX;
+
+fn to_value(table: RightsTable, rights: Rights) -> Value {
+    table.iter().map(|(name, needed)| (*name, rights.contains(*needed))).collect()
+}
+
+pub(super) fn my_rights(table: RightsTable, collection: &Collection) -> Value {
+    let may_delete = collection.access.may(Action::Manage) && !collection.is_default;
+    to_value(table, collection.access.rights.minus(if may_delete { Rights::NONE } else { MAY_DELETE }))
+}
+
+/// Returns null if there are no shares, or if the user may not see them.
+pub(super) async fn share_with(
+    request: &Request<'_>,
+    table: RightsTable,
+    collection: &Collection,
+) -> MethodResult {
+    if !collection.access.may(Action::Share) {
+        return Ok(Value::Null);
+    }
+    let shares = request.groupware().shares(request.user.id, collection.key).await?;
+    let ids = PrincipalIds::of(request.context, request.user.id).await?;
+    let entry = |share: &Share| (ids.id(&request.account, share.grantee), to_value(table, share.rights));
+    Ok(if shares.is_empty() { Value::Null } else { shares.iter().map(entry).collect() })
+}
+
+/// Changes the shares of a collection, so that `shareWith` has the `wanted` value.
+pub(super) async fn share(
+    request: &Request<'_>,
+    table: RightsTable,
+    key: CollectionKey,
+    wanted: &Value,
+) -> Result<(), SetError> {
+    let invalid = |why: &str| SetError::invalid(["shareWith"], why);
+    let old = request.groupware().shares(request.user.id, key).await?;
+    let ids = PrincipalIds::of(request.context, request.user.id).await?;
+    let nothing = Map::new();
+    let wanted = wanted.as_object().or(wanted.is_null().then_some(&nothing));
+    let wanted = wanted.ok_or_else(|| invalid("not an object"))?;
+    // Removals come first, so that a full list has room for the additions.
+    let gone = old.iter().filter(|share| !wanted.contains_key(&ids.id(&request.account, share.grantee)));
+    let mut shares: Vec<Share> = gone.map(|share| Share { rights: Rights::NONE, ..*share }).collect();
+    for (id, object) in wanted {
+        let grantee =
+            ids.grantee(&request.account, id).ok_or_else(|| invalid("there is no such principal"))?;
+        let before =
+            old.iter().find(|share| share.grantee == grantee).map_or(Rights::NONE, |share| share.rights);
+        let rights = parse_rights(table, before, object).ok_or_else(|| invalid("not an object of rights"))?;
+        shares.extend((rights != before).then_some(Share { grantee, rights }));
+    }
+    match request.groupware().share(request.user.id, key, &shares).await.map_err(SetError::from) {
+        Err(error) if error.is_invalid() => Err(error.with("properties", ["shareWith"])),
+        result => result,
+    }
+}
+
+/// Changes `old` so that it matches an object of rights, in which a missing member is false. Rights that no member
+/// stands for stay.
+fn parse_rights(table: RightsTable, old: Rights, object: &Value) -> Option<Rights> {
+    let is_known = |(name, value): (&String, &Value)| {
+        table.iter().any(|(known, _)| known == name) && (value.is_boolean() || value.is_null())
+    };
+    if !object.as_object()?.iter().all(is_known) {
+        return None;
+    }
+    let mut kept = old;
+    let mut granted = Rights::NONE;
+    for (name, rights) in table {
+        if object[*name] == true {
+            granted = granted.union(rights.minus(MAY_DELETE));
+        } else if old.contains(*rights) {
+            kept = kept.minus(*rights);
+        }
+    }
+    Some(if granted.is_empty() && kept != old { Rights::NONE } else { kept.union(granted) })
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn rights_without_member_stay() {
+        const TABLE: RightsTable =
+            &[("busy", Rights::LOOKUP), ("read", Rights::LOOKUP.union(Rights::READ)), ("delete", MAY_DELETE)];
+        let rights = |letters: &str| letters.parse::<Rights>().expect("valid");
+        for (old, object, new) in [
+            ("", json!({"read": true, "delete": true}), "lr"),
+            ("lrp", json!({"busy": true, "read": true}), "lrp"),
+            ("lr", json!({"busy": true}), "l"),
+            ("lrp", json!({}), ""),
+        ] {
+            assert_eq!(parse_rights(TABLE, rights(old), &object), Some(rights(new)), "{object}");
+        }
+        assert_eq!(parse_rights(TABLE, Rights::NONE, &json!({"fly": true})), None);
+    }
+}

@@ -1,0 +1,192 @@
+//! `ContactCard/query` and `ContactCard/queryChanges` (RFC 9610 §3.3, §3.4).
+
+use std::cmp::Ordering;
+use std::collections::HashMap;
+
+use serde::Deserialize;
+use serde_json::Value;
+use sterna_gateway_contacts::{Card, Field};
+use sterna_gateway_message::collation::unicode_casemap;
+use sterna_node_groupware::{Item, Query, Scope, Select};
+use sterna_storage_types::Timestamp;
+
+use super::books::KIND;
+use super::get::working_octets;
+use crate::collections::changes::states;
+use crate::collections::ids;
+use crate::email::filter::{JMAP_FILTER_TEXTS, words};
+use crate::objects::{Comparator, FILTER_TEXT_OCTETS, Window};
+use crate::protocol::dates;
+use crate::protocol::error::{MethodError, MethodResult};
+use crate::protocol::error_type::ErrorType;
+use crate::protocol::filter::{Filter, unsupported, wrong_type};
+use crate::protocol::ids::account;
+use crate::request::{Request, arguments};
+
+const SORTS: [&str; 5] = ["created", "updated", "name/given", "name/surname", "name/surname2"];
+/// How much of a name decides its place, in octets.
+const SORTED_OCTETS: usize = 256;
+/// Memory of a result without the texts of its keys, in octets.
+const ROW_OCTETS: usize = 128;
+
+enum Condition {
+    Book(String),
+    Uid(String),
+    Member(String),
+    Kind(String),
+    /// `name` is `created` or `updated`.
+    Time {
+        name: &'static str,
+        limit: Timestamp,
+        is_before: bool,
+    },
+    /// All terms, which are case-folded, must occur.
+    Text(Field, Vec<String>),
+}
+
+fn field(name: &str) -> Option<Field> {
+    Some(match name {
+        "text" => Field::Any,
+        "name" => Field::Name,
+        "name/given" => Field::Given,
+        "name/surname" => Field::Surname,
+        "name/surname2" => Field::Surname2,
+        "nickname" => Field::Nickname,
+        "organization" => Field::Organization,
+        "email" => Field::Email,
+        "phone" => Field::Phone,
+        "onlineService" => Field::OnlineService,
+        "address" => Field::Address,
+        "note" => Field::Note,
+        _ => return None,
+    })
+}
+
+fn condition(name: &str, value: &Value) -> MethodResult<Condition> {
+    let text =
+        || value.as_str().filter(|text| text.len() <= FILTER_TEXT_OCTETS).ok_or_else(|| wrong_type(name));
+    Ok(match name {
+        "inAddressBook" => Condition::Book(text()?.to_owned()),
+        "uid" => Condition::Uid(text()?.to_owned()),
+        "hasMember" => Condition::Member(text()?.to_owned()),
+        "kind" => Condition::Kind(text()?.to_owned()),
+        "createdBefore" | "createdAfter" | "updatedBefore" | "updatedAfter" => Condition::Time {
+            name: if name.starts_with("created") { "created" } else { "updated" },
+            limit: dates::parse(text()?).ok_or_else(|| wrong_type(name))?,
+            is_before: name.ends_with("Before"),
+        },
+        _ => {
+            let field = field(name).ok_or_else(unsupported)?;
+            Condition::Text(field, words(text()?).iter().map(|term| unicode_casemap(term)).collect())
+        }
+    })
+}
+
+impl Condition {
+    /// Returns how often the test passes over the content of a card.
+    fn passes(&self) -> usize {
+        match self {
+            Self::Book(_) | Self::Uid(_) => 0,
+            Self::Text(_, terms) => terms.len().max(1),
+            _ => 1,
+        }
+    }
+}
+
+fn time(card: &Card, name: &str) -> Option<Timestamp> {
+    dates::parse(&card.time(if name == "created" { "CREATED" } else { "REV" })?)
+}
+
+fn matches(request: &Request<'_>, filter: &Filter<Condition>, item: &Item, card: Option<&Card>) -> bool {
+    let mut texts = HashMap::new();
+    for condition in filter.conditions() {
+        if let (Condition::Text(field, _), Some(card)) = (condition, card) {
+            texts.entry(*field).or_insert_with(|| unicode_casemap(&card.searchable_text(*field)));
+        }
+    }
+    filter.matches(&|condition| match (condition, card) {
+        (Condition::Book(id), _) => {
+            ids::parse_collection(request, id).is_some_and(|key| key.id == item.collection)
+        }
+        (Condition::Uid(uid), _) => item.uid == *uid,
+        (_, None) => false,
+        (Condition::Member(uid), Some(card)) => card.has_member(uid),
+        (Condition::Kind(kind), Some(card)) => card.kind() == *kind,
+        (Condition::Time { name, limit, is_before }, Some(card)) => {
+            time(card, name).is_some_and(|time| (time < *limit) == *is_before)
+        }
+        (Condition::Text(field, terms), Some(_)) => {
+            terms.iter().all(|term| texts[field].contains(term.as_str()))
+        }
+    })
+}
+
+fn sort_key(comparator: &Comparator, card: &Card) -> String {
+    let Some(field) = field(&comparator.property) else {
+        return time(card, &comparator.property).map(dates::utc).unwrap_or_default();
+    };
+    let text = card.searchable_text(field);
+    comparator.collation().key(&text[..text.floor_char_boundary(SORTED_OCTETS)])
+}
+
+/// Returns the value of a condition that all results meet, so that the store need not read other cards.
+fn required<'f>(filter: &'f Value, name: &str) -> Option<&'f str> {
+    match filter["operator"].as_str() {
+        None => filter[name].as_str(),
+        Some("AND") => filter["conditions"].as_array()?.iter().find_map(|operand| required(operand, name)),
+        Some(_) => None,
+    }
+}
+
+#[derive(Deserialize)]
+struct Arguments {
+    #[serde(default)]
+    filter: Value,
+    sort: Option<Vec<Comparator>>,
+    #[serde(flatten)]
+    window: Window,
+}
+
+pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
+    let Arguments { filter: written, sort, window } = arguments(given)?;
+    let filter = Filter::parse(Some(&written), condition)?;
+    let sort = Comparator::checked(sort.as_deref(), &SORTS)?;
+    let passes: usize = filter.conditions().into_iter().map(Condition::passes).sum();
+    if passes > JMAP_FILTER_TEXTS {
+        return Err(unsupported());
+    }
+    let state = states(request, KIND).await?.objects;
+    let all = Scope::Account(request.id(), KIND);
+    let books = request.groupware().collections(request.user.id, request.id(), KIND).await?;
+    let book = required(&written, "inAddressBook").and_then(|id| ids::parse_collection(request, id));
+    let scope = book.filter(|key| books.iter().any(|one| one.key == *key)).map_or(all, Scope::Collection);
+    let select = required(&written, "uid").map_or(Select::All, |uid| Select::Uid(uid.to_owned()));
+    let query = Query { with_content: passes > 0 || !sort.is_empty(), ..Query::of(select) };
+    let mut items = request.groupware().select(request.user.id, scope, query).await?;
+    let mut held = request.budget.hold(0).await?;
+    let mut rows: Vec<(Vec<String>, String)> = Vec::new();
+    while let Some(item) = items.next().await? {
+        let _working = request.budget.hold(item.content.as_deref().map_or(0, working_octets)).await?;
+        let card = item.content.as_deref().and_then(|vcard| Card::parse(vcard).ok());
+        if matches(request, &filter, &item, card.as_ref()) {
+            let key = |comparator| card.as_ref().map(|card| sort_key(comparator, card)).unwrap_or_default();
+            let keys: Vec<String> = sort.iter().map(key).collect();
+            held.add(ROW_OCTETS + keys.iter().map(|key| ROW_OCTETS + key.len()).sum::<usize>()).await?;
+            rows.push((keys, ids::object(item.id)));
+        }
+    }
+    rows.sort_unstable_by(|(one, id), (other, other_id)| {
+        let orders =
+            sort.iter().zip(one.iter().zip(other)).map(|(by, (one, other))| by.directed(one.cmp(other)));
+        orders.fold(Ordering::Equal, Ordering::then).then_with(|| id.cmp(other_id))
+    });
+    let results: Vec<String> = rows.into_iter().map(|(_, id)| id).collect();
+    let mut response = window.response(&account(request.id()), &state, &results)?;
+    response["canCalculateChanges"] = false.into();
+    Ok(response)
+}
+
+/// Clients keep all cards, and follow `/changes`.
+pub(crate) async fn query_changes(_: &Request<'_>, _: Value) -> MethodResult {
+    Err(MethodError::new(ErrorType::CannotCalculateChanges))
+}
