@@ -16,6 +16,16 @@ const TIMEOUT: Duration = Duration::from_secs(400);
 /// The capabilities that each request names.
 const USING: &[&str] = &["core", "mail", "submission", "vacationresponse", "quota", "blob"];
 
+/// Further capabilities, by the beginning of their methods' names. Earlier releases refuse a request that names them.
+const USING_IF_CALLED: &[(&str, &str)] = &[
+    ("SieveScript/", "sieve"),
+    ("Principal/", "principals"),
+    ("AddressBook/", "contacts"),
+    ("ContactCard/", "contacts"),
+    ("Calendar", "calendars"),
+    ("ParticipantIdentity/", "calendars"),
+];
+
 /// The client of one account.
 #[derive(Debug, Clone)]
 pub struct JmapClient {
@@ -35,19 +45,13 @@ pub struct WebSocket(BufReader<TcpStream>);
 
 /// Returns the text of a request with these calls. The id of each call is its position.
 pub fn request_text(calls: &[(&str, Value)]) -> String {
-    // Earlier releases refuse a request that names the capability for Sieve.
-    let sieve = calls.iter().any(|(name, _)| name.starts_with("SieveScript/")).then_some(&"sieve");
-    let principals = calls.iter().any(|(name, _)| name.starts_with("Principal/")).then_some(&"principals");
+    let is_called = |prefix: &str| calls.iter().any(|(name, _)| name.starts_with(prefix));
+    let needed = USING_IF_CALLED.iter().filter(|(prefix, _)| is_called(prefix)).map(|(_, name)| name);
     let calls =
         calls.iter().enumerate().map(|(at, (name, arguments))| format!(r#"["{name}",{arguments},"{at}"]"#));
     let calls = calls.collect::<Vec<_>>().join(",");
     let using = json!(
-        USING
-            .iter()
-            .chain(sieve)
-            .chain(principals)
-            .map(|name| format!("urn:ietf:params:jmap:{name}"))
-            .collect::<Vec<_>>()
+        USING.iter().chain(needed).map(|name| format!("urn:ietf:params:jmap:{name}")).collect::<Vec<_>>()
     );
     format!(r#"{{"@type":"Request","using":{using},"methodCalls":[{calls}]}}"#)
 }

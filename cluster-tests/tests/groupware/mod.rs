@@ -2,5 +2,6 @@
 
 mod directory;
 mod followers;
+mod jmap_contacts;
 mod model;
 mod nodes;

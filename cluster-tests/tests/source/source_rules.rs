@@ -290,7 +290,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/admin/src/http/api/flow/queue.rs", "store times converted for display"),
     ("node/imap/src/cmd/append.rs", "INTERNALDATE"),
     ("node/groupware/src/", "DTSTAMP, schedule tags, and which meetings have ended"),
-    ("node/jmap/src/", "INTERNALDATE, the date of a draft, expiry of push subscriptions"),
+    ("node/jmap/src/", "INTERNALDATE, the dates of drafts and cards, expiry of push subscriptions"),
     ("node/imap/src/cmd/search_key.rs", "OLDER and YOUNGER, which compare INTERNALDATE"),
     ("node/src/cli/commands/cluster.rs", "certificates"),
     ("node/admin/src/metrics/process.rs", "when the process started"),
