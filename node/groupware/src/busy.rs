@@ -23,6 +23,18 @@ impl Groupware {
     /// Returns the merged busy periods of one calendar, or of all of an account that are not transparent. Fails with
     /// `NotFound` if the user may not see them, and with `TooLarge` if they are too many.
     pub async fn busy_periods(&self, user: AccountId, scope: Scope, range: Range) -> Result<Vec<Period>> {
+        self.busy_periods_without(user, scope, range, None).await
+    }
+
+    /// Like [`Self::busy_periods`], without the event that has a UID.
+    #[boxed]
+    pub(crate) async fn busy_periods_without(
+        &self,
+        user: AccountId,
+        scope: Scope,
+        range: Range,
+        uid: Option<&str>,
+    ) -> Result<Vec<Period>> {
         let (_, grants) = self.open(&mut self.store.begin(), user, scope.owner()).await?;
         let is_colleague = grants.user.domain == grants.owner.domain;
         if !is_colleague && grants.permitted(CollectionKind::Calendar, Action::SeeBusy).is_empty() {
@@ -35,6 +47,9 @@ impl Groupware {
         let mut context = Context::default();
         let mut periods = Vec::new();
         while let Some(item) = items.next().await? {
+            if uid == Some(&item.uid) {
+                continue;
+            }
             context.floating = items.zone(&item);
             let of_item = || match CalendarObject::parse(&item.content.unwrap_or_default()) {
                 Ok(object) => busy::periods(&object, range, &is_owner, &mut context),

@@ -2,7 +2,8 @@
 
 use sterna_gateway_calendar::time::Range;
 use sterna_gateway_calendar::{Kind, Object as CalendarObject};
-use sterna_storage_groupware::{Attributes, Components, ETag, Object, Span};
+use sterna_storage_groupware::{Attributes, Components, ETag, HomeEdit, Memory, Object, Span};
+use sterna_storage_types::Result as StorageResult;
 
 use crate::error::Result;
 use crate::model::Item;
@@ -95,4 +96,17 @@ pub(crate) fn item_of(object: &Object, access: Access) -> Item {
         item.schedule_tag = None;
     }
     item
+}
+
+/// Records that the organizer has cancelled a meeting, so that no restore revives it, or that it takes place after all.
+pub(crate) async fn remember(
+    home: &mut HomeEdit<'_>,
+    attributes: &Attributes,
+    is_cancelled: bool,
+) -> StorageResult<()> {
+    let known = home.memory(&attributes.uid).await?.unwrap_or_default();
+    if is_cancelled || known.is_cancelled {
+        home.remember(&attributes.uid, &Memory { revision: attributes.revision, is_cancelled, ..known })?;
+    }
+    Ok(())
 }

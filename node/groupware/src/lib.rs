@@ -9,7 +9,7 @@
 //! - `home`, `collections`, `sharing`: calendars and address books
 //! - `select`, `changes`, `busy`: reads
 //! - `write`, `transfer`, `history`: writes
-//! - `scheduling`: delivers what the writes send
+//! - `scheduling`: delivers what the writes send; `mailer`: how that leaves as mail
 
 mod book;
 mod busy;
@@ -22,6 +22,7 @@ mod error;
 mod history;
 mod home;
 mod index;
+mod mailer;
 mod model;
 mod principals;
 mod rights;
@@ -41,8 +42,10 @@ pub use changes::{Changes, ChangesSince, NamedChanges, States};
 pub use collections::{CollectionChange, Deletion, NewCollection};
 pub use conditions::{Conditions, Tags};
 pub use error::{Error, Result};
+pub use mailer::{Letter, Mailer};
 pub use model::{COMPANY_BOOK, Collection, CollectionKey, Item, Scope, property};
 pub use rights::{Access, Action, Level};
+pub use scheduling::{Availability, FreeBusyResponse, Verdict};
 pub use select::{Items, Query, Select};
 pub use service::{Groupware, GroupwareConfig, GroupwareServices};
 pub use sharing::Share;

@@ -12,6 +12,7 @@ use sterna_storage_types::{AccountId, Cache, DomainId, boxed};
 
 use crate::book::Book;
 use crate::error::{Error, Result};
+use crate::mailer::Mailer;
 use crate::model::COMPANY_BOOK;
 use crate::rights::{Access, Action, Level};
 
@@ -50,6 +51,7 @@ pub struct Groupware {
     pub(crate) config: GroupwareConfig,
     /// The companies' address books, by the directory's state and by their token.
     pub(crate) books: Cache<(DomainId, String, String), Arc<Book>>,
+    pub(crate) mailer: Option<Arc<dyn Mailer>>,
 }
 
 #[boxed]
@@ -63,7 +65,13 @@ impl Groupware {
             .time_to_idle(BOOK_IDLE_TIME)
             .least_recently_used()
             .build();
-        Self { store, directory, budget, config, books }
+        Self { store, directory, budget, config, books, mailer: None }
+    }
+
+    /// Lets the messages about meetings also go out as mail. Without it they reach only colleagues.
+    #[must_use]
+    pub fn with_mailer(self, mailer: Arc<dyn Mailer>) -> Self {
+        Self { mailer: Some(mailer), ..self }
     }
 
     /// Returns whether calendars and contacts are on for an account: for all, or because it has used them.

@@ -2,12 +2,12 @@
 //! the write begins again. A meeting is committed together with the messages that it causes.
 
 use bytes::Bytes;
-use sterna_gateway_calendar::itip::{self, Addresses, Planned, address_of, working_octets};
-use sterna_gateway_calendar::{Object as CalendarObject, content};
+use sterna_gateway_calendar::itip::{self, Addresses, Dispatch, Planned, address_of, working_octets};
+use sterna_gateway_calendar::{Kind, Object as CalendarObject, content};
 use sterna_gateway_contacts::Card;
 use sterna_gateway_net::budget::{committing, compute};
 use sterna_storage_groupware::{
-    Attributes, CollectionId, CollectionKind, ETag, Edit, Home, HomeEdit, Lane, Memory, OBJECT_OCTETS, Object,
+    Attributes, CollectionId, CollectionKind, ETag, Edit, Home, Lane, OBJECT_OCTETS, Object,
 };
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
@@ -16,7 +16,7 @@ use sterna_storage_types::{AccountId, Error as StorageError, Timestamp, boxed};
 
 use crate::conditions::Conditions;
 use crate::error::{Error, Result, outcome};
-use crate::index::{attributes_of, is_masked, is_organized, item_of, next_schedule_tag};
+use crate::index::{attributes_of, is_masked, is_organized, item_of, next_schedule_tag, remember};
 use crate::model::{CollectionKey, Item};
 use crate::rights::Action;
 use crate::scheduling::Task;
@@ -260,6 +260,15 @@ impl Attempt<'_> {
         if self.put.octets.len() > OBJECT_OCTETS { Err(Error::ObjectTooLarge) } else { Ok(kind) }
     }
 
+    /// Returns the task for the outbox. A meeting that is over sends no mail: clients upload whole calendars.
+    fn task(&self, dispatch: Dispatch, grants: &Grants, new: Option<&CalendarObject>) -> Task {
+        let old_end = self.old.as_ref().and_then(|old| old.attributes.span).map(|span| span.end);
+        let end = old_end.max(new.and_then(CalendarObject::span).map(|span| span.end));
+        let is_over = end.is_some_and(|end| end < Timestamp::now().as_secs())
+            && new.is_none_or(|new| new.kind() == Kind::Event);
+        Task::new(dispatch, &grants.user).with_mail(!is_over)
+    }
+
     /// Decides what the write of a calendar object stores and sends. `owner` is present if an organizer is involved.
     fn plan_event(
         &self,
@@ -298,7 +307,7 @@ impl Attempt<'_> {
                     planned.dispatch.is_some() && organizer.is_some_and(|one| owner.contains(&one));
             }
         }
-        plan.task = planned.dispatch.map(|dispatch| Task::new(dispatch, &grants.user).encode());
+        plan.task = planned.dispatch.map(|dispatch| self.task(dispatch, grants, new.as_ref()).encode());
         let Some(mut new) = new else { return Ok(plan) };
         if let Some(calendar) = planned.rewritten {
             new = CalendarObject::new(calendar)?;
@@ -376,15 +385,6 @@ pub(crate) async fn check_place(
             let key = CollectionKey { owner: grants.owner.id, id: other.collection };
             return Err(Error::DuplicateMeeting { key, id: other.id, name: other.attributes.name });
         }
-    }
-    Ok(())
-}
-
-/// Records that the organizer has cancelled a meeting, so that no restore revives it, or that it takes place after all.
-async fn remember(home: &mut HomeEdit<'_>, attributes: &Attributes, is_cancelled: bool) -> Result<()> {
-    let known = home.memory(&attributes.uid).await?.unwrap_or_default();
-    if is_cancelled || known.is_cancelled {
-        home.remember(&attributes.uid, &Memory { revision: attributes.revision, is_cancelled, ..known })?;
     }
     Ok(())
 }

@@ -159,6 +159,11 @@ impl Messages {
         self.places.keys().map(String::as_str)
     }
 
+    /// Returns whether an address is among [`Self::invited`].
+    pub fn is_invited(&self, address: &str) -> bool {
+        self.places.contains_key(address)
+    }
+
     /// Returns the attendees that are listed only because they have answered as members of a group that is
     /// invited. Mail to the group reaches them.
     pub fn members(&self) -> BTreeSet<String> {

@@ -1,6 +1,22 @@
-//! Delivers the messages that the writes of meetings leave in an account's outbox.
+//! Meetings (RFC 6638): delivers what writes have put into an account's outbox.
+//!
+//! Reading order:
+//! - `task`: what the outbox stores; `roster`: the accounts that addresses lead to
+//! - `rooms`, `inbox`, `apply`: what one message does to one account
+//! - `courier`: the steps of one task; `outbox`: claims, retries and the worker
+//! - `free_busy`: when attendees are busy
 
+mod apply;
+mod courier;
+mod free_busy;
+mod inbox;
 mod outbox;
+mod rooms;
+mod roster;
 mod task;
+#[cfg(test)]
+mod tests;
 
+pub use apply::Verdict;
+pub use free_busy::{Availability, FreeBusyResponse};
 pub(crate) use task::Task;

@@ -1,12 +1,164 @@
-//! Works off an account's outbox.
+//! Works off the outboxes. A request begins with the tasks that it has caused, and a worker does what is left, also
+//! after the loss of a node. An account's tasks go out in their order.
+//!
+//! No exchange is endless: a request causes at most the reply of a room, a reply at most a refresh, and a refresh or a
+//! cancellation nothing.
 
-use sterna_storage_types::AccountId;
+use std::collections::VecDeque;
+use std::time::Duration;
 
+use futures::StreamExt;
+use sterna_gateway_calendar::itip::Delivery;
+use sterna_gateway_net::budget::{Payer, compute};
+use sterna_storage_groupware::{Lane, Task as Claim};
+use sterna_storage_kv::record::Record;
+use sterna_storage_kv::shards::{Duty, Outcome, Shards, Worker};
+use sterna_storage_types::{AccountId, Backoff, Error as StorageError, boxed};
+use tokio::time::{Instant, timeout};
+use tracing::warn;
+
+use super::courier::{Attempt, Courier};
+use super::task::{Permit, Progress, Task};
+use crate::error::{Error, Result};
 use crate::service::Groupware;
 
+/// How often the worker looks for tasks.
+const INTERVAL: Duration = Duration::from_secs(2);
+/// How long a request, or the worker in one round, begins new steps for one account. A claim lasts much longer.
+const SCHEDULING_TURN: Duration = Duration::from_secs(2);
+/// Accounts that the worker serves at the same time.
+const CONCURRENT_ACCOUNTS: usize = 8;
+/// The pauses after failed attempts.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(600));
+/// Failed attempts after which the recipients that are left are given up, because later tasks wait for them.
+const SCHEDULING_FAILURES: u32 = 12;
+/// Attempts after which a task ends without its SCHEDULE-STATUS, if only that is left.
+const STATUS_ATTEMPTS: u32 = 100;
+/// The pause after other writers were faster, and while the sender is suspended.
+const CONTENDED_PAUSE: Duration = Duration::from_secs(1);
+const SUSPENDED_PAUSE: Duration = Duration::from_secs(60);
+/// The age at which a task that must wait again is given up.
+const SCHEDULING_LIFETIME: Duration = Duration::from_secs(5 * 24 * 60 * 60);
+
+#[boxed]
 impl Groupware {
-    /// Follows each commit that has added a task. The task stays in the outbox.
-    pub(crate) async fn send_scheduled(&self, account: AccountId) {
-        tracing::debug!(%account, "scheduling messages wait in the outbox");
+    /// Delivers what an account's outbox has, and the answers of rooms. Takes a few seconds at most, and leaves the rest
+    /// to the worker.
+    pub async fn send_scheduled(&self, account: AccountId) {
+        let deadline = Instant::now() + SCHEDULING_TURN;
+        let send = async {
+            let mut accounts = VecDeque::from([account]);
+            while let Some(account) = accounts.pop_front().filter(|_| Instant::now() < deadline) {
+                accounts.extend(self.work_off(account, Lane::Outgoing, deadline).await);
+            }
+        };
+        // If a step hangs, the claim ends by itself.
+        let _ = timeout(2 * SCHEDULING_TURN, send).await;
+    }
+
+    /// Returns the worker that does the tasks which requests have left.
+    pub fn scheduling_worker(&self) -> Worker {
+        Worker::calling("scheduling", INTERVAL, self.clone(), |service, shards| {
+            Box::pin(service.round(shards))
+        })
+        .on_duty(Duty::MailboxTasks)
+    }
+
+    pub(super) async fn round(&self, shards: &Shards) -> Result<Outcome, StorageError> {
+        let lanes = self.store.due_lanes(shards.owned()).await?;
+        let turn = |(account, lane): (AccountId, Lane)| async move {
+            let deadline = Instant::now() + SCHEDULING_TURN;
+            let woken =
+                self.budget.metered(Payer::Account(account), self.work_off(account, lane, deadline)).await;
+            !woken.is_empty() || Instant::now() >= deadline
+        };
+        let turns =
+            lanes.into_iter().filter(|(_, lane)| *lane == Lane::Outgoing).map(turn).collect::<Vec<_>>();
+        let has_more: Vec<bool> =
+            futures::stream::iter(turns).buffer_unordered(CONCURRENT_ACCOUNTS).collect().await;
+        Ok(if has_more.contains(&true) { Outcome::MORE } else { Outcome::CAUGHT_UP })
+    }
+
+    /// Does tasks until none is due, or until `deadline`. Returns the accounts to which they have added tasks.
+    async fn work_off(&self, account: AccountId, lane: Lane, deadline: Instant) -> Vec<AccountId> {
+        let mut woken = Vec::new();
+        let work = async {
+            while let Some(claim) = self.store.claim(account, lane).await? {
+                if let Some(pause) = self.attempt(&claim, deadline, &mut woken).await? {
+                    return Ok(self.store.retry_later(&claim, pause).await?);
+                }
+                if Instant::now() >= deadline {
+                    break;
+                }
+            }
+            Ok::<_, Error>(())
+        };
+        match work.await {
+            // Another node has taken over.
+            Ok(()) | Err(Error::Storage(StorageError::Changed(_))) => {}
+            Err(error) => warn!(%account, %error, "cannot deliver a message about a meeting"),
+        }
+        woken
+    }
+
+    /// Works on a task. Returns the pause before the next attempt, unless the task is finished.
+    async fn attempt(
+        &self,
+        claim: &Claim,
+        deadline: Instant,
+        woken: &mut Vec<AccountId>,
+    ) -> Result<Option<Duration>> {
+        let _memory = self.reserve(3 * claim.payload.len()).await?;
+        let is_expired = claim.age > SCHEDULING_LIFETIME;
+        let task = compute(|| Task::decode(&claim.payload)).await;
+        let (task, owner) = match (task, self.directory.account(claim.account).await?) {
+            (Ok(task), Some(owner)) => (task, owner),
+            // A node of a later release can read it.
+            _ if !is_expired && Task::is_newer(&claim.payload) => return Ok(Some(SUSPENDED_PAUSE)),
+            _ => return self.drop_task(claim).await,
+        };
+        let progress = Progress::decode(&claim.progress).unwrap_or_default();
+        let mut courier =
+            Courier { service: self, claim, task: &task, owner: &owner, progress, woken: Vec::new() };
+        let otherwise = match task.permit(&self.directory, &owner).await? {
+            Permit::Paused if !is_expired => return Ok(Some(SUSPENDED_PAUSE)),
+            Permit::Paused | Permit::Ended => Delivery::NotAllowed,
+            Permit::Granted(actor) => {
+                let attempt =
+                    courier.deliver(&actor, deadline).await.unwrap_or_else(|error| courier.failure(&error));
+                woken.append(&mut courier.woken);
+                courier.progress.failures += u32::from(attempt == Attempt::Failed);
+                let failures = courier.progress.failures;
+                let pause = match attempt {
+                    Attempt::Done => None,
+                    Attempt::OutOfTime => Some(Duration::ZERO),
+                    _ if is_expired || failures >= SCHEDULING_FAILURES => None,
+                    Attempt::Contended => Some(CONTENDED_PAUSE),
+                    Attempt::Failed => Some(BACKOFF.after(failures - 1).next_delay()),
+                };
+                if pause.is_some() {
+                    self.store.save_progress(claim, &courier.progress.encode()).await?;
+                    return Ok(pause);
+                }
+                if attempt == Attempt::Done { Delivery::Undeliverable } else { Delivery::Failed }
+            }
+        };
+        match courier.finish(otherwise).await.map_err(|error| courier.failure(&error)) {
+            Ok(()) => Ok(None),
+            // A status that cannot be written must not hold up later tasks.
+            Err(attempt) if attempt == Attempt::Done || is_expired || claim.attempts > STATUS_ATTEMPTS => {
+                Ok(self.store.finish_task(claim).await.map(|()| None)?)
+            }
+            Err(attempt) => {
+                self.store.save_progress(claim, &courier.progress.encode()).await?;
+                Ok(Some(if attempt == Attempt::Contended { Duration::ZERO } else { CONTENDED_PAUSE }))
+            }
+        }
+    }
+
+    async fn drop_task(&self, claim: &Claim) -> Result<Option<Duration>> {
+        warn!(account = %claim.account, "dropping a message about a meeting that cannot be read");
+        self.store.finish_task(claim).await?;
+        Ok(None)
     }
 }

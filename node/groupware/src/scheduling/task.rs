@@ -1,25 +1,85 @@
-//! The payload of a task in the outbox.
+//! A task of the outbox, its progress, and whether it may still go out.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
-use sterna_gateway_calendar::itip::Dispatch;
-use sterna_storage_directory::{Account, Tenure};
+use sterna_gateway_calendar::itip::{Delivery, Dispatch};
+use sterna_storage_directory::{Account, Directory, Standing, Tenure};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::AccountId;
+use sterna_storage_types::{AccountId, Result, Timestamp};
 
-/// The messages of one write, and the user that has made it.
-#[derive(Debug, Serialize, Deserialize)]
+/// The messages of one change.
+#[derive(Serialize, Deserialize)]
 pub(crate) struct Task {
-    dispatch: Dispatch,
-    actor: AccountId,
+    pub(super) dispatch: Dispatch,
+    /// The account that has made the change: the owner, or a delegate.
+    holder: AccountId,
     tenure: Tenure,
+    /// Whether the holder was a shared account, which sends although it cannot log in.
+    is_shared: bool,
+    /// Whether the messages also go out as mail.
+    pub(super) sends_mail: bool,
+    /// By the wall clock.
+    pub(super) created: Timestamp,
 }
 
 impl Record for Task {
     const VERSION: u8 = 1;
 }
 
+/// Whether a task may go out (invariant I13).
+pub(super) enum Permit {
+    /// It may, and this is its holder.
+    Granted(Arc<Account>),
+    Paused,
+    Ended,
+}
+
 impl Task {
-    pub(crate) fn new(dispatch: Dispatch, actor: &Account) -> Self {
-        Self { dispatch, actor: actor.id, tenure: Tenure::of(actor) }
+    pub(crate) fn new(dispatch: Dispatch, holder: &Account) -> Self {
+        Self {
+            dispatch,
+            holder: holder.id,
+            tenure: Tenure::of(holder),
+            is_shared: holder.shared,
+            sends_mail: true,
+            created: Timestamp::now(),
+        }
     }
+
+    pub(crate) fn with_mail(self, sends_mail: bool) -> Self {
+        Self { sends_mail, ..self }
+    }
+
+    pub(super) async fn permit(&self, directory: &Directory, owner: &Account) -> Result<Permit> {
+        let Some(holder) = directory.account(self.holder).await? else { return Ok(Permit::Ended) };
+        let Some(domain) = directory.domain_by_id(holder.domain).await? else { return Ok(Permit::Ended) };
+        Ok(match self.tenure.standing(&holder, &domain) {
+            Standing::Ended => Permit::Ended,
+            _ if !owner.enabled || !domain.enabled => Permit::Paused,
+            Standing::Valid => Permit::Granted(holder),
+            Standing::Paused if self.is_shared => Permit::Granted(holder),
+            Standing::Paused if holder.id == owner.id => Permit::Paused,
+            // The owner's later messages must not wait for a suspended delegate.
+            Standing::Paused => Permit::Ended,
+        })
+    }
+}
+
+/// What the attempts at a task have done. The steps are safe to repeat, so this only saves work.
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Progress {
+    /// The accounts that are done.
+    pub(super) accounts: BTreeSet<AccountId>,
+    /// The places of the notices that need no more mail.
+    pub(super) letters: BTreeSet<usize>,
+    /// What has become of each recipient, by its place among all recipients in alphabetical order.
+    pub(super) deliveries: BTreeMap<usize, Delivery>,
+    /// Attempts in which a step has failed.
+    pub(super) failures: u32,
+}
+
+impl Record for Progress {
+    const VERSION: u8 = 1;
 }

@@ -1,0 +1,36 @@
+//! How the messages about meetings leave as mail (RFC 6047).
+
+use async_trait::async_trait;
+use sterna_gateway_calendar::content::Component;
+use sterna_gateway_calendar::itip::Delivery;
+use sterna_storage_directory::Account;
+use sterna_storage_types::{Address, OperationId, Result, Timestamp};
+
+/// One iTIP message, to be sent as one mail.
+#[derive(Debug, Clone, Copy)]
+pub struct Letter<'a> {
+    /// The same in each attempt, also on another node.
+    pub id: OperationId,
+    /// When the change was made, by the wall clock.
+    pub created: Timestamp,
+    /// The owner of the calendar. The accounts of its domain that the mail reaches have had the message directly, so
+    /// the mail must not change their calendars.
+    pub owner: &'a Account,
+    /// The account that has made the change: the owner, or a delegate.
+    pub actor: &'a Account,
+    /// The owner's address in the meeting.
+    pub from: &'a Address,
+    /// Addresses as they are in the meeting: colleagues, groups and others.
+    pub recipients: &'a [Address],
+    /// A calendar with METHOD, and with the time zones that it uses.
+    pub message: &'a Component,
+}
+
+/// Sends mail for the service.
+#[async_trait]
+pub trait Mailer: Send + Sync {
+    /// Queues a mail durably, and returns what has become of it for each recipient, in their order. After a
+    /// temporary error the call is repeated, and later messages of the owner wait. A daily limit is therefore no error,
+    /// but [`Delivery::Failed`].
+    async fn send(&self, letter: &Letter<'_>) -> Result<Vec<Delivery>>;
+}

@@ -1,0 +1,53 @@
+//! The scheduling inbox (RFC 6638 §2.2), which shows clients what has arrived. Most never empty it.
+
+use std::time::Duration;
+
+use sterna_gateway_calendar::Object as CalendarObject;
+use sterna_gateway_calendar::content::Component;
+use sterna_storage_groupware::{Attributes, CollectionKind, ETag, HomeEdit};
+use sterna_storage_mail::mailstore::Quota;
+use sterna_storage_types::{Error, Result, Timestamp, boxed};
+
+use crate::index::attributes_of;
+
+/// Messages in an inbox. A new one replaces the oldest.
+const SCHEDULING_INBOX_ITEMS: u64 = 100;
+/// The largest message that is kept. A larger one changes the calendar all the same.
+const SCHEDULING_INBOX_ITEM_OCTETS: usize = 256 << 10;
+/// The age at which the arrival of another message removes one.
+const SCHEDULING_INBOX_RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+/// Messages that one arrival removes at most.
+const REMOVED_BATCH: usize = 10;
+
+/// A message as the inbox stores it.
+pub(super) struct InboxItem {
+    attributes: Attributes,
+    text: String,
+}
+
+#[boxed]
+impl InboxItem {
+    pub(super) fn of(message: &Component) -> Option<Self> {
+        let text = Some(message.to_string()).filter(|text| text.len() <= SCHEDULING_INBOX_ITEM_OCTETS)?;
+        let name = format!("{}.ics", ETag::of(text.as_bytes()));
+        let attributes = attributes_of(&CalendarObject::new(message.clone()).ok()?, &name, None).ok()?;
+        Some(Self { attributes, text })
+    }
+
+    /// Adds the message to the account's inbox, unless the account is full.
+    pub(super) async fn add(&self, home: &mut HomeEdit<'_>, quota: Quota) -> Result<()> {
+        let Some(inbox) = home.collections(CollectionKind::Inbox).await?.pop() else { return Ok(()) };
+        let now = Timestamp::now();
+        for (removed, old) in (0..).zip(home.objects_after(inbox.id, 0, REMOVED_BATCH).await?) {
+            if inbox.objects >= SCHEDULING_INBOX_ITEMS + removed
+                || now.since(old.modified) > SCHEDULING_INBOX_RETENTION
+            {
+                home.delete(old.id).await?;
+            }
+        }
+        match home.put(inbox.id, &self.attributes, self.text.as_bytes(), quota).await {
+            Ok(_) | Err(Error::OverQuota(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
+    }
+}
