@@ -198,6 +198,7 @@ impl HomeEdit<'_> {
         record.sequence = self.next_sequence();
         record.modified = self.time;
         record.deleted = Some(self.now);
+        self.add_history(record.octets.cast_signed());
         let kind = self.home.kind(record.kind);
         kind.collections = record.sequence;
         kind.objects = record.sequence;

@@ -1,4 +1,4 @@
-//! Lists and undeletes what was deleted or overwritten. It is kept as long as expunged mail, and counts in no quota.
+//! Lists and undeletes what was deleted or overwritten. It is kept as long as expunged mail.
 
 use sterna_storage_kv::RangeOptions;
 use sterna_storage_mail::mailstore::{CollectionId, Quota};
@@ -112,6 +112,7 @@ impl HomeEdit<'_> {
         }
         account.add_usage(self.home.tx, record.octets.cast_signed(), limits).await?;
         DELETED_COLLECTIONS.at(account.id, id).clear(self.home.tx);
+        self.add_history(-record.octets.cast_signed());
         // The log does not show that its objects were gone.
         let sequence = self.next_sequence();
         let kind = self.home.kind(record.kind);

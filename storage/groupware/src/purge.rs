@@ -102,13 +102,16 @@ impl HomeEdit<'_> {
         match expiring {
             Expiring::Versions => {
                 let page = self.home.tx.page(range, PageOptions::pairs(PURGED_OBJECTS)).await?;
+                let mut rest = page.rest;
                 for ((_, number), version) in OBJECT_VERSIONS.entries(&page.pairs)? {
                     if version.at > cutoff {
-                        return Ok(nothing);
+                        rest = nothing;
+                        break;
                     }
                     self.drop_version(number, &version)?;
                 }
-                Ok(page.rest)
+                self.save();
+                Ok(rest)
             }
             Expiring::Collections => {
                 let page = self.home.tx.page(range, PURGED_KEYS).await?;
@@ -181,6 +184,7 @@ impl HomeEdit<'_> {
         if pairs.is_empty() {
             DELETED_COLLECTIONS.at(account, id).clear(self.home.tx);
             COLLECTION_PROPERTIES.at(account, id).clear(self.home.tx);
+            self.add_history(-record.octets.cast_signed());
             let kind = self.home.kind(record.kind);
             kind.collections_horizon = kind.collections_horizon.max(record.sequence);
         }

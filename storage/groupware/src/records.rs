@@ -23,6 +23,8 @@ pub(crate) struct HomeRecord {
     pub(crate) kinds: [KindRecord; 3],
     /// For each era of a former primary region, the last change that is merged.
     pub(crate) merged: Vec<(u64, u64)>,
+    /// The size of the versions and the deleted collections.
+    pub(crate) history_octets: u64,
 }
 
 /// The time between two data losses. After a loss the numbers of the lost changes are used again.

@@ -20,6 +20,9 @@ pub const OBJECTS_PER_COLLECTION: u64 = 250_000;
 pub(crate) const TOMBSTONES_PER_COLLECTION: u64 = 100_000;
 /// Maximum overwritten versions of one object in the history, without a legal hold. The oldest stays until it expires.
 pub(crate) const VERSIONS_PER_OBJECT: usize = 10;
+/// Size of an account's history that counts in no quota. Without a limit, writing and deleting in a loop would fill the
+/// database.
+pub(crate) const FREE_HISTORY_OCTETS: u64 = 1 << 30;
 
 /// Where and as what an object is written.
 #[derive(Clone, Copy)]
@@ -110,6 +113,7 @@ impl HomeEdit<'_> {
         });
         let growth = changed.map_or(0, |(octets, _)| octets.len() as i64 - object.size_octets as i64);
         let account = self.account;
+        let limits = self.less_history(limits).await?;
         account.add_usage(self.home.tx, growth, limits).await?;
         if let Some(old) = old {
             self.unlink(old, (old.collection, &old.attributes.name) != (collection, &attributes.name))
@@ -132,6 +136,22 @@ impl HomeEdit<'_> {
         self.link(&object)?;
         self.save();
         Ok(object)
+    }
+
+    /// Lowers the limits by the history that is not free. A legal hold costs its account nothing.
+    async fn less_history(&mut self, limits: Quota) -> Result<Quota> {
+        let excess = self.record.history_octets.saturating_sub(FREE_HISTORY_OCTETS);
+        let account = self.account;
+        if excess == 0 || account.is_held(self.home.tx).await? {
+            return Ok(limits);
+        }
+        let less = |limit: Option<u64>| limit.map(|octets| octets.saturating_sub(excess));
+        Ok(Quota { account_octets: less(limits.account_octets), domain_octets: less(limits.domain_octets) })
+    }
+
+    /// Adds to the size of the history. [`Self::save`] must follow.
+    pub(crate) fn add_history(&mut self, octets: i64) {
+        self.home.record.history_octets = self.record.history_octets.saturating_add_signed(octets);
     }
 
     /// Fails unless the collection can take the object. Returns the collection's kind.
@@ -242,6 +262,7 @@ impl HomeEdit<'_> {
         let version =
             VersionRecord { object: object.id, kind, is_deleted, at: self.now, ended: self.time, record };
         OBJECT_VERSIONS.at(self.home.account.id, number).set(self.home.tx, &version);
+        self.add_history(object.size_octets as i64);
         self.schedule_purge(Expiring::Versions);
         number
     }
@@ -268,6 +289,7 @@ impl HomeEdit<'_> {
     pub(crate) fn drop_version(&mut self, number: u64, version: &VersionRecord) -> Result<()> {
         let record = ObjectRecord::decode(&version.record)?;
         self.clear_pieces(record.content, record.size_octets);
+        self.add_history(-(record.size_octets as i64));
         OBJECT_VERSIONS.at(self.home.account.id, number).clear(self.home.tx);
         Ok(())
     }

@@ -1,9 +1,10 @@
 //! The history, its purge, and the tokens that a purge ends.
 
+use sterna_storage_mail::mailstore::Quota;
 use sterna_storage_types::Error;
 
-use super::{CALENDAR, Region, UNLIMITED, change, read, settings};
-use crate::write::{TOMBSTONES_PER_COLLECTION, VERSIONS_PER_OBJECT};
+use super::{CALENDAR, Region, UNLIMITED, change, event, read, settings};
+use crate::write::{FREE_HISTORY_OCTETS, TOMBSTONES_PER_COLLECTION, VERSIONS_PER_OBJECT};
 use crate::{Memory, SyncToken};
 
 impl Region {
@@ -51,6 +52,33 @@ async fn endless_rewrites_keep_oldest_and_newest_versions() {
         assert_eq!(history.len(), if is_held { 30 } else { VERSIONS_PER_OBJECT });
         assert_eq!([&history[0], &history[history.len() - 1]], ["0", "29"]);
     }
+}
+
+#[tokio::test]
+async fn large_history_counts_against_quota() {
+    let region = Region::new().await;
+    let Region { ann, calendar, .. } = region;
+    let filled = change!(region, ann, |home| {
+        home.add_history(FREE_HISTORY_OCTETS.cast_signed());
+        home.save();
+        Ok(())
+    });
+    filled.unwrap();
+    let limits = Quota { account_octets: Some(10), ..UNLIMITED };
+    let put = async || change!(region, ann, |home| home.put(calendar, &event("a"), b"12345", limits).await);
+    region.delete(&put().await.unwrap()).await;
+    let other = region.create("home").await;
+    region.put_in(other, &event("b"), "123").await;
+    change!(region, ann, |home| home.delete_collection(other).await).unwrap();
+    assert!(matches!(put().await, Err(Error::OverQuota(_))));
+    change!(region, ann, |home| home.undelete_collection(other, limits).await).unwrap();
+    change!(region, ann, |home| home.delete_collection(other).await).unwrap();
+    region.mail.begin_hold(ann, "case").await.unwrap();
+    region.delete(&put().await.unwrap()).await;
+    region.mail.end_hold(ann).await.unwrap();
+    region.purge_after(16).await;
+    assert_eq!(read!(region, ann, |home| home.record.history_octets), FREE_HISTORY_OCTETS);
+    put().await.unwrap();
 }
 
 #[tokio::test]
