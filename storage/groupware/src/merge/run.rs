@@ -44,8 +44,16 @@ impl Home<'_> {
 #[boxed]
 impl GroupwareStore {
     /// Applies the changes of the account `old` in a former primary region to `account`, which may be closed. Quotas are
-    /// ignored. Only what the former region had yet to send is sent.
+    /// ignored. Only what the former region had yet to send is sent. Damage is counted and is no error, so that it
+    /// keeps neither other accounts nor mail from being merged.
     pub async fn merge(&self, former: &Self, old: AccountId, account: AccountId) -> Result<MergedHome> {
+        match self.merge_changes(former, old, account).await {
+            Err(Error::Corrupt(_)) => Ok(MergedHome { failed: 1, ..MergedHome::default() }),
+            merged => merged,
+        }
+    }
+
+    async fn merge_changes(&self, former: &Self, old: AccountId, account: AccountId) -> Result<MergedHome> {
         let Position { era, base, merged, last } = self.position(former, old, account).await?;
         let mut totals = MergedHome::default();
         if last <= merged {

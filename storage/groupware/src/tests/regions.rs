@@ -116,6 +116,17 @@ async fn merge_applies_changes_of_gap_once() {
 }
 
 #[tokio::test]
+async fn damaged_account_does_not_end_merge() {
+    let south = Region::new().await;
+    let north = south.promoted().await;
+    south.put("a", "text").await;
+    let damaged = south.copy().await;
+    damaged.store.delete_keys(south.ann).await.unwrap();
+    assert_eq!(north.merge(&damaged).await.failed, 1);
+    assert_eq!(north.merge(&south).await.applied, 1);
+}
+
+#[tokio::test]
 async fn later_change_wins_and_other_is_kept() {
     let south = Region::new().await;
     let mut objects = Vec::new();
