@@ -101,6 +101,11 @@ impl Groupware {
         }
         let source = home.object_named(from.id, name).await?.ok_or_else(|| Error::not_found("object"))?;
         check_unmasked(&grants, from.id, &source.attributes)?;
+        let may_schedule = |key: CollectionKey| grants.access(key.id).may(Action::Schedule);
+        if source.attributes.schedule_tag.is_some() && may_schedule(to) && !may_schedule(from) {
+            // The user could then change or cancel it in the owner's name.
+            return Err(Error::denied("only a delegate can move this meeting there"));
+        }
         conditions.check(Some(&source))?;
         let target = home.object_named(to.id, to_name).await?;
         if let Some(target) = &target {

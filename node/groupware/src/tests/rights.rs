@@ -9,7 +9,7 @@ use crate::CollectionKind::{AddressBook, Calendar, Inbox};
 use crate::testing::{Fixture, event};
 use crate::{
     ChangesSince, CollectionChange, Conditions, Deletion, Level, Put, Result, Scope, Select, Sending, Share,
-    property,
+    Transfer, property,
 };
 
 const SECRET: &str = "SUMMARY:Dentist\nCLASS:PRIVATE\n";
@@ -97,6 +97,23 @@ async fn only_delegates_of_active_owners_send() -> Result<()> {
     assert_eq!(outcome(it.groupware.item(bob, key, "meeting", false).await), "ok");
     it.update(bob, |account| account.enabled = false).await;
     assert_eq!(outcome(it.groupware.item(bob, key, "meeting", false).await), "NotFound");
+    Ok(())
+}
+
+#[tokio::test]
+async fn move_gains_no_right_on_meeting() -> Result<()> {
+    let it = Fixture::new().await;
+    let Fixture { ann, bob, .. } = it;
+    let from = it.calendar(ann).await;
+    let to = it.new_calendar(ann, ann, "other").await?;
+    it.put(ann, from, "one", &event("one", MEETING)).await?;
+    it.share(to, bob, Some(Level::Delegate)).await;
+    let conditions = &Conditions::default();
+    let transfer = Transfer { from, name: "one", conditions, to, to_name: "one", overwrites: false };
+    for (level, expected) in [(Level::Write, "Denied"), (Level::Delegate, "ok")] {
+        it.share(from, bob, Some(level)).await;
+        assert_eq!(outcome(it.groupware.move_item(bob, transfer).await), expected);
+    }
     Ok(())
 }
 
