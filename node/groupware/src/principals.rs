@@ -33,14 +33,27 @@ impl Groupware {
     }
 
     /// Returns an account or group, listed or not, if the user may see it: in its own domain, or an account of any
-    /// domain if shares may cross domains. [`Grantee::Domain`] has no entry.
+    /// domain if shares may cross domains. [`Grantee::Domain`] has no entry. Telephone numbers, title and department
+    /// are only there for the user itself, and for the accounts in its company's address book.
     pub async fn principal(&self, user: AccountId, grantee: Grantee) -> Result<Option<ListingEntry>> {
         let user = self.account(user).await?;
         Ok(match grantee {
             Grantee::Account(id) => {
                 let is_open = self.store.mail().shares_across_domains();
                 let account = self.directory.account(id).await?;
-                account.filter(|account| account.domain == user.domain || is_open).as_deref().map(Into::into)
+                account.filter(|account| account.domain == user.domain || is_open).map(|account| {
+                    let mut entry = ListingEntry::from(&*account);
+                    let is_in_book =
+                        self.config.list_principals && entry.is_listed && account.domain == user.domain;
+                    if !is_in_book && account.id != user.id {
+                        for detail in
+                            [&mut entry.phone, &mut entry.mobile, &mut entry.title, &mut entry.department]
+                        {
+                            detail.clear();
+                        }
+                    }
+                    entry
+                })
             }
             Grantee::Group(id) => self.directory.group_by_id(user.domain, id).await?.as_ref().map(Into::into),
             Grantee::Domain => None,

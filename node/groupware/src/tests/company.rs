@@ -90,3 +90,16 @@ async fn unlisted_principals_need_their_whole_address() -> Result<()> {
     assert!(it.names(it.ann, Scope::Account(it.ann, AddressBook), Select::All).await?.is_empty());
     Ok(())
 }
+
+#[tokio::test]
+async fn hidden_account_shows_no_details() -> Result<()> {
+    let it = Fixture::new().await;
+    let title = async |user| {
+        it.groupware.search_principals(user, "bob@a.example", 1).await.expect("searches").remove(0).title
+    };
+    it.update(it.bob, |account| account.title = "Chief".to_owned()).await;
+    assert_eq!(title(it.ann).await, "Chief");
+    it.update(it.bob, |account| account.hidden = true).await;
+    assert_eq!([title(it.ann).await, title(it.bob).await], ["", "Chief"]);
+    Ok(())
+}
