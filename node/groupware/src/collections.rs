@@ -14,7 +14,7 @@ use crate::defaults::{COMPANY_BOOK_NAME, INBOX_NAME, provision};
 use crate::error::{Error, Result, optional, outcome};
 use crate::model::{CollectionKey, Scope, property};
 use crate::rights::Action;
-use crate::select::{Query, Select, zone_of};
+use crate::select::{Query, Select};
 use crate::service::Groupware;
 use crate::write::{Delete, Sending};
 
@@ -73,10 +73,7 @@ fn check_properties(properties: &Properties) -> Result<()> {
             return Err(Error::InvalidProperty(name));
         }
     }
-    match properties.contains_key(property::TIME_ZONE) && zone_of(properties).is_none() {
-        true => Err(Error::InvalidProperty(property::TIME_ZONE)),
-        false => Ok(()),
-    }
+    Ok(())
 }
 
 impl CollectionChange {
@@ -104,6 +101,7 @@ impl Groupware {
         let name = name.unwrap_or_else(|| format!("{:016x}", rand::random::<u64>()));
         check_name(kind, &name)?;
         check_properties(&properties)?;
+        self.check_zone(&properties).await?;
         if kind == CollectionKind::Calendar && components == Components::NONE {
             components = Components::EVENT.union(Components::TODO).union(Components::JOURNAL);
         }
@@ -132,6 +130,9 @@ impl Groupware {
         if !is_owner && (change.name.is_some() || change.makes_default) {
             return Err(Error::denied("only the owner renames a collection or makes it the default"));
         }
+        let mut set = Properties::new();
+        change.apply(&mut set)?;
+        self.check_zone(&set).await?;
         let edit = self.store.edit();
         let write = async |tx: &mut Transaction| match is_owner {
             true => outcome(change_settings(edit, tx, key, change).await),
@@ -173,6 +174,13 @@ impl Groupware {
             }
         };
         committing(edit.run(delete)).await?
+    }
+
+    async fn check_zone(&self, properties: &Properties) -> Result<()> {
+        match properties.contains_key(property::TIME_ZONE) && self.read_zone(properties).await?.is_none() {
+            true => Err(Error::InvalidProperty(property::TIME_ZONE)),
+            false => Ok(()),
+        }
     }
 
     /// Deletes the meetings of a calendar that have not ended, each with its messages (RFC 6638 §3.2.1.3, §3.2.2.3).

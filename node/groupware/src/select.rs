@@ -121,7 +121,7 @@ impl Query {
     }
 }
 
-/// Returns the zone that a calendar's properties name.
+/// Returns the zone that a calendar's properties name. It can compute for long.
 pub(crate) fn zone_of(properties: &Properties) -> Option<Zone> {
     let text = properties.get(property::TIME_ZONE)?;
     Zone::named(text).or_else(|| Zone::parse(text))
@@ -137,6 +137,8 @@ pub struct Items {
     query: Query,
     collections: Vec<CollectionId>,
     zones: HashMap<CollectionId, Zone>,
+    /// The property with the zone of each calendar from which no object is read yet.
+    unread_zones: HashMap<CollectionId, Properties>,
     context: Context,
     /// What is not read yet.
     ids: Vec<ObjectId>,
@@ -171,6 +173,14 @@ impl Groupware {
         item.ok_or_else(|| Error::not_found("object"))
     }
 
+    /// Calls [`zone_of`] within the budget.
+    #[boxed]
+    pub(crate) async fn read_zone(&self, properties: &Properties) -> Result<Option<Zone>> {
+        let Some(text) = properties.get(property::TIME_ZONE) else { return Ok(None) };
+        let _memory = self.reserve(memory_octets(text.as_bytes())).await?;
+        Ok(compute(|| zone_of(properties)).await)
+    }
+
     /// Like [`Self::select`]. With [`Action::SeeBusy`] it masks nothing and leaves out transparent calendars, so the
     /// caller must pass on nothing but times.
     #[boxed]
@@ -189,6 +199,7 @@ impl Groupware {
             query,
             collections: Vec::new(),
             zones: HashMap::new(),
+            unread_zones: HashMap::new(),
             context: Context::default(),
             ids: Vec::new(),
             names: Vec::new(),
@@ -207,6 +218,8 @@ impl Groupware {
         let count = items.ids.len() + items.names.len() + items.cards.len();
         items.base_octets =
             count * size_of::<ObjectId>() + count.min(QUERY_BATCH_OBJECTS) * OBJECT_RECORD_OCTETS;
+        items.base_octets +=
+            items.unread_zones.values().flat_map(Properties::values).map(String::len).sum::<usize>();
         items.memory.grow_to(items.base_octets, GROUPWARE_WAIT).await?;
         Ok(items)
     }
@@ -280,11 +293,12 @@ impl Items {
             false => Vec::from_iter(home.collection(self.collections[0]).await?),
         };
         for calendar in calendars {
-            let properties = &calendar.settings.properties;
-            self.zones.extend(zone_of(properties).map(|zone| (calendar.id, zone)));
+            let mut properties = calendar.settings.properties;
             if is_whole && self.action == Action::SeeBusy && properties.contains_key(property::TRANSPARENT) {
                 self.collections.retain(|id| *id != calendar.id);
             }
+            properties.retain(|name, _| name == property::TIME_ZONE);
+            self.unread_zones.insert(calendar.id, properties);
         }
         Ok(())
     }
@@ -379,6 +393,15 @@ impl Items {
     /// Makes the matching items of a batch ready.
     #[boxed]
     async fn examine(&mut self, batch: Vec<Item>) -> Result<()> {
+        for item in &batch {
+            if let Some(properties) = self.unread_zones.remove(&item.collection)
+                && let Some(zone) = self.service.read_zone(&properties).await?
+            {
+                self.base_octets += zone.memory_octets();
+                self.memory.grow_to(self.base_octets, GROUPWARE_WAIT).await?;
+                self.zones.insert(item.collection, zone);
+            }
+        }
         let contents = || batch.iter().filter_map(|item| item.content.as_deref());
         let octets: usize = contents().map(<[u8]>::len).sum();
         let parsed_octets = contents().map(memory_octets).max().unwrap_or(0);

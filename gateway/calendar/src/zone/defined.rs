@@ -69,6 +69,10 @@ impl Defined {
         (!zone.changes.is_empty() && zone.endless.len() <= MAX_ENDLESS_RULES).then_some(zone)
     }
 
+    pub(super) fn memory_octets(&self) -> usize {
+        self.changes.capacity() * size_of::<(i64, i64)>() + self.endless.capacity() * size_of::<Yearly>()
+    }
+
     /// Returns the seconds east of UTC.
     pub(super) fn offset(&self, utc: i64) -> i64 {
         let mut latest =

@@ -54,6 +54,14 @@ impl Zone {
         }
     }
 
+    /// Returns the memory that it keeps. A short definition can have many changes.
+    pub fn memory_octets(&self) -> usize {
+        match &self.0 {
+            Source::Utc | Source::Iana(_) => 0,
+            Source::Defined(zone) => zone.memory_octets(),
+        }
+    }
+
     /// Converts UTC to local time.
     pub fn to_local(&self, utc: i64) -> i64 {
         utc.saturating_add(self.offset(utc))

@@ -7,7 +7,10 @@ use sterna_storage_groupware::Lane;
 use super::{MEETING, outcome, text};
 use crate::CollectionKind::Calendar;
 use crate::testing::{Fixture, card, event};
-use crate::{Conditions, Deletion, OBJECT_OCTETS, Put, Result, Scope, Select, Sending, Transfer};
+use crate::{
+    CollectionChange, Conditions, Deletion, OBJECT_OCTETS, Put, Result, Scope, Select, Sending, Transfer,
+    property,
+};
 
 #[tokio::test]
 async fn concurrent_first_uses_create_one_home() -> Result<()> {
@@ -145,5 +148,24 @@ async fn deleted_calendar_cancels_future_meetings_for_good() -> Result<()> {
     let deleted = versions.iter().find(|version| version.is_deleted).expect("a version");
     it.groupware.undelete(it.ann, deleted.number).await?;
     assert!(text(&it.groupware.item(it.ann, key, "future", true).await?).contains("STATUS:CANCELLED"));
+    Ok(())
+}
+
+#[tokio::test]
+async fn floating_times_follow_zone_of_calendar() -> Result<()> {
+    let it = Fixture::new().await;
+    let key = it.calendar(it.ann).await;
+    it.put(it.ann, key, "one", &event("one", "").replace("0000Z", "0000")).await?;
+    let defined = "BEGIN:VCALENDAR\nBEGIN:VTIMEZONE\nTZID:Own\nBEGIN:STANDARD\nDTSTART:19700101T000000\n\
+        TZOFFSETFROM:+0900\nTZOFFSETTO:+0900\nEND:STANDARD\nEND:VTIMEZONE\nEND:VCALENDAR\n";
+    let night = Range::parse(Some("21000301T010000Z"), Some("21000301T020000Z")).expect("a range");
+    for (zone, expected, found) in
+        [("Nowhere", "InvalidProperty", 0), (defined, "ok", 1), ("Europe/Paris", "ok", 0)]
+    {
+        let properties = vec![(property::TIME_ZONE.to_owned(), Some(zone.to_owned()))];
+        let change = CollectionChange { properties, ..Default::default() };
+        assert_eq!(outcome(it.groupware.change_collection(it.ann, key, &change).await), expected);
+        assert_eq!(it.names(it.ann, Scope::Collection(key), Select::Range(night)).await?.len(), found);
+    }
     Ok(())
 }
