@@ -33,7 +33,9 @@ pub struct Card {
 
 /// Returns how much memory to reserve for reading, searching or converting the card in `octets`.
 pub fn memory_octets(octets: &[u8]) -> usize {
-    content::memory_octets(octets) + 4 * octets.len()
+    // A search decomposes characters. The ligatures, which begin with this octet, grow the most: to 33 octets.
+    let ligatures = octets.iter().filter(|octet| **octet == 0xef).count();
+    content::memory_octets(octets) + 4 * octets.len() + 2 * 33 * ligatures
 }
 
 /// Returns a UUID that follows from `seed` (RFC 9562 §5.8).
