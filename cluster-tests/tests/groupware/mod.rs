@@ -3,5 +3,6 @@
 mod directory;
 mod followers;
 mod jmap_contacts;
+mod meetings;
 mod model;
 mod nodes;

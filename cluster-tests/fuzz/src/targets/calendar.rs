@@ -4,7 +4,7 @@ use sterna_gateway_calendar::file::{File, Joiner};
 use sterna_gateway_calendar::query::{ComponentFilter, Recurrence, Retrieval};
 use sterna_gateway_calendar::time::{DAY, Range};
 use sterna_gateway_calendar::zone::Zone;
-use sterna_gateway_calendar::{Context, Kind, Object, busy, content, json};
+use sterna_gateway_calendar::{Context, Kind, Object, busy, content, itip, json};
 
 use crate::memory::bounded;
 
@@ -27,6 +27,7 @@ pub fn check(input: &[u8]) {
     bounded(FIXED_OCTETS + 8 * content::memory_octets(input), || {
         if let Ok(object) = Object::parse(input) {
             ask(&object);
+            schedule(object.calendar());
         }
         let mut joiner = Joiner::default();
         let mut text = joiner.begin(None);
@@ -78,4 +79,56 @@ fn ask(object: &Object) {
         filter = ComponentFilter { name: name.into(), components: vec![filter], ..Default::default() };
     }
     filter.matches(object, &mut context);
+}
+
+/// Sends a calendar as each kind of message from its organizer to its first attendee, and back.
+fn schedule(calendar: &content::Component) {
+    let user = |name| {
+        let first = calendar.components.iter().find_map(|part| part.property(name));
+        itip::Addresses::new(first.map(itip::address_of))
+    };
+    let organizer = &user("ORGANIZER");
+    let attendee = &user("ATTENDEE");
+    let now_ms = SPRING.start * 1000;
+    let series = content::parse(SERIES.as_bytes()).expect("a calendar");
+    for (sender, recipient) in [(organizer, attendee), (attendee, organizer)] {
+        for (old, new) in [(&series, calendar), (calendar, calendar), (calendar, &series)] {
+            let write = itip::Write {
+                old: Some(old),
+                new: Some(new),
+                owner: sender,
+                sent_by: None,
+                merges_answers: true,
+                sends_reply: true,
+                now_ms,
+            };
+            let Some(dispatch) = itip::plan(&write).ok().and_then(|planned| planned.dispatch) else {
+                continue;
+            };
+            let messages = dispatch.messages();
+            for message in dispatch.notices.iter().take(4).filter_map(|notice| messages.of_notice(notice)) {
+                assert!(
+                    message
+                        .components
+                        .iter()
+                        .all(|part| part.children("VALARM").count() == 0 || part.is("VTIMEZONE"))
+                );
+            }
+        }
+        for method in ["REQUEST", "CANCEL", "REPLY"] {
+            let mut message = calendar.clone();
+            message.set(content::Property::new("METHOD", method));
+            let stored = Some(calendar);
+            let origin = itip::Origin::Mail;
+            let _ = itip::receive(&itip::Received {
+                stored,
+                message: &message,
+                sender,
+                recipient,
+                via: None,
+                origin,
+                now_ms,
+            });
+        }
+    }
 }

@@ -72,6 +72,8 @@ fn merge(old: &Meeting, new: &mut Meeting, received: &Received<'_>) -> Result<()
     let has_moved = old.period(None) != new.period(None) || compare::rules(old, new) == Change::Time;
     let mut kept = if is_mail { drop_outdated(old, new, &owns)? } else { BTreeSet::new() };
     let mut growth = Growth::new(new, old);
+    let mut deleted = deleted(old);
+    deleted.retain(|id| !is_offered_again(new, *id, received));
     if new.series().is_none() && is_mail {
         // A cancelled series does not come back with one of its occurrences.
         let is_live = |id: &&Id| id.is_some() || !old.series().is_some_and(part::is_cancelled);
@@ -99,7 +101,6 @@ fn merge(old: &Meeting, new: &mut Meeting, received: &Received<'_>) -> Result<()
         }
         keep_answer(part, own, has_moved, received);
     }
-    let deleted = deleted(old);
     if kept.contains(&None) {
         keep_series(old, new, &deleted);
     } else if !has_moved {
@@ -113,6 +114,14 @@ fn merge(old: &Meeting, new: &mut Meeting, received: &Received<'_>) -> Result<()
         new.add_zones(old);
     }
     Ok(())
+}
+
+/// Returns whether the organizer asks for an answer to an occurrence at another time than the usual one.
+fn is_offered_again(new: &Meeting, id: i64, received: &Received<'_>) -> bool {
+    new.parts.get(&Some(id)).is_some_and(|part| {
+        let usual = new.period(None).map(|period| period.starting_at(id));
+        new.period(Some(id)) != usual && Own::of(part, received).answer == NEEDS_ACTION
+    })
 }
 
 /// Removes the parts of a mail that are older than the copy's, and returns those of the copy that stay instead.

@@ -263,7 +263,7 @@ fn excluded_occurrence_is_cancelled() {
 }
 
 #[test]
-fn deleted_occurrence_is_declined_and_stays_deleted() {
+fn deleted_occurrence_stays_deleted_until_it_moves() {
     let mut world = World::with(&[&format!("{WEEKLY}{BOB}{EVE}")]);
     world.answer("bob", "ACCEPTED");
     assert_eq!(world.edit("bob", "COUNT=10", "COUNT=10\nEXDATE:20270111T080000Z").unwrap(), "REPLY ann");
@@ -272,6 +272,8 @@ fn deleted_occurrence_is_declined_and_stays_deleted() {
     assert_eq!(world.answers("ann", "eve"), ["ACCEPTED"; 2]);
     world.edit("ann", "Plan", "Review").unwrap();
     assert!(world.text("bob").contains("EXDATE") && !world.text("bob").contains("RECURRENCE-ID"));
+    world.edit("ann", "DTSTART;TZID=Europe/Berlin:20270111", "DTSTART;TZID=Europe/Berlin:20270112").unwrap();
+    assert_eq!(world.answers("bob", "bob"), ["ACCEPTED", "NEEDS-ACTION"]);
 }
 
 #[test]
@@ -399,4 +401,15 @@ fn large_meeting_has_linear_costs() {
     assert_eq!(world.sent.len(), 1);
     (0..50).for_each(|n| drop(world.answer(&format!("u{n}"), "ACCEPTED")));
     assert_eq!(world.refreshes, 10);
+}
+
+#[test]
+fn replies_cannot_multiply_large_series() {
+    let description = format!("DESCRIPTION:{}\n", "x".repeat(300_000));
+    let mut world = World::with(&[&format!("RRULE:FREQ=DAILY\n{description}{EVE}")]);
+    let declined =
+        |day| format!("RECURRENCE-ID:202702{day}T080000Z\nATTENDEE;PARTSTAT=DECLINED:mailto:eve@b.test\n");
+    let parts: Vec<String> = (10..20).map(declined).collect();
+    let reply = message("REPLY", &parts.iter().map(String::as_str).collect::<Vec<_>>());
+    assert_eq!(world.receive("eve", "ann", &reply, Origin::Mail), Err(Refusal::TooLarge));
 }
