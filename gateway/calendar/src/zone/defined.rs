@@ -4,11 +4,14 @@
 use super::iana::year_type;
 use crate::content::Component;
 use crate::rule::{Expansion, Frequency, Rule};
-use crate::steps::Steps;
+use crate::steps::{Steps, TooComplex};
 use crate::time::{DAY, Form, Range, Time, number, year_of, year_start};
 
 /// Rules without an end in one zone. Real zones have two.
 const MAX_ENDLESS_RULES: usize = 8;
+
+/// Changes of the clocks that the ending rules of one zone make. Real zones have at most two a year since 1601.
+const MAX_ZONE_CHANGES: usize = 2_000;
 
 /// A year of each [`year_type`].
 const SAMPLE_YEARS: [i64; 14] =
@@ -38,6 +41,7 @@ impl Defined {
     pub(super) fn read(definition: &Component, steps: &Steps) -> Option<Self> {
         let mut zone = Self::default();
         let mut earliest = i64::MAX;
+        let mut changes_left = MAX_ZONE_CHANGES;
         for observance in definition.components.iter().filter(|it| it.is("STANDARD") || it.is("DAYLIGHT")) {
             let to = parse_offset(observance.value("TZOFFSETTO")?)?;
             let from = observance.value("TZOFFSETFROM").and_then(parse_offset).unwrap_or(to);
@@ -60,8 +64,12 @@ impl Defined {
                     // A day more, because programs write the end in local time, or as a date.
                     let window =
                         Range { end: until.map_or(i64::MAX, |until| until + from + DAY), ..Range::ALL };
-                    let times = Expansion::new(&rule, &start, steps).ok()?.all(window).ok()?;
-                    zone.changes.extend(times.into_iter().map(|local| (local - from, to)));
+                    let mut add = |local| {
+                        changes_left = changes_left.checked_sub(1).ok_or(TooComplex)?;
+                        zone.changes.push((local - from, to));
+                        Ok(false)
+                    };
+                    Expansion::new(&rule, &start, steps).ok()?.any(window, &mut add).ok()?;
                 }
             }
         }

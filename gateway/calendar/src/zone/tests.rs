@@ -55,6 +55,13 @@ fn definition_wins_only_over_ambiguous_names() {
 }
 
 #[test]
+fn short_definition_cannot_take_much_memory() {
+    let with_rule = |rule| Zone::parse(&calendar(&OWN_ZONE.replace("INTERVAL=1;BYDAY=-1SU", rule)));
+    assert!(with_rule("UNTIL=21990101T000000Z;BYDAY=-1SU").unwrap().memory_octets() < 40_000);
+    assert!(with_rule("COUNT=50000;BYDAY=MO,TU,WE,TH,FR,SA,SU;BYHOUR=1,2,3,4").is_none());
+}
+
+#[test]
 fn unknown_zone_is_kept_and_floats() {
     let object = event("DTSTART;TZID=Mars/Olympus:20270104T090000");
     assert_eq!(object.check(), Ok(()));
