@@ -4,7 +4,7 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::content::{self, Component, Property, Reader};
-use crate::object::{Invalid, Kind, MAX_OBJECT_OCTETS, Object, new_calendar};
+use crate::object::{APPLE_ACCESS, Invalid, Kind, MAX_OBJECT_OCTETS, Object, is_restriction, new_calendar};
 use crate::zone::{self, add_definitions, definition, is_global, used_names};
 
 /// Octets of a `VTIMEZONE`, which is copied into each object that uses it. Real ones have a few thousand.
@@ -69,7 +69,8 @@ impl File {
         self.refused.push(Refused { title, reason });
     }
 
-    fn add_calendar(&mut self, calendar: Component) {
+    fn add_calendar(&mut self, mut calendar: Component) {
+        keep_private(&mut calendar);
         for (field, names) in [
             (&mut self.name, &["NAME", "X-WR-CALNAME"][..]),
             (&mut self.description, &["DESCRIPTION", "X-WR-CALDESC"]),
@@ -151,6 +152,17 @@ impl Iterator for File {
     }
 }
 
+/// Copies Apple's mark of a private `VCALENDAR` to its components, which are about to leave it.
+fn keep_private(calendar: &mut Component) {
+    if calendar.all(APPLE_ACCESS).any(is_restriction) {
+        for component in calendar.components.iter_mut().filter(|it| Kind::from_name(&it.name).is_some()) {
+            if !component.all("CLASS").any(is_restriction) {
+                component.set(Property::new("CLASS", "PRIVATE"));
+            }
+        }
+    }
+}
+
 fn is_same_event(one: &Component, other: &Component) -> bool {
     one.name == other.name && ["DTSTART", "SUMMARY"].iter().all(|name| one.value(name) == other.value(name))
 }
@@ -186,6 +198,7 @@ impl Joiner {
     /// Returns the components of an object's `VCALENDAR`, and the zones that the file still lacks. A zone is
     /// renamed if the file has a different one of its name.
     pub fn add(&mut self, mut calendar: Component) -> String {
+        keep_private(&mut calendar);
         let mut text = String::new();
         let mut renamed = BTreeMap::new();
         for (name, zone) in zone::definitions(&calendar).into_iter().filter(|(name, _)| !is_global(name)) {
@@ -277,6 +290,17 @@ mod tests {
         );
         let newer = objects(&["UID:1|SUMMARY:a|SEQUENCE:2", "UID:1|SUMMARY:b"].map(event).concat());
         assert_eq!(newer.iter().map(Object::searchable_text).collect::<Vec<_>>(), ["a"]);
+    }
+
+    #[test]
+    fn private_calendar_stays_private_in_files() {
+        for (access, is_private) in [("CONFIDENTIAL", true), ("PUBLIC", false)] {
+            let event = "BEGIN:VEVENT|UID:a|DTSTART:20270104|CLASS:PUBLIC|END:VEVENT";
+            let text = calendar(&format!("{APPLE_ACCESS}:{access}|{event}"));
+            let mut joiner = Joiner::default();
+            let joined = joiner.begin(None) + &joiner.add(content::parse(text.as_bytes()).unwrap()) + END;
+            assert_eq!([text, joined].map(|text| objects(&text)[0].is_private()), [is_private; 2]);
+        }
     }
 
     #[test]

@@ -21,3 +21,4 @@ pub use item::Kind;
 pub(crate) use occurrences::Walk;
 pub use occurrences::{MAX_OCCURRENCES, Occurrence};
 pub use read::{Object, new_calendar};
+pub(crate) use view::{APPLE_ACCESS, is_restriction};

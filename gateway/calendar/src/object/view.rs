@@ -26,13 +26,20 @@ const VISIBLE: [&str; 15] = [
 const SEARCHED: [&str; 8] =
     ["SUMMARY", "DESCRIPTION", "LOCATION", "COMMENT", "CATEGORIES", "CONTACT", "ORGANIZER", "ATTENDEE"];
 
+/// The property of a `VCALENDAR` that Apple's programs use in place of `CLASS`.
+pub(crate) const APPLE_ACCESS: &str = "X-CALENDARSERVER-ACCESS";
+
+/// Returns whether a `CLASS` or [`APPLE_ACCESS`] is not public.
+pub(crate) fn is_restriction(class: &Property) -> bool {
+    let value = class.value.trim();
+    !value.is_empty() && !value.eq_ignore_ascii_case("PUBLIC")
+}
+
 impl Object {
     /// Returns whether any part is not public. An unknown class counts as private (RFC 5545 §3.8.1.3).
     pub fn is_private(&self) -> bool {
         let classes = self.calendar().components.iter().flat_map(|component| component.all("CLASS"));
-        let mut values =
-            classes.chain(self.calendar().all("X-CALENDARSERVER-ACCESS")).map(|it| it.value.trim());
-        values.any(|value| !value.is_empty() && !value.eq_ignore_ascii_case("PUBLIC"))
+        classes.chain(self.calendar().all(APPLE_ACCESS)).any(is_restriction)
     }
 
     /// Returns the object with only its times and the title "Private". Filters and searches on behalf of others
