@@ -150,11 +150,13 @@ fn unsafe_code_is_limited_to_ffi_packages() {
 #[test]
 fn todo_comments_name_their_issue() {
     let marks = [concat!("TO", "DO"), concat!("FIX", "ME"), concat!("XX", "X:")];
+    // The names of a calendar's tasks.
+    let tasks = ["V", "::", "const "].map(|start| format!("{start}{}", marks[0]));
     offenders(sources(&FOLDERS).into_iter().flat_map(|(path, text)| {
-        let hits = text
-            .lines()
-            .enumerate()
-            .filter(|(_, line)| marks.iter().any(|mark| line.contains(mark)) && !line.contains("issue "));
+        let hits = text.lines().enumerate().filter(|(_, line)| {
+            let line = tasks.iter().fold((*line).to_owned(), |line, name| line.replace(name, ""));
+            marks.iter().any(|mark| line.contains(mark)) && !line.contains("issue ")
+        });
         hits.map(|(number, line)| format!("{path}:{}: {}", number + 1, line.trim())).collect::<Vec<_>>()
     }));
 }
