@@ -8,7 +8,7 @@
 //! - `company`, `principals`: the directory as users see it
 //! - `home`, `collections`, `sharing`: calendars and address books
 //! - `select`, `changes`, `busy`: reads
-//! - `write`, `transfer`, `history`: writes
+//! - `write`, `transfer`, `history`, `import`: writes
 //! - `scheduling`: delivers what the writes send; `mailer`: how that leaves as mail
 
 mod book;
@@ -21,6 +21,7 @@ mod defaults;
 mod error;
 mod history;
 mod home;
+mod import;
 mod index;
 mod mailer;
 mod model;
@@ -42,6 +43,7 @@ pub use changes::{Changes, ChangesSince, NamedChanges, States};
 pub use collections::{CollectionChange, Deletion, NewCollection};
 pub use conditions::{Conditions, Tags};
 pub use error::{Error, Result};
+pub use import::Imported;
 pub use mailer::{Letter, Mailer};
 pub use model::{COMPANY_BOOK, Collection, CollectionKey, Item, Scope, property};
 pub use rights::{Access, Action, Level};

@@ -1,0 +1,228 @@
+//! Imports objects into an account, and sends no message. The caller checks that its user manages the account.
+//!
+//! The account remembers each imported object, and what was stored for it. So a repeated import takes over what has
+//! changed at the source, and undoes neither a change nor a deletion that was made here.
+
+use sterna_gateway_calendar::itip::{Addresses, is_scheduling_object};
+use sterna_gateway_calendar::{Object as CalendarObject, content};
+use sterna_gateway_contacts::Card;
+use sterna_gateway_net::budget::{committing, compute};
+use sterna_storage_groupware::{
+    Attributes, Collection as StoredCollection, CollectionId, CollectionKind, Components, ETag, Edit,
+    HomeEdit, Memory, OBJECT_OCTETS, Object, UID_OCTETS,
+};
+use sterna_storage_kv::Transaction;
+use sterna_storage_mail::mailstore::Quota;
+use sterna_storage_types::{AccountId, boxed};
+
+use crate::error::{Error, Result, outcome};
+use crate::index::{attributes_of, next_schedule_tag};
+use crate::model::CollectionKey;
+use crate::service::{Grants, Groupware};
+use crate::write::check_place;
+
+/// Maximum objects in one commit of an import.
+const IMPORT_COMMIT_OBJECTS: usize = 25;
+/// Maximum size of those objects, unless it is only one.
+const IMPORT_COMMIT_OCTETS: usize = 1 << 20;
+
+/// What an import has done with an object.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Imported {
+    /// It was new, and is stored.
+    Created,
+    /// It has replaced an earlier version.
+    Updated,
+    /// The account has it, or has deleted or cancelled it.
+    Known,
+    /// It has changed both at the source and here, and stays as it is here.
+    Conflict,
+}
+
+/// The objects of one commit.
+struct Batch<'a> {
+    key: CollectionKey,
+    kind: CollectionKind,
+    replaces: bool,
+    quota: Quota,
+    objects: Vec<Result<Arrival<'a>>>,
+}
+
+/// An object that is ready to be stored.
+struct Arrival<'a> {
+    text: &'a str,
+    attributes: Attributes,
+    /// A hash that does not depend on the time of the export.
+    digest: ETag,
+}
+
+#[boxed]
+impl Groupware {
+    /// Returns an account's own calendars and address books, with their counts. Creates no default collections.
+    pub async fn stored_collections(&self, owner: AccountId) -> Result<Vec<StoredCollection>> {
+        let mut tx = self.store.begin();
+        let mut home = self.store.open(&mut tx, owner).await?;
+        let mut all = home.collections(CollectionKind::Calendar).await?;
+        all.extend(home.collections(CollectionKind::AddressBook).await?);
+        Ok(all)
+    }
+
+    /// Stores objects, and returns the outcome of each. With `replaces`, the source wins over what was changed or
+    /// deleted here. After a failure, some are stored. The caller has reserved the memory of the texts.
+    pub async fn import(
+        &self,
+        key: CollectionKey,
+        texts: &[&str],
+        replaces: bool,
+    ) -> Result<Vec<Result<Imported>>> {
+        let collection = self.collection(key.owner, key).await?;
+        let kind = collection.kind;
+        if kind == CollectionKind::Inbox {
+            return Err(Error::not_found("collection"));
+        }
+        let addresses = Addresses::new(self.calendar_addresses(&collection.owner).await?);
+        let quota = Quota::of(&self.directory, &collection.owner).await?;
+        let mut outcomes = Vec::with_capacity(texts.len());
+        while outcomes.len() < texts.len() {
+            let mut batch = Batch { key, kind, replaces, quota, objects: Vec::new() };
+            let mut octets = 0;
+            for text in texts[outcomes.len()..].iter().take(IMPORT_COMMIT_OBJECTS) {
+                octets += text.len();
+                if octets > IMPORT_COMMIT_OCTETS && !batch.objects.is_empty() {
+                    break;
+                }
+                let _memory = self.reserve(2 * content::memory_octets(text.as_bytes())).await?;
+                batch.objects.push(compute(|| Arrival::of(kind, text, &addresses)).await);
+            }
+            let _memory = self.reserve(2 * octets).await?;
+            let edit = self.store.edit();
+            let write = async |tx: &mut Transaction| outcome(self.import_in(edit, tx, &batch).await);
+            outcomes.extend(committing(edit.run(write)).await??);
+        }
+        Ok(outcomes)
+    }
+
+    #[boxed]
+    async fn import_in(
+        &self,
+        edit: Edit<'_>,
+        tx: &mut Transaction,
+        batch: &Batch<'_>,
+    ) -> Result<Vec<Result<Imported>>> {
+        let mut home = edit.open(tx, batch.key.owner).await?;
+        let grants = self.grants(&mut home, batch.key.owner).await?;
+        let mut outcomes = Vec::new();
+        for arrival in &batch.objects {
+            outcomes.push(match arrival {
+                Ok(arrival) => outcome(store(&mut home, &grants, batch, arrival).await)?,
+                Err(error) => Err(error.clone()),
+            });
+        }
+        Ok(outcomes)
+    }
+}
+
+impl<'a> Arrival<'a> {
+    fn of(kind: CollectionKind, text: &'a str, owner: &Addresses) -> Result<Self> {
+        if text.len() > OBJECT_OCTETS {
+            return Err(Error::ObjectTooLarge);
+        }
+        let stem = format!("{:032x}", rand::random::<u128>());
+        let attributes = if kind == CollectionKind::Calendar {
+            let object = CalendarObject::accept(text.as_bytes())?;
+            let is_meeting = is_scheduling_object(object.calendar(), owner);
+            let tag = is_meeting.then(|| next_schedule_tag(Some(&stem), 0));
+            attributes_of(&object, &format!("{stem}.ics"), tag)?
+        } else {
+            let uid = Card::parse(text.as_bytes())?.uid().unwrap_or_default();
+            Attributes { name: format!("{stem}.vcf"), uid, ..Attributes::default() }
+        };
+        if !(1..=UID_OCTETS).contains(&attributes.uid.len()) {
+            return Err(Error::invalid("the UID is missing or too long"));
+        }
+        let lasting: String =
+            text.split_inclusive('\n').filter(|line| !line.starts_with("DTSTAMP")).collect();
+        Ok(Self { text, attributes, digest: ETag::of(lasting.as_bytes()) })
+    }
+
+    /// Decides by the object that the account has, and by the record of the last import: the digest, and then the tag
+    /// of what was stored.
+    fn decide(&self, old: Option<&Object>, record: Option<&[u8]>, replaces: bool) -> Imported {
+        match (old, record) {
+            (None, None) => Imported::Created,
+            (None, Some(_)) if replaces => Imported::Created,
+            (Some(old), _) if old.etag == ETag::of(self.text.as_bytes()) => Imported::Known,
+            (Some(_), _) if replaces => Imported::Updated,
+            (Some(old), Some(record)) if !record.starts_with(&self.digest.0) => {
+                match record.ends_with(&old.etag.0) {
+                    _ if self.attributes.revision < old.attributes.revision => Imported::Known,
+                    true => Imported::Updated,
+                    false => Imported::Conflict,
+                }
+            }
+            _ => Imported::Known,
+        }
+    }
+}
+
+#[boxed]
+async fn store(
+    home: &mut HomeEdit<'_>,
+    grants: &Grants,
+    batch: &Batch<'_>,
+    arrival: &Arrival<'_>,
+) -> Result<Imported> {
+    let mut attributes = arrival.attributes.clone();
+    let mut collection = collection_for(home, batch, attributes.components).await?;
+    // An account has a meeting only once, and may have got it by mail.
+    let is_same = |other: &Object| {
+        other.collection == collection
+            || attributes.schedule_tag.is_some() && other.attributes.schedule_tag.is_some()
+    };
+    let old = home.objects_with_uid(batch.kind, &attributes.uid).await?.into_iter().find(is_same);
+    // No UID has a NUL.
+    let record_name = format!("\0import {:x} {}", batch.key.id.get(), ETag::of(attributes.uid.as_bytes()));
+    let record = home.memory(&record_name).await?;
+    let decision =
+        arrival.decide(old.as_ref(), record.as_ref().map(|record| &record.details[..]), batch.replaces);
+    if !matches!(decision, Imported::Created | Imported::Updated) {
+        return Ok(decision);
+    }
+    if attributes.schedule_tag.is_some() && !attributes.is_cancelled {
+        let meeting = home.memory(&attributes.uid).await?.unwrap_or_default();
+        // Invariant I13.
+        if meeting.is_cancelled && meeting.revision >= attributes.revision {
+            return Ok(Imported::Known);
+        }
+    }
+    if let Some(old) = &old {
+        collection = old.collection;
+        attributes.name.clone_from(&old.attributes.name);
+    }
+    check_place(home, grants, collection, &attributes, old.as_ref()).await?;
+    let stored = home.put(collection, &attributes, arrival.text.as_bytes(), batch.quota).await?;
+    let details = [arrival.digest.0, stored.etag.0].concat();
+    home.remember(&record_name, &Memory { details, ..Memory::default() })?;
+    Ok(decision)
+}
+
+/// Returns the chosen collection if it accepts these components, or else the default one that does. If there is none,
+/// the chosen one accepts them from now on.
+#[boxed]
+async fn collection_for(
+    home: &mut HomeEdit<'_>,
+    batch: &Batch<'_>,
+    components: Components,
+) -> Result<CollectionId> {
+    let mut chosen = home.collection(batch.key.id).await?.ok_or_else(|| Error::not_found("collection"))?;
+    if !chosen.settings.components.contains(components) {
+        let fits =
+            |one: &StoredCollection| one.settings.is_default && one.settings.components.contains(components);
+        if let Some(default) = home.collections(batch.kind).await?.into_iter().find(fits) {
+            return Ok(default.id);
+        }
+        chosen.settings.components = chosen.settings.components.union(components);
+        home.change_collection(chosen.id, &chosen.settings)?;
+    }
+    Ok(chosen.id)
+}
