@@ -14,6 +14,7 @@ pub mod byte_size;
 mod checks;
 pub mod client;
 mod cluster;
+mod collection;
 mod deleted;
 mod device;
 mod dkim;
@@ -87,6 +88,11 @@ pub use checks::{
 };
 pub use cluster::{
     ClusterView, GroupView, KeyRotationView, NewTokenView, NodeView, RevokedTokensView, TokenView,
+};
+pub use collection::{
+    CollectionKindView, CollectionShareChange, CollectionShareView, CollectionView, CollectionsQuery,
+    ComponentView, DeletedObjectView, NewCollectionView, ObjectImportQuery, ObjectImportView,
+    RestoredObjectView, ShareLevel,
 };
 pub use deleted::{
     AccountRestoreQuery, DeletedAccountQuery, DeletedMailView, DeletedMessageView, HoldView, NewHoldView,

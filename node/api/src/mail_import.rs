@@ -123,8 +123,8 @@ pub struct ImportFolderView {
     pub existed: u64,
 }
 
-/// A message, file or folder that is not copied.
-#[derive(Debug, Serialize, JsonSchema)]
+/// A message, object, file or folder that is not copied.
+#[derive(Debug, Serialize, Deserialize, JsonSchema)]
 pub struct ImportFailureView {
     /// Where it is at the source.
     pub name: String,

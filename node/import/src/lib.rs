@@ -4,8 +4,9 @@
 //! Reading order: `source` (the interface that each source implements), `text` (the form in which messages
 //! are compared and stored), `links` (which symbolic links may be followed), `signature` (binary formats),
 //! then `maildir`, `mbox`, `imap`, `hmailserver`, `copy` (the import of mail), `directory_files` and
-//! `directory_import` (the import of accounts and aliases).
+//! `directory_import` (the import of accounts and aliases), `collections` (calendars and address books).
 
+pub mod collections;
 pub mod copy;
 pub mod directory_files;
 pub mod directory_import;

@@ -111,6 +111,11 @@ impl MessageStream {
         Ok(Some(message))
     }
 
+    /// Returns the next part of a download that is a file, and has no messages; `None` at its end.
+    pub async fn octets(&mut self) -> anyhow::Result<Option<Bytes>> {
+        Ok(self.body.fill().await?.then(|| self.body.pending.split().freeze()))
+    }
+
     /// Returns the next part of the current text; `None` at its end.
     pub async fn text(&mut self) -> anyhow::Result<Option<Bytes>> {
         if self.left == 0 {

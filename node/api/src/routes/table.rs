@@ -276,6 +276,21 @@ routes! {
         = GET "/accounts/{address}/deleted/{mailbox}/messages";
     undelete(address: &Address, mailbox: u64) body(UndeleteRequest) -> UndeletedView
         = POST "/accounts/{address}/deleted/{mailbox}/restore";
+    collections(address: &Address) query(CollectionsQuery { deleted: bool }) -> Page<CollectionView>
+        = GET "/accounts/{address}/collections";
+    create_collection(address: &Address) body(NewCollectionView) -> CollectionView
+        = POST "/accounts/{address}/collections";
+    share_collection(address: &Address, id: &str) body(CollectionShareChange) -> CollectionView
+        = PUT "/accounts/{address}/collections/{id}/shares";
+    restore_collection(address: &Address, id: &str) -> CollectionView
+        = POST "/accounts/{address}/collections/{id}/restore";
+    import_objects(address: &Address, id: &str) query(ObjectImportQuery { replace: bool }) raw(Bytes)
+        -> ObjectImportView = POST "/accounts/{address}/collections/{id}/import";
+    export_objects(address: &Address, id: &str) -> Bytes = GET "/accounts/{address}/collections/{id}/export";
+    deleted_objects(address: &Address) query(PageQuery) -> Page<DeletedObjectView>
+        = GET "/accounts/{address}/deleted-objects";
+    restore_object(address: &Address, id: u64) -> RestoredObjectView
+        = POST "/accounts/{address}/deleted-objects/{id}/restore";
     hold(address: &Address) -> HoldView = GET "/accounts/{address}/hold";
     begin_hold(address: &Address) body(NewHoldView) -> HoldView = PUT "/accounts/{address}/hold";
     release_hold(address: &Address) -> HoldView = DELETE "/accounts/{address}/hold";

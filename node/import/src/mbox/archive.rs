@@ -19,10 +19,10 @@ const IMPORT_ARCHIVE_GROWTH: u64 = 200;
 const ENTRY_OCTETS: u64 = 512;
 
 /// The content of an archive. Dropping it deletes the files.
-pub(super) struct Unpacked {
+pub(crate) struct Unpacked {
     _folder: TempDir,
     /// The file or folder to import.
-    pub(super) path: PathBuf,
+    pub(crate) path: PathBuf,
 }
 
 /// Writes files below `root`, up to a limit.
@@ -32,7 +32,7 @@ struct Writer {
 }
 
 /// Unpacks the file. Returns `None` if it is no archive of a supported kind.
-pub(super) fn unpack(path: &Path) -> anyhow::Result<Option<Unpacked>> {
+pub(crate) fn unpack(path: &Path) -> anyhow::Result<Option<Unpacked>> {
     if !path.is_file() {
         return Ok(None);
     }

@@ -22,6 +22,7 @@ mod stored_text;
 mod takeout;
 mod upload;
 
+pub(crate) use archive::{Unpacked, unpack};
 pub use export::ExportArchive;
 pub use quoting::Quoting;
 pub use source::Mbox;

@@ -30,7 +30,7 @@ pub struct Mbox {
     /// The same for the texts of the open folder.
     earlier_in_opened: HashMap<ImportId, u32>,
     warnings: Vec<String>,
-    _unpacked: Option<Unpacked>,
+    unpacked: Option<Unpacked>,
 }
 
 #[derive(Default)]
@@ -67,6 +67,11 @@ impl Mbox {
         Ok(source)
     }
 
+    /// Returns where the files of an archive are.
+    pub fn unpacked_path(&self) -> Option<&Path> {
+        self.unpacked.as_ref().map(|unpacked| unpacked.path.as_path())
+    }
+
     fn empty(scanner: Scanner, unpacked: Option<Unpacked>) -> Self {
         Self {
             scanner,
@@ -75,7 +80,7 @@ impl Mbox {
             earlier: HashMap::new(),
             earlier_in_opened: HashMap::new(),
             warnings: Vec::new(),
-            _unpacked: unpacked,
+            unpacked,
         }
     }
 

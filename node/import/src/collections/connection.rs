@@ -1,0 +1,181 @@
+//! HTTP requests to a CalDAV or CardDAV server, with redirects, retries and limits.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use anyhow::{Context as _, bail, ensure};
+use reqwest::header::{CONTENT_TYPE, HeaderName, LOCATION, RETRY_AFTER, WWW_AUTHENTICATE};
+use reqwest::{Client, Method, Response, StatusCode, redirect};
+use sterna_gateway_net::client_tls;
+use url::Url;
+use zeroize::Zeroizing;
+
+use crate::imap::LoginProof;
+use crate::imap::backoff::{IMPORT_FIRST_BACKOFF, IMPORT_MAX_BACKOFF};
+
+/// Maximum redirects of one request.
+const DAV_IMPORT_REDIRECTS: usize = 10;
+/// Timeout of a request with its whole answer. Some servers need minutes to list a large calendar.
+const DAV_IMPORT_TIMEOUT: Duration = Duration::from_secs(600);
+/// Timeout of a connection's set-up.
+const DAV_IMPORT_CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
+
+/// A server, and the login there.
+pub struct DavServer {
+    /// A host name, or the URL of the server, of a principal or of one collection.
+    pub url: String,
+    /// The login name of the user.
+    pub login: String,
+    /// The credential of the user.
+    pub proof: LoginProof,
+    /// PEM file with a CA certificate that is trusted in addition to the system's CAs.
+    pub authority: Option<PathBuf>,
+    /// Whether any certificate is accepted.
+    pub any_certificate: bool,
+}
+
+/// The server has refused the login. No further request is sent, because it may lock the account.
+#[derive(Debug, thiserror::Error)]
+#[error("{0}")]
+pub(super) struct LoginRefused(String);
+
+/// A response after all redirects.
+pub(super) struct Answer {
+    pub(super) url: Url,
+    pub(super) status: StatusCode,
+    /// `None` if it is above the limit.
+    pub(super) body: Option<Vec<u8>>,
+}
+
+/// A client of one server.
+pub(super) struct Connection {
+    client: Client,
+    server: DavServer,
+    /// The URL that the user has given.
+    pub(super) start: Url,
+}
+
+impl Connection {
+    pub(super) fn new(server: DavServer) -> anyhow::Result<Self> {
+        let scheme = if server.url.contains("://") { "" } else { "https://" };
+        let start = Url::parse(&format!("{scheme}{}", server.url)).context("the URL is not valid")?;
+        ensure!(["http", "https"].contains(&start.scheme()), "the URL must begin with https:// or http://");
+        ensure!(
+            start.username().is_empty() && start.password().is_none(),
+            "the URL must not contain a login: use --login and --password-file"
+        );
+        let tls = match server.any_certificate {
+            true => client_tls::opportunistic()?,
+            false => client_tls::verified(server.authority.as_deref())?,
+        };
+        let client = Client::builder()
+            .user_agent(concat!("sterna/", env!("CARGO_PKG_VERSION")))
+            .redirect(redirect::Policy::none())
+            .connect_timeout(DAV_IMPORT_CONNECT_TIMEOUT)
+            .timeout(DAV_IMPORT_TIMEOUT)
+            .tls_backend_preconfigured((*tls).clone())
+            .no_proxy()
+            .build()?;
+        Ok(Self { client, server, start })
+    }
+
+    /// Sends GET, and retries it for about two minutes while the server is unreachable or busy.
+    pub(super) async fn get(&self, url: &Url, most_octets: usize) -> anyhow::Result<Answer> {
+        let mut wait = IMPORT_FIRST_BACKOFF;
+        loop {
+            match self.request(url, None, most_octets).await {
+                Err(error) if error.is::<reqwest::Error>() && wait <= IMPORT_MAX_BACKOFF => {}
+                answer => return answer,
+            }
+            tokio::time::sleep(wait).await;
+            wait *= 2;
+        }
+    }
+
+    /// Sends PROPFIND with a depth and a body, or else GET. Follows redirects, and waits if the server is busy.
+    pub(super) async fn request(
+        &self,
+        url: &Url,
+        propfind: Option<(u8, &str)>,
+        most_octets: usize,
+    ) -> anyhow::Result<Answer> {
+        let mut url = url.clone();
+        let mut redirects = 0;
+        let mut wait = IMPORT_FIRST_BACKOFF;
+        loop {
+            let response = self.send(&url, propfind).await?;
+            let status = response.status();
+            match (status.as_u16(), field(&response, LOCATION)) {
+                (301..=303 | 307 | 308, Some(location)) => {
+                    redirects += 1;
+                    ensure!(redirects <= DAV_IMPORT_REDIRECTS, "{url} redirects too often");
+                    url = url.join(location).with_context(|| format!("{url} redirects to no valid URL"))?;
+                }
+                (401, _) => bail!(self.refusal(&response)),
+                (429 | 502..=504, _) => {
+                    ensure!(wait <= IMPORT_MAX_BACKOFF, "{url} answers {status}: repeat the command later");
+                    let asked = field(&response, RETRY_AFTER).and_then(|seconds| seconds.parse().ok());
+                    tokio::time::sleep(asked.map_or(wait, Duration::from_secs).min(IMPORT_MAX_BACKOFF)).await;
+                    wait *= 2;
+                }
+                _ => return Ok(Answer { url, status, body: read(response, most_octets).await? }),
+            }
+        }
+    }
+
+    async fn send(&self, url: &Url, propfind: Option<(u8, &str)>) -> anyhow::Result<Response> {
+        // Providers lead to other hosts (RFC 6764 §5). The password follows only with TLS.
+        ensure!(
+            url.scheme() == "https" || url.origin() == self.start.origin(),
+            "the server leads to {url}, which is not encrypted: give that URL if you trust the network"
+        );
+        let request = match propfind {
+            None => self.client.get(url.clone()),
+            Some((depth, body)) => (self.client.request(Method::from_bytes(b"PROPFIND")?, url.clone()))
+                .header("Depth", depth.to_string())
+                .header(CONTENT_TYPE, "application/xml; charset=utf-8")
+                .body(body.to_owned()),
+        };
+        let request = match &self.server.proof {
+            LoginProof::Password(password) => request.basic_auth(&self.server.login, Some(password.expose())),
+            LoginProof::Token(token) => request.bearer_auth(token.expose()),
+            LoginProof::TokenFile(file) => {
+                let token =
+                    std::fs::read_to_string(file).with_context(|| format!("reading {}", file.display()));
+                request.bearer_auth(Zeroizing::new(token?).trim_start_matches('\u{feff}').trim())
+            }
+        };
+        request.send().await.map_err(|error| {
+            let error = anyhow::Error::new(error);
+            match format!("{error:#}").contains("certificate") {
+                true => error.context("use --authority to trust another CA, or --any-certificate"),
+                false => error,
+            }
+        })
+    }
+
+    fn refusal(&self, response: &Response) -> LoginRefused {
+        let offers = response.headers().get_all(WWW_AUTHENTICATE).into_iter();
+        let offers: String = offers.filter_map(|offer| offer.to_str().ok()).map(str::to_lowercase).collect();
+        let remedy = match offers.contains("digest ") && !offers.contains("basic ") {
+            true => "it offers only Digest authentication: turn Basic on there",
+            false => "check --login and the password",
+        };
+        LoginRefused(format!("{} refuses the login of {}: {remedy}", response.url(), self.server.login))
+    }
+}
+
+fn field(response: &Response, name: HeaderName) -> Option<&str> {
+    response.headers().get(name)?.to_str().ok()
+}
+
+async fn read(mut response: Response, most_octets: usize) -> reqwest::Result<Option<Vec<u8>>> {
+    let mut body = Vec::new();
+    while let Some(chunk) = response.chunk().await? {
+        if body.len() + chunk.len() > most_octets {
+            return Ok(None);
+        }
+        body.extend_from_slice(&chunk);
+    }
+    Ok(Some(body))
+}

@@ -1,0 +1,70 @@
+//! Splits an `.ics` or `.vcf` file into the objects that an import stores.
+
+use sterna_gateway_calendar::file::{File, Refused};
+use sterna_gateway_calendar::{Invalid, Kind, MAX_OBJECT_OCTETS};
+use sterna_gateway_contacts::{Error, file as cards};
+use sterna_node_api::{CollectionKindView, ComponentView};
+
+use crate::source::Unreadable;
+
+/// Longest title by which a report names an object, in characters.
+const OBJECT_TITLE_CHARACTERS: usize = 100;
+
+/// An event, a task, a journal entry or a contact.
+#[derive(Debug)]
+pub struct SourceObject {
+    /// What a report calls it.
+    pub title: String,
+    /// Its text, which has a UID.
+    pub text: String,
+    /// The time zones that it uses, and that neither the file nor Sterna defines.
+    pub unknown_zones: Vec<String>,
+}
+
+/// Yields each object of a file, or why it cannot be stored. `file` must have passed [`decode_file`].
+///
+/// [`decode_file`]: sterna_gateway_calendar::content::decode_file
+pub fn split(
+    kind: CollectionKindView,
+    file: &[u8],
+) -> Box<dyn Iterator<Item = Result<SourceObject, Unreadable>> + Send + '_> {
+    if kind == CollectionKindView::Calendar {
+        return Box::new(File::read(file).map(|object| {
+            let object = object.map_err(|Refused { title, reason }| unreadable(&title, reason))?;
+            let title = object.components().find_map(|component| component.text("SUMMARY"));
+            Ok(SourceObject {
+                title: shorten(title.as_deref().unwrap_or(object.uid())),
+                text: object.to_string(),
+                unknown_zones: object.zones().unknown().map(str::to_owned).collect(),
+            })
+        }));
+    }
+    let mut found = cards::split(file).peekable();
+    let is_other = found.peek().is_none() && !file.trim_ascii().is_empty();
+    Box::new(found.chain(is_other.then_some(Err(Error::NotCard))).map(|card| {
+        let card = card.map_err(|error| unreadable("", error))?;
+        let text = card.to_string();
+        match text.len() > MAX_OBJECT_OCTETS {
+            true => Err(unreadable(&card.name(), Invalid::TooLarge(MAX_OBJECT_OCTETS))),
+            false => Ok(SourceObject { title: shorten(&card.name()), text, unknown_zones: Vec::new() }),
+        }
+    }))
+}
+
+/// Returns the start of a title, on one line.
+pub fn shorten(title: &str) -> String {
+    title.chars().take(OBJECT_TITLE_CHARACTERS).map(|one| if one.is_control() { ' ' } else { one }).collect()
+}
+
+fn unreadable(title: &str, reason: impl ToString) -> Unreadable {
+    Unreadable { name: shorten(title), reason: reason.to_string() }
+}
+
+/// Returns the kind of object that has a name such as `VEVENT`.
+pub(super) fn component(name: &str) -> Option<ComponentView> {
+    Kind::from_name(&name.trim().to_ascii_uppercase()).map(|kind| match kind {
+        Kind::Event => ComponentView::Event,
+        Kind::Task => ComponentView::Task,
+        Kind::Journal => ComponentView::Journal,
+    })
+}

@@ -1,0 +1,265 @@
+//! Finds a user's calendars and address books on a CalDAV or CardDAV server (RFC 6764 §6), and lists their objects.
+//! Each object is fetched by a request of its own, so one that the server cannot write affects no other.
+
+use std::rc::Rc;
+
+use anyhow::{Context as _, bail, ensure};
+use percent_encoding::percent_decode_str;
+use reqwest::StatusCode;
+use sterna_node_api::CollectionKindView::{AddressBook, Calendar};
+use sterna_node_api::{CollectionKindView, NewCollectionView};
+use url::Url;
+
+use super::connection::{Connection, DavServer, LoginRefused};
+use super::multistatus::{self, Node};
+use super::objects::component;
+use super::source::{Part, Place, Source, SourceCollection};
+use crate::source::Unreadable;
+
+/// Maximum size of the list of a collection's objects. Most servers need about 300 octets for each.
+const DAV_IMPORT_LIST_OCTETS: usize = 96 << 20;
+/// Maximum size of any other answer to PROPFIND.
+const DAV_IMPORT_ANSWER_OCTETS: usize = 8 << 20;
+/// Maximum homes of one kind that are read. Servers have one.
+const DAV_IMPORT_HOMES: usize = 10;
+/// Maximum collections of a user.
+const DAV_IMPORT_COLLECTIONS: usize = 1_000;
+
+const DISCOVERY: &str =
+    "<d:resourcetype/><d:current-user-principal/><c:calendar-home-set/><r:addressbook-home-set/>";
+const SETTINGS: &str = "<d:resourcetype/><d:displayname/><d:owner/><c:calendar-description/><c:calendar-timezone/>\
+                        <c:supported-calendar-component-set/><r:addressbook-description/><a:calendar-color/>\
+                        <c:schedule-calendar-transp/>";
+
+/// For each kind, its well-known URL and the property with its homes.
+const SERVICES: [(CollectionKindView, &str, &str); 2] = [
+    (Calendar, "/.well-known/caldav", "calendar-home-set"),
+    (AddressBook, "/.well-known/carddav", "addressbook-home-set"),
+];
+
+/// The properties of a resource, with its URL.
+struct Resource {
+    url: Url,
+    response: Node,
+}
+
+struct Discovery {
+    connection: Rc<Connection>,
+    source: Source,
+}
+
+/// Lists the collections of the user, or only the one that the URL names.
+pub async fn open(server: DavServer) -> anyhow::Result<Source> {
+    let connection = Rc::new(Connection::new(server)?);
+    let start = connection.start.clone();
+    let mut discovery = Discovery { connection, source: Source::default() };
+    if start.path() != "/"
+        && let Some(resource) = discovery.describe(&start, SETTINGS).await?
+        && let Some(kind) = kind_of(&resource.response)
+    {
+        discovery.add(kind, resource).await?;
+        return Ok(discovery.source);
+    }
+    let mut problems = Vec::new();
+    let mut has_principal = false;
+    for (kind, well_known, property) in SERVICES {
+        let mut starts = [start.clone(), start.join(well_known)?];
+        if start.path() == "/" {
+            starts.reverse();
+        }
+        let mut problem = None;
+        for url in &starts {
+            match discovery.principal(url, property).await {
+                Ok(Some(principal)) => {
+                    discovery.add_homes(kind, &principal, property).await?;
+                    has_principal = true;
+                    problem = None;
+                    break;
+                }
+                Ok(None) => {}
+                Err(error) if error.is::<LoginRefused>() => return Err(error),
+                Err(error) => {
+                    problem = Some(Unreadable { name: url.to_string(), reason: format!("{error:#}") })
+                }
+            }
+        }
+        problems.extend(problem);
+    }
+    match problems.first() {
+        _ if has_principal => discovery.source.failures.extend(problems),
+        Some(problem) => bail!("{}", problem.reason),
+        None => bail!("{start} leads to no CalDAV or CardDAV service: give the URL that its programs use"),
+    }
+    Ok(discovery.source)
+}
+
+impl Discovery {
+    /// Passes each response to `take`. Returns the status, unless it is 207.
+    async fn propfind(
+        &self,
+        url: &Url,
+        (depth, properties): (u8, &str),
+        most_octets: usize,
+        take: &mut dyn FnMut(Resource) -> anyhow::Result<()>,
+    ) -> anyhow::Result<Option<StatusCode>> {
+        let body = format!(
+            "<?xml version=\"1.0\" encoding=\"utf-8\"?><d:propfind xmlns:d=\"DAV:\" \
+             xmlns:c=\"urn:ietf:params:xml:ns:caldav\" xmlns:r=\"urn:ietf:params:xml:ns:carddav\" \
+             xmlns:a=\"http://apple.com/ns/ical/\"><d:prop>{properties}</d:prop></d:propfind>"
+        );
+        let answer = self.connection.request(url, Some((depth, &body)), most_octets).await?;
+        if answer.status != StatusCode::MULTI_STATUS {
+            return Ok(Some(answer.status));
+        }
+        let body =
+            answer.body.with_context(|| format!("{url} answers with more than {most_octets} octets"))?;
+        let read = multistatus::read(&body, &mut |response| {
+            let href = response.child("href").and_then(Node::text).context("a response has no URL")?;
+            take(Resource { url: answer.url.join(href)?, response })
+        });
+        read.map(|()| None).with_context(|| format!("reading the answer of {url}"))
+    }
+
+    /// Returns properties of a resource, or `None` if it is not one of WebDAV.
+    async fn describe(&self, url: &Url, properties: &str) -> anyhow::Result<Option<Resource>> {
+        let mut first = None;
+        let mut take = |resource| {
+            first.get_or_insert(resource);
+            Ok(())
+        };
+        match self.propfind(url, (0, properties), DAV_IMPORT_ANSWER_OCTETS, &mut take).await? {
+            Some(status) if status.is_server_error() && status != StatusCode::NOT_IMPLEMENTED => {
+                bail!("{url} answers {status}")
+            }
+            _ => Ok(first),
+        }
+    }
+
+    /// Returns the principal that has homes in `property`: the resource itself, or else the user's (RFC 5397).
+    async fn principal(&self, url: &Url, property: &str) -> anyhow::Result<Option<Resource>> {
+        let has_homes = |resource: &Resource| resource.response.hrefs(property).next().is_some();
+        let Some(resource) = self.describe(url, DISCOVERY).await? else { return Ok(None) };
+        if resource.response.is("principal") && has_homes(&resource) {
+            return Ok(Some(resource));
+        }
+        let own =
+            resource.response.hrefs("current-user-principal").next().map(|href| resource.url.join(href));
+        match own {
+            Some(own) => Ok(self.describe(&own?, DISCOVERY).await?.filter(has_homes)),
+            None => Ok(Some(resource).filter(has_homes)),
+        }
+    }
+
+    async fn add_homes(
+        &mut self,
+        kind: CollectionKindView,
+        principal: &Resource,
+        property: &str,
+    ) -> anyhow::Result<()> {
+        let mut found = Vec::new();
+        for home in principal.response.hrefs(property).take(DAV_IMPORT_HOMES) {
+            let home = principal.url.join(home)?;
+            let mut take = |resource: Resource| {
+                let is_wanted =
+                    kind_of(&resource.response) == Some(kind) || resource.response.failure().is_some();
+                found.extend(is_wanted.then_some(resource));
+                ensure!(found.len() <= DAV_IMPORT_COLLECTIONS, "it has too many collections");
+                Ok(())
+            };
+            if let Some(status) =
+                self.propfind(&home, (1, SETTINGS), DAV_IMPORT_ANSWER_OCTETS, &mut take).await?
+            {
+                self.fail(&home, format!("the server answers {status}"));
+            }
+        }
+        for resource in found {
+            let Resource { url, response } = &resource;
+            let owner = response.hrefs("owner").next().and_then(|owner| url.join(owner).ok());
+            if let Some(status) = response.failure() {
+                self.fail(url, format!("the server answers {status}"));
+            } else if response.is("shared")
+                || response.is("directory")
+                || owner.is_some_and(|owner| path_of(&owner) != path_of(&principal.url))
+            {
+                self.source
+                    .warnings
+                    .push(format!("left out: {url} is not the user's own. Give its URL to copy it"));
+            } else {
+                self.add(kind, resource).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a collection, with the list of its objects.
+    async fn add(
+        &mut self,
+        kind: CollectionKindView,
+        Resource { url, response }: Resource,
+    ) -> anyhow::Result<()> {
+        let own_path = path_of(&url);
+        let mut parts = Vec::new();
+        let mut problem = None;
+        let mut take = |Resource { url, response }: Resource| {
+            if path_of(&url) == own_path {
+                // A server that cuts the list off says so with 507.
+                problem = response.failure().map(|status| format!("the list is incomplete: {status}"));
+            } else if !response.is("collection") {
+                parts.push(Part {
+                    name: url.to_string(),
+                    place: Place::Resource(self.connection.clone(), url),
+                });
+            }
+            Ok(())
+        };
+        match self
+            .propfind(&url, (1, "<d:resourcetype/><d:getetag/>"), DAV_IMPORT_LIST_OCTETS, &mut take)
+            .await
+        {
+            Ok(None) => {}
+            Ok(Some(status)) => problem = Some(format!("the server answers {status}")),
+            Err(error) if error.is::<LoginRefused>() => return Err(error),
+            Err(error) => problem = Some(format!("{error:#}")),
+        }
+        if let Some(problem) = problem {
+            self.fail(&url, problem);
+        }
+        let text = |name: &str| response.property(name).and_then(Node::text).map(str::to_owned);
+        let components = match response.property("supported-calendar-component-set") {
+            Some(set) => set.children.iter().map(|child| child.label.as_str()).collect(),
+            // Without the property, a calendar accepts all (RFC 4791 §5.2.3).
+            None => vec!["VEVENT", "VTODO", "VJOURNAL"],
+        };
+        let settings = NewCollectionView {
+            kind,
+            name: own_path.rsplit('/').next().map(str::to_owned),
+            title: text("displayname"),
+            description: text("calendar-description").or_else(|| text("addressbook-description")),
+            color: text("calendar-color"),
+            time_zone: text("calendar-timezone"),
+            components: components.into_iter().filter_map(component).collect(),
+            is_default: false,
+            is_transparent: response
+                .property("schedule-calendar-transp")
+                .is_some_and(|it| it.child("transparent").is_some()),
+        };
+        self.source.collections.push(SourceCollection { settings, parts });
+        Ok(())
+    }
+
+    fn fail(&mut self, url: &Url, reason: String) {
+        self.source.failures.push(Unreadable { name: url.to_string(), reason });
+    }
+}
+
+fn kind_of(response: &Node) -> Option<CollectionKindView> {
+    [("calendar", Calendar), ("addressbook", AddressBook)]
+        .into_iter()
+        .find(|it| response.is(it.0))
+        .map(|it| it.1)
+}
+
+/// Returns a path in a form that does not depend on how the server spells it.
+fn path_of(url: &Url) -> String {
+    percent_decode_str(url.path().trim_end_matches('/')).decode_utf8_lossy().into_owned()
+}
