@@ -77,6 +77,12 @@ check("POST", "/accounts/{address}/import/lookup", 200, {"ids": ["0" * 32]}, add
 check("POST", "/accounts/{address}/import/files", 200, address=ann)
 check("POST", "/accounts/{address}/app-passwords", 201, {"name": "Phone"}, address=ann)
 check("POST", "/accounts/{address}/deleted/{mailbox}/restore", 200, {"since": 0}, address=ann, mailbox="1")
+check("POST", "/accounts/{address}/collections", 200, {"title": "Work"}, address=ann)
+calendar = json.loads(call("GET", f"/accounts/{ann}/collections")[2])["items"][0]["id"]
+check("PUT", "/accounts/{address}/collections/{id}/shares", 200, {"with": bob, "level": "read"}, address=ann, id=calendar)
+check("POST", "/accounts/{address}/collections/{id}/import", 200, address=ann, id=calendar)
+check("POST", "/accounts/{address}/collections/{id}/restore", 404, address=ann, id=calendar)
+check("POST", "/accounts/{address}/deleted-objects/{id}/restore", 404, address=ann, id="1")
 check("POST", "/domains/{name}/spam/learn", 200, name="example.test")
 check("POST", "/accounts/{address}/spam/learn", 200, address=ann)
 check("POST", "/accounts/{address}/spam/explain", 200, {"message_base64": "SGVsbG8u"}, address=ann)

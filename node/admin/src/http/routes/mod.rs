@@ -5,6 +5,7 @@
 
 mod accounts;
 mod addresses;
+mod collections;
 mod delivery;
 mod domains;
 mod logins;

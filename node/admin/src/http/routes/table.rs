@@ -95,6 +95,7 @@ pub(in crate::http) fn sections() -> Vec<Section> {
         mail::messages(),
         mail::whole_accounts(),
         mail::deleted_mail(),
+        super::collections::collections(),
         withheld::recalls(),
         withheld::quarantine(),
         mail::search_index(),

@@ -108,7 +108,8 @@ fn only_imports_reserve_their_own_body() {
     let routes = routes::table().into_iter().filter(|route| route.body == BodyKind::Messages);
     let paths: Vec<&str> = routes.map(|route| route.path).collect();
     let messages = "/accounts/{address}/mailboxes/{mailbox}/messages";
-    assert_eq!(paths, ["/imports", messages, "/accounts/{address}/import/files"]);
+    let objects = "/accounts/{address}/collections/{id}/import";
+    assert_eq!(paths, ["/imports", messages, "/accounts/{address}/import/files", objects]);
 }
 
 #[tokio::test]

@@ -123,6 +123,8 @@ const OWN: &[&str] = &[
     "POST /accounts/{address}/spam/learn",
     "POST /accounts/{address}/spam/explain",
     "POST /accounts/{address}/import/files",
+    "POST /accounts/{address}/collections",
+    "POST /accounts/{address}/collections/{id}/import",
     "GET /accounts/{address}/senders",
     "PATCH /accounts/{address}/senders",
     "GET /trace",
@@ -160,6 +162,12 @@ const PRIVATE: &[&str] = &[
     "GET /accounts/{address}/deleted/{mailbox}",
     "GET /accounts/{address}/deleted/{mailbox}/messages",
     "POST /accounts/{address}/deleted/{mailbox}/restore",
+    "GET /accounts/{address}/collections",
+    "PUT /accounts/{address}/collections/{id}/shares",
+    "POST /accounts/{address}/collections/{id}/restore",
+    "GET /accounts/{address}/collections/{id}/export",
+    "GET /accounts/{address}/deleted-objects",
+    "POST /accounts/{address}/deleted-objects/{id}/restore",
 ];
 
 /// Additional routes that administrators of a domain may use for that domain.

@@ -3,6 +3,7 @@
 
 import { absence, forwarding } from '../account/absence.js';
 import { addresses } from '../account/addresses.js';
+import { calendars } from '../account/calendars.js';
 import { deletedAccount, findDeleted, handOverButton } from '../account/leaver.js';
 import { identity, loginNetworks, passwords } from '../account/logins.js';
 import { ownPassword } from '../account/own_password.js';
@@ -88,6 +89,7 @@ function sections(subject) {
     !shared && shares,
     mayChange && { name: 'filters', title: t('Filters'), show: () => filters(subject) },
     { name: 'senders', title: t('Senders'), show: spam },
+    mayOpenMail && { name: 'calendars', title: t('Calendars'), show: () => calendars(address, isOwn) },
     { name: 'addresses', title: t('Addresses'), show: () => addresses(address, mayChange) },
     (mayChange || session.role.server) && { name: 'storage', title: t('Stored mail'), show: () => storedMail(subject) },
     mayChange && { name: 'transfer', title: t('Import and export'), show: () => transfer(address, session) },

@@ -3,6 +3,7 @@
 
 import { absence, forwarding, noteState } from '../account/absence.js';
 import { addresses } from '../account/addresses.js';
+import { calendars } from '../account/calendars.js';
 import { ownPassword } from '../account/own_password.js';
 import { firstPage, ownQuarantine, quarantineHint } from '../account/quarantine.js';
 import { recoveryAddress } from '../account/recovery.js';
@@ -52,6 +53,7 @@ export async function show({ session }) {
       { name: 'forwarding', title: t('Forwarding'), show: async () => forwarding(account, await filterOf(address)) },
       { name: 'senders', title: t('Senders'), show: async () => [senders(address), await spamFilter(address, true, true)] },
       { name: 'sharing', title: t('Sharing'), show: () => sharing(account, true) },
+      { name: 'calendars', title: t('Calendars'), show: () => calendars(address, true) },
       { name: 'addresses', title: t('Addresses'), show: () => addresses(address, true) },
       { name: 'transfer', title: t('Import and export'), show: () => transfer(address, session) },
       { name: 'deleted', title: t('Deleted mail'), show: () => deletedMail(address) },
