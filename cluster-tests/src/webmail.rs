@@ -19,7 +19,7 @@ pub(crate) const ROUNDCUBE: &str = "/usr/share/roundcube";
 #[derive(Debug)]
 pub struct WebProgram {
     _program: Background,
-    _folder: TempDir,
+    folder: TempDir,
     port: u16,
 }
 
@@ -56,7 +56,12 @@ impl WebProgram {
     fn start(mut command: Command, folder: TempDir, port: u16) -> Self {
         let program = Background::start(&mut command, folder.path());
         wait_for("the web server", || TcpStream::connect((Ipv4Addr::LOCALHOST, port)).ok());
-        Self { _program: program, _folder: folder, port }
+        Self { _program: program, folder, port }
+    }
+
+    /// Returns the folder with the program's data.
+    pub fn folder(&self) -> &Path {
+        self.folder.path()
     }
 
     /// Returns the program's URL.

@@ -110,6 +110,7 @@ async fn run_on_server(commands: ApiCommands, config: Config, command: Command) 
         Command::Account(command) => commands.account(&config, command).await,
         Command::Alias(command) => commands.alias(command).await,
         Command::Group(command) => commands.group(command).await,
+        Command::Calendar(command) => commands.calendar(command).await,
         Command::Import(command) => must_finish(commands.import_mail(command).await),
         Command::Apply(arguments) if arguments.dry_run => commands.apply(arguments).await,
         Command::Apply(arguments) => must_finish(commands.apply(arguments).await),

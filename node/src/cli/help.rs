@@ -11,7 +11,21 @@ use super::output::Output;
 
 /// The headings with their commands, those of every day first.
 const HEADINGS: [(&str, &[&str]); 6] = [
-    ("Every day", &["account", "alias", "group", "trace", "quarantine", "queue", "recall", "spam", "doctor"]),
+    (
+        "Every day",
+        &[
+            "account",
+            "alias",
+            "group",
+            "calendar",
+            "trace",
+            "quarantine",
+            "queue",
+            "recall",
+            "spam",
+            "doctor",
+        ],
+    ),
     (
         "Getting started",
         &["setup", "demo", "serve", "check", "domain", "settings", "import", "apply", "sync"],

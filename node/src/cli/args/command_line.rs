@@ -11,6 +11,7 @@ use super::apply::ApplyArgs;
 use super::audit::AuditArgs;
 use super::backup::BackupCommand;
 use super::bodies::BodiesCommand;
+use super::calendar::CalendarCommand;
 use super::cluster::ClusterCommand;
 use super::doctor::DoctorArgs;
 use super::domain::DomainCommand;
@@ -105,12 +106,15 @@ pub enum Command {
     /// Manage groups and mailing lists
     #[command(subcommand)]
     Group(GroupCommand),
+    /// List, share and restore calendars and address books
+    #[command(subcommand)]
+    Calendar(CalendarCommand),
     /// Create and change domains, accounts, aliases and groups to match the given files
     Apply(ApplyArgs),
-    /// Copy existing mail into an account. A repeated run copies only new messages
+    /// Copy existing mail, calendars and contacts into an account. A repeated run copies only what is new
     #[command(subcommand)]
     Import(ImportCommand),
-    /// Write all mail of an account into a Maildir. A repeated run adds only new messages
+    /// Write the mail of an account into a Maildir, with its calendars and contacts. A repeated run adds only new messages
     Export {
         /// Address of the account
         #[arg(required_unless_present = "directory")]

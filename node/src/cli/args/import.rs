@@ -44,9 +44,30 @@ pub enum ImportCommand {
         #[command(flatten)]
         server: ImapServerArgs,
     },
+    /// Copy calendars and contacts from .ics and .vcf files, also those of Google Takeout, Radicale and
+    /// `sterna export`
+    #[command(visible_alias = "contacts")]
+    Calendars {
+        /// The account and what to copy.
+        #[command(flatten)]
+        what: CollectionImportArgs,
+        /// File, folder, or archive (ZIP, tar, gzip, Zstandard)
+        path: PathBuf,
+    },
+    /// Copy the calendars and contacts of an account of any CalDAV or CardDAV server
+    Dav {
+        /// The account and what to copy.
+        #[command(flatten)]
+        what: CollectionImportArgs,
+        /// Host name or URL of the server, or the URL of one calendar or address book
+        url: String,
+        /// The login there.
+        #[command(flatten)]
+        login: OtherLoginArgs,
+    },
     /// Copy domains, accounts, aliases, lists, rules, public folders and all mail from a backup of hMailServer
     Hmailserver(HmailserverArgs),
-    /// Forget what an account has imported, so that the next import also copies what was deleted since
+    /// Forget what mail an account has imported, so that the next import also copies what was deleted since
     Forget {
         /// Address of the account
         account: Address,
@@ -85,11 +106,28 @@ pub struct ImportArgs {
     pub dry_run: bool,
 }
 
-/// An IMAP server and the login for it. If no option supplies the password, the command prompts for it.
+/// An IMAP server and the login for it.
 #[derive(Debug, Args)]
 pub struct ImapServerArgs {
     /// Host name of the server
     pub host: String,
+    /// The login there.
+    #[command(flatten)]
+    pub login: OtherLoginArgs,
+    /// How the connection is encrypted
+    #[arg(long, value_enum, default_value = "tls")]
+    pub security: Security,
+    /// Port. Default: 993 with --security tls, otherwise 143
+    #[arg(long)]
+    pub port: Option<u16>,
+    /// Wait as long as the server throttles or is unreachable, for example at Gmail's daily limit
+    #[arg(long)]
+    pub keep_trying: bool,
+}
+
+/// The login at another server. If no option supplies the password, the command prompts for it.
+#[derive(Debug, Args)]
+pub struct OtherLoginArgs {
     /// Login name. Default: the address of the account
     #[arg(long)]
     pub login: Option<String>,
@@ -103,19 +141,29 @@ pub struct ImapServerArgs {
     /// connection
     #[arg(long, value_name = "FILE", conflicts_with_all = ["password_file", "password_stdin"])]
     pub oauth_file: Option<PathBuf>,
-    /// How the connection is encrypted
-    #[arg(long, value_enum, default_value = "tls")]
-    pub security: Security,
-    /// Port. Default: 993 with --security tls, otherwise 143
-    #[arg(long)]
-    pub port: Option<u16>,
     /// PEM file with a CA certificate to trust, besides those of the system
     #[arg(long, value_name = "FILE")]
     pub authority: Option<PathBuf>,
     /// Accept any certificate, even if it has expired or is for another name
     #[arg(long)]
     pub any_certificate: bool,
-    /// Wait as long as the server throttles or is unreachable, for example at Gmail's daily limit
+}
+
+/// The account that receives calendars and contacts, and what is copied.
+#[derive(Debug, Args)]
+pub struct CollectionImportArgs {
+    /// Account that receives the calendars and contacts
+    pub account: Address,
+    /// Put all events and tasks into the calendar with this title, and all contacts into such an address book
+    #[arg(long, value_name = "TITLE")]
+    pub into: Option<String>,
+    /// Leave out this calendar or address book; can be repeated. Write the title as --dry-run shows it
+    #[arg(long, value_name = "TITLE")]
+    pub exclude: Vec<String>,
+    /// Also copy what was changed or deleted in Sterna, and overwrite those changes
     #[arg(long)]
-    pub keep_trying: bool,
+    pub replace: bool,
+    /// Show the calendars and address books with the number of their objects, without copying anything
+    #[arg(long)]
+    pub dry_run: bool,
 }

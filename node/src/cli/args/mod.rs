@@ -10,6 +10,7 @@ mod apply;
 mod audit;
 mod backup;
 mod bodies;
+mod calendar;
 mod cluster;
 mod command_line;
 mod doctor;
@@ -44,6 +45,7 @@ pub use apply::ApplyArgs;
 pub use audit::AuditArgs;
 pub use backup::{BackupCommand, BackupRestoreArgs};
 pub use bodies::BodiesCommand;
+pub use calendar::{CalendarCommand, CalendarUndeleteArgs};
 pub use cluster::{ClusterCommand, KeyCommand, TokenSource};
 pub use command_line::{CheckArgs, Cli, Command, GlobalOptions};
 pub use doctor::DoctorArgs;
@@ -52,7 +54,9 @@ pub use domain::{
 };
 pub use flags::switch;
 pub use group::{GroupChanges, GroupCommand, MemberArgs};
-pub use import::{HmailserverArgs, ImapServerArgs, ImportArgs, ImportCommand};
+pub use import::{
+    CollectionImportArgs, HmailserverArgs, ImapServerArgs, ImportArgs, ImportCommand, OtherLoginArgs,
+};
 pub use list_file::ListFileArgs;
 pub use migrate::MigrateArgs;
 pub use moving::MoveCommand;

@@ -1,25 +1,31 @@
-//! `sterna import`: copies mail from a Maildir, from mbox files or from an IMAP server.
+//! `sterna import`: copies mail, calendars and contacts from files or from another server.
+
+use std::path::Path;
 
 use sterna_node_api::client::requests;
+use sterna_node_import::collections::{DavServer, files, server};
 use sterna_node_import::imap::{ImapServer, ImapSource, LoginProof, Security};
 use sterna_node_import::maildir::Maildir;
 use sterna_node_import::mbox::Mbox;
 use sterna_storage_types::Address;
 
 use crate::cli::api_commands::ApiCommands;
-use crate::cli::args::{ImapServerArgs, ImportArgs, ImportCommand};
-use crate::cli::mail_import::{ImportOptions, message_limit, run};
+use crate::cli::args::{ImapServerArgs, ImportArgs, ImportCommand, OtherLoginArgs};
+use crate::cli::mail_import::{ImportOptions, copy_collections, message_limit, run};
 use crate::cli::password;
 
 impl ApiCommands {
     pub(in crate::cli) async fn import_mail(&self, command: ImportCommand) -> anyhow::Result<()> {
         match command {
             ImportCommand::Maildir { what, path } => {
-                run(&self.client, &self.output, &mut Maildir::open(&path)?, &options(what)).await
+                let mut source = Maildir::open(&path)?;
+                self.mention_collections(&path)?;
+                run(&self.client, &self.output, &mut source, &options(what)).await
             }
             ImportCommand::Mbox { what, path, quoting, into } => {
                 let limit_octets = message_limit(&self.client, &what.account).await?;
                 let mut source = Mbox::open(&path, quoting, limit_octets, into.is_none())?;
+                self.mention_collections(source.unpacked_path().unwrap_or(&path))?;
                 run(&self.client, &self.output, &mut source, &ImportOptions { into, ..options(what) }).await
             }
             ImportCommand::Imap { what, server } => {
@@ -28,6 +34,20 @@ impl ApiCommands {
                 let mut source = ImapSource::connect(server, limit_octets).await?;
                 run(&self.client, &self.output, &mut source, &options(what)).await
             }
+            ImportCommand::Calendars { what, path } => {
+                // This request is not retried, so that a wrong address or token is reported at once.
+                self.client.send(&requests::import_target(&what.account)).await?;
+                copy_collections(&self.client, &self.output, files::open(&path)?, &what).await
+            }
+            ImportCommand::Dav { what, url, login } => {
+                self.client.send(&requests::import_target(&what.account)).await?;
+                let proof = proof(&login)?;
+                let OtherLoginArgs { login, authority, any_certificate, .. } = login;
+                let login = login.unwrap_or_else(|| what.account.to_string());
+                let source =
+                    server::open(DavServer { url, login, proof, authority, any_certificate }).await?;
+                copy_collections(&self.client, &self.output, source, &what).await
+            }
             ImportCommand::Hmailserver(arguments) => self.import_hmailserver(arguments).await,
             ImportCommand::Forget { account } => {
                 let result = self.client.send(&requests::forget_imports(&account)).await?;
@@ -35,6 +55,25 @@ impl ApiCommands {
             }
         }
     }
+
+    fn mention_collections(&self, folder: &Path) -> std::io::Result<()> {
+        match files::are_below(folder) {
+            true => self
+                .output
+                .warn("there are also calendars or contacts: copy them with `sterna import calendars`"),
+            false => Ok(()),
+        }
+    }
+}
+
+fn proof(given: &OtherLoginArgs) -> anyhow::Result<LoginProof> {
+    Ok(match &given.oauth_file {
+        Some(file) => LoginProof::TokenFile(file.clone()),
+        None => LoginProof::Password(password::of_other_server(
+            given.password_file.as_deref(),
+            given.password_stdin,
+        )?),
+    })
 }
 
 fn options(what: ImportArgs) -> ImportOptions {
@@ -45,19 +84,13 @@ fn options(what: ImportArgs) -> ImportOptions {
 fn imap_server(given: ImapServerArgs, account: &Address) -> anyhow::Result<ImapServer> {
     let port = if given.security == Security::Tls { 993 } else { 143 };
     Ok(ImapServer {
-        login: given.login.unwrap_or_else(|| account.to_string()),
-        proof: match given.oauth_file {
-            Some(file) => LoginProof::TokenFile(file),
-            None => LoginProof::Password(password::of_other_server(
-                given.password_file.as_deref(),
-                given.password_stdin,
-            )?),
-        },
+        proof: proof(&given.login)?,
+        login: given.login.login.unwrap_or_else(|| account.to_string()),
         host: given.host,
         port: given.port.unwrap_or(port),
         security: given.security,
-        authority: given.authority,
-        any_certificate: given.any_certificate,
+        authority: given.login.authority,
+        any_certificate: given.login.any_certificate,
         keeps_trying: given.keep_trying,
         guard: None,
     })

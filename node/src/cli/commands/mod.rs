@@ -7,6 +7,7 @@ mod app_passwords;
 pub(in crate::cli) mod audit;
 pub(in crate::cli) mod backup;
 pub(in crate::cli) mod bodies;
+mod calendar;
 pub(in crate::cli) mod check;
 pub(in crate::cli) mod cluster;
 mod deleted;

@@ -173,11 +173,13 @@ impl MaildirFolder {
 }
 
 fn create_folder(path: &Path) -> anyhow::Result<()> {
-    for part in ["cur", "new", "tmp"] {
-        let created = DirBuilder::new().recursive(true).mode(0o700).create(path.join(part));
-        created.with_context(|| format!("creating {}", path.display()))?;
-    }
-    Ok(())
+    ["cur", "new", "tmp"].iter().try_for_each(|part| create_private(&path.join(part)))
+}
+
+/// Creates a folder that only its owner can read.
+pub(super) fn create_private(path: &Path) -> anyhow::Result<()> {
+    let created = DirBuilder::new().recursive(true).mode(0o700).create(path);
+    created.with_context(|| format!("creating {}", path.display()))
 }
 
 /// Parses `dovecot-keywords`. An unused number gets an empty string.

@@ -2,8 +2,9 @@
 //! all accounts, but reads the bucket of message bodies directly and needs no metadata.
 //!
 //! Reading order: `message_stream` (what the server sends), `folder_name`, `maildir_folder` (a folder on
-//! disk), `run`, `recovery`.
+//! disk), `collections` (calendars and address books), `run`, `recovery`.
 
+mod collections;
 mod folder_name;
 mod maildir_folder;
 

@@ -12,8 +12,8 @@ use sterna_node_api::client::{Client, Request, requests};
 use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::Address;
 
-use super::folder_name;
 use super::maildir_folder::{MaildirFolder, replace};
+use super::{collections, folder_name};
 use crate::cli::output::Output;
 use crate::cli::progress_bar::Bar;
 
@@ -25,9 +25,13 @@ struct Totals {
     /// The mailbox, UID and error of each message that could not be exported. The UID is null if the
     /// export of a whole mailbox failed.
     failed: Vec<Value>,
+    /// Calendars and address books that were written.
+    collections: u64,
+    /// The title and the error of each one that was not.
+    failed_collections: Vec<Value>,
 }
 
-/// Writes all mail of the account into a Maildir. With `with_deleted`, also writes the deleted mail that is
+/// Writes all mail, calendars and contacts of the account into a Maildir. With `with_deleted`, also writes the deleted mail that is
 /// still retained.
 pub(in crate::cli) async fn run(
     client: &Client,
@@ -54,6 +58,16 @@ pub(in crate::cli) async fn run(
     }
     export.bar.finish()?;
     add_subscriptions(root, &mailboxes)?;
+    for collection in collections::list(client, account).await? {
+        match collections::write(client, account, &collection, root).await {
+            Ok(()) => export.totals.collections += 1,
+            Err(error) => {
+                let reason = format!("{error:#}");
+                output.warn(format!("not exported: {}: {reason}", collection.title))?;
+                export.totals.failed_collections.push(json!({ "title": collection.title, "reason": reason }));
+            }
+        }
+    }
     export.totals.print(output)
 }
 
@@ -147,16 +161,25 @@ fn add_subscriptions(root: &Path, mailboxes: &[MailboxView]) -> anyhow::Result<(
 
 impl Totals {
     fn print(&self, output: &Output) -> anyhow::Result<()> {
-        let Self { exported, existed, failed } = self;
+        let Self { exported, existed, failed, collections, failed_collections } = self;
         let count = failed.len();
         output.say(format!(
             "Messages exported: {exported}; exported before: {existed}; not exported: {count}."
         ))?;
+        let mut result = json!({ "exported": exported, "existed": existed, "failed": failed });
+        if *collections > 0 || !failed_collections.is_empty() {
+            let count = failed_collections.len();
+            output.say(format!(
+                "Calendars and address books exported: {collections}; not exported: {count}."
+            ))?;
+            result["collections"] = json!({ "exported": collections, "failed": failed_collections });
+        }
         if output.json {
-            output.value(&json!({ "exported": exported, "existed": existed, "failed": failed }))?;
+            output.value(&result)?;
         }
         match count {
-            0 => Ok(()),
+            0 if failed_collections.is_empty() => Ok(()),
+            0 => bail!("some calendars or address books were not exported"),
             _ => bail!("some messages were not exported"),
         }
     }

@@ -84,7 +84,7 @@ pub(in crate::cli) async fn message_limit(client: &Client, account: &Address) ->
 }
 
 /// Retries a request for about two minutes while the server is unavailable.
-async fn persist<T: DeserializeOwned>(client: &Client, request: &Request<T>) -> anyhow::Result<T> {
+pub(super) async fn persist<T: DeserializeOwned>(client: &Client, request: &Request<T>) -> anyhow::Result<T> {
     let mut wait = IMPORT_FIRST_BACKOFF;
     loop {
         match client.send(request).await {

@@ -1,0 +1,135 @@
+//! `sterna calendar`: lists, shares and restores calendars and address books.
+
+use anyhow::bail;
+use serde_json::json;
+use sterna_node_api::client::{Refusal, requests};
+use sterna_node_api::{
+    CollectionShareChange, CollectionView, DeletedObjectView, NewCollectionView, ShareLevel, field,
+};
+use sterna_storage_types::{Address, Timestamp};
+
+use crate::cli::api_commands::ApiCommands;
+use crate::cli::args::{CalendarCommand, CalendarUndeleteArgs};
+use crate::cli::output::{ApiColumn, shown};
+
+const COLLECTION_COLUMNS: &[ApiColumn<CollectionView>] = &[
+    ("ID", |item| shown!(item, id)),
+    ("KIND", |item| shown!(item, kind)),
+    ("TITLE", |item| shown!(item, title)),
+    ("OBJECTS", |item| shown!(item, objects)),
+    ("SIZE", |item| shown!(item, size_octets)),
+    ("CHANGED", |item| shown!(item, at)),
+    ("SHARED WITH", |item| {
+        let shares = field!(item, shares).items().into_iter();
+        let shares = shares.map(|share| format!("{} ({})", shown!(share, with), shown!(share, level)));
+        shares.reduce(|all, share| format!("{all}, {share}")).unwrap_or_else(|| "-".to_owned())
+    }),
+];
+
+const OBJECT_COLUMNS: &[ApiColumn<DeletedObjectView>] = &[
+    ("ID", |item| shown!(item, id)),
+    ("WHEN", |item| shown!(item, at)),
+    ("OVERWRITTEN", |item| shown!(item, is_overwritten)),
+    ("COLLECTION", |item| shown!(item, collection)),
+    ("TITLE", |item| shown!(item, title)),
+];
+
+impl ApiCommands {
+    pub(in crate::cli) async fn calendar(&self, command: CalendarCommand) -> anyhow::Result<()> {
+        match command {
+            CalendarCommand::List { address, deleted } => {
+                self.show_all(&requests::collections(&address, deleted), COLLECTION_COLUMNS).await
+            }
+            CalendarCommand::Share { address, collection, with, level } => {
+                let change = CollectionShareChange { with, level: level.into() };
+                self.share_collection(&address, collection, change).await
+            }
+            CalendarCommand::Deleted { address } => {
+                self.show_all(&requests::deleted_objects(&address), OBJECT_COLUMNS).await
+            }
+            CalendarCommand::Undelete {
+                address,
+                what: CalendarUndeleteArgs { collection: Some(name), .. },
+            } => {
+                let id = self.find_collection(&address, &name, true).await?;
+                let restored = self.client.send(&requests::restore_collection(&address, &id)).await?;
+                self.changed(
+                    &format!("{} is restored, without its shares.", shown!(restored, title)),
+                    &restored,
+                )
+            }
+            CalendarCommand::Undelete { address, what } => {
+                self.undelete_objects(&address, what.id, what.since.map(|moment| moment.0)).await
+            }
+        }
+    }
+
+    /// Returns the id of the one collection that has this title, name or id.
+    async fn find_collection(
+        &self,
+        address: &Address,
+        name: &str,
+        is_deleted: bool,
+    ) -> anyhow::Result<String> {
+        let mut found = self.client.list(&requests::collections(address, is_deleted)).await?;
+        found.retain(|item| {
+            let names = [field!(item, id), field!(item, name), field!(item, title)];
+            names.iter().any(|known| known.text().to_lowercase() == name.to_lowercase())
+        });
+        let list = format!("`sterna calendar list {address}{}`", if is_deleted { " --deleted" } else { "" });
+        match &found[..] {
+            [only] => Ok(field!(only, id).text()),
+            [] => bail!("no calendar or address book is called {name}: see {list}"),
+            _ => bail!("several are called {name}: give the id that {list} shows"),
+        }
+    }
+
+    async fn share_collection(
+        &self,
+        address: &Address,
+        name: Option<String>,
+        change: CollectionShareChange,
+    ) -> anyhow::Result<()> {
+        let id = match name {
+            Some(name) => self.find_collection(address, &name, false).await?,
+            None => {
+                let default = requests::create_collection(address, &NewCollectionView::default());
+                field!(self.client.send(&default).await?, id).text()
+            }
+        };
+        let shared = self.client.send(&requests::share_collection(address, &id, &change)).await?;
+        let state = if change.level == ShareLevel::None { "no longer shared" } else { "shared" };
+        self.changed(
+            &format!("{} of {address} is {state} with {}.", shown!(shared, title), change.with),
+            &shared,
+        )
+    }
+
+    /// Restores the versions with these ids, or else what was deleted since a time.
+    async fn undelete_objects(
+        &self,
+        address: &Address,
+        mut ids: Vec<u64>,
+        since: Option<Timestamp>,
+    ) -> anyhow::Result<()> {
+        if let Some(since) = since {
+            // The newest come first, so of an object that was deleted twice, the last version returns.
+            for item in self.client.list(&requests::deleted_objects(address)).await? {
+                let item = item.parse()?;
+                ids.extend((item.at >= since && !item.is_overwritten).then_some(item.id));
+            }
+        }
+        let mut restored = 0;
+        for id in ids {
+            match self.client.send(&requests::restore_object(address, id)).await {
+                Err(error) if since.is_some() && Refusal::is(&error, "exists") => {}
+                Err(error) => return Err(error.context(format!("restoring {id}, after {restored} others"))),
+                Ok(_) => restored += 1,
+            }
+        }
+        self.changed(
+            &format!("Events, tasks and contacts restored: {restored}."),
+            &json!({ "restored": restored }),
+        )
+    }
+}
