@@ -337,23 +337,35 @@ async fn room_checks_each_occurrence_and_move() {
     assert_eq!(office.parameter(bob, "s", "room", "PARTSTAT").await, "ACCEPTED");
 }
 
-#[tokio::test]
+#[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn room_accepts_one_of_concurrent_bookings() {
+    let office = Arc::new(Office::new().await);
+    let room = office.room().await;
+    for day in 10..15 {
+        let start = Arc::new(tokio::sync::Barrier::new(4));
+        let book = |number| {
+            let office = office.clone();
+            let start = start.clone();
+            tokio::spawn(async move {
+                let uid = format!("{day}-{number}");
+                // A long series takes a while to check.
+                let request = meeting(&uid, "ann", &["room"], "RRULE:FREQ=MONTHLY;COUNT=50\n");
+                start.wait().await;
+                office.by_mail(room, "ann", "REQUEST", &request.replace("0301T", &format!("03{day}T"))).await;
+                office.parameter(room, &uid, "room", "PARTSTAT").await
+            })
+        };
+        let mut answers = futures::future::try_join_all([0, 1, 2, 3].map(book)).await.unwrap();
+        answers.sort();
+        assert_eq!(answers, ["ACCEPTED", "DECLINED", "DECLINED", "DECLINED"], "day {day}");
+    }
+}
+
+#[tokio::test]
+async fn only_permitted_colleagues_book_room() {
     let office = Office::new().await;
     let Fixture { ann, bob, .. } = office.fixture;
     let room = office.room().await;
-    let first = meeting("m", "ann", &["room"], "");
-    let second = meeting("n", "bob", &["room"], "");
-    tokio::join!(
-        office.by_mail(room, "ann", "REQUEST", &first),
-        office.by_mail(room, "bob", "REQUEST", &second)
-    );
-    let mut answers = [
-        office.parameter(room, "m", "room", "PARTSTAT").await,
-        office.parameter(room, "n", "room", "PARTSTAT").await,
-    ];
-    answers.sort();
-    assert_eq!(answers, ["ACCEPTED", "DECLINED"]);
     let foreign = meeting("o", "eve@b.example", &["room"], "");
     assert_eq!(office.by_mail(room, "eve@b.example", "REQUEST", &foreign).await, Verdict::NotBookable);
     office.update(room, |room| room.hidden = true).await;
