@@ -8,7 +8,7 @@ use std::path::Path;
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::dav_client::{DavClient, card, document, event};
-use sterna_cluster_tests::host::free_port;
+use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::programs::{Run, run, run_with};
 use sterna_cluster_tests::server::{Options, PASSWORD, TestServer};
 use sterna_cluster_tests::webmail::WebProgram;
@@ -72,6 +72,9 @@ fn fill(server: &TestServer) {
 #[test]
 fn takeout_is_imported_once_without_invitations() {
     let server = TestServer::start(&["ann", "bob"]);
+    let [ann, bob] = [ANN, BOB].map(|address| DavClient::new(&server, address));
+    // Only an account that has used calendars gets invitations here.
+    assert!(bob.list(&bob.calendars("calendar/")).is_empty());
     let folder = tempfile::tempdir().expect("a folder");
     let path = folder.path().join("takeout-001.zip");
     let named = |name: &str, text: String| {
@@ -109,10 +112,10 @@ fn takeout_is_imported_once_without_invitations() {
     assert_eq!(counts(&import_files(&server, ANN, &path)), [0, 0, 4, 1]);
     assert_eq!(outline(&server, ANN), ["Calendar 1", "Club 1", "Contacts 1", "Tasks 0"]);
     // An account's messages leave in order, so those of the import would come before this one.
-    let [ann, bob] = [ANN, BOB].map(|address| DavClient::new(&server, address));
     let later = format!("{LUNCH}\nORGANIZER:mailto:{ANN}\nATTENDEE:mailto:{BOB}");
     ann.put(&ann.calendars("calendar/later.ics"), &event("later", &later)).expect(201);
-    let invited = bob.objects(&bob.calendars("calendar/"));
+    let invited =
+        wait_for("the invitation", || Some(bob.objects(&bob.calendars("calendar/"))).filter(|all| !all.is_empty()));
     assert!(invited.iter().all(|(_, text)| text.contains("UID:later")), "{invited:?}");
     let token = ApiCaller::token(&server);
     assert_eq!(token.get("/queue")["items"], json!([]));
@@ -246,6 +249,7 @@ fn faulty_answer(request: &str, port: u16) -> (String, String) {
         "/moved/" => ("301 Moved\r\nLocation: /book/".into(), String::new()),
         "/loop/" => ("302 Found\r\nLocation: /loop/".into(), String::new()),
         "/away/" => (format!("302 Found\r\nLocation: http://localhost:{port}/book/"), String::new()),
+        "/other/" => (format!("302 Found\r\nLocation: https://localhost:{port}/book/"), String::new()),
         _ => ("500 Error".into(), String::new()),
     }
 }
@@ -280,4 +284,6 @@ fn faults_of_dav_server_are_named() {
     }
     assert!(copy("/loop/").stderr.contains("redirects too often"));
     assert!(copy("/away/").stderr.contains("not encrypted"));
+    let other = copy("/other/").stderr;
+    assert!(other.contains(&format!("https://localhost:{port}/book/, which is outside 127.0.0.1")), "{other}");
 }

@@ -53,10 +53,12 @@ pub(crate) fn people(organizer: &str, attendee: &str) -> String {
 /// Lets ann invite bob, and waits until he has the invitation.
 #[track_caller]
 pub(crate) fn invite(node: &TestServer, uid: &str) {
-    let ann = DavClient::new(node, "ann");
+    let [ann, bob] = ["ann", "bob"].map(|name| DavClient::new(node, name));
+    // Without `public.dav`, only an account that has used calendars gets invitations.
+    wait_for("bob's calendar", || query(&bob, &bob.calendars("calendar/")));
     let meeting = event(uid, &format!("DTSTART:20980104T090000Z\nDURATION:PT1H\n{}", people("ann", "bob")));
     ann.put(&ann.calendars(&format!("calendar/{uid}.ics")), &meeting).expect(201);
-    wait_for("the invitation", || find(&DavClient::new(node, "bob"), uid));
+    wait_for("the invitation", || find(&bob, uid));
 }
 
 /// Lets bob accept an invitation, and waits until ann has his answer.

@@ -123,12 +123,22 @@ impl Connection {
         }
     }
 
-    async fn send(&self, url: &Url, propfind: Option<(u8, &str)>) -> anyhow::Result<Response> {
-        // Providers lead to other hosts (RFC 6764 §5). The password follows only with TLS.
+    /// Fails unless the credential may go to a URL. Providers lead to other hosts (RFC 6764 §5).
+    pub(super) fn check_target(&self, url: &Url) -> anyhow::Result<()> {
         ensure!(
             url.scheme() == "https" || url.origin() == self.start.origin(),
             "the server leads to {url}, which is not encrypted: give that URL if you trust the network"
         );
+        ensure!(
+            is_within(url, &self.start),
+            "the server leads to {url}, which is outside {}: give that URL if it may get the password",
+            self.start.host_str().unwrap_or_default()
+        );
+        Ok(())
+    }
+
+    async fn send(&self, url: &Url, propfind: Option<(u8, &str)>) -> anyhow::Result<Response> {
+        self.check_target(url)?;
         let request = match propfind {
             None => self.client.get(url.clone()),
             Some((depth, body)) => (self.client.request(Method::from_bytes(b"PROPFIND")?, url.clone()))
@@ -165,6 +175,13 @@ impl Connection {
     }
 }
 
+/// Returns whether `url` is on the host of `start`, or on one below its name. A host beside it may have another owner,
+/// as below `co.uk` or at a provider of dynamic DNS.
+fn is_within(url: &Url, start: &Url) -> bool {
+    let labels = url.domain().zip(start.domain()).and_then(|(name, domain)| name.strip_suffix(domain));
+    url.host() == start.host() || labels.is_some_and(|labels| labels.ends_with('.'))
+}
+
 fn field(response: &Response, name: HeaderName) -> Option<&str> {
     response.headers().get(name)?.to_str().ok()
 }
@@ -178,4 +195,26 @@ async fn read(mut response: Response, most_octets: usize) -> reqwest::Result<Opt
         body.extend_from_slice(&chunk);
     }
     Ok(Some(body))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn password_stays_in_named_domain() {
+        for (start, url, wanted) in [
+            ("old.example", "OLD.example:8443", true),
+            ("old.example", "p1.dav.old.example", true),
+            ("old.example", "bold.example", false),
+            ("old.example", "old.example.far.test", false),
+            ("ann.hoster.example", "eve.hoster.example", false),
+            ("ann.hoster.example", "hoster.example", false),
+            ("127.0.0.1", "127.0.0.1:8443", true),
+            ("127.0.0.1", "127.0.0.2", false),
+        ] {
+            let [start, url] = [start, url].map(|host| Url::parse(&format!("https://{host}/")).expect("valid"));
+            assert_eq!(is_within(&url, &start), wanted, "{url} from {start}");
+        }
+    }
 }

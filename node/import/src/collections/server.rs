@@ -159,6 +159,11 @@ impl Discovery {
         let mut found = Vec::new();
         for home in principal.response.hrefs(property).take(DAV_IMPORT_HOMES) {
             let home = principal.url.join(home)?;
+            // Calendars and contacts may be on two hosts. Each is then copied with a command of its own.
+            if let Err(error) = self.connection.check_target(&home) {
+                self.fail(&home, error.to_string());
+                continue;
+            }
             let mut take = |resource: Resource| {
                 let is_wanted =
                     kind_of(&resource.response) == Some(kind) || resource.response.failure().is_some();
