@@ -13,10 +13,11 @@
 //!
 //! In reading order, in which each module uses only earlier ones: `protocol`, `mime`, `store`, `web_push`,
 //! `console_script`, `context`, `accounts`, `request`, `objects` (what all types have in common), `email`, `methods`,
-//! `collections` (what contacts and calendars have in common), `contacts`, `push`, `api`.
+//! `collections` (what contacts and calendars have in common), `contacts`, `calendars`, `push`, `api`.
 
 mod accounts;
 mod api;
+mod calendars;
 mod collections;
 mod contacts;
 mod context;

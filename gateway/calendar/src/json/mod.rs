@@ -28,6 +28,6 @@ pub use edit::Author;
 pub use error::Error;
 pub use read::{View, memory_octets};
 pub use times::{range, resolve_utc};
-pub use write::{EDIT_OCTETS, create};
+pub use write::{EDIT_MEMORY_OCTETS, create};
 
 pub use patch::Json;

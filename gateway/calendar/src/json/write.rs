@@ -13,14 +13,17 @@ use super::patch::{self, Json, members, text};
 use super::read::{View, overridable};
 use super::schema::OF_SERIES;
 use super::times::{self, start_of, time_of};
-use crate::content::{Component, Property};
+use crate::content::{self, Component, Property};
 use crate::time::{Form, Time};
 use crate::zone::add_definitions;
 use crate::{Invalid, MAX_OBJECT_OCTETS, Object, Occurrence, new_calendar};
 
 /// Octets of the JSON of all occurrences that one edit changes, and of the lines that it copies for them. Each
 /// begins as a copy of the series.
-pub const EDIT_OCTETS: usize = 16 << 20;
+const EDIT_OCTETS: usize = 16 << 20;
+
+/// The memory of those copies, in octets.
+pub const EDIT_MEMORY_OCTETS: usize = 8 * EDIT_OCTETS;
 
 const OVERRIDES: &str = "recurrenceOverrides";
 
@@ -194,7 +197,8 @@ impl Update<'_> {
         template
             .properties
             .retain(|line| !["RRULE", "RDATE", "EXDATE", "EXRULE"].contains(&line.name.as_str()));
-        let copy_octets = Value::from(inherited[1].clone()).to_string().len() + template.to_string().len();
+        let copy_octets = Value::from(inherited[1].clone()).to_string().len()
+            + content::memory_octets(template.to_string().as_bytes()) / (EDIT_MEMORY_OCTETS / EDIT_OCTETS);
         let components = &mut self.calendar.components;
         components.retain(|it| {
             key_of(it).is_none_or(|key| {

@@ -2,12 +2,14 @@
 //! §1.3).
 
 use serde_json::{Value, json};
+use sterna_gateway_calendar::MAX_ATTENDEES;
 use sterna_gateway_smtp::codec::hold::{self, FUTURE_RELEASE_MAX};
 use sterna_node_groupware::CollectionKind;
 use sterna_storage_mail::mailstore::{MAILBOX_NAME_LEVELS, max_stored_octets};
 use sterna_storage_types::Timestamp;
 use sterna_storage_types::calendar::Day;
 
+use crate::calendars::query::JMAP_EXPANDED_DAYS;
 use crate::context::{JMAP_CONCURRENT_REQUESTS, JMAP_CONCURRENT_UPLOADS};
 use crate::email::new_email::MAILBOXES_PER_EMAIL;
 use crate::email::sort::SORT_OPTIONS;
@@ -34,14 +36,32 @@ pub(crate) const SIEVE: &str = "urn:ietf:params:jmap:sieve";
 pub(crate) const PRINCIPALS: &str = "urn:ietf:params:jmap:principals";
 pub(crate) const CONTACTS: &str = "urn:ietf:params:jmap:contacts";
 pub(crate) const CALENDARS: &str = "urn:ietf:params:jmap:calendars";
+pub(crate) const CALENDARS_PARSE: &str = "urn:ietf:params:jmap:calendars:parse";
+pub(crate) const AVAILABILITY: &str = "urn:ietf:params:jmap:principals:availability";
 const WEBSOCKET: &str = "urn:ietf:params:jmap:websocket";
 pub(crate) const VAPID: &str = "urn:ietf:params:jmap:webpush-vapid";
 
 /// Capabilities that clients can name in `using`.
-pub(crate) const ALL: [&str; 13] = [
-    CORE, MAIL, SUBMISSION, VACATION, SIEVE, QUOTA, BLOB, WEBSOCKET, VAPID, PRINCIPALS, MAIL_SHARE, CONTACTS,
+pub(crate) const ALL: [&str; 15] = [
+    CORE,
+    MAIL,
+    SUBMISSION,
+    VACATION,
+    SIEVE,
+    QUOTA,
+    BLOB,
+    WEBSOCKET,
+    VAPID,
+    PRINCIPALS,
+    MAIL_SHARE,
+    CONTACTS,
     CALENDARS,
+    CALENDARS_PARSE,
+    AVAILABILITY,
 ];
+
+/// Capabilities that not all accounts have.
+pub(crate) const OPTIONAL: [&str; 4] = [CONTACTS, CALENDARS, CALENDARS_PARSE, AVAILABILITY];
 
 /// Returns the capabilities of the server. `base` is its base URL.
 pub(crate) fn server(message_octets: u64, base: &str) -> Value {
@@ -120,15 +140,31 @@ pub(crate) fn of_collections(kind: CollectionKind, may_create: bool) -> (&'stati
         CollectionKind::AddressBook => {
             (CONTACTS, json!({"maxAddressBooksPerCard": 1, "mayCreateAddressBook": may_create}))
         }
-        _ => (CALENDARS, json!({"maxCalendarsPerEvent": 1, "mayCreateCalendar": may_create})),
+        _ => (
+            CALENDARS,
+            json!({
+                "maxCalendarsPerEvent": 1,
+                "minDateTime": "0001-01-01T00:00:00Z",
+                "maxDateTime": "9999-12-31T23:59:59Z",
+                "maxExpandedQueryDuration": format!("P{JMAP_EXPANDED_DAYS}D"),
+                "maxParticipantsPerEvent": MAX_ATTENDEES,
+                "mayCreateCalendar": may_create,
+            }),
+        ),
     }
+}
+
+/// Returns the further capabilities for calendars that a user's own account has.
+pub(crate) fn of_own_calendars() -> [(&'static str, Value); 2] {
+    let duration = format!("P{JMAP_EXPANDED_DAYS}D");
+    [(CALENDARS_PARSE, json!({})), (AVAILABILITY, json!({"maxAvailabilityDuration": duration}))]
 }
 
 /// Returns the primary account for each capability (`primaryAccounts`).
 pub(crate) fn primary_accounts(account: &str) -> Value {
     // `CORE`, `WEBSOCKET` and `VAPID` do not apply to accounts. Not all accounts have the others.
     ALL.iter()
-        .filter(|name| ![CORE, WEBSOCKET, VAPID, CONTACTS, CALENDARS].contains(name))
+        .filter(|name| ![CORE, WEBSOCKET, VAPID].contains(name) && !OPTIONAL.contains(name))
         .map(|name| ((*name).to_owned(), account.into()))
         .collect::<serde_json::Map<_, _>>()
         .into()

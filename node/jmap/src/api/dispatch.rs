@@ -3,12 +3,15 @@
 use futures::future::BoxFuture;
 use serde_json::Value;
 
-use super::capabilities::{self, BLOB, CONTACTS, CORE, MAIL, PRINCIPALS, QUOTA, SIEVE, SUBMISSION, VACATION};
+use super::capabilities::{
+    self, AVAILABILITY, BLOB, CALENDARS, CALENDARS_PARSE, CONTACTS, CORE, MAIL, PRINCIPALS, QUOTA, SIEVE,
+    SUBMISSION, VACATION,
+};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::rights::Right;
 use crate::request::{Request, Responses};
-use crate::{accounts, api, contacts, email, methods, push};
+use crate::{accounts, api, calendars, contacts, email, methods, push};
 
 /// A row of the table.
 pub(crate) struct Method {
@@ -92,6 +95,20 @@ const METHODS: &[Method] = methods! {
     "ContactCard/queryChanges"      CONTACTS    ReadContacts   contacts::query::query_changes;
     "ContactCard/set"               CONTACTS    ChangeContacts contacts::set::set;
     "ContactCard/copy"              CONTACTS    ChangeContacts contacts::set::copy;
+    "Calendar/get"                  CALENDARS   ReadCalendars   calendars::calendar::get;
+    "Calendar/changes"              CALENDARS   ReadCalendars   calendars::calendar::changes;
+    "Calendar/set"                  CALENDARS   ChangeCalendars calendars::calendar::set;
+    "CalendarEvent/get"             CALENDARS   ReadCalendars   calendars::get::get;
+    "CalendarEvent/changes"         CALENDARS   ReadCalendars   calendars::get::changes;
+    "CalendarEvent/query"           CALENDARS   ReadCalendars   calendars::query::query;
+    "CalendarEvent/queryChanges"    CALENDARS   ReadCalendars   calendars::query::query_changes;
+    "CalendarEvent/set"             CALENDARS   ChangeCalendars calendars::set::set;
+    "CalendarEvent/copy"            CALENDARS   ChangeCalendars calendars::set::copy;
+    "CalendarEvent/parse"           CALENDARS_PARSE ReadCalendars   calendars::parse::parse;
+    "ParticipantIdentity/get"       CALENDARS   ReadCalendars   calendars::identity::get;
+    "ParticipantIdentity/changes"   CALENDARS   ReadCalendars   calendars::identity::changes;
+    "ParticipantIdentity/set"       CALENDARS   ChangeCalendars calendars::identity::set;
+    "Principal/getAvailability"     AVAILABILITY Read           calendars::availability::get;
 };
 
 impl Method {
@@ -168,14 +185,26 @@ pub(super) mod tests {
     fn rights_of_methods_follow_their_names() {
         for (at, Method { name, right, .. }) in METHODS.iter().enumerate() {
             let (kind, verb) = name.split_once('/').expect("a type and a verb");
-            let reads = ["echo", "get", "changes", "query", "queryChanges", "parse", "lookup", "validate"]
-                .contains(&verb);
+            let reads = [
+                "echo",
+                "get",
+                "changes",
+                "query",
+                "queryChanges",
+                "parse",
+                "lookup",
+                "validate",
+                "getAvailability",
+            ]
+            .contains(&verb);
             assert_eq!(right.allows_changes(), !reads, "{name}");
             let has_no_account = ["Core", "PushSubscription"].contains(&kind);
             let other = right.other_account(sterna_storage_types::AccountId(1), Some("A2"));
             assert_eq!(other == Ok(None), has_no_account, "{name}");
             let is_mail = ["Mailbox", "Thread", "Email", "SearchSnippet", "Blob"].contains(&kind);
-            let is_collected = ["AddressBook", "ContactCard", "Calendar", "CalendarEvent"].contains(&kind);
+            let is_collected =
+                ["AddressBook", "ContactCard", "Calendar", "CalendarEvent", "ParticipantIdentity"]
+                    .contains(&kind);
             assert_eq!(right.collections().is_some(), is_collected, "{name}");
             assert_eq!(right.reaches_shared_accounts(), is_mail || is_collected, "{name}");
             assert!(METHODS[..at].iter().all(|earlier| earlier.name != *name), "{name} has two rows");

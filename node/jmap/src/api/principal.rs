@@ -11,6 +11,7 @@ use sterna_storage_directory::{Account, AddressGroup};
 use sterna_storage_mail::mailstore::Grantee;
 use sterna_storage_types::{AccountId, Address};
 
+use super::capabilities::CALENDARS;
 use super::session;
 
 use crate::methods::principal_ids::PrincipalIds;
@@ -147,6 +148,21 @@ impl Principal {
         };
         Ok(object.map_or(Value::Null, |object| json!({ids::account(id): object})))
     }
+
+    /// Returns its capability for calendars. `accounts` is the result of [`Self::accounts`].
+    fn calendars(&self, user: &Account, accounts: &Value) -> Value {
+        let mut accounts = accounts.as_object().into_iter().flatten();
+        let readable = accounts.find(|(_, account)| account["accountCapabilities"][CALENDARS].is_object());
+        let domain = self.email.as_deref().and_then(|email| email.rsplit('@').next());
+        let is_colleague =
+            matches!(self.grantee, Grantee::Account(_)) && domain == Some(&user.address.domain().to_string());
+        json!({
+            "accountId": readable.map(|(id, _)| id),
+            "mayGetAvailability": is_colleague || readable.is_some(),
+            "mayShareWith": self.grantee != Grantee::Account(user.id),
+            "calendarAddress": self.email.as_ref().map(|email| format!("mailto:{email}")),
+        })
+    }
 }
 
 async fn current_state(request: &Request<'_>) -> MethodResult<String> {
@@ -185,12 +201,15 @@ pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
     let mut objects: Vec<Map<String, Value>> = Vec::with_capacity(principals.len());
     for one in principals {
         request.budget.pause().await;
-        let accounts =
-            if given.wants("accounts") { one.accounts(request, &owners).await? } else { Value::Null };
+        let with_calendars = request.uses(CALENDARS) && given.wants("capabilities");
+        let with_accounts = with_calendars || given.wants("accounts");
+        let accounts = if with_accounts { one.accounts(request, &owners).await? } else { Value::Null };
+        let calendars = with_calendars.then(|| (CALENDARS, one.calendars(&request.user, &accounts)));
         let object = json!({
             "id": principal_ids.id(&request.user, one.grantee),
             "type": one.kind, "name": one.name, "email": one.email,
-            "description": null, "timeZone": null, "capabilities": {}, "accounts": accounts,
+            "description": null, "timeZone": null, "accounts": accounts,
+            "capabilities": calendars.into_iter().collect::<Value>(),
         });
         held.add(memory_octets(&object)).await?;
         objects.extend(object.as_object().cloned());
@@ -217,7 +236,14 @@ pub(crate) async fn set(request: &Request<'_>, given: Value) -> MethodResult {
 /// A condition. Its texts are case-folded, except the address.
 enum Condition {
     Accounts(HashSet<AccountId>),
-    Text { text: String, in_name: bool, in_email: bool, address: Option<Address> },
+    Text {
+        text: String,
+        in_name: bool,
+        in_email: bool,
+        address: Option<Address>,
+    },
+    /// The URI of a principal in meetings, if that is an address.
+    CalendarAddress(Option<Address>),
     Kind(String),
     Never,
 }
@@ -239,6 +265,10 @@ fn condition(name: &str, value: &Value) -> MethodResult<Condition> {
             in_email: name != "name",
             address: text()?.parse().ok(),
         },
+        "calendarAddress" => {
+            let parts = text()?.split_once(':').filter(|(scheme, _)| scheme.eq_ignore_ascii_case("mailto"));
+            Condition::CalendarAddress(parts.and_then(|(_, address)| address.parse().ok()))
+        }
         "type" => Condition::Kind(text()?.to_owned()),
         "timeZone" => text().map(|_| Condition::Never)?,
         _ => return Err(unsupported()),
@@ -258,7 +288,9 @@ async fn named_in(request: &Request<'_>, filter: &Filter<Condition>) -> MethodRe
     let directory = &request.context.services.directory;
     let mut named = Vec::new();
     for condition in filter.conditions() {
-        if let Condition::Text { address: Some(address), .. } = condition {
+        if let Condition::Text { address: Some(address), .. } | Condition::CalendarAddress(Some(address)) =
+            condition
+        {
             named.extend(directory.account_by_address(address).await?.map(|one| Grantee::Account(one.id)));
             let group = directory.group(address).await?.filter(|group| group.domain == request.user.domain);
             named.extend(group.map(|group| Grantee::Group(group.id)));
@@ -288,6 +320,9 @@ pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
             }
             Condition::Text { text, in_name, in_email, .. } => {
                 *in_name && folded[0].contains(text) || *in_email && folded[1].contains(text)
+            }
+            Condition::CalendarAddress(address) => {
+                address.as_ref().is_some_and(|address| address.to_string().eq_ignore_ascii_case(email))
             }
             Condition::Kind(kind) => one.kind == kind,
             Condition::Never => false,

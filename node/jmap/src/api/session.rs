@@ -5,7 +5,7 @@ use sterna_storage_directory::Account;
 use sterna_storage_mail::mailstore::Rights;
 use sterna_storage_types::AccountId;
 
-use super::capabilities::{self, BLOB, CALENDARS, CONTACTS, CORE, MAIL, PRINCIPALS};
+use super::capabilities::{self, BLOB, CORE, MAIL, PRINCIPALS};
 use crate::accounts::{KINDS, SharedCollections, SharedMail};
 use crate::context::{JmapContext, JmapServices};
 use crate::methods::principal_ids::PrincipalIds;
@@ -71,7 +71,8 @@ fn owner(user: &Account, principal: String) -> Value {
 pub(super) async fn own_account(context: &JmapContext, user: &Account) -> MethodResult {
     let mut account = own_mail_account(user, context.message_octets());
     if context.services.groupware.is_enabled_for(user.id).await? {
-        for (name, value) in KINDS.map(|kind| capabilities::of_collections(kind, true)) {
+        let of_kinds = KINDS.map(|kind| capabilities::of_collections(kind, true));
+        for (name, value) in of_kinds.into_iter().chain(capabilities::of_own_calendars()) {
             account["accountCapabilities"][name] = value;
         }
     }
@@ -137,7 +138,7 @@ pub(super) async fn add_shared_accounts(
             break;
         }
     }
-    for name in [CONTACTS, CALENDARS] {
+    for name in capabilities::OPTIONAL {
         let has = |account: &Value| account["accountCapabilities"][name].is_object();
         if accounts.values().any(has) {
             session["capabilities"][name] = json!({});

@@ -39,8 +39,10 @@ pub(crate) struct CollectionType {
 
 impl CollectionType {
     /// Returns the collections of the request's account that the user may read.
-    pub(super) async fn list(&self, request: &Request<'_>) -> MethodResult<Vec<Collection>> {
-        Ok(request.groupware().collections(request.user.id, request.id(), self.kind).await?)
+    pub(crate) async fn list(&self, request: &Request<'_>) -> MethodResult<Vec<Collection>> {
+        let mut all = request.groupware().collections(request.user.id, request.id(), self.kind).await?;
+        all.retain(is_served);
+        Ok(all)
     }
 
     /// Returns the object of a collection, with null for `shareWith`.
@@ -51,7 +53,7 @@ impl CollectionType {
             collection.title().into(),
             json!(collection.property(property::DESCRIPTION)),
             order.unwrap_or(0).max(0).into(),
-            is_default(collection).into(),
+            collection.is_default.into(),
             collection.property(property::HIDDEN).is_none().into(),
             Value::Null,
             sharing::my_rights(self.rights, collection),
@@ -85,9 +87,7 @@ impl CollectionType {
     }
 }
 
-/// JMAP has no use for the default list of tasks.
-pub(super) fn is_default(collection: &Collection) -> bool {
-    collection.is_default
-        && (collection.kind == CollectionKind::AddressBook
-            || collection.components.contains(Components::EVENT))
+/// JMAP has no use for a list of tasks.
+pub(super) fn is_served(collection: &Collection) -> bool {
+    collection.kind == CollectionKind::AddressBook || collection.components.contains(Components::EVENT)
 }

@@ -10,9 +10,21 @@ use crate::protocol::json_size::memory_octets;
 use crate::protocol::request_budget::Held;
 use crate::request::Request;
 
+/// How often a patch is applied, if others change its object meanwhile.
+pub(crate) const PATCH_ATTEMPTS: usize = 8;
+
 /// Starts a query of all objects that the user may read in the request's account.
 pub(crate) async fn select(request: &Request<'_>, kind: CollectionKind, query: Query) -> MethodResult<Items> {
     Ok(request.groupware().select(request.user.id, Scope::Account(request.id(), kind), query).await?)
+}
+
+/// Returns the value of a condition that all results meet, so that the store need not read other objects.
+pub(crate) fn required<'f>(filter: &'f Value, name: &str) -> Option<&'f str> {
+    match filter["operator"].as_str() {
+        None => filter[name].as_str(),
+        Some("AND") => filter["conditions"].as_array()?.iter().find_map(|operand| required(operand, name)),
+        Some(_) => None,
+    }
 }
 
 /// An object that exists.

@@ -3,11 +3,12 @@
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_node_groupware::{
-    Action, Collection, CollectionChange, CollectionKey, Components, Deletion, Error, NewCollection, property,
+    Action, Collection, CollectionChange, CollectionKey, CollectionKind, Components, Deletion, Error,
+    NewCollection, property,
 };
 
 use super::changes::states;
-use super::get::{CollectionType, StoredProperty, is_default};
+use super::get::{CollectionType, StoredProperty, is_served};
 use super::{ids, sharing};
 use crate::objects::{SetArguments, SetResults};
 use crate::protocol::error::{MethodResult, SetError};
@@ -64,7 +65,7 @@ impl CollectionType {
         request.budget.pause().await;
         let key = ids::parse_collection(request, id).ok_or_else(SetError::not_found)?;
         let collection = request.groupware().collection(request.user.id, key).await?;
-        Some(collection).filter(|one| one.kind == self.kind).ok_or_else(SetError::not_found)
+        Some(collection).filter(|one| one.kind == self.kind && is_served(one)).ok_or_else(SetError::not_found)
     }
 
     async fn whole_object(
@@ -105,7 +106,10 @@ impl CollectionType {
         let wanted = wanted.ok_or_else(|| SetError::invalid(["name"], "the name is missing"))?;
         let properties =
             self.stored(wanted)?.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
-        let new = NewCollection { kind: self.kind, name: None, components: Components::NONE, properties };
+        // Apple's clients would show a calendar that accepts tasks as a list of reminders too.
+        let components =
+            if self.kind == CollectionKind::Calendar { Components::EVENT } else { Components::NONE };
+        let new = NewCollection { kind: self.kind, name: None, components, properties };
         let key = request.groupware().create_collection(request.user.id, request.id(), new).await?;
         if let Some(shares) = wanted.get("shareWith").filter(|shares| !shares.is_null())
             && let Err(error) = sharing::share(request, self.rights, key, shares).await
@@ -170,11 +174,11 @@ impl CollectionType {
     ) -> Result<(), SetError> {
         let key = self.find(request, id).await?.key;
         let before: Vec<_> =
-            self.list(request).await?.into_iter().filter(is_default).map(|one| one.key).collect();
+            self.list(request).await?.into_iter().filter(|one| one.is_default).map(|one| one.key).collect();
         let change = CollectionChange { makes_default: true, ..Default::default() };
         request.groupware().change_collection(request.user.id, key, &change).await?;
         for collection in self.list(request).await? {
-            if is_default(&collection) == before.contains(&collection.key) {
+            if collection.is_default == before.contains(&collection.key) {
                 continue;
             }
             let id = ids::collection(collection.key.id);
@@ -182,7 +186,7 @@ impl CollectionType {
                 Some(created) => created,
                 None => results.updated.entry(id).or_insert(Value::Null),
             };
-            object["isDefault"] = is_default(&collection).into();
+            object["isDefault"] = collection.is_default.into();
             object["myRights"] = sharing::my_rights(self.rights, &collection);
         }
         Ok(())

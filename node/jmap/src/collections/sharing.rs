@@ -14,6 +14,9 @@ pub(crate) type RightsTable = &'static [(&'static str, Rights)];
 /// Stands for `mayDelete`. Only an owner has it, so it is never granted.
 pub(crate) const MAY_DELETE: Rights = Rights::DELETE_MAILBOX;
 
+/// Parts of `mayWriteAll` that cannot be granted alone. To grant the whole for them would give more than was asked.
+const IMPLIED: [&str; 3] = ["mayWriteOwn", "mayUpdatePrivate", "mayRSVP"];
+
 fn to_value(table: RightsTable, rights: Rights) -> Value {
     table.iter().map(|(name, needed)| (*name, rights.contains(*needed))).collect()
 }
@@ -79,7 +82,7 @@ fn parse_rights(table: RightsTable, old: Rights, object: &Value) -> Option<Right
     }
     let mut kept = old;
     let mut granted = Rights::NONE;
-    for (name, rights) in table {
+    for (name, rights) in table.iter().filter(|(name, _)| !IMPLIED.contains(name)) {
         if object[*name] == true {
             granted = granted.union(rights.minus(MAY_DELETE));
         } else if old.contains(*rights) {

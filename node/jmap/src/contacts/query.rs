@@ -14,6 +14,7 @@ use super::books::KIND;
 use super::get::working_octets;
 use crate::collections::changes::states;
 use crate::collections::ids;
+use crate::collections::items::required;
 use crate::email::filter::{JMAP_FILTER_TEXTS, words};
 use crate::objects::{Comparator, FILTER_TEXT_OCTETS, Window};
 use crate::protocol::dates;
@@ -127,15 +128,6 @@ fn sort_key(comparator: &Comparator, card: &Card) -> String {
     };
     let text = card.searchable_text(field);
     comparator.collation().key(&text[..text.floor_char_boundary(SORTED_OCTETS)])
-}
-
-/// Returns the value of a condition that all results meet, so that the store need not read other cards.
-fn required<'f>(filter: &'f Value, name: &str) -> Option<&'f str> {
-    match filter["operator"].as_str() {
-        None => filter[name].as_str(),
-        Some("AND") => filter["conditions"].as_array()?.iter().find_map(|operand| required(operand, name)),
-        Some(_) => None,
-    }
 }
 
 #[derive(Deserialize)]

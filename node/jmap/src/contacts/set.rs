@@ -13,7 +13,7 @@ use super::media;
 use crate::collections::changes::states;
 use crate::collections::copy::Copier;
 use crate::collections::ids;
-use crate::collections::items::{self, Found};
+use crate::collections::items::{self, Found, PATCH_ATTEMPTS};
 use crate::objects::{SetArguments, SetResults};
 use crate::protocol::dates;
 use crate::protocol::error::{MethodResult, SetError};
@@ -25,8 +25,6 @@ use crate::protocol::request_budget::Held;
 use crate::protocol::rights::Right;
 use crate::request::{Request, Responses, arguments};
 
-/// How often a patch is applied, if others change its card meanwhile.
-const PATCH_ATTEMPTS: usize = 8;
 /// Copies of a card that an update makes: the JSON and the lines, before and after.
 const CARD_COPIES: usize = 8;
 

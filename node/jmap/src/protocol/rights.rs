@@ -30,10 +30,8 @@ pub(crate) enum Right {
     /// Change them. A user that may only read them can still subscribe.
     ChangeContacts,
     /// Read the calendars of the named account.
-    #[expect(dead_code, reason = "calendars have no methods")]
     ReadCalendars,
     /// Change them. A user that may only read them can still subscribe.
-    #[expect(dead_code, reason = "calendars have no methods")]
     ChangeCalendars,
     /// Read what belongs to the owner of the named account.
     Read,

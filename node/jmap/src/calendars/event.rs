@@ -1,0 +1,112 @@
+//! The id and the object of a CalendarEvent. The id of an occurrence is that of its event, `_`, and its
+//! `RECURRENCE-ID`.
+
+use serde_json::{Value, json};
+use sterna_gateway_calendar::json::{self, Author, Json, View, zone_named};
+use sterna_gateway_calendar::time::Time;
+use sterna_gateway_calendar::zone::Zone;
+use sterna_gateway_calendar::{Context, Kind, Object, Occurrence};
+use sterna_node_groupware::{Item, ObjectId};
+
+use crate::collections::ids;
+use crate::protocol::error::{MethodError, MethodResult};
+use crate::protocol::error_type::ErrorType;
+use crate::protocol::request_budget::Held;
+use crate::request::Request;
+
+pub(super) const CALENDAR_IDS: &str = "calendarIds";
+
+/// Names an event, or one of its occurrences.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct EventId {
+    pub(super) object: ObjectId,
+    pub(super) occurrence: Option<Time>,
+}
+
+impl EventId {
+    /// Reads an id or a creation id.
+    pub(super) fn parse(request: &Request<'_>, text: &str) -> Option<Self> {
+        let Some((object, time)) = request.resolve(text)?.split_once('_') else {
+            return Some(Self { object: ids::parse_object(request, text)?, occurrence: None });
+        };
+        let time = Time::parse(time).filter(|parsed| parsed.to_string() == time)?;
+        Some(Self { object: ids::parse_object(request, object)?, occurrence: Some(time) })
+    }
+
+    pub(super) fn of(id: ObjectId, object: &Object, occurrence: &Occurrence<'_>) -> Self {
+        // The id has no room for a zone.
+        let plain =
+            |time: &Time| object.zones().zone(time).map_or(time.clone(), |_| Time::utc(object.key(time)));
+        Self { object: id, occurrence: occurrence.recurrence_id.as_ref().map(plain) }
+    }
+
+    pub(super) fn text(&self) -> String {
+        let object = ids::object(self.object);
+        self.occurrence.as_ref().map_or_else(|| object.clone(), |time| format!("{object}_{time}"))
+    }
+}
+
+/// What an id names in a stored object.
+pub(super) struct Event<'o> {
+    pub(super) view: &'o View<'o>,
+    pub(super) occurrence: Option<Occurrence<'o>>,
+}
+
+impl<'o> Event<'o> {
+    /// Returns `None` if the object has no such occurrence.
+    pub(super) fn find(
+        object: &'o Object,
+        view: &'o View<'o>,
+        id: &EventId,
+        context: &mut Context,
+    ) -> MethodResult<Option<Self>> {
+        let Some(time) = &id.occurrence else { return Ok(Some(Self { view, occurrence: None })) };
+        let found = object.occurrence(time, context).map_err(|_| too_complex())?;
+        Ok(found.filter(|it| it.recurrence_id.is_some()).map(|found| Self { view, occurrence: Some(found) }))
+    }
+
+    /// Returns it as JSCalendar.
+    pub(super) fn json(&self, with_overrides: bool) -> Json {
+        match &self.occurrence {
+            Some(occurrence) => self.view.occurrence(occurrence),
+            None if with_overrides => self.view.event(),
+            None => self.view.without_overrides(),
+        }
+    }
+}
+
+/// Adds the properties that JMAP has besides those of JSCalendar.
+pub(super) fn with_metadata(mut event: Json, id: &EventId, item: &Item, author: Author<'_>) -> Json {
+    if item.is_masked {
+        event.remove("title");
+    }
+    let values = [
+        ("id", id.text().into()),
+        (CALENDAR_IDS, json!({ids::collection(item.collection): true})),
+        ("isOrigin", author.is_origin(&event).into()),
+        ("isDraft", Value::Bool(false)),
+        ("useDefaultAlerts", Value::Bool(false)),
+    ];
+    let base = id.occurrence.as_ref().map(|_| ("baseEventId", ids::object(id.object).into()));
+    event.extend(values.into_iter().chain(base).map(|(name, value)| (name.to_owned(), value)));
+    event
+}
+
+/// Reads a stored object, and charges the memory for it and its JSON. Returns `None` for a task or a journal entry.
+pub(super) async fn parse_item(item: &Item, held: &mut Held) -> MethodResult<Option<Object>> {
+    let octets = item.content.as_deref().unwrap_or_default();
+    held.add(json::memory_octets(octets)).await?;
+    Ok(Object::parse(octets).ok().filter(|object| object.kind() == Kind::Event))
+}
+
+/// Reads the argument `timeZone`.
+pub(super) fn zone_argument(name: Option<&str>) -> MethodResult<Zone> {
+    name.map_or(Some(Zone::UTC), zone_named).ok_or_else(|| MethodError::invalid("timeZone is no IANA zone"))
+}
+
+pub(super) fn too_complex() -> MethodError {
+    MethodError::described(
+        ErrorType::CannotCalculateOccurrences,
+        "the occurrences are too many, or too costly",
+    )
+}

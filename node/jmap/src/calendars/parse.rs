@@ -1,0 +1,89 @@
+//! `CalendarEvent/parse`: shows the events in a file, such as the invitation in a message.
+
+use std::collections::BTreeSet;
+
+use serde::Deserialize;
+use serde_json::{Map, Value};
+use sterna_gateway_calendar::file::File;
+use sterna_gateway_calendar::json::{self, View};
+use sterna_gateway_calendar::zone::Zone;
+use sterna_gateway_calendar::{Kind, MAX_OBJECT_OCTETS, Object, content};
+
+use super::event::CALENDAR_IDS;
+use super::get::{event_octets, keep_properties};
+use crate::objects::{JMAP_OBJECTS_IN_GET, distinct_properties, object_of};
+use crate::protocol::error::{MethodError, MethodResult};
+use crate::protocol::error_type::ErrorType;
+use crate::protocol::ids::account;
+use crate::protocol::request_budget::Output;
+use crate::request::{Request, arguments};
+
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+struct Arguments {
+    blob_ids: BTreeSet<String>,
+    #[serde(default, deserialize_with = "distinct_properties")]
+    properties: Option<Vec<String>>,
+}
+
+async fn events(octets: &[u8], properties: Option<&[String]>, output: &Output) -> MethodResult<Vec<Value>> {
+    if octets.len() > MAX_OBJECT_OCTETS {
+        return Ok(Vec::new());
+    }
+    let _working = output.budget().hold(2 * json::memory_octets(octets)).await?;
+    let tree = content::parse(octets).ok();
+    let method = tree.as_ref().and_then(|tree| tree.value("METHOD")).map(str::to_ascii_lowercase);
+    // An answer or a cancellation can lack what a stored event needs.
+    let single = tree.and_then(|tree| Object::new(tree).ok());
+    let file = single.is_none().then(|| File::read(octets));
+    let objects = single.into_iter().chain(file.into_iter().flatten().flatten());
+    let mut events = Vec::new();
+    for object in objects {
+        output.budget().pause().await;
+        if object.kind() != Kind::Event {
+            continue;
+        }
+        let mut event = View::of(&object).event();
+        event.extend(method.clone().map(|method| ("method".to_owned(), method.into())));
+        let metadata = ["id", CALENDAR_IDS, "isDraft", "isOrigin"];
+        let wanted = properties.into_iter().flatten().filter(|name| metadata.contains(&name.as_str()));
+        event.extend(wanted.map(|name| (name.clone(), Value::Null)));
+        keep_properties(&mut event, properties, &Zone::UTC);
+        output.add(event_octets(&event)).await?;
+        events.push(event.into());
+    }
+    Ok(events)
+}
+
+pub(crate) async fn parse(request: &Request<'_>, given: Value) -> MethodResult {
+    let Arguments { blob_ids, properties } = arguments(given)?;
+    if blob_ids.len() > JMAP_OBJECTS_IN_GET {
+        return Err(MethodError::new(ErrorType::RequestTooLarge));
+    }
+    let blobs = request.blobs();
+    let output = request.budget.output();
+    let mut parsed = Map::new();
+    let mut not_found = Vec::new();
+    let mut not_parsable = Vec::new();
+    for text in blob_ids {
+        let blob = match blobs.id(&text) {
+            Some(id) => blobs.open(&id).await?,
+            None => None,
+        };
+        let Some(blob) = blob else {
+            not_found.push(text);
+            continue;
+        };
+        match events(&blobs.load(blob).await?, properties.as_deref(), &output).await? {
+            events if events.is_empty() => not_parsable.push(text),
+            events => drop(parsed.insert(text, events.into())),
+        }
+    }
+    let unless_empty = |list: Vec<String>| if list.is_empty() { Value::Null } else { list.into() };
+    Ok(object_of([
+        ("accountId", account(request.id()).into()),
+        ("parsed", if parsed.is_empty() { Value::Null } else { parsed.into() }),
+        ("notParsable", unless_empty(not_parsable)),
+        ("notFound", unless_empty(not_found)),
+    ]))
+}
