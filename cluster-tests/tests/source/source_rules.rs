@@ -291,6 +291,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/operations/src/dkim/manager.rs", "when a DKIM key was made, and its age"),
     ("node/admin/src/http/api/flow/queue.rs", "store times converted for display"),
     ("node/imap/src/cmd/append.rs", "INTERNALDATE"),
+    ("node/dav/src/reports/objects.rs", "DTSTAMP"),
     ("node/groupware/src/", "DTSTAMP, schedule tags, and which meetings have ended"),
     ("node/jmap/src/", "INTERNALDATE, the dates of drafts and cards, expiry of push subscriptions"),
     ("node/imap/src/cmd/search_key.rs", "OLDER and YOUNGER, which compare INTERNALDATE"),

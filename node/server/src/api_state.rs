@@ -16,6 +16,7 @@ use sterna_node_cluster::keys::key_rotation::KeyRotation;
 use sterna_node_cluster::merge::region_merge::RegionMerge;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::Config;
+use sterna_node_dav::{DavConfig, DavContext, DavServices};
 use sterna_node_jmap::JmapContext;
 use sterna_node_operations::client_setup::ClientSetup;
 use sterna_node_operations::dkim::KeyManager;
@@ -31,6 +32,22 @@ use sterna_storage_mail::mailstore::max_stored_octets;
 use sterna_storage_types::Secret;
 
 use super::context::NodeContext;
+
+/// Builds the state of CalDAV and CardDAV.
+fn dav(config: &Config, context: &NodeContext) -> Arc<DavContext> {
+    let services = DavServices {
+        groupware: context.groupware.clone(),
+        store: context.stores.groupware(),
+        authenticator: context.authenticator.clone(),
+        budget: context.budget.clone(),
+        drain: context.drain.clone(),
+    };
+    let settings = DavConfig {
+        trusted_networks: config.login.trusted_networks.clone(),
+        calendar_host: config.public.calendar_host.clone(),
+    };
+    Arc::new(DavContext::new(services, settings))
+}
 
 /// Builds the state of the admin API. On a node in a backup region, `backup` is the MX that accepts mail for
 /// the primary region.
@@ -49,6 +66,7 @@ pub(super) fn api_state(
         administration: administration(config, stores, &context.authenticator),
         authenticator: context.authenticator.clone(),
         jmap: Some(jmap),
+        dav: Some(dav(config, context)),
         groupware: context.groupware.clone(),
         mail: stores.mail.clone(),
         queue: stores.queue.clone(),

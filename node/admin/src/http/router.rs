@@ -40,6 +40,7 @@ pub(super) fn router(state: Arc<ApiState>) -> Router {
         .layer(middleware::from_fn(request_timeout))
         .layer(middleware::from_fn(problem::negotiate))
         .merge(jmap(&state, ListenerKind::Private))
+        .merge(dav(&state, ListenerKind::Private))
         .merge(scim(&state, ListenerKind::Private))
 }
 
@@ -56,6 +57,17 @@ pub fn public_routes(state: &Arc<ApiState>) -> Router {
 /// Returns only JMAP, for a public HTTPS port without the console and the admin API.
 pub fn jmap_routes(state: &ApiState) -> Router {
     jmap(state, ListenerKind::Public)
+}
+
+/// Returns CalDAV and CardDAV, for the public HTTPS port.
+pub fn dav_routes(state: &ApiState) -> Router {
+    dav(state, ListenerKind::Public)
+}
+
+/// Returns the routes of CalDAV and CardDAV, which have time limits of their own.
+fn dav(state: &ApiState, listener: ListenerKind) -> Router {
+    let routes = |context| sterna_node_dav::routes(context, listener == ListenerKind::Public);
+    state.dav.clone().map_or_else(Router::new, routes)
 }
 
 /// Returns SCIM, for the public HTTPS port.

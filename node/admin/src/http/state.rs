@@ -11,6 +11,7 @@ use sterna_gateway_net::budget::Budget;
 use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::mail_hosts::{MailHostSource, MailHosts};
 use sterna_node_cluster::readiness::Readiness;
+use sterna_node_dav::DavContext;
 use sterna_node_groupware::Groupware;
 use sterna_node_jmap::JmapContext;
 use sterna_node_operations::dkim::KeyManager;
@@ -41,6 +42,8 @@ pub struct ApiServices {
     pub authenticator: Authenticator,
     /// Serves JMAP clients; `None` in tests of the API.
     pub jmap: Option<Arc<JmapContext>>,
+    /// Serves CalDAV and CardDAV; `None` in tests of the API.
+    pub dav: Option<Arc<DavContext>>,
     /// Calendars and contacts.
     pub groupware: Groupware,
     /// Mailboxes, which are created together with accounts.

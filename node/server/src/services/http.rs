@@ -52,6 +52,9 @@ pub(super) fn bind_public(
     } else if public.jmap {
         secure_routes = secure_routes.merge(http::jmap_routes(state));
     }
+    if public.serves_dav() {
+        secure_routes = secure_routes.merge(http::dav_routes(state));
+    }
     if public.console || config.scim.public {
         secure_routes = secure_routes.merge(http::scim_routes(state));
     }

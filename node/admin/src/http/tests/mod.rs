@@ -171,6 +171,7 @@ impl Server {
             sync: sterna_node_provision::SyncService::new(provisioner, status, Vec::new()),
             authenticator: administration.authenticator.clone(),
             jmap: None,
+            dav: None,
             groupware: sterna_node_groupware::testing::service(&mail, &directory),
             mail,
             logs: logs(&database),
