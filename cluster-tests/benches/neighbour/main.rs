@@ -21,7 +21,9 @@ use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::test_env::setting;
 use sterna_cluster_tests::worst_cases::case::{SENDER, WorstCase};
 use sterna_cluster_tests::worst_cases::stage::{FeatureCase, Stage};
-use sterna_cluster_tests::worst_cases::{api, delivery, features, imap, jmap, jobs, scripts, with_programs};
+use sterna_cluster_tests::worst_cases::{
+    api, dav, delivery, features, imap, jmap, jobs, scripts, with_programs,
+};
 
 use crate::neighbour::{NEIGHBOUR, Neighbour};
 
@@ -48,7 +50,7 @@ fn main() -> ExitCode {
     println!("| input on {connections} connections | NOOP | delivery | memory | time | outcomes |");
     println!("| --- | --- | --- | --- | --- | --- |");
     let idle = WorstCase { name: "none", prepare: |_| {}, send: |_| "idle".to_owned() };
-    let cases = [scripts::CASES, jmap::CASES, imap::CASES, api::CASES, delivery::CASES].concat();
+    let cases = [scripts::CASES, jmap::CASES, dav::CASES, imap::CASES, api::CASES, delivery::CASES].concat();
     let mut failed = Vec::new();
     for case in [&idle].into_iter().chain(cases.iter().filter(|case| is_wanted(case.name))) {
         let has_passed = catch_unwind(|| run_plain(case, connections)).unwrap_or(false);

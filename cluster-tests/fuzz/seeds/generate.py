@@ -114,6 +114,11 @@ def calendars(seeds):
         seeds.add("calendar", (), patch)
 
 
+def dav_requests(seeds):
+    for line in (HERE / "dav.txt").read_bytes().splitlines():
+        seeds.add("dav", (), line)
+
+
 def noise(seeds):
     source = random.Random(1)
     for number in range(64):
@@ -134,5 +139,6 @@ if __name__ == "__main__":
     messages(all_seeds)
     cards(all_seeds)
     calendars(all_seeds)
+    dav_requests(all_seeds)
     noise(all_seeds)
     findings(all_seeds)

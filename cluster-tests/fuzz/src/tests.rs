@@ -79,3 +79,9 @@ fn calendar_target_accepts_its_seeds() {
     require!(needs::program("python3"));
     replay("calendar", targets::calendar::check);
 }
+
+#[test]
+fn dav_target_accepts_its_seeds() {
+    require!(needs::program("python3"));
+    replay("dav", targets::dav::check);
+}

@@ -4,6 +4,7 @@ pub mod case;
 pub mod stage;
 
 pub mod api;
+pub mod dav;
 pub mod delivery;
 pub mod features;
 pub mod imap;

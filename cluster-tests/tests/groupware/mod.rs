@@ -1,6 +1,9 @@
 //! Calendars, contacts and meetings, through CalDAV, CardDAV, JMAP and mail.
 
 mod admin;
+mod bad_input;
+mod caldav;
+mod carddav;
 mod directory;
 mod followers;
 mod jmap_contacts;
@@ -8,3 +11,4 @@ mod meetings;
 mod model;
 mod moving;
 mod nodes;
+mod rights;

@@ -1,6 +1,7 @@
 //! The targets. Each has a function `check`, which panics if an input violates an invariant.
 
 pub mod calendar;
+pub mod dav;
 pub mod imap;
 pub mod log;
 pub mod message;
