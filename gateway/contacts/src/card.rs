@@ -146,9 +146,11 @@ pub(crate) fn composed_name(name: &Property) -> String {
 
 /// Returns whether a name in a request, with or without a group, stands for a property (RFC 6352 §10.4.2).
 pub(crate) fn is_named(property: &Property, name: &str) -> bool {
-    match (name.rsplit_once('.'), &property.group) {
-        (None, _) => property.is(name),
-        (Some((wanted, name)), Some(group)) => property.is(name) && group.eq_ignore_ascii_case(wanted),
-        (Some(_), None) => false,
-    }
+    // The time must not depend on the length of `name`, because each property of each card is compared.
+    let is_in = |group: &String| {
+        name.split_at_checked(group.len()).is_some_and(|(wanted, rest)| {
+            rest.strip_prefix('.').is_some_and(|name| property.is(name)) && group.eq_ignore_ascii_case(wanted)
+        })
+    };
+    property.is(name) || property.group.as_ref().is_some_and(is_in)
 }

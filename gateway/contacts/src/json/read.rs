@@ -55,16 +55,21 @@ pub(super) fn is_label_of(line: &Property, groups: &HashSet<String>) -> bool {
     line.is(LABEL) && line.group.as_ref().is_some_and(|group| groups.contains(&group.to_ascii_lowercase()))
 }
 
+fn shown_label(line: &Property) -> String {
+    let text = line.text();
+    // Apple marks the labels that its programs translate.
+    let label = text.trim_start_matches("_$!<").trim_end_matches(">!$_");
+    label[..label.floor_char_boundary(LABEL_OCTETS)].to_owned()
+}
+
 /// Converts the result of [`keyed`], without the members of a group.
 pub(super) fn convert_lines(mut lines: Vec<Property>) -> Result<Map<String, Value>, Error> {
     let labels: HashMap<String, String> = (lines.iter().filter(|line| line.is(LABEL)))
-        .filter_map(|line| Some((line.group.as_ref()?.to_ascii_lowercase(), line.text())))
+        .filter_map(|line| Some((line.group.as_ref()?.to_ascii_lowercase(), shown_label(line))))
         .collect();
     for line in &mut lines {
         if let Some(label) = label_group(line).and_then(|group| labels.get(&group)) {
-            // Apple marks the labels that its programs translate.
-            let label = label.trim_start_matches("_$!<").trim_end_matches(">!$_");
-            line.set_parameter("LABEL", &label[..label.floor_char_boundary(LABEL_OCTETS)]);
+            line.set_parameter("LABEL", label);
         }
     }
     // A name that was composed of its parts must follow them.

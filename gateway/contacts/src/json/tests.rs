@@ -71,6 +71,15 @@ fn update_changes_only_its_own_lines() {
 }
 
 #[test]
+fn shared_label_stays_with_other_lines() {
+    let card = card("3.0", &[APPLE[1], APPLE[2], "a.EMAIL:one@a.test", "a.TEL:1", "a.X-ABLABEL:club"]);
+    let key = key_of(&shown(&card), "emails", "address", "one@a.test");
+    let (removed, _) = difference(&card, |json| drop(json.as_object_mut().unwrap().remove("emails")));
+    assert_eq!(removed, ["a.EMAIL:one@a.test"]);
+    difference(&card, |json| json["emails"][&key]["label"] = "home".into());
+}
+
+#[test]
 fn new_lines_have_version_of_card() {
     let (_, added) = difference(&card("3.0", &APPLE[..3]), |json| {
         json["media"] = json!({"p": {"kind": "photo", "uri": "data:image/png;base64,iVBORw=="}});

@@ -101,11 +101,21 @@ impl Card {
         let replaced = Replaced::new(&stored, &old, &new);
         let is_removed: Vec<bool> = stored.iter().map(|line| replaced.contains(line)).collect();
         let removed = stored.iter().filter(|line| replaced.contains(line));
-        let groups: HashSet<String> = removed.filter_map(label_group).collect();
+        let mut groups: HashSet<String> = removed.filter_map(label_group).collect();
+        // A label stays as long as a line of its group stays.
+        for group in stored.iter().filter(|line| !replaced.contains(line)).filter_map(label_group) {
+            groups.remove(&group);
+        }
+        let kept_groups = stored.iter().filter_map(label_group).filter(|group| !groups.contains(group));
+        let kept_groups: HashSet<String> = kept_groups.collect();
         let mut is_removed = is_removed.into_iter();
         card.tree.properties.retain(|line| is_removed.next() != Some(true) && !is_label_of(line, &groups));
         for line in new.iter().filter(|line| replaced.contains(line)) {
-            append(&mut card.tree, version, line.clone());
+            let mut line = line.clone();
+            if label_group(&line).is_some_and(|group| kept_groups.contains(&group)) {
+                line.group = None;
+            }
+            append(&mut card.tree, version, line);
         }
         let no_members = Map::new();
         members::write(
