@@ -112,7 +112,7 @@ impl CollectionType {
         let new = NewCollection { kind: self.kind, name: None, components, properties };
         let key = request.groupware().create_collection(request.user.id, request.id(), new).await?;
         if let Some(shares) = wanted.get("shareWith").filter(|shares| !shares.is_null())
-            && let Err(error) = sharing::share(request, self.rights, key, shares).await
+            && let Err(error) = sharing::share(request, self.rights, key, &Value::Null, shares).await
         {
             request.groupware().delete_collection(request.user.id, key, Deletion::IfEmpty).await?;
             return Err(error);
@@ -143,7 +143,7 @@ impl CollectionType {
             groupware.change_collection(request.user.id, key, &change).await?;
         }
         if let Some(shares) = changed.get("shareWith")
-            && let Err(error) = sharing::share(request, self.rights, key, shares).await
+            && let Err(error) = sharing::share(request, self.rights, key, &old["shareWith"], shares).await
         {
             // An update is made whole or not at all, but the service commits settings and shares separately.
             change.properties.iter_mut().for_each(|(name, value)| *value = former.get(name).cloned());

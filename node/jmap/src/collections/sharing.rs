@@ -6,6 +6,7 @@ use sterna_storage_mail::mailstore::Rights;
 
 use crate::methods::principal_ids::PrincipalIds;
 use crate::protocol::error::{MethodResult, SetError};
+use crate::protocol::patch::differences;
 use crate::request::Request;
 
 /// The members of an object of rights, each with the rights that it stands for. They may overlap.
@@ -41,11 +42,13 @@ pub(super) async fn share_with(
     Ok(if shares.is_empty() { Value::Null } else { shares.iter().map(entry).collect() })
 }
 
-/// Changes the shares of a collection, so that `shareWith` has the `wanted` value.
+/// Changes the shares in which the `wanted` value of `shareWith` differs from the `known` one. So a share that
+/// another request has ended meanwhile does not return.
 pub(super) async fn share(
     request: &Request<'_>,
     table: RightsTable,
     key: CollectionKey,
+    known: &Value,
     wanted: &Value,
 ) -> Result<(), SetError> {
     let invalid = |why: &str| SetError::invalid(["shareWith"], why);
@@ -55,9 +58,11 @@ pub(super) async fn share(
     let wanted = wanted.as_object().or(wanted.is_null().then_some(&nothing));
     let wanted = wanted.ok_or_else(|| invalid("not an object"))?;
     // Removals come first, so that a full list has room for the additions.
-    let gone = old.iter().filter(|share| !wanted.contains_key(&ids.id(&request.account, share.grantee)));
+    let changed = differences(known.as_object().unwrap_or(&nothing), wanted);
+    let is_gone = |id: String| changed.get(&id).is_some_and(Value::is_null);
+    let gone = old.iter().filter(|share| is_gone(ids.id(&request.account, share.grantee)));
     let mut shares: Vec<Share> = gone.map(|share| Share { rights: Rights::NONE, ..*share }).collect();
-    for (id, object) in wanted {
+    for (id, object) in changed.iter().filter(|(_, object)| !object.is_null()) {
         let grantee =
             ids.grantee(&request.account, id).ok_or_else(|| invalid("there is no such principal"))?;
         let before =
