@@ -5,8 +5,8 @@ use std::sync::Arc;
 
 use sterna_node_groupware::{Action, CollectionKind, Groupware};
 use sterna_storage_directory::Account;
-use sterna_storage_mail::mailstore::Rights;
-use sterna_storage_types::AccountId;
+use sterna_storage_mail::mailstore::{MailStore, Rights};
+use sterna_storage_types::{AccountId, Result};
 
 use crate::context::JmapContext;
 use crate::protocol::error::{MethodError, MethodResult};
@@ -69,6 +69,17 @@ impl SharedCollections {
         }
         Ok(shared)
     }
+}
+
+/// Returns the accounts that share something with the user. If they are more than `limit`, those with mailboxes
+/// come first: the calendars of a whole company must not displace the mail of a team.
+pub(crate) async fn sharing_with(store: &MailStore, user: AccountId, limit: usize) -> Result<Vec<AccountId>> {
+    let mut owners = store.accounts_granting_rights(user).await?;
+    if owners.len() > limit {
+        let with_mail = store.accounts_shared_with(user).await?;
+        owners.sort_by_key(|owner| with_mail.binary_search(owner).is_err());
+    }
+    Ok(owners)
 }
 
 /// Returns the named account, if the user has this right on it. An account that shares nothing with the user

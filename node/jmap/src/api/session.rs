@@ -6,7 +6,7 @@ use sterna_storage_mail::mailstore::Rights;
 use sterna_storage_types::AccountId;
 
 use super::capabilities::{self, BLOB, CORE, MAIL, PRINCIPALS};
-use crate::accounts::{KINDS, SharedCollections, SharedMail};
+use crate::accounts::{KINDS, SharedCollections, SharedMail, sharing_with};
 use crate::context::{JmapContext, JmapServices};
 use crate::methods::principal_ids::PrincipalIds;
 use crate::methods::share_with::MAIL_SHARE;
@@ -130,7 +130,7 @@ pub(super) async fn add_shared_accounts(
     add_to_state(&mut session["state"], &shares_state(context, user.id).await?);
     let own = ids::account(user.id);
     let mut accounts = Map::from_iter([(own.clone(), own_account(context, user).await?)]);
-    for owner in context.services.store.accounts_granting_rights(user.id).await? {
+    for owner in sharing_with(&context.services.store, user.id, JMAP_SHARED_ACCOUNTS).await? {
         budget.pause().await;
         let shared = Box::pin(shared_account(context, user, owner, |mail| mail.is_subscribed)).await?;
         accounts.extend(shared.map(|shared| (ids::account(owner), shared)));

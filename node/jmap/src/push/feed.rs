@@ -17,7 +17,7 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::{Instant, sleep_until};
 
 use super::states::{COLLECTION_TYPES, States};
-use crate::accounts::{KINDS, SharedCollections};
+use crate::accounts::{KINDS, SharedCollections, sharing_with};
 use crate::methods::identity::Identities;
 use crate::methods::scripts::Scripts;
 use crate::methods::{quota, share_notification, sieve_get, submission_get, vacation};
@@ -132,7 +132,11 @@ impl Feed {
             let submissions = submission_get::state(&self.store, user.id).await?;
             self.states.set(user.id, "EmailSubmission", submissions);
             self.read_names().await?;
-            self.read_collections(user.id).await?;
+            // Mail is pushed even if, for example, the company's address book cannot be built.
+            if let Err(error) = self.read_collections(user.id).await {
+                tracing::debug!(?error, "cannot read the JMAP states of contacts and calendars");
+                is_complete = false;
+            }
             self.identity_sources.0 = self.store.identities_revision(user.id).await?;
         }
         if self.arm(Subject::Grants(user.domain)).await? || has_changed || self.directory_version.is_none() {
@@ -242,7 +246,7 @@ impl Feed {
     /// Reads which accounts are shared with the user, and forgets the others.
     async fn list_shared(&mut self) -> Result<()> {
         let mut shared = match self.has_collections() {
-            true => self.store.accounts_granting_rights(self.user).await?,
+            true => sharing_with(&self.store, self.user, JMAP_PUSHED_ACCOUNTS).await?,
             false => self.store.accounts_shared_with(self.user).await?,
         };
         shared.truncate(JMAP_PUSHED_ACCOUNTS);
