@@ -9,7 +9,7 @@
 //! - `home`, `collections`, `sharing`: calendars and address books
 //! - `select`, `changes`, `busy`: reads
 //! - `write`, `transfer`, `history`, `import`: writes
-//! - `scheduling`: delivers what the writes send; `mailer`: how that leaves as mail
+//! - `scheduling`: delivers what the writes send; `mailer`: how that leaves and arrives as mail
 
 mod book;
 mod busy;
@@ -44,10 +44,10 @@ pub use collections::{CollectionChange, Deletion, NewCollection};
 pub use conditions::{Conditions, Tags};
 pub use error::{Error, Result};
 pub use import::Imported;
-pub use mailer::{Letter, Mailer};
+pub use mailer::{Letter, Mailer, Reception};
 pub use model::{COMPANY_BOOK, Collection, CollectionKey, Item, Scope, property};
 pub use rights::{Access, Action, Level};
-pub use scheduling::{Availability, FreeBusyResponse, Verdict};
+pub use scheduling::{Availability, FreeBusyResponse, SubmittingMailer, Verdict};
 pub use select::{Items, Query, Select};
 pub use service::{Groupware, GroupwareConfig, GroupwareServices};
 pub use sharing::Share;

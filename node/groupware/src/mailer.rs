@@ -1,8 +1,10 @@
-//! How the messages about meetings leave as mail (RFC 6047).
+//! How the messages about meetings leave and arrive as mail (RFC 6047).
 
 use async_trait::async_trait;
 use sterna_gateway_calendar::content::Component;
 use sterna_gateway_calendar::itip::Delivery;
+use sterna_gateway_delivery::trace::Trace;
+use sterna_gateway_net::dns::Resolver;
 use sterna_storage_directory::Account;
 use sterna_storage_types::{Address, OperationId, Result, Timestamp};
 
@@ -33,4 +35,13 @@ pub trait Mailer: Send + Sync {
     /// temporary error the call is repeated, and later messages of the owner wait. A daily limit is therefore no error,
     /// but [`Delivery::Failed`].
     async fn send(&self, letter: &Letter<'_>) -> Result<Vec<Delivery>>;
+}
+
+/// What the service needs for the mail that arrives.
+#[derive(Clone, Default)]
+pub struct Reception {
+    /// Records what each message has done to a calendar.
+    pub trace: Trace,
+    /// Finds the DKIM keys for mail that was not checked on arrival. Without it such mail changes nothing.
+    pub resolver: Option<Resolver>,
 }

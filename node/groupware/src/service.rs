@@ -12,7 +12,7 @@ use sterna_storage_types::{AccountId, Cache, DomainId, boxed};
 
 use crate::book::Book;
 use crate::error::{Error, Result};
-use crate::mailer::Mailer;
+use crate::mailer::{Mailer, Reception};
 use crate::model::COMPANY_BOOK;
 use crate::rights::{Access, Action, Level};
 
@@ -52,6 +52,7 @@ pub struct Groupware {
     /// The companies' address books, by the directory's state and by their token.
     pub(crate) books: Cache<(DomainId, String, String), Arc<Book>>,
     pub(crate) mailer: Option<Arc<dyn Mailer>>,
+    pub(crate) reception: Reception,
 }
 
 #[boxed]
@@ -65,13 +66,19 @@ impl Groupware {
             .time_to_idle(BOOK_IDLE_TIME)
             .least_recently_used()
             .build();
-        Self { store, directory, budget, config, books, mailer: None }
+        Self { store, directory, budget, config, books, mailer: None, reception: Reception::default() }
     }
 
     /// Lets the messages about meetings also go out as mail. Without it they reach only colleagues.
     #[must_use]
     pub fn with_mailer(self, mailer: Arc<dyn Mailer>) -> Self {
         Self { mailer: Some(mailer), ..self }
+    }
+
+    /// Sets what the service needs for the mail that arrives.
+    #[must_use]
+    pub fn with_reception(self, reception: Reception) -> Self {
+        Self { reception, ..self }
     }
 
     /// Returns whether calendars and contacts are on for an account: for all, or because it has used them.

@@ -9,6 +9,7 @@ mod closable_port;
 pub mod context;
 mod core_dumps;
 mod formerly_held;
+mod groupware;
 pub(crate) mod listeners;
 mod mail_delivery;
 mod monitoring;

@@ -24,7 +24,6 @@ use sterna_node_cluster::readiness::{Readiness, STORES_CHECK_INTERVAL};
 use sterna_node_cluster::stores::{Metadata, Stores};
 use sterna_node_cluster::{ClusterNode, Restart, formation};
 use sterna_node_config::{Config, data_folder};
-use sterna_node_groupware::{Groupware, GroupwareConfig, GroupwareServices};
 use sterna_node_jmap::web_push::{PushClient, VapidKey};
 use sterna_node_operations::acme::Acme;
 use sterna_node_operations::backups::BackupService;
@@ -44,7 +43,7 @@ use super::listeners::{self, BoundListener};
 use super::monitoring::MonitoringPorts;
 use super::services;
 use super::{core_dumps, formerly_held, mail_delivery, open_files, recovery, tls_files};
-use crate::background;
+use crate::{background, groupware};
 
 /// A running node.
 pub struct Node {
@@ -225,10 +224,10 @@ impl NodeStart<'_> {
         }
         let config = self.config;
         let clients = Arc::clone(&self.clients);
-        let context = self.node_context(stores, backup.is_some()).await?;
+        let mut context = self.node_context(stores, backup.is_some()).await?;
         let queue_runs = mail_delivery::queue_worker(config, &context)?;
         let early = backup.as_ref().map(BackupRegion::opened);
-        let ports = services::bind(config, &context, &clients, early)?;
+        let ports = services::bind(config, &mut context, &clients, early)?;
         let mut connections: Vec<_> = ports.iter().map(BoundListener::connections).collect();
         connections.extend(backup.iter().flat_map(BackupRegion::connections));
         monitoring.measure(config, &context, connections);
@@ -278,14 +277,16 @@ impl NodeStart<'_> {
             DelivererParts { database, bodies, mail, queue, drain: drain.clone(), trace: trace.clone() };
         let push = config.push.enabled.then(|| push_client(config, &stores)).transpose()?;
         let intake = || Intake::new(stores.spam.clone(), stores.mail.clone(), stores.directory.clone());
+        let groupware = groupware::service(config, &stores, &budget, &trace)?;
+        let has_calendars = Some(groupware::has_calendars(&groupware));
         Ok(NodeContext {
             sync: background::sync_service(config, &stores, administration(config, &stores, &authenticator)),
             intake: config.policy.learns().then(intake),
             webhooks: background::webhooks(config, &stores)?,
-            deliverer: Deliverer::with_settings(parts, config.smtp.sending_limits(), None)
+            deliverer: Deliverer::with_settings(parts, config.smtp.sending_limits(), has_calendars)
                 .with_domain_checks(DomainChecks::new(&config.policy))
                 .with_blocked_senders(BlockedSenders::new(&config.policy, stores.spam.clone())),
-            groupware: groupware(config, &stores, &budget),
+            groupware,
             stores,
             authenticator,
             tls,
@@ -444,18 +445,4 @@ impl Workers {
         self.tasks.close();
         self.tasks.wait().await;
     }
-}
-
-/// Returns the service for calendars and contacts.
-fn groupware(config: &Config, stores: &Stores, budget: &Budget) -> Groupware {
-    let services = GroupwareServices {
-        store: stores.groupware(),
-        directory: stores.directory.clone(),
-        budget: budget.clone(),
-    };
-    let settings = GroupwareConfig {
-        has_calendars: config.public.has_calendars(),
-        list_principals: config.sharing.list_principals,
-    };
-    Groupware::new(services, settings)
 }

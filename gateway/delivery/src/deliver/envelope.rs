@@ -149,6 +149,9 @@ pub enum AuthorCheck {
     Failed,
     /// The message has come over LMTP or from a trusted relay, or the checks are switched off.
     Unchecked,
+    /// As `Confirmed`, for a message from a calendar in this domain. The domain's accounts get its content directly.
+    /// Needs `DataFormat::GROUPWARE`.
+    Calendar(DomainId),
 }
 
 /// The archives that get a copy of a message, and the message's original recipients. The copies list these

@@ -36,8 +36,6 @@ pub struct InvitationNote {
     pub is_confirmed: bool,
     /// The address of the copy's recipient.
     pub recipient: String,
-    /// The address to which the sender has written: that of the recipient, a group, or an address that forwards.
-    pub addressed: String,
 }
 
 impl Record for InvitationNote {
@@ -76,8 +74,10 @@ impl Invitation<'_> {
     /// Returns the note to store with the copy. If the copy may change nothing, records the reason instead.
     pub(super) async fn note(&self, has_calendars: &HasCalendars, trace: &Trace) -> Result<Option<Bytes>> {
         let recipient = &self.envelope.recipients[self.position];
-        let DeliveryTarget::Local { account, .. } = recipient.target else { return Ok(None) };
-        if self.envelope.author_check == AuthorCheck::NotApplicable || !has_calendars(account).await? {
+        let DeliveryTarget::Local { account, domain } = recipient.target else { return Ok(None) };
+        let is_ignored =
+            [AuthorCheck::NotApplicable, AuthorCheck::Calendar(domain)].contains(&self.envelope.author_check);
+        if is_ignored || !has_calendars(account).await? {
             return Ok(None);
         }
         let decided = self.decide().inspect_err(|reason| {
@@ -108,12 +108,8 @@ impl Invitation<'_> {
         {
             return Err("a mailing list or a mail filter has changed the header");
         }
-        let addressed = match groups.first() {
-            Some(group) => group.to_string(),
-            None => envelope.forwarded_by(position).unwrap_or(&recipient.address).to_string(),
-        };
         let recipient = recipient.address.to_string();
-        Ok(InvitationNote { id, author, is_confirmed: !is_unchecked, recipient, addressed })
+        Ok(InvitationNote { id, author, is_confirmed: !is_unchecked, recipient })
     }
 }
 
@@ -185,7 +181,7 @@ mod tests {
         let copies = vec![ListCopy { return_path: (&list).into(), header: String::new() }];
         let groups = Some(GroupDelivery { progress: Vec::new(), passed: vec![list], copies });
         let listed = Envelope { groups, ..envelope(AuthorCheck::Confirmed) };
-        assert_eq!(decide(&listed, FROM_BOB).expect("noted").addressed, "all@us.example");
+        assert!(decide(&listed, FROM_BOB).is_ok());
         assert!(decide(&listed, "From: Bob via all <all@us.example>\r\n\r\n").is_err());
         let redirect_edits =
             vec![RedirectEdits { recipients: vec![0], domain: DomainId(1), edits: Vec::new() }];

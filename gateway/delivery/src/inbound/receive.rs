@@ -361,7 +361,10 @@ impl PendingMessage {
             account_verdicts: account_verdicts.unwrap_or_default(),
             fails_dmarc_elsewhere,
             sender_tls,
-            author_check: self.author_check,
+            author_check: match (self.path, self.submitter) {
+                (DeliveryPath::Meeting, Some(submitter)) => AuthorCheck::Calendar(submitter.domain),
+                _ => self.author_check,
+            },
             ..Envelope::new(sender.clone(), recipients, body_domain, origin)
         })
     }

@@ -290,6 +290,8 @@ export const chinese = {
   'Copy and switch': '复制并切换',
   'Copy as zone file': '复制为区域文件',
   'Copy kept': '已保留副本',
+  'Calendar changed': '日历已更新',
+  'Calendar not changed': '日历未更新',
   'Copy the directory to it': '将目录复制到该节点',
   'Copy to a folder': '复制到文件夹',
   'Copying': '正在复制',

@@ -4,12 +4,14 @@
 //! - `task`: what the outbox stores; `roster`: the accounts that addresses lead to
 //! - `rooms`, `inbox`, `apply`: what one message does to one account
 //! - `courier`: the steps of one task; `outbox`: claims, retries and the worker
+//! - `mail`: the messages that travel as mail
 //! - `free_busy`: when attendees are busy
 
 mod apply;
 mod courier;
 mod free_busy;
 mod inbox;
+mod mail;
 mod outbox;
 mod rooms;
 mod roster;
@@ -19,4 +21,5 @@ mod tests;
 
 pub use apply::Verdict;
 pub use free_busy::{Availability, FreeBusyResponse};
+pub use mail::SubmittingMailer;
 pub(crate) use task::Task;

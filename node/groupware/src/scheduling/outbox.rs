@@ -72,8 +72,7 @@ impl Groupware {
                 self.budget.metered(Payer::Account(account), self.work_off(account, lane, deadline)).await;
             !woken.is_empty() || Instant::now() >= deadline
         };
-        let turns =
-            lanes.into_iter().filter(|(_, lane)| *lane == Lane::Outgoing).map(turn).collect::<Vec<_>>();
+        let turns = lanes.into_iter().map(turn).collect::<Vec<_>>();
         let has_more: Vec<bool> =
             futures::stream::iter(turns).buffer_unordered(CONCURRENT_ACCOUNTS).collect().await;
         Ok(if has_more.contains(&true) { Outcome::MORE } else { Outcome::CAUGHT_UP })
@@ -108,6 +107,9 @@ impl Groupware {
         deadline: Instant,
         woken: &mut Vec<AccountId>,
     ) -> Result<Option<Duration>> {
+        if claim.lane == Lane::Incoming {
+            return self.read_mail(claim).await;
+        }
         let _memory = self.reserve(3 * claim.payload.len()).await?;
         let is_expired = claim.age > SCHEDULING_LIFETIME;
         let task = compute(|| Task::decode(&claim.payload)).await;

@@ -11,6 +11,7 @@ use crate::api_state::api_state;
 use crate::background::spawn_doctor;
 use crate::client_admission::ClientAdmission;
 use crate::context::NodeContext;
+use crate::groupware;
 use crate::listeners::{BoundListener, Ports};
 
 /// The services that a node in a backup region starts before it opens its stores.
@@ -22,14 +23,17 @@ pub(crate) struct OpenedEarly {
 }
 
 /// Binds all ports that are not open yet, without serving them. Fails if any of these ports cannot be bound.
+/// Also gives the calendars of `context` their way to send mail.
 pub(crate) fn bind(
     config: &Config,
-    context: &NodeContext,
+    context: &mut NodeContext,
     clients: &Arc<ClientAdmission>,
     early: Option<OpenedEarly>,
 ) -> anyhow::Result<Vec<BoundListener>> {
     let mut ports = Ports::new(&context.sessions(), clients);
     let submission = smtp::bind(config, context, early.is_none(), &mut ports)?;
+    groupware::connect_mailer(context, submission.clone());
+    let context = &*context;
     pop3::bind(config, context, &mut ports)?;
     let imap = imap::bind(config, context, &mut ports)?;
     managesieve::bind(config, context, &mut ports)?;

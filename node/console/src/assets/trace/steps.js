@@ -28,6 +28,8 @@ function look({ step, details }) {
     ['discarded', [t('Discarded by a filter'), 'warn']],
     ['not_forwarded', [t('Not forwarded'), 'warn']],
     ['copy_kept', [t('Copy kept'), '']],
+    ['calendar_changed', [t('Calendar changed'), 'good']],
+    ['calendar_unchanged', [t('Calendar not changed'), '']],
     ['queued', [t('Queued'), '']],
     ['journaled', [t('Copied to the archive'), '']],
     ['expanded', [t('Sent to a group'), '']],

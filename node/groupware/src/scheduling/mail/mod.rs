@@ -1,0 +1,13 @@
+//! Meetings by mail (RFC 6047).
+//!
+//! Reading order:
+//! - `parts`, `signature`, `receive`: applies the mail that a delivery has noted
+//! - `readable`, `send`: sends messages as the mail of their owner
+
+mod parts;
+mod readable;
+mod receive;
+mod send;
+mod signature;
+
+pub use send::SubmittingMailer;

@@ -1,0 +1,179 @@
+//! Applies the calendar parts of delivered mail, and records each decision in the message trace. The delivery has left
+//! out junk, and mail that has failed authentication.
+
+use std::time::Duration;
+
+use bytes::Bytes;
+use sterna_gateway_calendar::content;
+use sterna_gateway_calendar::itip::working_octets;
+use sterna_gateway_delivery::deliver::invitations::{InvitationNote, JUNK, NOT_AUTHENTICATED, not_applied};
+use sterna_gateway_delivery::trace::steps;
+use sterna_gateway_message::{Part, Summary};
+use sterna_gateway_net::budget::compute;
+use sterna_storage_auxiliary::counters::SharedCounters;
+use sterna_storage_directory::Account;
+use sterna_storage_groupware::Task as Claim;
+use sterna_storage_kv::record::Record;
+use sterna_storage_mail::mailstore::SpecialUse;
+use sterna_storage_types::{Backoff, Error as StorageError, MailboxId, OperationId, Timestamp, Uid, boxed};
+use tracing::warn;
+
+use super::parts::{self, DECODING_FACTOR, TOO_LARGE};
+use super::signature::is_signed_by;
+use crate::error::{Error, Result};
+use crate::scheduling::apply::Verdict;
+use crate::service::{GROUPWARE_WAIT, Groupware};
+
+/// The pauses after failed attempts.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(600));
+/// Attempts after which a message is left to its reader, because later ones wait for it. They take about two hours.
+const INVITATION_ATTEMPTS: u32 = 20;
+/// The same for what a sender can cause: a lack of memory, and a name server that does not answer.
+const FEW_ATTEMPTS: u32 = 3;
+/// Invitations and updates that one address may apply to one account within one to two hours.
+const INVITATIONS_PER_SENDER: i64 = 100;
+/// The same for all addresses of a domain, since its owner can make up any number of them.
+const INVITATIONS_PER_DOMAIN: i64 = 500;
+/// An invitation counts once more for each time that it has this many octets.
+const INVITATION_UNIT_OCTETS: usize = 64 << 10;
+
+/// Whether a part has changed the calendar, or why not.
+type Decision = Result<(), String>;
+
+/// Works on the task for one delivered message.
+struct Reader<'a> {
+    service: &'a Groupware,
+    claim: &'a Claim,
+    note: &'a InvitationNote,
+}
+
+impl Groupware {
+    /// Works on a task of the incoming lane. Returns the pause before the next attempt, unless the task is finished.
+    #[boxed]
+    pub(crate) async fn read_mail(&self, claim: &Claim) -> Result<Option<Duration>> {
+        let (Ok(note), Some((mailbox, uid))) = (InvitationNote::decode(&claim.payload), claim.message) else {
+            warn!(account = %claim.account, "dropping a message about a meeting that cannot be read");
+            return Ok(self.store.finish_task(claim).await.map(|()| None)?);
+        };
+        let decisions = match (Reader { service: self, claim, note: &note }).read(mailbox, uid).await {
+            Ok(decisions) => decisions,
+            Err(error) if error.is_not_found() => refused("the message is gone"),
+            Err(error) => {
+                warn!(account = %claim.account, id = %note.id, %error, "cannot deliver a message about a meeting");
+                if claim.attempts < attempts_for(&error) {
+                    return Ok(Some(BACKOFF.after(claim.attempts.saturating_sub(1)).next_delay()));
+                }
+                refused("the server has failed, its log has the error")
+            }
+        };
+        for decision in decisions {
+            let step = match decision {
+                Ok(()) => steps::step("calendar_changed").with("recipient", note.recipient.as_str()),
+                Err(reason) => not_applied(&note.recipient, &reason),
+            };
+            self.reception.trace.record(step.of(note.id));
+        }
+        Ok(self.store.finish_task(claim).await.map(|()| None)?)
+    }
+}
+
+impl Reader<'_> {
+    /// Returns the decision for each calendar part, or one for the whole message.
+    async fn read(&self, mailbox: MailboxId, uid: Uid) -> Result<Vec<Decision>> {
+        let Self { service, claim, note } = *self;
+        let mail = service.store.mail();
+        let mailboxes = mail.mailboxes(claim.account).await?;
+        if mailboxes.into_iter().any(|one| one.id == mailbox && one.special_use == Some(SpecialUse::Junk)) {
+            return Ok(refused(JUNK));
+        }
+        // A mail program may have moved or fetched the message at once.
+        let record = mail.record_with_expunged(claim.account, mailbox, uid).await?;
+        let _memory = service.reserve(usize::try_from(record.size_octets).unwrap_or(usize::MAX)).await?;
+        let reader = mail.read(&record).await?;
+        let message = reader.read_all(0..reader.len()).await?;
+        if !note.is_confirmed && !self.is_signed(&message, record.internal_date).await? {
+            return Ok(refused(NOT_AUTHENTICATED));
+        }
+        let recipient = service.account(claim.account).await?;
+        let structure = compute(|| Summary::from_message(&message).structure).await;
+        let mut decisions = Vec::new();
+        for part in parts::chosen(&structure) {
+            let encoded = &message[part.body.start as usize..part.body.end as usize];
+            decisions.push(self.apply(&recipient, part, encoded).await?);
+        }
+        Ok(decisions)
+    }
+
+    async fn is_signed(&self, message: &Bytes, arrived: Timestamp) -> Result<bool> {
+        let Some(resolver) = &self.service.reception.resolver else { return Ok(false) };
+        match is_signed_by(resolver, message, &self.note.author, arrived).await {
+            None if self.claim.attempts < FEW_ATTEMPTS => {
+                Err(StorageError::Unavailable("cannot look up the sender's DKIM key".into()).into())
+            }
+            is_signed => Ok(is_signed == Some(true)),
+        }
+    }
+
+    async fn apply(&self, recipient: &Account, part: &Part<'_>, encoded: &[u8]) -> Result<Decision> {
+        let service = self.service;
+        let refuse = |reason: &str| Ok(Err(reason.to_owned()));
+        if parts::is_too_large(part) {
+            return refuse(TOO_LARGE);
+        }
+        let mut memory = service.reserve(DECODING_FACTOR * encoded.len()).await?;
+        let octets = match compute(|| parts::decode(part, encoded)).await {
+            Ok(octets) => octets,
+            Err(reason) => return refuse(reason),
+        };
+        let parsed_octets = content::memory_octets(&octets);
+        if parsed_octets + working_octets(parsed_octets) > service.budget.max_reservation_octets() {
+            return refuse(TOO_LARGE);
+        }
+        memory.grow_to(octets.capacity() + parsed_octets, GROUPWARE_WAIT).await?;
+        let message = match compute(|| parts::parse(part, &octets)).await {
+            Ok(message) => message,
+            Err(reason) => return refuse(reason),
+        };
+        // Answers and cancellations add no meeting.
+        if message.has_value("METHOD", "REQUEST") && !self.count(octets.len()).await? {
+            return refuse("the sender has sent too many invitations");
+        }
+        match service.apply_message(recipient, &self.note.author, &message, parsed_octets).await? {
+            Verdict::Applied => Ok(Ok(())),
+            verdict => refuse(&verdict.to_string()),
+        }
+    }
+
+    /// Counts an invitation. Returns whether its sender is within the limits.
+    async fn count(&self, octets: usize) -> Result<bool> {
+        let counters = SharedCounters::new(self.service.store.mail().database().clone());
+        let units = if self.claim.attempts > 1 { 0 } else { 1 + (octets / INVITATION_UNIT_OCTETS) as i64 };
+        let author = &self.note.author;
+        // The address comes first, so that it cannot use up the limit of its domain alone.
+        let senders = [
+            (author.to_string().to_lowercase(), INVITATIONS_PER_SENDER),
+            (author.domain().to_string(), INVITATIONS_PER_DOMAIN),
+        ];
+        let account = self.claim.account.0.to_be_bytes();
+        for (sender, limit) in senders {
+            let counter = OperationId::derived(&[b"invitations", &account, sender.as_bytes()]);
+            if counters.add(&[(counter, units)]).await?.iter().any(|total| *total > limit) {
+                return Ok(false);
+            }
+        }
+        Ok(true)
+    }
+}
+
+fn refused(reason: &str) -> Vec<Decision> {
+    vec![Err(reason.to_owned())]
+}
+
+/// Returns how often a message is tried if it fails in this way.
+fn attempts_for(error: &Error) -> u32 {
+    match error {
+        Error::Storage(StorageError::Overloaded(_)) => FEW_ATTEMPTS,
+        Error::Storage(error) if error.is_temporary() => INVITATION_ATTEMPTS,
+        _ => 1,
+    }
+}

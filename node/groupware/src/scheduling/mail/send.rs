@@ -1,0 +1,144 @@
+//! Sends scheduling messages as mail that the calendar's owner submits.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use async_trait::async_trait;
+use sterna_gateway_calendar::content::Component;
+use sterna_gateway_calendar::itip::{Delivery, Method};
+use sterna_gateway_delivery::inbound::meeting_mail::MeetingMail;
+use sterna_gateway_delivery::inbound::submission::Submission;
+use sterna_gateway_net::budget::{Budget, compute};
+use sterna_gateway_smtp::codec::{EnhancedCode, Reply};
+use sterna_storage_types::{Address, Error, OperationId, QueueId, Result};
+use tracing::info;
+
+use super::readable::Readable;
+use crate::mailer::{Letter, Mailer};
+use crate::service::GROUPWARE_WAIT;
+
+/// Recipients of one mail. Every server accepts this many (RFC 5321 §4.5.3.1.8).
+const MEETING_MAIL_RECIPIENTS: usize = 100;
+/// The code with which submission refuses the mail of an account that has reached its daily limit.
+const LIMIT_REACHED: u16 = 450;
+
+/// Sends mail with the checks, limits and signatures of submission.
+pub struct SubmittingMailer {
+    /// Checks and queues the mail.
+    pub submission: Arc<Submission>,
+    /// Memory budget of all sessions of the node.
+    pub budget: Budget,
+}
+
+#[async_trait]
+impl Mailer for SubmittingMailer {
+    async fn send(&self, letter: &Letter<'_>) -> Result<Vec<Delivery>> {
+        let methods = [Method::Request, Method::Cancel, Method::Reply];
+        let method = methods.into_iter().find(|method| letter.message.has_value("METHOD", method.name()));
+        let method = method.ok_or(Error::Invalid("a scheduling message has no method".into()))?;
+        // Folding, and the growth of the buffer.
+        let memory = self.budget.reserve(3 * text_octets(letter.message), GROUPWARE_WAIT).await;
+        let _memory = memory.map_err(|error| Error::Overloaded(error.to_string().into()))?;
+        let (calendar, Readable { subject, text }) =
+            compute(|| (letter.message.to_string(), Readable::of(letter.message, method))).await;
+        let owner = Arc::new(letter.owner.clone());
+        let mut deliveries = vec![Delivery::Sent; letter.recipients.len()];
+        for positions in batches(letter.from, letter.recipients) {
+            let recipients: Vec<Address> =
+                positions.iter().map(|at| letter.recipients[*at].clone()).collect();
+            let mail = MeetingMail {
+                id: queue_id(letter, &recipients),
+                author: letter.from,
+                recipients: &recipients,
+                subject: &subject,
+                text: &text,
+                method: method.name(),
+                calendar: &calendar,
+            };
+            match self.submission.send_meeting_mail(owner.clone(), mail, &self.budget).await {
+                Ok(refused) => {
+                    refused.iter().for_each(|(at, reply)| deliveries[positions[*at]] = delivery_of(reply));
+                }
+                Err(reply) if reply.code() == LIMIT_REACHED || reply.code() >= 500 => {
+                    info!(account = %owner.id, %reply, "mail about a meeting refused");
+                    positions.iter().for_each(|at| deliveries[*at] = delivery_of(&reply));
+                }
+                Err(reply) => return Err(Error::Unavailable(reply.to_string().into())),
+            }
+        }
+        Ok(deliveries)
+    }
+}
+
+/// Returns the length of a component's content lines, without escapes of parameters and without folding.
+fn text_octets(component: &Component) -> usize {
+    let mut octets = 2 * component.name.len() + 16;
+    for property in &component.properties {
+        let texts = property.parameters.iter().flat_map(|one| one.values.iter().chain([&one.name]));
+        octets += texts.chain([&property.name, &property.value]).map(|text| text.len() + 3).sum::<usize>();
+    }
+    octets + component.components.iter().map(text_octets).sum::<usize>()
+}
+
+/// Returns the positions of the recipients of each mail. Colleagues get their own, which no daily limit stops, and so
+/// do addresses that need SMTPUTF8, which not every server has.
+fn batches(from: &Address, recipients: &[Address]) -> Vec<Vec<usize>> {
+    let mut kinds: BTreeMap<(bool, bool), Vec<usize>> = BTreeMap::new();
+    for (position, address) in recipients.iter().enumerate() {
+        let kind = (address.domain() != from.domain(), address.local_part().is_ascii());
+        kinds.entry(kind).or_default().push(position);
+    }
+    kinds.values().flat_map(|kind| kind.chunks(MEETING_MAIL_RECIPIENTS)).map(<[usize]>::to_vec).collect()
+}
+
+/// Returns the same id in each attempt to send a letter to these recipients.
+fn queue_id(letter: &Letter<'_>, recipients: &[Address]) -> QueueId {
+    let recipients: String = recipients.iter().map(|address| format!("{address}\n")).collect();
+    let hash = OperationId::derived(&[b"meeting mail", &letter.id.0, recipients.as_bytes()]).0;
+    // Replaces the 36 random bits.
+    let QueueId(mut id) = QueueId::new(letter.created);
+    id[5] = (id[5] & 0xf0) | (hash[4] & 0x0f);
+    id[6..].copy_from_slice(&hash[..4]);
+    QueueId(id)
+}
+
+fn delivery_of(refusal: &Reply) -> Delivery {
+    match refusal.enhanced() {
+        _ if refusal.code() < 500 => Delivery::Failed,
+        Some(EnhancedCode(_, 1, 1)) => Delivery::UnknownUser,
+        Some(EnhancedCode(_, 7, _)) => Delivery::NotAllowed,
+        _ => Delivery::Undeliverable,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_gateway_calendar::new_calendar;
+    use sterna_storage_types::Timestamp;
+
+    use super::*;
+    use crate::testing::Fixture;
+
+    #[test]
+    fn batches_separate_colleagues_and_utf8() {
+        let names = ["ann@a.example", "jürgen@b.example"].map(String::from).into_iter();
+        let names = names.chain((0..150).map(|number| format!("{number}@b.example")));
+        let all: Vec<Address> = names.map(|name| name.parse().expect("valid")).collect();
+        assert_eq!(batches(&all[0], &all).iter().map(Vec::len).collect::<Vec<_>>(), [1, 1, 100, 50]);
+    }
+
+    #[tokio::test]
+    async fn repeated_letter_keeps_its_queue_id() {
+        let fixture = Fixture::new().await;
+        let owner = &*fixture.directory.account(fixture.ann).await.expect("reads").expect("exists");
+        let recipients = std::slice::from_ref(&owner.address);
+        let created = Timestamp::from_millis(1_700_000_000_123);
+        let id = OperationId::random();
+        let message = &new_calendar();
+        let letter = Letter { id, created, owner, actor: owner, from: &owner.address, recipients, message };
+        let first = queue_id(&letter, recipients);
+        assert_eq!((queue_id(&letter, recipients), first.time()), (first, created));
+        assert_ne!(queue_id(&letter, &[]), first);
+        assert_ne!(queue_id(&Letter { id: OperationId::random(), ..letter }, recipients), first);
+    }
+}
