@@ -6,6 +6,8 @@ mod caldav;
 mod carddav;
 mod directory;
 mod followers;
+mod imip;
+mod imip_shapes;
 mod jmap_contacts;
 mod meetings;
 mod model;

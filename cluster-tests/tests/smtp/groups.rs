@@ -7,8 +7,8 @@ use sterna_cluster_tests::server::{Options, TestServer, address};
 use sterna_cluster_tests::smtp_sink::Sink;
 use sterna_cluster_tests::{needs, require};
 
-use super::signer::Signer;
 use crate::support::mail;
+use crate::support::signer::Signer;
 
 /// Sends a message to the MX. Returns the last reply.
 pub(super) fn send(server: &TestServer, from: &str, to: &str, message: &str) -> String {

@@ -22,7 +22,6 @@ mod remote_tls;
 mod reports;
 mod script_actions;
 mod sender_lists;
-mod signer;
 mod smoke;
 mod spam_learning;
 mod spam_reports;

@@ -4,8 +4,8 @@ use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::server::{Options, TestServer, address};
 
 use super::groups::send;
-use super::signer::Signer;
 use crate::support::mail;
+use crate::support::signer::Signer;
 
 #[test]
 fn received_reports_appear_in_tables() {

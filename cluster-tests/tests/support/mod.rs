@@ -11,5 +11,6 @@ pub(crate) mod mail;
 pub(crate) mod many_accounts;
 pub(crate) mod moving;
 pub(crate) mod second_factor;
+pub(crate) mod signer;
 pub(crate) mod spam;
 pub(crate) mod webhooks;

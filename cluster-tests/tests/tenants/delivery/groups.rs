@@ -1,5 +1,6 @@
 //! Restricted groups on every path, and groups in groups.
 
+use sterna_cluster_tests::dav_client::{DavClient, event};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::address;
 use sterna_cluster_tests::worst_cases::delivery::put_script;
@@ -47,6 +48,12 @@ fn closed_group_checks_every_path() {
     server.cli(&["domain", "set", "other.test", "--journal", &staff]);
     customers.submit(EVE, &["friend@away.test"], "journal");
     server.cli(&["domain", "set", "other.test", "--no-journal"]);
+
+    let eve = DavClient::new(server, EVE);
+    let path = eve.calendars("calendar/meeting.ics");
+    let lines = format!("DTSTART:20600105T090000Z\nORGANIZER:mailto:{EVE}\nATTENDEE:mailto:{staff}");
+    eve.put(&path, &event("meeting", &lines)).expect(201);
+    wait_for("a refusal", || eve.get(&path).body.contains("SCHEDULE-STATUS=3.8").then_some(()));
 
     // Nothing listens at this address, so the mail stays in the queue.
     customers.submit(EVE, &["friend@[127.0.0.1]"], "queue redirect");
