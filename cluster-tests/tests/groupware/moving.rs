@@ -114,8 +114,9 @@ fn takeout_is_imported_once_without_invitations() {
     // An account's messages leave in order, so those of the import would come before this one.
     let later = format!("{LUNCH}\nORGANIZER:mailto:{ANN}\nATTENDEE:mailto:{BOB}");
     ann.put(&ann.calendars("calendar/later.ics"), &event("later", &later)).expect(201);
-    let invited =
-        wait_for("the invitation", || Some(bob.objects(&bob.calendars("calendar/"))).filter(|all| !all.is_empty()));
+    let invited = wait_for("the invitation", || {
+        Some(bob.objects(&bob.calendars("calendar/"))).filter(|all| !all.is_empty())
+    });
     assert!(invited.iter().all(|(_, text)| text.contains("UID:later")), "{invited:?}");
     let token = ApiCaller::token(&server);
     assert_eq!(token.get("/queue")["items"], json!([]));
@@ -285,5 +286,8 @@ fn faults_of_dav_server_are_named() {
     assert!(copy("/loop/").stderr.contains("redirects too often"));
     assert!(copy("/away/").stderr.contains("not encrypted"));
     let other = copy("/other/").stderr;
-    assert!(other.contains(&format!("https://localhost:{port}/book/, which is outside 127.0.0.1")), "{other}");
+    assert!(
+        other.contains(&format!("https://localhost:{port}/book/, which is outside 127.0.0.1")),
+        "{other}"
+    );
 }

@@ -213,7 +213,8 @@ mod tests {
             ("127.0.0.1", "127.0.0.1:8443", true),
             ("127.0.0.1", "127.0.0.2", false),
         ] {
-            let [start, url] = [start, url].map(|host| Url::parse(&format!("https://{host}/")).expect("valid"));
+            let [start, url] =
+                [start, url].map(|host| Url::parse(&format!("https://{host}/")).expect("valid"));
             assert_eq!(is_within(&url, &start), wanted, "{url} from {start}");
         }
     }
