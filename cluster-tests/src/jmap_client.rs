@@ -23,6 +23,8 @@ const USING_IF_CALLED: &[(&str, &str)] = &[
     ("AddressBook/", "contacts"),
     ("ContactCard/", "contacts"),
     ("Calendar", "calendars"),
+    ("CalendarEvent/parse", "calendars:parse"),
+    ("Principal/getAvailability", "principals:availability"),
     ("ParticipantIdentity/", "calendars"),
 ];
 

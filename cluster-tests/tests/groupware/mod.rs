@@ -8,6 +8,8 @@ mod directory;
 mod followers;
 mod imip;
 mod imip_shapes;
+mod jmap_calendars;
+mod jmap_calls;
 mod jmap_contacts;
 mod meetings;
 mod model;

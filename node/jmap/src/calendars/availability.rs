@@ -81,3 +81,18 @@ pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
     };
     Ok(object_of([("list", periods.into_iter().map(object).collect())]))
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn firm_periods_split_tentative_ones() {
+        let period = |(status, start, end)| Period { status, range: Range { start, end } };
+        let given =
+            [(Status::Busy, 0, 2), (Status::Tentative, 1, 9), (Status::Busy, 4, 5), (Status::Busy, 8, 12)];
+        let ranges =
+            without_overlaps(given.map(period).into()).into_iter().map(|it| (it.range.start, it.range.end));
+        assert_eq!(Vec::from_iter(ranges), [(0, 2), (2, 4), (4, 5), (5, 8), (8, 12)]);
+    }
+}
