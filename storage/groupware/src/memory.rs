@@ -10,12 +10,19 @@ use crate::tables::MEETING_MEMORIES;
 
 /// Maximum size of [`Memory::details`]. It has room for a stamp of each attendee.
 pub const MEMORY_OCTETS: usize = 64 << 10;
+/// Maximum meetings that an account remembers.
+pub(crate) const MEMORIES_PER_ACCOUNT: u64 = 100_000;
 
 #[boxed]
 impl Home<'_> {
     /// Returns what is remembered under a UID.
     pub async fn memory(&mut self, uid: &str) -> Result<Option<Memory>> {
         Ok(self.remembered(uid).await?.map(|record| record.memory))
+    }
+
+    /// Returns whether a received message may add a memory. Half of the room is kept for the account's own meetings.
+    pub fn remembers_received(&self) -> bool {
+        self.record.memories < MEMORIES_PER_ACCOUNT / 2
     }
 
     pub(crate) async fn remembered(&mut self, uid: &str) -> Result<Option<RememberedRecord>> {
@@ -29,12 +36,20 @@ impl Home<'_> {
     }
 }
 
+#[boxed]
 impl HomeEdit<'_> {
-    /// Replaces what is remembered under a UID. It is kept for more than a year. May fail with `TooLarge`.
-    pub fn remember(&mut self, uid: &str, memory: &Memory) -> Result<()> {
+    /// Replaces what is remembered under a UID. It is kept for more than a year. At the account's limit a new UID is
+    /// ignored, so that its cancellation still succeeds. May fail with `TooLarge`.
+    pub async fn remember(&mut self, uid: &str, memory: &Memory) -> Result<()> {
         check_size("a UID", uid.len(), UID_OCTETS)?;
         check_size("the memory of a meeting", memory.details.len(), MEMORY_OCTETS)?;
         let key = MEETING_MEMORIES.key(self.account.id, self.keys.digest(uid));
+        if self.home.tx.get_snapshot(&key).await?.is_none() {
+            if self.record.memories >= MEMORIES_PER_ACCOUNT {
+                return Ok(());
+            }
+            self.home.record.memories += 1;
+        }
         let remembered =
             RememberedRecord { uid: uid.to_owned(), memory: memory.clone(), modified: self.time };
         let sealed = self.keys.seal(&key, &remembered.encode());

@@ -191,9 +191,12 @@ pub struct Memory {
 }
 
 impl Memory {
-    /// Returns whether this cancels an object.
+    /// Returns whether this cancels an object. An event that has ceased to be a meeting is not cancelled.
     pub(crate) fn cancels(&self, attributes: &Attributes) -> bool {
-        self.is_cancelled && !attributes.is_cancelled && self.revision >= attributes.revision
+        self.is_cancelled
+            && attributes.schedule_tag.is_some()
+            && !attributes.is_cancelled
+            && self.revision >= attributes.revision
     }
 }
 

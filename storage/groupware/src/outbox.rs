@@ -46,7 +46,7 @@ pub struct Task {
     pub attempts: u32,
     /// The delivered message that has caused it, if any. The payload is then the note of the delivery.
     pub message: Option<(MailboxId, Uid)>,
-    /// What to do.
+    /// What to do. It is empty if the task is damaged.
     pub payload: Bytes,
     /// What earlier attempts have recorded; empty at first.
     pub progress: Bytes,
@@ -181,9 +181,11 @@ impl HomeEdit<'_> {
         let first =
             self.home.tx.page(&SCHEDULING_TASKS.of(account).and(lane).range(), PageOptions::pairs(1)).await?;
         let number = SCHEDULING_TASKS.keys(&first.pairs)?.first().map_or(0, |(.., number)| *number);
-        let Some(StoredTask { id, created, message, payload, progress }) =
-            self.stored_task(lane, number).await?
-        else {
+        let stored = match self.stored_task(lane, number).await {
+            Err(Error::Corrupt(_)) => Some(self.empty_task(lane, number)),
+            stored => stored?,
+        };
+        let Some(StoredTask { id, created, message, payload, progress }) = stored else {
             row.clear(self.home.tx);
             return Ok(None);
         };
@@ -194,6 +196,19 @@ impl HomeEdit<'_> {
         let LaneRecord { attempts, claim, .. } = state;
         let age = self.now.since(created);
         Ok(Some(Task { account, lane, number, id, age, attempts, message, payload, progress, claim }))
+    }
+
+    /// Replaces a damaged task by an empty one, which its worker can report and finish. Its size counts until the lane
+    /// is empty.
+    fn empty_task(&mut self, lane: Lane, number: u64) -> StoredTask {
+        let account = self.account.id;
+        let task = self.new_task(None, Bytes::new());
+        let sealed = self.keys.seal(&SCHEDULING_TASKS.key(account, lane, number), &[]);
+        let record = TaskRecord { id: task.id, created: task.created, size_octets: 0, message: None, sealed };
+        SCHEDULING_TASKS.at(account, lane, number).set(self.home.tx, &record);
+        self.clear_pieces(number, TASK_OCTETS);
+        self.save_keys();
+        task
     }
 
     /// Removes the first tasks of a lane.

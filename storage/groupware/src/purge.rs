@@ -128,8 +128,10 @@ impl HomeEdit<'_> {
                 for (key, value) in page.pairs {
                     if MemoryRecord::decode(&value)?.at <= cutoff {
                         self.home.tx.clear(key);
+                        self.home.record.memories = self.record.memories.saturating_sub(1);
                     }
                 }
+                self.save();
                 Ok(page.rest)
             }
         }

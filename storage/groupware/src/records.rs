@@ -25,6 +25,8 @@ pub(crate) struct HomeRecord {
     pub(crate) merged: Vec<(u64, u64)>,
     /// The size of the versions and the deleted collections.
     pub(crate) history_octets: u64,
+    /// The number of remembered meetings.
+    pub(crate) memories: u64,
 }
 
 /// The time between two data losses. After a loss the numbers of the lost changes are used again.

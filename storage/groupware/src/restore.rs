@@ -1,9 +1,9 @@
 //! Restores an account's collections from a backup. It adds what is missing, and changes nothing that exists. It sends
-//! nothing, and neither shares nor cancelled meetings return (invariant I13).
+//! nothing, and neither shares nor cancelled meetings return (invariant I13). What it adds gets no new readers.
 
 use bytes::Bytes;
 use sterna_storage_kv::{PageOptions, Pager, Transaction};
-use sterna_storage_mail::mailstore::{CollectionId, Quota};
+use sterna_storage_mail::mailstore::{Acl, AclEntry, CollectionId, Quota, Rights};
 use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use crate::home::HomeEdit;
@@ -37,6 +37,27 @@ struct Saved {
     copies: usize,
 }
 
+/// A collection in a backup.
+struct Source<'a> {
+    collection: &'a Collection,
+    acl: Acl,
+    /// The collection that stands for it now.
+    counterpart: CollectionId,
+}
+
+/// Returns whether a list may let a user read more than it could before.
+fn is_wider(now: &Acl, before: &Acl) -> bool {
+    let covers = |acl: &Acl, entry: &AclEntry| {
+        let rights = entry.rights.minus(Rights::ALL.minus(Rights::READ.union(Rights::POST)));
+        let is_same =
+            |other: &&AclEntry| (other.grantee, other.is_negative) == (entry.grantee, entry.is_negative);
+        acl.entries().iter().find(is_same).map_or(Rights::NONE, |other| other.rights).contains(rights)
+    };
+    let grants = || now.entries().iter().filter(|entry| !entry.is_negative);
+    let is_denial_lifted = before.entries().iter().any(|entry| entry.is_negative && !covers(now, entry));
+    grants().any(|entry| is_denial_lifted || !covers(before, entry))
+}
+
 #[boxed]
 impl GroupwareStore {
     /// Adds what the account `old` has in `backup` to `account`, without regard to its quota. Safe to repeat.
@@ -54,6 +75,8 @@ impl GroupwareStore {
                         }
                         target => target?,
                     };
+                let acl = backup.open(&mut backup.begin(), old).await?.acl(collection.id).await?;
+                let source = Source { collection, acl, counterpart: target };
                 let mut after = 0;
                 loop {
                     let batch = backup.next_batch(old, collection, after).await?;
@@ -61,7 +84,7 @@ impl GroupwareStore {
                     after = last.object.sequence;
                     let edit = self.edit();
                     let add = async |tx: &mut Transaction| {
-                        edit.open(tx, account).await?.add_missing(target, &batch, totals).await
+                        edit.open(tx, account).await?.add_missing(&source, &batch, totals).await
                     };
                     totals = edit.run(add).await?;
                 }
@@ -108,7 +131,7 @@ impl GroupwareStore {
                 let mut home = edit.open(tx, account).await?;
                 for record in &records {
                     if home.memory(&record.uid).await?.is_none() {
-                        home.remember(&record.uid, &record.memory)?;
+                        home.remember(&record.uid, &record.memory).await?;
                     }
                 }
                 Ok(())
@@ -136,19 +159,54 @@ impl HomeEdit<'_> {
         CollectionSettings { is_default, ..other.settings.clone() }
     }
 
+    /// Returns the collection that takes missing objects: the counterpart, unless that is now shared more widely. If it
+    /// has yet to be created, returns its name.
+    async fn destination(&mut self, source: &Source<'_>) -> Result<Result<CollectionId, String>> {
+        let mut id = source.counterpart;
+        let mut number = 0;
+        while is_wider(&self.acl(id).await?, &source.acl) {
+            number += 1;
+            let name = format!("restored-{:x}-{number}", source.collection.id.get());
+            match self.collection_id(source.collection.kind, &name) {
+                Some(next) => id = next,
+                None => return Ok(Err(name)),
+            }
+        }
+        Ok(Ok(id))
+    }
+
     #[boxed]
     async fn add_missing(
         &mut self,
-        collection: CollectionId,
+        source: &Source<'_>,
         batch: &[Saved],
         mut totals: RestoredHome,
     ) -> Result<RestoredHome> {
+        let mut destination = self.destination(source).await?;
         for saved @ Saved { object, octets, .. } in batch {
-            if self.has_or_refuses(collection, saved).await? {
+            let mut is_present = self.has_or_refuses(source.counterpart, saved).await?;
+            if let Ok(other) = destination
+                && other != source.counterpart
+            {
+                is_present |= self.has_or_refuses(other, saved).await?;
+            }
+            if is_present {
                 totals.present += 1;
                 continue;
             }
             let Some(octets) = octets else {
+                totals.failed += 1;
+                continue;
+            };
+            if let Err(name) = &destination {
+                let settings = source.collection.settings.clone();
+                let settings = CollectionSettings { name: name.clone(), is_default: false, ..settings };
+                match self.create_collection(source.collection.kind, &settings) {
+                    Err(Error::TooLarge(_)) => {}
+                    created => destination = Ok(created?),
+                }
+            }
+            let Ok(collection) = destination else {
                 totals.failed += 1;
                 continue;
             };

@@ -72,7 +72,7 @@ impl HomeEdit<'_> {
                 let rank =
                     |one: &RememberedRecord| (one.memory.revision, one.memory.is_cancelled, one.modified);
                 if self.remembered(&former.uid).await?.is_none_or(|here| rank(&here) < rank(former)) {
-                    self.remember(&former.uid, &former.memory)?;
+                    self.remember(&former.uid, &former.memory).await?;
                 }
                 Ok(Verdict::Internal)
             }

@@ -4,6 +4,7 @@ use sterna_storage_mail::mailstore::Quota;
 use sterna_storage_types::Error;
 
 use super::{CALENDAR, Region, UNLIMITED, change, event, read, settings};
+use crate::memory::MEMORIES_PER_ACCOUNT;
 use crate::write::{FREE_HISTORY_OCTETS, TOMBSTONES_PER_COLLECTION, VERSIONS_PER_OBJECT};
 use crate::{Memory, SyncToken};
 
@@ -119,7 +120,7 @@ async fn purge_waits_for_window_and_hold() {
         region.put(&number.to_string(), "new").await;
     }
     region.delete(&region.put("gone", "gone").await).await;
-    change!(region, ann, |home| home.remember("uid", &Memory::default())).unwrap();
+    change!(region, ann, |home| home.remember("uid", &Memory::default()).await).unwrap();
     change!(region, ann, |home| home.delete_collection(calendar).await).unwrap();
     region.purge_after(13).await;
     region.mail.begin_hold(ann, "case").await.unwrap();
@@ -158,4 +159,23 @@ async fn token_before_dropped_tombstone_is_refused() {
     region.put("c", "text").await;
     let first = read!(region, region.ann, |home| home.sync(region.calendar, None, 1).await).unwrap().unwrap();
     assert!(first.has_more && first.removed.is_empty() && region.accepts(first.token).await);
+}
+
+#[tokio::test]
+async fn memories_have_limit_until_their_purge() {
+    let region = Region::new().await;
+    let Region { ann, .. } = region;
+    let memory = |revision| Memory { revision, ..Memory::default() };
+    let filled = change!(region, ann, |home| {
+        assert!(home.remembers_received());
+        home.record.memories = MEMORIES_PER_ACCOUNT - 1;
+        assert!(!home.remembers_received());
+        for (uid, revision) in [("last", 1), ("more", 1), ("last", 2)] {
+            home.remember(uid, &memory(revision)).await?;
+        }
+        Ok([home.memory("last").await?, home.memory("more").await?])
+    });
+    assert_eq!(filled.unwrap(), [Some(memory(2)), None]);
+    region.purge_after(420).await;
+    assert_eq!(read!(region, ann, |home| home.record.memories), MEMORIES_PER_ACCOUNT - 1);
 }

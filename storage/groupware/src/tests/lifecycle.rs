@@ -28,7 +28,7 @@ impl Region {
         let filled = change!(self, self.ann, |home| {
             home.set_sharee_properties(AccountId(99), self.calendar, &properties).await?;
             assert_eq!(home.sharee_properties().await?, [(AccountId(99), self.calendar, properties.clone())]);
-            home.remember("secret", &memory)
+            home.remember("secret", &memory).await
         });
         filled.unwrap();
     }

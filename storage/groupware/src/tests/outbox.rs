@@ -7,6 +7,7 @@ use sterna_storage_mail::mailstore::{Arrival, Delivery, MailboxTarget, NewMessag
 use sterna_storage_types::{Error, Flags, OperationId, QueueId, Timestamp};
 
 use super::{DAY, Region, UNLIMITED, change};
+use crate::tables::{GROUPWARE_PIECES, SCHEDULING_TASKS};
 use crate::{Lane, Task};
 
 impl Region {
@@ -103,4 +104,25 @@ async fn deleted_account_sends_nothing() {
         }
         assert_eq!((region.claim().await, region.due().await), (None, vec![]));
     }
+}
+
+#[tokio::test]
+async fn damaged_tasks_do_not_block_their_lane() {
+    let region = Region::new().await;
+    let Region { ann, .. } = region;
+    let damaged = change!(region, ann, |home| {
+        let first = home.add_task(Lane::Outgoing, "first".into()).await?;
+        let second = home.add_task(Lane::Outgoing, "second".into()).await?;
+        home.transaction().set(SCHEDULING_TASKS.key(ann, Lane::Outgoing, first), vec![1]);
+        home.transaction().set(GROUPWARE_PIECES.key(ann, second, 0), vec![1]);
+        Ok(())
+    });
+    damaged.unwrap();
+    region.add_task("third").await;
+    for payload in ["", "", "third"] {
+        let task = region.claim().await.unwrap();
+        assert_eq!(task.payload, payload);
+        region.store.finish_task(&task).await.unwrap();
+    }
+    assert!(!region.filled_tables().await.contains(&"GROUPWARE_PIECES"));
 }

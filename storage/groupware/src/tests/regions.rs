@@ -12,6 +12,10 @@ use crate::{Attributes, Memory, MergedHome, RestoredHome};
 
 const CANCELLED: Memory = Memory { revision: 0, is_cancelled: true, details: Vec::new() };
 
+fn meeting(name: &str) -> Attributes {
+    Attributes { schedule_tag: Some("tag".into()), ..event(name) }
+}
+
 /// Waits until the next change gets a later time.
 async fn later() {
     let now = Timestamp::now();
@@ -52,7 +56,7 @@ async fn restore_adds_missing_objects_and_sends_nothing() {
     region.put_in(home, &event("changed"), "twin").await;
     let mut objects = Vec::new();
     for name in ["changed", "deleted", "cancelled", "moved"] {
-        objects.push(region.put(name, "old").await);
+        objects.push(region.put_in(calendar, &meeting(name), "old").await);
     }
     region.add_task("invitation").await;
     let backup = region.copy().await;
@@ -62,7 +66,7 @@ async fn restore_adds_missing_objects_and_sends_nothing() {
         region.delete(object).await;
     }
     region.put_in(region.create("new").await, &event("moved"), "old").await;
-    change!(region, ann, |edit| edit.remember("uid of cancelled", &CANCELLED)).unwrap();
+    change!(region, ann, |edit| edit.remember("uid of cancelled", &CANCELLED).await).unwrap();
     change!(region, ann, |edit| edit.delete_collection(home).await).unwrap();
     let token = region.token().await;
 
@@ -159,12 +163,12 @@ async fn cancellations_of_gap_stay_in_force() {
     let north = south.promoted().await;
     south.put_in(south.calendar, &Attributes { is_cancelled: true, ..event("marked") }, "cancelled").await;
     south.delete(&deleted).await;
-    change!(south, south.ann, |home| home.remember("uid of deleted", &CANCELLED)).unwrap();
-    change!(north, north.ann, |home| home.remember("uid of invited", &CANCELLED)).unwrap();
+    change!(south, south.ann, |home| home.remember("uid of deleted", &CANCELLED).await).unwrap();
+    change!(north, north.ann, |home| home.remember("uid of invited", &CANCELLED).await).unwrap();
     later().await;
-    south.put("invited", "cancelled in the north").await;
+    south.put_in(south.calendar, &meeting("invited"), "cancelled in the north").await;
     north.put("marked", "with an alarm").await;
-    north.put("deleted", "with an alarm").await;
+    north.put_in(north.calendar, &meeting("deleted"), "with an alarm").await;
 
     north.merge(&south).await;
     assert_eq!(north.texts().await, ["work/marked=cancelled"]);
@@ -195,4 +199,24 @@ async fn merge_withdraws_shares_and_grants_none() {
     let lines = changes.run().await.unwrap();
     assert_eq!(lines[0].object, "shares of a calendar or address book of ann@a.example");
     assert_eq!([north.rights_of(bob).await, north.rights_of(cai).await], ["l", ""]);
+}
+
+#[tokio::test]
+async fn restore_gives_objects_no_new_readers() {
+    let region = Region::new().await;
+    let ann = region.ann;
+    let bob = Grantee::Account(region.account("bob@a.example").await);
+    region.put("kept", "old").await;
+    let secret = region.put("secret", "old").await;
+    let backup = region.copy().await;
+    region.share(bob, "lr").await.unwrap();
+    let restore = async || region.store.restore(&backup.store, ann, ann).await.unwrap().restored;
+    assert_eq!(restore().await, 0);
+    assert_eq!(read!(region, ann, |home| home.collections.len()), 1);
+    region.delete(&secret).await;
+    // Only a meeting can be cancelled.
+    change!(region, ann, |home| home.remember("uid of secret", &CANCELLED).await).unwrap();
+    assert_eq!([restore().await, restore().await], [1, 0]);
+    let aside = format!("restored-{:x}-1/secret=old", region.calendar.get());
+    assert_eq!(region.texts().await, [aside.as_str(), "work/kept=old"]);
 }

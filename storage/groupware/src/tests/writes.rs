@@ -162,7 +162,7 @@ async fn values_over_their_limits_are_refused() {
     let mut outcomes = vec![
         home.put(calendar, &name, b"", UNLIMITED).await.map(drop),
         home.put(calendar, &uid, b"", UNLIMITED).await.map(drop),
-        home.remember("uid", &memory),
+        home.remember("uid", &memory).await,
         home.save_progress(&task, long(PROGRESS_OCTETS).as_bytes()).await,
     ];
     home.collections.entry(calendar).and_modify(|one| one.objects = OBJECTS_PER_COLLECTION);
