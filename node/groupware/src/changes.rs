@@ -126,10 +126,13 @@ impl Groupware {
 
     /// Returns the states of an account. It creates no collection, so a request calls [`Self::ensure_home`] first.
     /// Their changes complete the mail store's watch of the owner or of the user, except those of groups and of the
-    /// company's address book.
+    /// company's address book. They are constant and not valid if the user may read no collection of the kind.
     pub async fn states(&self, user: AccountId, owner: AccountId, kind: CollectionKind) -> Result<States> {
         let mut tx = self.store.begin();
         let (home, grants) = self.open(&mut tx, user, owner).await?;
+        if !grants.reads_any(kind) {
+            return Ok(States { collections: "none".to_owned(), objects: "none".to_owned() });
+        }
         let (visible, details) = self.collections_view(&grants, kind).await?;
         let company = match self.includes_company(&grants, kind) {
             true => self.company_token(grants.user.domain).await?,
@@ -153,7 +156,10 @@ impl Groupware {
         let mut tx = self.store.begin();
         let (mut home, grants) = self.open(&mut tx, user, owner).await?;
         let (visible, details) = self.collections_view(&grants, kind).await?;
-        let stored = home.collection_changes(kind, token).await?.filter(|_| visible == old_visible);
+        let stored = home
+            .collection_changes(kind, token)
+            .await?
+            .filter(|_| visible == old_visible && grants.reads_any(kind));
         let mut stored = stored.ok_or(Error::InvalidToken)?;
         if !grants.is_owner() {
             let mut updated = grants.permitted(kind, Action::Read);
@@ -185,7 +191,10 @@ impl Groupware {
         let mut tx = self.store.begin();
         let (mut home, grants) = self.open(&mut tx, user, owner).await?;
         let view = objects_view(&grants, kind);
-        if view != old_view || company.is_empty() == self.includes_company(&grants, kind) {
+        if view != old_view
+            || !grants.reads_any(kind)
+            || company.is_empty() == self.includes_company(&grants, kind)
+        {
             return Err(Error::InvalidToken);
         }
         let visible = grants.permitted(kind, Action::Read);

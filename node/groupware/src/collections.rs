@@ -12,7 +12,7 @@ use sterna_storage_types::{AccountId, Error as StorageError, Timestamp, boxed};
 use crate::conditions::Conditions;
 use crate::defaults::{COMPANY_BOOK_NAME, INBOX_NAME, provision};
 use crate::error::{Error, Result, optional, outcome};
-use crate::model::{CollectionKey, Scope, property};
+use crate::model::{COMPANY_BOOK, CollectionKey, Scope, property, title_suffix};
 use crate::rights::Action;
 use crate::select::{Query, Select};
 use crate::service::Groupware;
@@ -119,7 +119,8 @@ impl Groupware {
         Ok(CollectionKey { owner, id: committing(edit.run(create)).await? })
     }
 
-    /// Changes the owner's settings of a collection, or another user's own view of it.
+    /// Changes the owner's settings of a collection, or another user's own view of it. A member with `x` or `a` on a
+    /// whole shared account changes title and description for all.
     pub async fn change_collection(
         &self,
         user: AccountId,
@@ -136,12 +137,42 @@ impl Groupware {
         let edit = self.store.edit();
         let write = async |tx: &mut Transaction| match is_owner {
             true => outcome(change_settings(edit, tx, key, change).await),
-            false => outcome(change_overlay(edit, tx, user, key, change).await),
+            false => outcome(self.change_as_sharee(edit, tx, user, (key, change)).await),
         };
         committing(edit.run(write)).await?
     }
 
-    /// Moves a collection of the user to the history. Another's, and the company's address book, are only hidden.
+    #[boxed]
+    async fn change_as_sharee(
+        &self,
+        edit: Edit<'_>,
+        tx: &mut Transaction,
+        user: AccountId,
+        (key, change): (CollectionKey, &CollectionChange),
+    ) -> Result<()> {
+        let (_, grants) = self.open(tx, user, key.owner).await?;
+        let mut own = change.clone();
+        let mut common = CollectionChange::default();
+        if grants.access(key.id).is_keeper {
+            let suffix = title_suffix(&grants.owner);
+            for (name, value) in &mut own.properties {
+                if name == property::NAME || name == property::DESCRIPTION {
+                    let mut value = value.take();
+                    if let Some(title) = value.as_mut().filter(|_| name == property::NAME) {
+                        title.truncate(title.strip_suffix(&suffix).map_or(title.len(), str::len));
+                    }
+                    common.properties.push((name.clone(), value));
+                }
+            }
+        }
+        if !common.properties.is_empty() {
+            change_settings(edit, tx, key, &common).await?;
+        }
+        change_overlay(edit, tx, user, key, &own).await
+    }
+
+    /// Moves a collection to the history. Another's is only hidden, unless the user
+    /// [may delete it](crate::Collection::may_delete). The company's address book is refused: DAV could not show it again.
     pub async fn delete_collection(
         &self,
         user: AccountId,
@@ -149,7 +180,10 @@ impl Groupware {
         deletion: Deletion,
     ) -> Result<()> {
         let collection = self.collection(user, key).await?;
-        if !collection.access.may(Action::Manage) {
+        if key.id == COMPANY_BOOK {
+            return Err(Error::denied("the company's address book is read-only"));
+        }
+        if !collection.access.may(Action::Manage) && !collection.may_delete() {
             let properties = vec![(property::HIDDEN.to_owned(), Some(String::new()))];
             let change = CollectionChange { properties, ..CollectionChange::default() };
             return self.change_collection(user, key, &change).await;
@@ -160,11 +194,17 @@ impl Groupware {
         if let Deletion::WithObjects(sending @ (Sending::Scheduled | Sending::NoReply)) = deletion
             && collection.kind == CollectionKind::Calendar
         {
-            self.end_meetings(key, sending).await?;
+            self.end_meetings(user, key, sending).await?;
         }
         let edit = self.store.edit();
         let delete = async |tx: &mut Transaction| {
             let mut home = edit.open(tx, key.owner).await?;
+            if user != key.owner
+                && !outcome(self.grants(&mut home, user).await)?
+                    .is_ok_and(|grants| grants.access(key.id).is_keeper)
+            {
+                return Ok(Err(Error::denied("the share does not allow this")));
+            }
             match home.collection(key.id).await? {
                 Some(stored) if stored.settings.is_default => Ok(Err(Error::DefaultCollection)),
                 Some(stored) if stored.objects > 0 && deletion == Deletion::IfEmpty => {
@@ -185,7 +225,7 @@ impl Groupware {
 
     /// Deletes the meetings of a calendar that have not ended, each with its messages (RFC 6638 §3.2.1.3, §3.2.2.3).
     #[boxed]
-    async fn end_meetings(&self, key: CollectionKey, sending: Sending) -> Result<()> {
+    async fn end_meetings(&self, user: AccountId, key: CollectionKey, sending: Sending) -> Result<()> {
         let future = Range { start: Timestamp::now().as_secs(), end: i64::MAX };
         let mut items =
             self.select(key.owner, Scope::Collection(key), Query::of(Select::Range(future))).await?;
@@ -193,7 +233,7 @@ impl Groupware {
         while let Some(item) = items.next().await? {
             if item.schedule_tag.is_some() {
                 let delete = Delete { name: &item.name, conditions: &Conditions::default(), sending };
-                has_task |= optional(self.commit_deletion(key.owner, key, delete).await)? == Some(true);
+                has_task |= optional(self.commit_deletion(user, key, delete).await)? == Some(true);
             }
         }
         if has_task {

@@ -1,26 +1,36 @@
 //! Lists and undeletes what an account has deleted or overwritten. The caller checks that its user manages the account.
 //! Nothing here sends a message.
 
+use std::collections::HashMap;
+
 use bytes::Bytes;
 use sterna_gateway_calendar::Object as CalendarObject;
-use sterna_gateway_calendar::content::{self, Property};
+use sterna_gateway_calendar::content::{self, Component, Property};
 use sterna_gateway_net::budget::{committing, compute};
 use sterna_storage_groupware::{
-    Attributes, CollectionId, CollectionKind, DeletedCollection, Edit, Home, OBJECT_OCTETS, Version,
+    Attributes, CollectionId, CollectionKind, DeletedCollection, Edit, Home, OBJECT_OCTETS, Object, Version,
 };
 use sterna_storage_kv::Transaction;
 use sterna_storage_mail::mailstore::Quota;
-use sterna_storage_types::{AccountId, boxed};
+use sterna_storage_types::{AccountId, Error as StorageError, Result as StorageResult, boxed};
 
+use crate::conditions::Conditions;
 use crate::error::{Error, Result, outcome};
 use crate::index::{attributes_of, item_of};
 use crate::model::{CollectionKey, Item};
 use crate::rights::Access;
 use crate::service::{GROUPWARE_WAIT, Groupware};
-use crate::write::check_place;
+use crate::write::{Put, Sending, check_place};
 
 /// Maximum versions, or deleted collections, that one call lists.
 const HISTORY_PAGE: usize = 200;
+/// Objects of a deleted collection that one transaction examines. A meeting takes a few round trips.
+const EXAMINED_OBJECTS: usize = 50;
+/// How often they are examined before an undelete gives up, because the account's calendars keep changing.
+const UNDELETE_ATTEMPTS: usize = 8;
+/// What an earlier version brings back into a meeting, besides its alarms.
+const TEXTS: [&str; 8] =
+    ["SUMMARY", "DESCRIPTION", "X-ALT-DESC", "LOCATION", "URL", "CONFERENCE", "ATTACH", "CATEGORIES"];
 
 /// A version on its way back.
 struct Undeletion {
@@ -63,25 +73,72 @@ impl Groupware {
         Ok(self.store.open(&mut tx, owner).await?.deleted_collections(after, HISTORY_PAGE).await?)
     }
 
-    /// Brings a deleted collection back with its objects, but without its shares.
+    /// Brings a deleted collection back with its objects, but without its shares. A meeting that was cancelled since, or
+    /// that is in another calendar, goes to the history instead (invariant I13).
     pub async fn undelete_collection(&self, key: CollectionKey) -> Result<()> {
         let quota = Quota::of(&self.directory, &*self.account(key.owner).await?).await?;
-        let edit = self.store.edit();
-        let write = async |tx: &mut Transaction| {
-            edit.open(tx, key.owner).await?.undelete_collection(key.id, quota).await
-        };
-        Ok(committing(edit.run(write)).await?)
+        for _ in 0..UNDELETE_ATTEMPTS {
+            let state = self
+                .store
+                .open(&mut self.store.begin(), key.owner)
+                .await?
+                .objects_state(CollectionKind::Calendar);
+            let mut next = Some(0);
+            while let Some(after) = next {
+                let edit = self.store.edit();
+                let step = async |tx: &mut Transaction| drop_outdated(edit, tx, key, after).await;
+                next = committing(edit.run(step)).await?;
+            }
+            let edit = self.store.edit();
+            let write = async |tx: &mut Transaction| {
+                let mut home = edit.open(tx, key.owner).await?;
+                match home.objects_state(CollectionKind::Calendar) == state {
+                    true => home.undelete_collection(key.id, quota).await.map(|()| true),
+                    false => Ok(false),
+                }
+            };
+            if committing(edit.run(write)).await? {
+                return Ok(());
+            }
+        }
+        Err(StorageError::Overloaded("too many concurrent changes of the calendars".into()).into())
     }
 
     /// Brings a version back: into its collection, or into the default one if that is gone. An overwritten version
-    /// replaces its object. A meeting that was cancelled since comes back cancelled (invariant I13).
+    /// replaces its object. Invariant I13 has two exceptions: a meeting that exists gets only its earlier texts and
+    /// alarms, and one that was cancelled since comes back cancelled.
     pub async fn undelete(&self, owner: AccountId, number: u64) -> Result<Item> {
         let mut memory = self.reserve(2 * OBJECT_OCTETS).await?;
         let (version, octets) = self.version(owner, number).await?;
+        let attributes = &version.object.attributes;
+        let is_meeting = version.kind == CollectionKind::Calendar && attributes.schedule_tag.is_some();
+        let mut tx = self.store.begin();
+        let mut home = self.store.open(&mut tx, owner).await?;
+        let revision = home.memory(&attributes.uid).await?.map_or(0, |known| known.revision);
+        if version.kind == CollectionKind::Calendar && !version.is_deleted {
+            let same = home.object(version.object.id).await?;
+            let meeting = match is_meeting {
+                true => meeting_with(&mut home, &attributes.uid).await?,
+                false => same.clone().filter(|same| same.attributes.schedule_tag.is_some()),
+            };
+            if let Some(meeting) = meeting {
+                let present = home.content(&meeting).await?.ok_or_else(changed)?;
+                let parsed_octets = content::memory_octets(&octets) + content::memory_octets(&present);
+                memory.grow_to(2 * parsed_octets, GROUPWARE_WAIT).await?;
+                let text = compute(|| with_texts_of(&present, &octets)).await?;
+                let conditions = &Conditions::unchanged(meeting.etag);
+                let name = &meeting.attributes.name;
+                let put = Put { name, octets: text.as_bytes(), conditions, sending: Sending::Nothing };
+                return Ok(self.put(owner, CollectionKey { owner, id: meeting.collection }, put).await?.item);
+            }
+            if is_meeting && same.is_none() {
+                return Err(Error::invalid("undelete the meeting or its calendar before an earlier version"));
+            }
+        }
         let mut cancelled = None;
-        if version.kind == CollectionKind::Calendar && version.object.attributes.schedule_tag.is_some() {
+        if is_meeting {
             memory.grow_to(2 * content::memory_octets(&octets), GROUPWARE_WAIT).await?;
-            cancelled = Some(compute(|| cancel(&octets, &version.object.attributes)).await?);
+            cancelled = Some(compute(|| cancel(&octets, attributes, revision)).await?);
         }
         let quota = Quota::of(&self.directory, &*self.account(owner).await?).await?;
         let undeletion = Undeletion { owner, version, cancelled, quota };
@@ -102,6 +159,11 @@ impl Groupware {
         let mut home = edit.open(tx, *owner).await?;
         let grants = self.grants(&mut home, *owner).await?;
         let present = home.object(version.object.id).await?.filter(|_| !version.is_deleted);
+        if present.as_ref().is_some_and(|present| present.attributes.schedule_tag.is_some())
+            && version.kind == CollectionKind::Calendar
+        {
+            return Err(changed());
+        }
         let collection = match &present {
             Some(present) => present.collection,
             None => collection_for(&mut home, version).await?,
@@ -119,6 +181,71 @@ impl Groupware {
     }
 }
 
+fn changed() -> Error {
+    StorageError::Changed("the meeting".into()).into()
+}
+
+async fn meeting_with(home: &mut Home<'_>, uid: &str) -> StorageResult<Option<Object>> {
+    let objects = home.objects_with_uid(CollectionKind::Calendar, uid).await?;
+    Ok(objects.into_iter().find(|object| object.attributes.schedule_tag.is_some()))
+}
+
+/// Examines the next objects of a deleted collection, and moves the meetings that must not return to the history.
+/// Returns the position of the last object, if there is one.
+#[boxed]
+async fn drop_outdated(
+    edit: Edit<'_>,
+    tx: &mut Transaction,
+    key: CollectionKey,
+    after: u64,
+) -> StorageResult<Option<u64>> {
+    let mut home = edit.open(tx, key.owner).await?;
+    let objects = home.objects_after(key.id, after, EXAMINED_OBJECTS).await?;
+    let mut outdated = Vec::new();
+    for Object { id, attributes, .. } in &objects {
+        if attributes.schedule_tag.is_some()
+            && (meeting_with(&mut home, &attributes.uid).await?.is_some()
+                || !attributes.is_cancelled
+                    && home.memory(&attributes.uid).await?.is_some_and(|known| known.is_cancelled))
+        {
+            outdated.push(*id);
+        }
+    }
+    if !outdated.is_empty() {
+        // Only a collection that exists can be changed. No other transaction sees it meanwhile.
+        home.undelete_collection(key.id, Quota::default()).await?;
+        for id in outdated {
+            home.delete(id).await?;
+        }
+        home.delete_collection(key.id).await?;
+    }
+    Ok(objects.last().map(|last| last.sequence))
+}
+
+/// Returns a meeting with the texts and alarms of an earlier version.
+fn with_texts_of(present: &[u8], earlier: &[u8]) -> Result<String> {
+    let present = CalendarObject::parse(present)?;
+    let earlier = CalendarObject::parse(earlier)?;
+    let id_of = |part: &Component| part.value("RECURRENCE-ID").map(str::to_owned);
+    let mut parts: HashMap<_, _> = earlier.components().map(|part| (id_of(part), part)).collect();
+    let is_text = |property: &Property| TEXTS.iter().any(|name| property.is(name));
+    let is_alarm = |component: &Component| component.is("VALARM");
+    let kind = present.kind();
+    let mut calendar = present.into_calendar();
+    for part in calendar.children_mut(kind.name()) {
+        let Some(old) = parts.remove(&id_of(part)) else { continue };
+        part.properties.retain(|property| !is_text(property));
+        part.properties.extend(old.properties.iter().filter(|property| is_text(property)).cloned());
+        part.components.retain(|component| !is_alarm(component));
+        part.components.extend(old.components.iter().filter(|component| is_alarm(component)).cloned());
+        // The texts must not get more readers than they had.
+        if let Some(class) = old.property("CLASS").filter(|_| !old.has_value("CLASS", "PUBLIC")) {
+            part.set(class.clone());
+        }
+    }
+    Ok(CalendarObject::new(calendar)?.to_string())
+}
+
 async fn collection_for(home: &mut Home<'_>, version: &Version) -> Result<CollectionId> {
     let mut all = home.collections(version.kind).await?;
     all.retain(|one| one.settings.components.contains(version.object.attributes.components));
@@ -127,11 +254,17 @@ async fn collection_for(home: &mut Home<'_>, version: &Version) -> Result<Collec
     Ok(found.ok_or(Error::UnsupportedComponent)?.id)
 }
 
-fn cancel(octets: &[u8], attributes: &Attributes) -> Result<(Attributes, String)> {
+/// Returns a meeting as cancelled, with at least this revision.
+fn cancel(octets: &[u8], attributes: &Attributes, revision: u32) -> Result<(Attributes, String)> {
     let object = CalendarObject::parse(octets)?;
     let kind = object.kind();
     let mut calendar = object.into_calendar();
-    calendar.children_mut(kind.name()).for_each(|part| part.set(Property::new("STATUS", "CANCELLED")));
+    for part in calendar.children_mut(kind.name()) {
+        part.set(Property::new("STATUS", "CANCELLED"));
+        if revision > attributes.revision {
+            part.set(Property::new("SEQUENCE", revision.to_string()));
+        }
+    }
     let object = CalendarObject::new(calendar)?;
     Ok((attributes_of(&object, &attributes.name, attributes.schedule_tag.clone())?, object.to_string()))
 }

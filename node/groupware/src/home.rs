@@ -6,13 +6,14 @@ use std::sync::Arc;
 use futures::future::try_join_all;
 use sterna_storage_directory::Account;
 use sterna_storage_groupware::{
-    Collection as StoredCollection, CollectionId, CollectionKind, Components, Home, Properties, SyncToken,
+    Collection as StoredCollection, CollectionId, CollectionKind, Components, Home, PROPERTIES_OCTETS,
+    Properties, SyncToken,
 };
 use sterna_storage_types::{AccountId, boxed};
 
 use crate::defaults::COMPANY_BOOK_NAME;
 use crate::error::{Error, Result, optional};
-use crate::model::{COMPANY_BOOK, Collection, CollectionKey, property};
+use crate::model::{COMPANY_BOOK, Collection, CollectionKey, ListingMemory, property, title_suffix};
 use crate::rights::{Access, Action};
 use crate::service::{Grants, Groupware};
 
@@ -194,6 +195,7 @@ impl Groupware {
             access: Access::READER,
             token: self.company_token(user.domain).await?,
             owner: user,
+            _memory: None,
         })
     }
 
@@ -208,14 +210,25 @@ impl Groupware {
     ) -> Result<Vec<Collection>> {
         let mut tx = self.store.begin();
         let (mut home, grants) = self.open(&mut tx, user, owner).await?;
+        let mut memory = self.budget.empty_reservation();
         let stored = match (ids, ids.first().and_then(|id| grants.kind(*id))) {
             ([id], _) => Vec::from_iter(home.collection(*id).await?),
-            (_, Some(kind)) => home.collections(kind).await?,
+            (_, Some(kind)) => {
+                memory = self.reserve(grants.count(kind) * 2 * PROPERTIES_OCTETS).await?;
+                home.collections(kind).await?
+            }
             (_, None) => Vec::new(),
         };
         let is_wanted =
             |one: &StoredCollection| ids.contains(&one.id) && grants.access(one.id).may(Action::Read);
-        stored.into_iter().filter(is_wanted).map(|one| view(&home, &grants, one, overlays)).collect()
+        let views = stored.into_iter().filter(is_wanted).map(|one| view(&home, &grants, one, overlays));
+        let mut views = views.collect::<Result<Vec<_>>>()?;
+        let properties = views.iter().flat_map(|one| &one.properties);
+        let octets = properties.map(|(name, value)| size_of::<[String; 2]>() + name.len() + value.len());
+        memory.shrink_to(octets.sum::<usize>() + size_of_val(&views[..]));
+        let memory = ListingMemory(Arc::new(memory));
+        views.iter_mut().for_each(|one| one._memory = Some(memory.clone()));
+        Ok(views)
     }
 }
 
@@ -236,12 +249,8 @@ fn view(
         properties.retain(|name, _| {
             [property::NAME, property::DESCRIPTION, property::COLOR].contains(&name.as_str())
         });
-        // Each account has a calendar with the title "Calendar".
         let title = properties.entry(property::NAME.to_owned()).or_insert_with(|| settings.name.clone());
-        *title = match owner.name.is_empty() {
-            true => format!("{title} ({})", owner.address),
-            false => format!("{title} ({})", owner.name),
-        };
+        title.push_str(&title_suffix(&owner));
         properties.extend(overlays.get(&key).cloned().unwrap_or_default());
     }
     Ok(Collection {
@@ -255,5 +264,6 @@ fn view(
         properties,
         access,
         token: token_text(home.sync_token(id)?, access),
+        _memory: None,
     })
 }

@@ -202,7 +202,7 @@ async fn store(
     check_place(home, grants, collection, &attributes, old.as_ref()).await?;
     let stored = home.put(collection, &attributes, arrival.text.as_bytes(), batch.quota).await?;
     let details = [arrival.digest.0, stored.etag.0].concat();
-    home.remember(&record_name, &Memory { details, ..Memory::default() })?;
+    home.remember(&record_name, &Memory { details, ..Memory::default() }).await?;
     Ok(decision)
 }
 

@@ -98,15 +98,28 @@ pub(crate) fn item_of(object: &Object, access: Access) -> Item {
     item
 }
 
-/// Records that the organizer has cancelled a meeting, so that no restore revives it, or that it takes place after all.
+/// Like [`remember_own`] for a received message. Senders cannot use up the room for the account's own meetings.
 pub(crate) async fn remember(
+    home: &mut HomeEdit<'_>,
+    attributes: &Attributes,
+    is_cancelled: bool,
+) -> StorageResult<()> {
+    if home.remembers_received() || home.memory(&attributes.uid).await?.is_some() {
+        remember_own(home, attributes, is_cancelled).await?;
+    }
+    Ok(())
+}
+
+/// Records that the organizer has cancelled a meeting, so that no restore revives it, or that it takes place after all.
+pub(crate) async fn remember_own(
     home: &mut HomeEdit<'_>,
     attributes: &Attributes,
     is_cancelled: bool,
 ) -> StorageResult<()> {
     let known = home.memory(&attributes.uid).await?.unwrap_or_default();
     if is_cancelled || known.is_cancelled {
-        home.remember(&attributes.uid, &Memory { revision: attributes.revision, is_cancelled, ..known })?;
+        home.remember(&attributes.uid, &Memory { revision: attributes.revision, is_cancelled, ..known })
+            .await?;
     }
     Ok(())
 }

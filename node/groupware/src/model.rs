@@ -1,8 +1,10 @@
 //! Collections and objects as one user sees them.
 
+use std::fmt;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use sterna_gateway_net::budget::Reservation;
 use sterna_storage_directory::Account;
 use sterna_storage_groupware::{CollectionId, CollectionKind, Components, ETag, ObjectId, Properties};
 use sterna_storage_types::{AccountId, Timestamp};
@@ -96,9 +98,35 @@ pub struct Collection {
     pub access: Access,
     /// Its sync token, which is also its ctag. It has letters, digits, `-` and `_`.
     pub token: String,
+    pub(crate) _memory: Option<ListingMemory>,
+}
+
+/// The memory of a listing. It is reserved until the last of its collections is dropped.
+#[derive(Clone)]
+pub(crate) struct ListingMemory(pub(crate) Arc<Reservation>);
+
+impl fmt::Debug for ListingMemory {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(formatter, "{} octets", self.0.octets())
+    }
+}
+
+/// Returns what follows the title of another account's collection. Each account has a calendar with the title "Calendar".
+pub(crate) fn title_suffix(owner: &Account) -> String {
+    match owner.name.is_empty() {
+        true => format!(" ({})", owner.address),
+        false => format!(" ({})", owner.name),
+    }
 }
 
 impl Collection {
+    /// Returns whether the user may delete it for all: as its owner, or with `x` or `a` on a whole shared account.
+    pub fn may_delete(&self) -> bool {
+        (self.access.is_owner || self.access.is_keeper)
+            && !self.is_default
+            && self.kind != CollectionKind::Inbox
+    }
+
     /// Returns the value of a [`property`].
     pub fn property(&self, name: &str) -> Option<&str> {
         self.properties.get(name).map(String::as_str)

@@ -35,13 +35,17 @@ pub struct Access {
     /// What all lists together grant.
     pub rights: Rights,
     pub(crate) is_owner: bool,
+    /// Whether the user is a member of a shared account that may change the title for all, and delete the collection.
+    pub(crate) is_keeper: bool,
     /// Whether another user may act for the owner at present, if it has the right.
     pub(crate) is_representable: bool,
 }
 
 impl Access {
-    pub(crate) const OWNER: Self = Self { rights: Rights::ALL, is_owner: true, is_representable: true };
-    pub(crate) const READER: Self = Self { rights: READ, is_owner: false, is_representable: false };
+    pub(crate) const OWNER: Self =
+        Self { rights: Rights::ALL, is_owner: true, is_keeper: false, is_representable: true };
+    pub(crate) const READER: Self =
+        Self { rights: READ, is_owner: false, is_keeper: false, is_representable: false };
 
     /// Returns whether the user may do something.
     pub fn may(self, action: Action) -> bool {

@@ -156,6 +156,16 @@ impl Grants {
         self.collections.iter().find(|(other, _)| *other == id).map(|(_, kind)| *kind)
     }
 
+    /// Returns the number of the owner's collections of a kind.
+    pub(crate) fn count(&self, kind: CollectionKind) -> usize {
+        self.collections.iter().filter(|(_, other)| *other == kind).count()
+    }
+
+    /// Returns whether the user is the owner, or may read one of its collections of a kind.
+    pub(crate) fn reads_any(&self, kind: CollectionKind) -> bool {
+        self.is_owner() || !self.permitted(kind, Action::Read).is_empty()
+    }
+
     /// Returns the scheduling inbox. Its list names the proxies, and applies to all calendars.
     pub(crate) fn inbox(&self) -> Option<CollectionId> {
         self.collections.iter().rfind(|(_, kind)| *kind == CollectionKind::Inbox).map(|(id, _)| *id)
@@ -186,7 +196,10 @@ impl Grants {
             Some(CollectionKind::Inbox) if listed.contains(Rights::POST) => listed,
             Some(CollectionKind::Inbox) | None => Rights::NONE,
         };
-        Access { rights, is_owner: false, is_representable: self.is_representable }
+        let is_keeper = self.as_member().has_any(Rights::DELETE_MAILBOX.union(Rights::ADMINISTER))
+            && self.kind(id) != Some(CollectionKind::Inbox)
+            && rights.contains(Level::Read.rights());
+        Access { rights, is_owner: false, is_keeper, is_representable: self.is_representable }
     }
 
     /// Returns the collections of a kind with which the user may do something, oldest first.

@@ -16,7 +16,7 @@ use sterna_storage_types::{AccountId, Error as StorageError, Timestamp, boxed};
 
 use crate::conditions::Conditions;
 use crate::error::{Error, Result, outcome};
-use crate::index::{attributes_of, is_masked, is_organized, item_of, next_schedule_tag, remember};
+use crate::index::{attributes_of, is_masked, is_organized, item_of, next_schedule_tag, remember_own};
 use crate::model::{CollectionKey, Item};
 use crate::rights::Action;
 use crate::scheduling::Task;
@@ -228,8 +228,10 @@ impl Groupware {
             home.add_task(Lane::Outgoing, task.clone()).await?;
         }
         if plan.is_announced {
-            let is_cancelled = plan.attributes.is_none() || object.attributes.is_cancelled;
-            remember(&mut home, &object.attributes, is_cancelled).await?;
+            // Without its organizer it is no meeting any more.
+            let meeting = plan.attributes.as_ref().filter(|new| new.schedule_tag.is_some());
+            let last = meeting.or(old.as_ref().map(|old| &old.attributes)).unwrap_or(&object.attributes);
+            remember_own(&mut home, last, meeting.is_none_or(|new| new.is_cancelled)).await?;
         }
         let item = item_of(&object, grants.access(key.id));
         let written = Written { item, is_created: old.is_none(), is_rewritten: plan.rewritten.is_some() };
@@ -301,7 +303,12 @@ impl Attempt<'_> {
                 planned.is_scheduling = write.new.is_some_and(|new| itip::is_scheduling_object(new, owner));
             } else {
                 planned = itip::plan(&write)?;
-                let parts = write.new.or(write.old).into_iter().flat_map(|calendar| &calendar.components);
+                let parts = write
+                    .new
+                    .filter(|_| planned.is_scheduling)
+                    .or(write.old)
+                    .into_iter()
+                    .flat_map(|calendar| &calendar.components);
                 let organizer = parts.filter_map(|part| part.property("ORGANIZER")).map(address_of).next();
                 plan.is_announced =
                     planned.dispatch.is_some() && organizer.is_some_and(|one| owner.contains(&one));

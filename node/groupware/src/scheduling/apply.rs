@@ -26,7 +26,6 @@ use super::task::Task;
 use crate::defaults::provision;
 use crate::error::{Error, Result};
 use crate::index::{attributes_of, next_schedule_tag, remember};
-use crate::select::zone_of;
 use crate::service::{GROUPWARE_WAIT, Groupware};
 
 /// How often the work begins again before it is left to a later attempt.
@@ -202,7 +201,10 @@ impl Groupware {
         let calendars =
             if account.room { home.collections(CollectionKind::Calendar).await? } else { Vec::new() };
         let default = calendars.iter().find(|calendar| calendar.settings.is_default);
-        let zone = default.and_then(|calendar| zone_of(&calendar.settings.properties)).unwrap_or_default();
+        let zone = match default {
+            Some(calendar) => self.read_zone(&calendar.settings.properties).await?.unwrap_or_default(),
+            None => Zone::default(),
+        };
         Ok(Found { object, memory, state: home.objects_state(CollectionKind::Calendar), zone })
     }
 

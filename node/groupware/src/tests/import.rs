@@ -49,7 +49,7 @@ async fn imported_meeting_is_unique_and_sends_nothing() {
     let other = fixture.new_calendar(ann, ann, "other").await.expect("creates");
     let edit = fixture.store.edit();
     let memory = Memory { is_cancelled: true, ..Memory::default() };
-    let cancel = async |tx: &mut Transaction| edit.open(tx, ann).await?.remember("cancelled", &memory);
+    let cancel = async |tx: &mut Transaction| edit.open(tx, ann).await?.remember("cancelled", &memory).await;
     edit.run(cancel).await.expect("commits");
     let texts = [event("meeting", MEETING), event("plain", ""), event("cancelled", MEETING)];
     assert_eq!(import(&fixture, key, &texts, false).await, [Created, Created, Known]);

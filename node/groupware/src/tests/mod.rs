@@ -1,6 +1,7 @@
 //! Tests of the service on the memory engine.
 
 mod company;
+mod history;
 mod import;
 mod objects;
 mod rights;

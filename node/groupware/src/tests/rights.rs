@@ -243,3 +243,51 @@ async fn other_customer_finds_and_gets_nothing() -> Result<()> {
     assert!(it.names(eve, Scope::Account(ann, AddressBook), Select::All).await?.is_empty());
     Ok(())
 }
+
+#[tokio::test]
+async fn member_with_right_renames_and_deletes_for_all() -> Result<()> {
+    for (letters, renamed, left) in [("lrwite", "team", 3), ("lrx", "Shifts", 2), ("lra", "Shifts", 2)] {
+        let it = Fixture::new().await;
+        let Fixture { ann, bob, .. } = it;
+        let key = it.new_calendar(ann, ann, "team").await?;
+        it.update(ann, |account| account.shared = true).await;
+        let rights = RightsChange::Replace(letters.parse().expect("rights"));
+        let change = AclChange { grantee: Grantee::Account(bob), is_negative: false, rights };
+        it.store.mail().change_all_acls(ann, change).await?;
+        let set = [(property::NAME, "Shifts (ann@a.example)"), (property::COLOR, "red")];
+        let properties = set.map(|(name, value)| (name.to_owned(), Some(value.to_owned()))).to_vec();
+        it.groupware
+            .change_collection(bob, key, &CollectionChange { properties, ..Default::default() })
+            .await?;
+        let common = it.groupware.collection(ann, key).await?;
+        assert_eq!((common.title(), common.property(property::COLOR)), (renamed, None));
+        assert_eq!(it.groupware.collection(bob, key).await?.title(), set[0].1);
+        it.groupware.delete_collection(bob, key, Deletion::WithObjects(Sending::Scheduled)).await?;
+        assert_eq!(it.titles(ann, Calendar).await?.len(), left);
+    }
+    Ok(())
+}
+
+#[tokio::test]
+async fn states_show_nothing_without_right() -> Result<()> {
+    let it = Fixture::new().await;
+    let Fixture { ann, bob, .. } = it;
+    let key = it.calendar(ann).await;
+    let before = it.groupware.states(bob, ann, Calendar).await?;
+    it.put(ann, key, "one", &event("one", "")).await?;
+    assert_eq!(it.groupware.states(bob, ann, Calendar).await?, before);
+    let changes = it.groupware.collection_changes(bob, ann, Calendar, &before.collections).await;
+    assert_eq!(outcome(changes), "InvalidToken");
+    Ok(())
+}
+
+#[tokio::test]
+async fn listing_keeps_memory_and_company_book() -> Result<()> {
+    let it = Fixture::new().await;
+    let calendars = it.groupware.home(it.ann, Calendar).await?;
+    assert!(calendars[0]._memory.as_ref().is_some_and(|memory| memory.0.octets() > 0));
+    let book = it.groupware.collection_named(it.ann, it.ann, AddressBook, "directory").await?.key;
+    assert_eq!(outcome(it.groupware.delete_collection(it.ann, book, Deletion::IfEmpty).await), "Denied");
+    assert_eq!(it.titles(it.ann, AddressBook).await?, ["Contacts", "a.example"]);
+    Ok(())
+}

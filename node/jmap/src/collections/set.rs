@@ -157,7 +157,7 @@ impl CollectionType {
 
     async fn destroy(&self, request: &Request<'_>, id: &str, deletion: Deletion) -> Result<(), SetError> {
         let collection = self.find(request, id).await?;
-        if !collection.access.may(Action::Manage) {
+        if !collection.access.may(Action::Manage) && !collection.may_delete() {
             return Err(SetError::new(ErrorType::Forbidden, "only its owner can destroy it"));
         }
         match request.groupware().delete_collection(request.user.id, collection.key, deletion).await {

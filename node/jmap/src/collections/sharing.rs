@@ -23,7 +23,7 @@ fn to_value(table: RightsTable, rights: Rights) -> Value {
 }
 
 pub(super) fn my_rights(table: RightsTable, collection: &Collection) -> Value {
-    let may_delete = collection.access.may(Action::Manage) && !collection.is_default;
+    let may_delete = collection.may_delete();
     to_value(table, collection.access.rights.minus(if may_delete { Rights::NONE } else { MAY_DELETE }))
 }
 
