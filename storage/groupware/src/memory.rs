@@ -12,6 +12,8 @@ use crate::tables::MEETING_MEMORIES;
 pub const MEMORY_OCTETS: usize = 64 << 10;
 /// Maximum meetings that an account remembers.
 pub(crate) const MEMORIES_PER_ACCOUNT: u64 = 100_000;
+/// Maximum notes of an account: memories under a name that begins with NUL, which no UID has. Imports make them.
+const NOTES_PER_ACCOUNT: u64 = 1_000_000;
 
 #[boxed]
 impl Home<'_> {
@@ -44,16 +46,18 @@ impl HomeEdit<'_> {
         check_size("a UID", uid.len(), UID_OCTETS)?;
         check_size("the memory of a meeting", memory.details.len(), MEMORY_OCTETS)?;
         let key = MEETING_MEMORIES.key(self.account.id, self.keys.digest(uid));
+        let is_note = uid.starts_with('\0');
         if self.home.tx.get_snapshot(&key).await?.is_none() {
-            if self.record.memories >= MEMORIES_PER_ACCOUNT {
+            let count = self.home.record.memory_count(is_note);
+            if *count >= if is_note { NOTES_PER_ACCOUNT } else { MEMORIES_PER_ACCOUNT } {
                 return Ok(());
             }
-            self.home.record.memories += 1;
+            *count += 1;
         }
         let remembered =
             RememberedRecord { uid: uid.to_owned(), memory: memory.clone(), modified: self.time };
         let sealed = self.keys.seal(&key, &remembered.encode());
-        let record = MemoryRecord { sequence: self.next_sequence(), at: self.now, sealed };
+        let record = MemoryRecord { sequence: self.next_sequence(), at: self.now, is_note, sealed };
         self.home.tx.set(key, record.encode());
         self.schedule_purge(Expiring::Memories);
         self.save();

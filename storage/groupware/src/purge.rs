@@ -126,9 +126,11 @@ impl HomeEdit<'_> {
             Expiring::Memories => {
                 let page = self.home.tx.page(range, PURGED_KEYS).await?;
                 for (key, value) in page.pairs {
-                    if MemoryRecord::decode(&value)?.at <= cutoff {
+                    let record = MemoryRecord::decode(&value)?;
+                    if record.at <= cutoff {
                         self.home.tx.clear(key);
-                        self.home.record.memories = self.record.memories.saturating_sub(1);
+                        let count = self.home.record.memory_count(record.is_note);
+                        *count = count.saturating_sub(1);
                     }
                 }
                 self.save();

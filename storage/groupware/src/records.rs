@@ -27,6 +27,14 @@ pub(crate) struct HomeRecord {
     pub(crate) history_octets: u64,
     /// The number of remembered meetings.
     pub(crate) memories: u64,
+    /// The number of memories that are notes.
+    pub(crate) notes: u64,
+}
+
+impl HomeRecord {
+    pub(crate) fn memory_count(&mut self, is_note: bool) -> &mut u64 {
+        if is_note { &mut self.notes } else { &mut self.memories }
+    }
 }
 
 /// The time between two data losses. After a loss the numbers of the lost changes are used again.
@@ -138,6 +146,8 @@ pub(crate) struct MemoryRecord {
     pub(crate) sequence: u64,
     /// By the store clock.
     pub(crate) at: Timestamp,
+    /// Whether it is a note of the caller, and not about a meeting.
+    pub(crate) is_note: bool,
     /// A [`RememberedRecord`].
     pub(crate) sealed: Vec<u8>,
 }

@@ -170,7 +170,7 @@ async fn memories_have_limit_until_their_purge() {
         assert!(home.remembers_received());
         home.record.memories = MEMORIES_PER_ACCOUNT - 1;
         assert!(!home.remembers_received());
-        for (uid, revision) in [("last", 1), ("more", 1), ("last", 2)] {
+        for (uid, revision) in [("\0note", 1), ("last", 1), ("more", 1), ("last", 2)] {
             home.remember(uid, &memory(revision)).await?;
         }
         Ok([home.memory("last").await?, home.memory("more").await?])
