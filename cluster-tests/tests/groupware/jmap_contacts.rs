@@ -206,3 +206,19 @@ fn shared_book_grants_only_its_rights() {
     assert_eq!(share(Value::Null), Ok(()));
     assert_eq!(visitor.call("AddressBook/get", json!({})), refused("accountNotFound"));
 }
+
+#[test]
+fn app_password_without_dav_reaches_no_collection() {
+    let server = start(&["ann"]);
+    let ann = address("ann");
+    for (protocols, refusal) in [("jmap", true), ("jmap,dav", false)] {
+        let made =
+            server.cli(&["account", "app-password", &ann, "--add", protocols, "--protocols", protocols]);
+        let phone = JmapClient::log_in_with(&server, &ann, made.stdout.trim()).expect("a login");
+        call(&phone, "Mailbox/get", json!({}));
+        for method in ["AddressBook/get", "Calendar/get"] {
+            let error = phone.call(method, json!({})).err();
+            assert_eq!(error.map(|error| error.contains("forbidden")), refusal.then_some(true), "{method}");
+        }
+    }
+}

@@ -7,6 +7,7 @@ use std::sync::atomic::AtomicU64;
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
+use sterna_gateway_login::Protocol;
 use sterna_gateway_smtp::Peer;
 use sterna_node_groupware::Groupware;
 use sterna_storage_directory::Account;
@@ -15,6 +16,7 @@ use sterna_storage_types::{AccountId, Credential};
 
 use crate::context::JmapContext;
 use crate::protocol::error::{MethodError, MethodResult};
+use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids;
 use crate::protocol::request_budget::RequestBudget;
 use crate::store::blobs::BlobReader;
@@ -66,6 +68,20 @@ impl<'c> Request<'c> {
 
     pub(crate) fn groupware(&self) -> &'c Groupware {
         &self.context.services.groupware
+    }
+
+    /// Fails if the caller has logged in with an app password that does not also work in `protocol`.
+    pub(crate) async fn check_app_password(
+        &self,
+        protocol: Protocol,
+        refusal: &'static str,
+    ) -> MethodResult<()> {
+        let Credential::AppPassword(id) = self.credential else { return Ok(()) };
+        let password = self.context.services.directory.app_password(self.user.id, id).await?;
+        match password.is_some_and(|password| password.restrictions.allows(protocol.name())) {
+            true => Ok(()),
+            false => Err(MethodError::described(ErrorType::Forbidden, refusal)),
+        }
     }
 
     pub(crate) fn finder(&self) -> EmailFinder<'c> {

@@ -2,6 +2,7 @@
 
 use futures::future::BoxFuture;
 use serde_json::Value;
+use sterna_gateway_login::Protocol;
 
 use super::capabilities::{
     self, AVAILABILITY, BLOB, CALENDARS, CALENDARS_PARSE, CONTACTS, CORE, MAIL, PRINCIPALS, QUOTA, SIEVE,
@@ -128,6 +129,10 @@ impl Method {
     /// Runs the method, if the caller has its right.
     pub(crate) async fn call(&self, request: &mut Request<'_>, arguments: Value) -> MethodResult<Responses> {
         request.passed.begin_call(self.right.allows_changes());
+        if self.right.collections().is_some() || self.capability == AVAILABILITY {
+            let refusal = "calendars and contacts need an app password that also works for CalDAV/CardDAV";
+            request.check_app_password(Protocol::Dav, refusal).await?;
+        }
         let named = arguments.get("accountId").and_then(Value::as_str);
         request.account = accounts::open(request.context, &request.user, self.right, named).await?;
         (self.run)(request, arguments).await

@@ -8,13 +8,12 @@ use sterna_gateway_delivery::scripts::parse_within_budget;
 use sterna_gateway_login::Protocol;
 use sterna_gateway_sieve::{SIEVE_SCRIPT_OCTETS, Script};
 use sterna_storage_directory::{ACCOUNT_SCRIPTS, ScriptId, check_script_name};
-use sterna_storage_types::Credential;
 
 use super::scripts::{Scripts, ShownScript};
 use super::sieve_get::{LIST, hashes, object};
 use crate::console_script::CONSOLE_SCRIPT;
 use crate::objects::{SetArguments, SetResults};
-use crate::protocol::error::{MethodError, MethodResult, SetError};
+use crate::protocol::error::{MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids;
 use crate::request::{Request, arguments};
@@ -60,15 +59,8 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
 /// Fails for an app password that does not work in ManageSieve. A script can go on forwarding mail after the password
 /// is deleted.
 async fn check_credential(request: &Request<'_>) -> MethodResult<()> {
-    let Credential::AppPassword(id) = request.credential else { return Ok(()) };
-    let password = request.context.services.directory.app_password(request.user.id, id).await?;
-    match password.is_some_and(|password| password.restrictions.allows(Protocol::ManageSieve.name())) {
-        true => Ok(()),
-        false => Err(MethodError::described(
-            ErrorType::Forbidden,
-            "filters need an app password that also works for ManageSieve",
-        )),
-    }
+    let refusal = "filters need an app password that also works for ManageSieve";
+    request.check_app_password(Protocol::ManageSieve, refusal).await
 }
 
 /// One attempt of a call, on scripts in memory.
