@@ -82,6 +82,24 @@ fn share_grants_only_its_level() {
 }
 
 #[test]
+fn privileges_of_user_are_among_supported_ones() {
+    let server = TestServer::start(&["ann"]);
+    let ann = DavClient::new(&server, "ann");
+    for path in
+        [ann.calendars("calendar/"), ann.calendars("inbox/"), ann.calendars("outbox/"), ann.contacts("")]
+    {
+        let read = |name: &str| ann.propfind(&path, 0, &format!("<d:{name}/>")).expect(207).xml();
+        let supported = read("supported-privilege-set");
+        let own = read("current-user-privilege-set");
+        assert!(
+            own.has("read") && own.all("privilege").iter().all(|one| supported.has(&one.children[0].name))
+        );
+        let report = document("d:acl-principal-prop-set", "<d:prop><d:displayname/></d:prop>");
+        assert_eq!(ann.send("REPORT", &path, &[], &report).hrefs(), [read("acl").text_of("principal")]);
+    }
+}
+
+#[test]
 fn proxy_group_makes_delegate() {
     let server = TestServer::start(&["ann", "bob"]);
     let [ann, bob] = ["ann", "bob"].map(|name| DavClient::new(&server, name));

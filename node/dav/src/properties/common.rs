@@ -5,13 +5,15 @@ use std::time::{Duration, UNIX_EPOCH};
 use sterna_node_groupware::{Action, COMPANY_BOOK, Collection, CollectionKind, Item};
 
 use super::live::{link, list, text};
+use super::privileges::supported;
 use crate::codec::element::{CALDAV, CARDDAV, DAV, Element, Name, SERVER, dav, element, href};
 use crate::codec::path::{Path, Tree};
 use crate::request::Request;
 use crate::resource::{Kind, Resource, content_type, kind_of};
 
 /// The reports that each resource supports.
-const REPORTS: [(&str, &str); 5] = [
+const REPORTS: [(&str, &str); 6] = [
+    (DAV, "acl-principal-prop-set"),
     (DAV, "expand-property"),
     (DAV, "principal-match"),
     (DAV, "principal-property-search"),
@@ -44,12 +46,16 @@ pub(crate) fn supports_report(resource: &Resource, name: &Name) -> bool {
     reports(resource).contains(name)
 }
 
+fn has_caldav(resource: &Resource) -> bool {
+    resource.path.tree == Some(Tree::Calendars)
+}
+
 /// Returns the user's privileges (RFC 3744 §3, RFC 6638 §6).
 fn privileges(request: &Request, resource: &Resource) -> Vec<Element> {
     const WRITE: [&str; 5] = ["write", "write-content", "write-properties", "bind", "unbind"];
     let is_own = resource.owner() == Some(&request.user.address);
     let mut webdav = vec!["read", "read-current-user-privilege-set", "read-acl"];
-    let mut caldav = Vec::new();
+    let mut caldav = Vec::from_iter(has_caldav(resource).then_some("read-free-busy"));
     match (&resource.kind, resource.collection()) {
         (Kind::Object(_, item), _) if item.is_masked => {}
         (_, Some(inbox)) if inbox.kind == CollectionKind::Inbox => {
@@ -70,7 +76,6 @@ fn privileges(request: &Request, resource: &Resource) -> Vec<Element> {
             webdav.extend(
                 WRITE.into_iter().zip(granted).filter_map(|(name, is_granted)| is_granted.then_some(name)),
             );
-            caldav.extend(is_calendar.then_some("read-free-busy"));
         }
         (Kind::Home(..) | Kind::Proxies(..), _) if is_own => webdav.extend(WRITE),
         (Kind::Outbox(_), _) if is_own => {
@@ -124,6 +129,9 @@ pub(super) fn value(request: &Request, resource: &Resource, name: &Name) -> Opti
         (DAV, "principal-collection-set") => link(Path::new(Tree::Principals, &[])),
         (DAV, "owner") => link(Path::of(Tree::Principals, resource.owner()?)),
         (DAV, "current-user-privilege-set") => list(privileges(request, resource)),
+        (DAV, "supported-privilege-set") => list([supported(has_caldav(resource))]),
+        (DAV, "acl-restrictions") => list([dav("grant-only"), dav("no-invert")]),
+        (DAV, "group" | "inherited-acl-set") => list([]),
         (DAV, "acl") => {
             let principal = dav("principal").with([href(request.principal())]);
             list([dav("ace").with([

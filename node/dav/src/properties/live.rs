@@ -13,7 +13,7 @@ const OTHERS: [(&str, &str); 5] = [
         DAV,
         "current-user-principal principal-collection-set owner current-user-privilege-set acl supported-report-set \
          sync-token quota-used-bytes quota-available-bytes principal-URL alternate-URI-set group-member-set \
-         group-membership",
+         group-membership group supported-privilege-set acl-restrictions inherited-acl-set",
     ),
     (
         CALDAV,

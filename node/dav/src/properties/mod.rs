@@ -1,12 +1,13 @@
 //! The properties of resources.
 //!
-//! In reading order: `live` (their names), `stored` (those that clients set), `common`, `principal` and `collection`
-//! (values), `response` (writes them into a multistatus).
+//! In reading order: `live` (their names), `privileges`, `stored` (those that clients set), `common`, `principal` and
+//! `collection` (values), `response` (writes them into a multistatus).
 
 mod collection;
 mod common;
 mod live;
 mod principal;
+mod privileges;
 pub(crate) mod response;
 pub(crate) mod stored;
 

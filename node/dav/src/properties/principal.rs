@@ -49,6 +49,7 @@ pub(super) async fn value(request: &Request, entry: &ListingEntry, name: &Name) 
             };
             list(addresses.iter().enumerate().map(of_address))
         }
+        (DAV, "group-membership") if !is_own => list([]),
         _ if holder.is_none() => None,
         (CALDAV, "calendar-home-set") => link(path(Tree::Calendars)),
         (CALDAV, "schedule-inbox-URL") => link(path(Tree::Calendars).join(INBOX)),

@@ -1,4 +1,4 @@
-//! The reports that find principals (RFC 3744 §9.3 to §9.5), and Apple's search.
+//! The reports that find principals (RFC 3744 §9.2 to §9.5), and Apple's search.
 
 use axum::http::StatusCode;
 use sterna_gateway_message::collation::unicode_casemap;
@@ -136,6 +136,13 @@ pub(super) async fn searchable(reply: &mut Reply) -> Result<()> {
         reply.element(&dav("principal-search-property").with([property, description])).await?;
     }
     Ok(())
+}
+
+/// Returns the principals that the property `acl` names. That is only the user's.
+#[boxed]
+pub(super) async fn in_acl(request: &Request, root: &Element, reply: &mut Reply) -> Result<()> {
+    let own = find(request, &request.principal()).await?;
+    Responses::begin(request, reply, Wanted::of(root)?).add(&own).await
 }
 
 /// Returns the user's principal and its proxy groups, or the members that have a property that names the user.
