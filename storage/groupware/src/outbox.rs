@@ -5,6 +5,7 @@ use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 
 use bytes::Bytes;
+use sterna_storage_kv::record::Record;
 use sterna_storage_kv::shards::ShardSet;
 use sterna_storage_kv::{PageOptions, Pager, Transaction};
 use sterna_storage_mail::mailstore::INVITATION_NOTES;
@@ -84,7 +85,7 @@ impl HomeEdit<'_> {
     /// `TooLarge`.
     pub async fn add_task(&mut self, lane: Lane, payload: Bytes) -> Result<u64> {
         check_size("a scheduling message", payload.len(), TASK_OCTETS)?;
-        let state = SCHEDULING_LANES.at(self.account.id, lane).get(self.home.tx).await?.unwrap_or_default();
+        let state = self.lane_state(lane).await?;
         if state.tasks >= LANE_TASKS || state.octets >= LANE_OCTETS {
             return Err(Error::Overloaded("too many scheduling messages of the account wait".into()));
         }
@@ -111,6 +112,21 @@ impl HomeEdit<'_> {
         Ok(())
     }
 
+    /// Returns the state of a lane. If its record is damaged, the tasks are counted again, without their sizes.
+    async fn lane_state(&mut self, lane: Lane) -> Result<LaneRecord> {
+        let account = self.account.id;
+        match SCHEDULING_LANES.at(account, lane).get(self.home.tx).await {
+            Err(Error::Corrupt(_)) => {}
+            state => return Ok(state?.unwrap_or_default()),
+        }
+        let mut state = LaneRecord::default();
+        let mut tasks = Pager::new(SCHEDULING_TASKS.of(account).and(lane).range(), PageOptions::pairs(1_000));
+        while let Some(pairs) = tasks.next_in(self.home.tx).await? {
+            state.tasks += pairs.len() as u64;
+        }
+        Ok(state)
+    }
+
     fn new_task(&self, message: Option<(MailboxId, Uid)>, payload: Bytes) -> StoredTask {
         let id = OperationId::derived(&[&self.seed.to_be_bytes(), &self.new_id().to_be_bytes()]);
         StoredTask { id, created: self.now, message, payload, progress: Bytes::new() }
@@ -118,7 +134,7 @@ impl HomeEdit<'_> {
 
     pub(crate) async fn append_task(&mut self, lane: Lane, task: &StoredTask) -> Result<u64> {
         let account = self.account.id;
-        let mut state = SCHEDULING_LANES.at(account, lane).get(self.home.tx).await?.unwrap_or_default();
+        let mut state = self.lane_state(lane).await?;
         state.tasks += 1;
         state.octets += task.payload.len() as u64;
         SCHEDULING_LANES.at(account, lane).set(self.home.tx, &state);
@@ -174,7 +190,7 @@ impl HomeEdit<'_> {
         if !has_task {
             return Ok(None);
         }
-        let mut state = row.get(self.home.tx).await?.unwrap_or_default();
+        let mut state = self.lane_state(lane).await?;
         if state.blocked_until.is_some_and(|until| until > self.now) {
             return Ok(None);
         }
@@ -214,7 +230,7 @@ impl HomeEdit<'_> {
     /// Removes the first tasks of a lane.
     async fn discard(&mut self, lane: Lane) -> Result<()> {
         let account = self.account.id;
-        let mut state = SCHEDULING_LANES.at(account, lane).get(self.home.tx).await?.unwrap_or_default();
+        let mut state = self.lane_state(lane).await?;
         let page = self.home.tx.page(&SCHEDULING_TASKS.of(account).and(lane).range(), DISCARDED_PAGE).await?;
         for ((.., number), record) in SCHEDULING_TASKS.entries(&page.pairs)? {
             state = self.remove_task(lane, state, number, &record);
@@ -255,7 +271,10 @@ impl GroupwareStore {
         let mut blocked = HashSet::new();
         let mut lanes = Pager::new(SCHEDULING_LANES.all(), PageOptions::pairs(1_000));
         while let Some(pairs) = lanes.next(database).await? {
-            for (lane, state) in SCHEDULING_LANES.entries(&pairs)? {
+            for (key, value) in pairs {
+                let lane = SCHEDULING_LANES.parse(&key)?;
+                // The next claim replaces a damaged record.
+                let state = LaneRecord::decode(&value).unwrap_or_default();
                 match state.blocked_until.is_some_and(|until| until > now) {
                     true => blocked.insert(lane),
                     false => due.insert(lane),

@@ -7,7 +7,7 @@ use sterna_storage_mail::mailstore::{Arrival, Delivery, MailboxTarget, NewMessag
 use sterna_storage_types::{Error, Flags, OperationId, QueueId, Timestamp};
 
 use super::{DAY, Region, UNLIMITED, change};
-use crate::tables::{GROUPWARE_PIECES, SCHEDULING_TASKS};
+use crate::tables::{GROUPWARE_PIECES, SCHEDULING_LANES, SCHEDULING_TASKS};
 use crate::{Lane, Task};
 
 impl Region {
@@ -125,4 +125,26 @@ async fn damaged_tasks_do_not_block_their_lane() {
         region.store.finish_task(&task).await.unwrap();
     }
     assert!(!region.filled_tables().await.contains(&"GROUPWARE_PIECES"));
+}
+
+#[tokio::test]
+async fn damaged_lane_loses_no_task() {
+    let region = Region::new().await;
+    let Region { ann, .. } = region;
+    region.add_task("first").await;
+    for payload in ["first", "next"] {
+        let damaged = change!(region, ann, |home| {
+            home.transaction().set(SCHEDULING_LANES.key(ann, Lane::Outgoing), vec![1]);
+            Ok(())
+        });
+        damaged.unwrap();
+        assert_eq!(region.due().await, [Lane::Outgoing]);
+        if payload == "first" {
+            region.add_task("next").await;
+        }
+        let task = region.claim().await.unwrap();
+        assert_eq!(task.payload, payload);
+        region.store.finish_task(&task).await.unwrap();
+    }
+    assert_eq!(region.due().await, []);
 }
