@@ -180,7 +180,7 @@ async fn store(
             || attributes.schedule_tag.is_some() && other.attributes.schedule_tag.is_some()
     };
     let old = home.objects_with_uid(batch.kind, &attributes.uid).await?.into_iter().find(is_same);
-    // No UID has a NUL.
+    // No meeting's UID begins with NUL.
     let record_name = format!("\0import {:x} {}", batch.key.id.get(), ETag::of(attributes.uid.as_bytes()));
     let record = home.memory(&record_name).await?;
     let decision =

@@ -1,7 +1,7 @@
 //! What the store knows about an object without reading it.
 
 use sterna_gateway_calendar::time::Range;
-use sterna_gateway_calendar::{Kind, Object as CalendarObject};
+use sterna_gateway_calendar::{Invalid, Kind, Object as CalendarObject};
 use sterna_storage_groupware::{Attributes, Components, ETag, HomeEdit, Memory, Object, Span};
 use sterna_storage_types::Result as StorageResult;
 
@@ -32,6 +32,10 @@ pub(crate) fn attributes_of(
     name: &str,
     schedule_tag: Option<String>,
 ) -> Result<Attributes> {
+    // The store keeps the notes of imports under such names.
+    if object.uid().starts_with('\0') {
+        return Err(Invalid::Value("UID").into());
+    }
     let is_organized = object.components().any(|part| part.property("ORGANIZER").is_some());
     let mut facts = vec![if is_organized { ORGANIZED } else { 0 }];
     if object.is_private() {

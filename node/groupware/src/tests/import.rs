@@ -67,11 +67,12 @@ async fn each_valid_object_finds_a_collection() {
         |name: &str| event(name, "").replace("DTEND:21000301T110000Z\r\n", "").replace("VEVENT", name);
     let mut texts =
         vec![card("c", "Cid"), event(&"u".repeat(2_000), ""), of_kind("VTODO"), of_kind("VJOURNAL")];
+    texts.push(event("\0import", MEETING));
     texts.extend((0..60).map(|number| event(&number.to_string(), "")));
     let texts: Vec<&str> = texts.iter().map(String::as_str).collect();
     let outcomes = fixture.groupware.import(key, &texts, false).await.expect("imports");
     let refused: Vec<String> = outcomes.into_iter().map(outcome).filter(|name| name != "ok").collect();
-    assert_eq!(refused, ["Calendar", "Invalid"]);
+    assert_eq!(refused, ["Calendar", "Invalid", "Calendar"]);
     let stored = fixture.groupware.stored_collections(fixture.ann).await.expect("lists");
     let counts: Vec<_> = stored.iter().map(|one| (one.settings.name.as_str(), one.objects)).collect();
     assert_eq!(counts, [("calendar", 61), ("tasks", 1), ("contacts", 0)]);
