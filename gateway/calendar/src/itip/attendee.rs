@@ -86,10 +86,11 @@ pub(super) fn change(
     let highest = |meeting: &Meeting| meeting.parts.values().map(part::sequence).max();
     let is_colleague = write.owner.is_colleague(&old.organizer_address());
     let is_update = !is_colleague && highest(new) > highest(old);
+    let checked = check(old, new, is_colleague);
     if !is_update {
-        check(old, new, is_colleague)?;
+        checked?;
     }
-    keep_records(old, new, is_colleague, write);
+    keep_records(old, new, is_colleague, checked.is_err(), write);
     let added = if is_update { BTreeSet::new() } else { &new.excluded - &old.excluded };
     let deleted = &(&deleted(old) | &added) & &new.excluded;
     set_deleted(new, &deleted);
@@ -121,10 +122,10 @@ fn check(old: &Meeting, new: &Meeting, is_colleague: bool) -> Result<(), Forbidd
 }
 
 /// Restores what the server has recorded in the copy, whatever the client has made of it.
-fn keep_records(old: &Meeting, new: &mut Meeting, is_colleague: bool, write: &Write<'_>) {
+fn keep_records(old: &Meeting, new: &mut Meeting, is_colleague: bool, has_moved: bool, write: &Write<'_>) {
     let record = |(id, part): (&Id, _)| {
         let status = Component::property(part, "ORGANIZER").and_then(|user| user.parameter(SCHEDULE_STATUS));
-        (*id, (part::stamp(part), part::sequence(part), status.map(part::shortened), part::attendees(part)))
+        (*id, (part::stamp(part), part::received(part), status.map(part::shortened), part::attendees(part)))
     };
     let records: BTreeMap<Id, _> = old.parts.iter().map(record).collect();
     for (id, part) in &mut new.parts {
@@ -136,6 +137,9 @@ fn keep_records(old: &Meeting, new: &mut Meeting, is_colleague: bool, write: &Wr
         if is_colleague {
             part::set_sequence(part, *sequence);
         }
+        // Some clients raise SEQUENCE at each save. The organizer's next message must not look outdated.
+        let is_recounted = stamp.is_some() && !has_moved && part::sequence(part) != *sequence;
+        part::set_value(part, part::RECEIVED, is_recounted.then(|| sequence.to_string()));
         if let (Some(organizer), Some(status)) = (part.property_mut("ORGANIZER"), status) {
             organizer.set_parameter(SCHEDULE_STATUS, status);
         }

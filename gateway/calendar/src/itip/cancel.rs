@@ -25,7 +25,7 @@ pub(super) fn apply(mut copy: Meeting, message: &Meeting, origin: Origin) -> Res
     for (id, cancellation) in message.parts.iter().filter_map(|(id, part)| Some(((*id)?, part))) {
         let revision = Revision::of(cancellation);
         let is_outdated = match copy.parts.get(&Some(id)) {
-            Some(own) => revision < Revision::of(own),
+            Some(own) => revision.precedes_occurrence(Revision::of(own), series),
             None if occurring.contains(&id) => series.is_some_and(|series| revision.precedes_series(series)),
             None => continue,
         };
@@ -55,7 +55,8 @@ fn mark(part: &mut Component, revision: Revision) {
 }
 
 fn set_revision(part: &mut Component, revision: Revision) {
-    part::set_sequence(part, revision.sequence.max(part::sequence(part)));
+    part::set_sequence(part, revision.sequence.max(part::received(part)));
+    part.remove(part::RECEIVED);
     part.set(Property::new(STAMP, revision.stamp.to_string()));
 }
 

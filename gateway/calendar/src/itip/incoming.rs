@@ -102,7 +102,13 @@ pub(super) struct Revision {
 impl Revision {
     /// Returns the revision of a part that has its stamp.
     pub(super) fn of(part: &Component) -> Self {
-        Self { sequence: part::sequence(part), stamp: part::stamp(part).unwrap_or(0) }
+        Self { sequence: part::received(part), stamp: part::stamp(part).unwrap_or(0) }
+    }
+
+    /// Returns whether this revision of an occurrence is older than the stored one. That may only repeat the series'
+    /// SEQUENCE, because the attendee has made it for an answer or an alarm.
+    pub(super) fn precedes_occurrence(self, stored: Self, series: Option<Self>) -> bool {
+        self < stored && (Some(stored) != series || self.stamp <= stored.stamp)
     }
 
     /// Returns whether this revision of an occurrence is older than its series. Google counts their SEQUENCEs apart.

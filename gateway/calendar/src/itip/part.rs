@@ -10,6 +10,8 @@ use crate::content::{Component, Property};
 pub(super) const STAMP: &str = "X-STERNA-STAMP";
 /// The SEQUENCE at which the organizer has last asked for answers, if it is not the present one.
 pub(super) const ASKED: &str = "X-STERNA-ASKED";
+/// The organizer's SEQUENCE, if the attendee's client has changed the number without a change of the time.
+pub(super) const RECEIVED: &str = "X-STERNA-RECEIVED";
 /// The occurrences that an attendee, and not the organizer, has excluded; in seconds since 1970.
 pub(super) const DELETED: &str = "X-STERNA-DELETED";
 
@@ -30,6 +32,11 @@ pub(super) fn sequence(part: &Component) -> u32 {
 /// Returns the lowest SEQUENCE of a reply that still counts.
 pub(super) fn asked(part: &Component) -> u32 {
     number(part, ASKED).unwrap_or(sequence(part))
+}
+
+/// Returns the SEQUENCE that the organizer's next message must reach.
+pub(super) fn received(part: &Component) -> u32 {
+    number(part, RECEIVED).unwrap_or(sequence(part))
 }
 
 fn number(part: &Component, name: &str) -> Option<u32> {

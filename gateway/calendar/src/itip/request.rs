@@ -132,7 +132,10 @@ fn drop_outdated(
 ) -> Result<BTreeSet<Id>, Refusal> {
     let is_cancelled = old.series().is_some_and(part::is_cancelled);
     let is_outdated = |id: &Id, part: &Component| match (owns.get(id), owns.get(&None)) {
-        (Some(own), _) => Revision::of(part) < own.revision,
+        (Some(own), _) if id.is_none() || is_cancelled => Revision::of(part) < own.revision,
+        (Some(own), series) => {
+            Revision::of(part).precedes_occurrence(own.revision, series.map(|series| series.revision))
+        }
         (None, Some(series)) if is_cancelled || old.source(*id).is_none() => {
             Revision::of(part) < series.revision
         }

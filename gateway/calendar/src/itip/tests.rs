@@ -382,6 +382,31 @@ fn cancellation_of_following_occurrences_ends_rule() {
 }
 
 #[test]
+fn sequence_of_attendee_blocks_no_message() {
+    let mut world = World::with(&[EVE]);
+    let first = world.sent[0].1.clone();
+    world.edit("eve", "SEQUENCE:0", "SEQUENCE:4").unwrap();
+    world.edit("eve", "SEQUENCE:4", "SEQUENCE:5").unwrap();
+    world.edit("ann", "T090000", "T100000").unwrap();
+    assert!(world.text("eve").contains("T100000"));
+    assert_eq!(world.receive("ann", "eve", &first, Origin::Mail), Err(Refusal::Outdated));
+    world.edit("eve", "SEQUENCE:1", "SEQUENCE:5").unwrap();
+    world.put("ann", None).unwrap();
+    assert!(world.text("eve").contains("STATUS:CANCELLED"));
+}
+
+#[test]
+fn answered_occurrence_takes_message_with_own_sequence() {
+    for method in ["REQUEST", "CANCEL"] {
+        let mut world = World::with(&[&format!("{WEEKLY}SEQUENCE:3\n{EVE}")]);
+        world.add("eve", &format!("{SECOND}SEQUENCE:3\nATTENDEE;PARTSTAT=ACCEPTED:mailto:eve@b.test\n"));
+        let sent = |day| message(method, &[&format!("{SECOND}SEQUENCE:1\nDTSTAMP:{day}T000000Z\n{EVE}")]);
+        assert_eq!(world.receive("ann", "eve", &sent("20261201"), Origin::Mail), Err(Refusal::Outdated));
+        assert_eq!(world.receive("ann", "eve", &sent("20270102"), Origin::Mail), Ok(()));
+    }
+}
+
+#[test]
 fn room_answers_each_part() {
     let mut world = World::with(&[&format!("{WEEKLY}{BOB}"), &format!("{SECOND}{BOB}")]);
     let planned =
