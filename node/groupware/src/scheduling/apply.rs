@@ -300,7 +300,14 @@ async fn commit(
         item.add(&mut home, plan.quota).await?;
     }
     if let Some(task) = &plan.task {
-        home.add_task(Lane::Outgoing, task.clone()).await?;
+        // The recipient's full outbox must not hold up the sender's. A room must answer; a refresh can be left out.
+        match home.add_task(Lane::Outgoing, task.clone()).await {
+            Err(StorageError::Overloaded(why)) if books_room(incoming) => {
+                return Err(StorageError::OverQuota(why));
+            }
+            Ok(_) | Err(StorageError::Overloaded(_)) => {}
+            Err(error) => return Err(error),
+        }
     }
     Ok(Verdict::Applied)
 }

@@ -81,16 +81,23 @@ impl<'a> Courier<'a> {
         let places = recipients(self.task);
         let mut attempt = Attempt::Done;
         let (targets, mailed) = self.find_targets(&messages, &places, &mut attempt).await;
+        let lookup = attempt;
         for batch in targets.chunks(concurrent) {
             let results = join_all(
                 batch.iter().map(|target| self.hand_over(target, &messages, &sender, memory_octets / 3)),
             );
+            let done_before = self.progress.accounts.len();
             for (target, result) in batch.iter().zip(results.await) {
                 attempt = attempt.max(self.note_target(target, &places, result));
             }
-            if Instant::now() >= deadline && attempt == Attempt::Done {
+            // A turn ends only after progress, so that failing recipients do not keep others from theirs.
+            if Instant::now() >= deadline && self.progress.accounts.len() > done_before {
                 return Ok(Attempt::OutOfTime);
             }
+        }
+        // A recipient that could not be looked up would miss its mail for good.
+        if lookup != Attempt::Done {
+            return Ok(attempt);
         }
         for (place, notice) in dispatch.notices.iter().enumerate() {
             if !self.progress.letters.contains(&place) {
@@ -98,7 +105,7 @@ impl<'a> Courier<'a> {
                     notice.recipients.iter().map(String::as_str).filter(|one| mailed.contains(one)).collect();
                 let sent = self.send_mail(place, &recipients, &messages, actor).await;
                 attempt = attempt.max(self.note_letter(place, &recipients, &places, sent));
-                if Instant::now() >= deadline && attempt == Attempt::Done {
+                if Instant::now() >= deadline && self.progress.letters.contains(&place) {
                     return Ok(Attempt::OutOfTime);
                 }
             }

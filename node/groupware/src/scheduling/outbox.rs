@@ -28,10 +28,10 @@ const INTERVAL: Duration = Duration::from_secs(2);
 const SCHEDULING_TURN: Duration = Duration::from_secs(2);
 /// Accounts that the worker serves at the same time.
 const CONCURRENT_ACCOUNTS: usize = 8;
-/// The pauses after failed attempts.
-const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(600));
+/// The pauses after failed attempts. They stay short, because later tasks wait too.
+const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(60));
 /// Failed attempts after which the recipients that are left are given up, because later tasks wait for them.
-const SCHEDULING_FAILURES: u32 = 12;
+const SCHEDULING_FAILURES: u32 = 45;
 /// Attempts after which a task ends without its SCHEDULE-STATUS, if only that is left.
 const STATUS_ATTEMPTS: u32 = 100;
 /// The pause after other writers were faster, and while the sender is suspended.

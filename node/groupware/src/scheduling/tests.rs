@@ -229,7 +229,7 @@ async fn failing_mail_is_retried_then_given_up() {
     let office = Office::new().await;
     let Fixture { ann, bob, .. } = office.fixture;
     office.post.is_down.store(true, Ordering::Relaxed);
-    for (uid, failures, status) in [("m", 11, "5.1"), ("n", 0, "1.0")] {
+    for (uid, failures, status) in [("m", 44, "5.1"), ("n", 0, "1.0")] {
         office.commit(ann, uid, &meeting(uid, "ann", &["bob", "zoe@outside.example"], "")).await;
         let claim = office.store.claim(ann, Lane::Outgoing).await.unwrap().unwrap();
         office
@@ -242,6 +242,32 @@ async fn failing_mail_is_retried_then_given_up() {
         assert!(office.item(bob, uid).await.is_some());
         assert_eq!(office.parameter(ann, uid, "zoe@outside.example", "SCHEDULE-STATUS").await, status);
     }
+}
+
+#[tokio::test]
+async fn full_outbox_of_recipient_holds_up_no_sender() {
+    let office = Office::new().await;
+    let Fixture { ann, bob, .. } = office.fixture;
+    let room = office.room().await;
+    office.store(ann, "m", &meeting("m", "ann", &["bob", "zoe@outside.example"], "")).await;
+    for owner in [ann, room] {
+        let edit = office.store.edit();
+        let fill = async |tx: &mut Transaction| {
+            let mut home = edit.open(tx, owner).await?;
+            for _ in 0..500 {
+                if home.add_task(Lane::Outgoing, "-".into()).await.is_err() {
+                    return Ok(true);
+                }
+            }
+            Ok(false)
+        };
+        while !edit.run(fill).await.unwrap() {}
+        office.store.claim(owner, Lane::Outgoing).await.unwrap().unwrap();
+    }
+    office.accept(bob, "m", "bob").await;
+    assert_eq!(office.parameter(ann, "m", "bob", "PARTSTAT").await, "ACCEPTED");
+    office.store(bob, "n", &meeting("n", "bob", &["room"], "")).await;
+    assert_eq!(office.parameter(bob, "n", "room", "SCHEDULE-STATUS").await, "5.1");
 }
 
 #[tokio::test]
