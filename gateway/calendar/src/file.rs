@@ -40,7 +40,7 @@ struct Part {
 /// A part of a file that cannot be stored.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Refused {
-    /// The title or else the UID. Empty if a whole `VCALENDAR` is unreadable.
+    /// The title or else the UID. Empty if the part is unreadable.
     pub title: String,
     /// Why.
     pub reason: Invalid,
@@ -50,7 +50,10 @@ impl File {
     /// Reads a file in UTF-8, UTF-16 or Latin-1. It needs [`content::memory_octets`] of the decoded file.
     pub fn read(octets: &[u8]) -> Self {
         let mut file = Self::default();
-        for calendar in Reader::of_file(&content::decode_file(octets)) {
+        let octets = content::decode_file(octets);
+        let mut reader =
+            Reader::of_file(&octets).recovering_at(&["VEVENT", "VTODO", "VJOURNAL", "VTIMEZONE"]);
+        for calendar in &mut reader {
             match calendar {
                 Ok(calendar) if calendar.is("VCALENDAR") && !calendar.has_value("VERSION", "1.0") => {
                     file.add_calendar(calendar);
@@ -59,6 +62,7 @@ impl File {
                 Err(error) => file.refuse(String::new(), error.into()),
             }
         }
+        reader.into_recovered().for_each(|error| file.refuse(String::new(), error.into()));
         if file.definitions.is_empty() && file.refused.is_empty() {
             file.refuse(String::new(), content::Error::Empty.into());
         }
@@ -276,6 +280,28 @@ mod tests {
             assert_eq!(file.map(Result::unwrap_err).collect::<Vec<_>>(), [refused]);
         }
         assert_eq!(File::read(b"<html>").map(|object| object.is_err()).collect::<Vec<_>>(), [true]);
+    }
+
+    #[test]
+    fn missing_end_costs_only_its_event() {
+        let event =
+            |uid| format!("BEGIN:VEVENT|UID:{uid}|DTSTART:20270104|BEGIN:VALARM|END:VALARM|END:VEVENT");
+        let whole = calendar(&["a", "b", "c"].map(event).join("|"));
+        for (missing, kept, line) in [
+            (13..14, "ac", 9),
+            (12..13, "ac", 12),
+            (11..12, "ac", 9),
+            (19..20, "ab", 15),
+            (20..21, "abc", 1),
+            (16..21, "ab", 15),
+        ] {
+            let mut lines: Vec<&str> = whole.lines().collect();
+            lines.drain(missing.clone());
+            let parts: Vec<_> = File::read(lines.join("\n").as_bytes()).collect();
+            assert_eq!(parts.iter().flatten().map(Object::uid).collect::<String>(), kept, "{missing:?}");
+            let reasons: Vec<_> = parts.into_iter().filter_map(Result::err).map(|it| it.reason).collect();
+            assert_eq!(reasons, [content::Error::Unclosed(line).into()], "{missing:?}");
+        }
     }
 
     #[test]

@@ -119,6 +119,17 @@ impl Time {
     }
 }
 
+/// Returns the end of an all-day series with an `UNTIL` in UTC. Programs write the first or the last second of the last
+/// day in the user's zone, which they do not name. Offsets are quarters of an hour, up to 13 hours east.
+pub(crate) fn end_of_days(until: i64) -> i64 {
+    let day = |utc: i64| midnight(utc + 13 * 3600);
+    match until.rem_euclid(900) {
+        0 => day(until) + DAY,
+        899 => day(until + 1),
+        _ => until + 1,
+    }
+}
+
 /// Writes the value, without its zone.
 impl Display for Time {
     fn fmt(&self, output: &mut Formatter<'_>) -> fmt::Result {

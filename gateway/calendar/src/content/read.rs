@@ -72,18 +72,51 @@ pub struct Reader<'a> {
     shares_items: bool,
     /// After an error, the name of the component to go on with.
     resume_at: Option<String>,
+    /// See [`Self::recovering_at`].
+    parts: &'static [&'static str],
+    /// The lines of the `BEGIN`s that were found to have no `END`.
+    unclosed: Vec<usize>,
 }
+
+/// A component that is being read, with the line of its `BEGIN`.
+type Open = (Component, usize);
 
 impl<'a> Reader<'a> {
     /// Reads components of at most [`MAX_ITEMS`] each.
     pub fn new(octets: &'a [u8]) -> Self {
-        Self { rest: octets, line: 1, max_items: MAX_ITEMS, shares_items: false, resume_at: None }
+        Self {
+            rest: octets,
+            line: 1,
+            max_items: MAX_ITEMS,
+            shares_items: false,
+            resume_at: None,
+            parts: &[],
+            unclosed: Vec::new(),
+        }
     }
 
     /// Reads components that are all kept, and can each be a whole calendar. They share one limit, which grows
     /// with the file.
     pub fn of_file(octets: &'a [u8]) -> Self {
         Self { max_items: file_items(octets), shares_items: true, ..Self::new(octets) }
+    }
+
+    /// Lets a missing `END` cost only the child of the outermost component that it is in. Reading goes on at the
+    /// next child with one of these names.
+    pub(crate) fn recovering_at(self, parts: &'static [&'static str]) -> Self {
+        Self { parts, ..self }
+    }
+
+    /// Returns the errors from which the reader has recovered.
+    pub(crate) fn into_recovered(self) -> impl Iterator<Item = Error> {
+        self.unclosed.into_iter().map(Error::Unclosed)
+    }
+
+    /// Drops all that is open inside the outermost component. It may be cut off, so it is not kept.
+    fn abandon(&mut self, open: &mut Open, parents: &mut Vec<Open>) {
+        if let Some(outermost) = parents.drain(..).next() {
+            self.unclosed.push(std::mem::replace(open, outermost).1);
+        }
     }
 
     /// Takes a line as it stands in the file.
@@ -119,7 +152,8 @@ impl<'a> Reader<'a> {
     /// Reads up to the `END` of `outermost`, which began in the line `begin`.
     fn component(&mut self, outermost: Component, begin: usize) -> Result<Component, Error> {
         let mut items_left = self.max_items;
-        let mut parents: Vec<(Component, usize)> = Vec::new();
+        let mut parents: Vec<Open> = Vec::new();
+        let mut is_skipping = false;
         let mut open = (outermost, begin);
         while !self.rest.is_empty() {
             let before = (self.rest, self.line);
@@ -133,14 +167,28 @@ impl<'a> Reader<'a> {
                         (self.rest, self.line) = before;
                         break;
                     }
+                    if self.parts.iter().any(|name| component.is(name)) {
+                        self.abandon(&mut open, &mut parents);
+                        is_skipping = false;
+                    } else if is_skipping {
+                        continue;
+                    }
                     parents.push(std::mem::replace(&mut open, (component, before.1)));
                     if parents.len() >= MAX_DEPTH {
                         return Err(Error::TooDeep);
                     }
                 }
                 Some(property) if property.is("END") => {
-                    if !component_name(&property).is_some_and(|name| open.0.is(name)) {
-                        break;
+                    let ends = |open: &Open| component_name(&property).is_some_and(|name| open.0.is(name));
+                    if !ends(&open) && !is_skipping {
+                        if self.parts.is_empty() || parents.is_empty() {
+                            return Err(Error::Unclosed(open.1));
+                        }
+                        self.abandon(&mut open, &mut parents);
+                        is_skipping = true;
+                    }
+                    if !ends(&open) {
+                        continue;
                     }
                     let Some(parent) = parents.pop() else {
                         self.max_items = if self.shares_items { items_left } else { self.max_items };
@@ -149,11 +197,17 @@ impl<'a> Reader<'a> {
                     let (closed, _) = std::mem::replace(&mut open, parent);
                     open.0.components.push(closed);
                 }
+                _ if is_skipping => {}
                 Some(property) => open.0.push(property),
                 None => continue_value(open.0.properties.last_mut().ok_or(Error::Line(before.1))?, &line),
             }
         }
-        Err(Error::Unclosed(open.1))
+        if self.parts.is_empty() {
+            return Err(Error::Unclosed(open.1));
+        }
+        self.unclosed.push(open.1);
+        self.max_items = if self.shares_items { items_left } else { self.max_items };
+        Ok(parents.into_iter().next().unwrap_or(open).0)
     }
 }
 

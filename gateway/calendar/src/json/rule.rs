@@ -4,7 +4,7 @@ use serde_json::{Value, json};
 
 use super::clocks::{Clocks, local_text};
 use super::patch::Json;
-use crate::time::{DAY, Time};
+use crate::time::{DAY, Form, Time, end_of_days};
 use crate::zone::Zone;
 
 #[derive(Clone, Copy)]
@@ -54,6 +54,9 @@ pub(super) fn read(rule: &str, start: &Time, clocks: &Clocks) -> Value {
             Shape::Days => Some(items.filter_map(read_day).collect()),
             Shape::Until => Time::parse(value).map(|until| match (until.is_date(), start.is_date()) {
                 (true, false) => local_text(until.local + DAY - 1).into(),
+                (false, true) if until.form == Form::Utc => {
+                    local_text(start.at(end_of_days(until.local) - 1).local).into()
+                }
                 (false, true) => local_text(start.at(until.local).local).into(),
                 _ => clocks.key(&until, start).into(),
             }),

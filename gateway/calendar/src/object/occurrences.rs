@@ -9,7 +9,7 @@ use super::read::Object;
 use crate::content::Component;
 use crate::rule::{Expansion, Rule};
 use crate::steps::{Steps, TooComplex};
-use crate::time::{CALENDAR, DAY, Form, Range, Time};
+use crate::time::{CALENDAR, DAY, Form, Range, Time, end_of_days};
 use crate::zone::Zone;
 
 /// Occurrences of one object in one answer.
@@ -91,14 +91,16 @@ impl Object {
 
     /// Returns the item that describes the occurrence `key` if it has no exception.
     fn item_before(&self, key: i64) -> Option<&Item> {
-        self.items.range(..Some(key)).rev().map(|(_, item)| item).find(|item| item.keys.is_some())
+        self.items.get(self.repeating.range(..Some(key)).next_back()?)
     }
 
     /// Returns the local time after the last that `UNTIL` allows.
     pub(super) fn end_of(&self, rule: &Rule) -> Option<i64> {
         let until = rule.until.as_ref()?;
-        Some(match (&until.form, self.zones().zone(self.anchor.as_ref()?)) {
+        let anchor = self.anchor.as_ref()?;
+        Some(match (&until.form, self.zones().zone(anchor)) {
             (Form::Date, _) => until.local + DAY,
+            (Form::Utc, None) if anchor.is_date() => end_of_days(until.local),
             // If the clocks show this time twice, or skip the time that it stands for, the later one counts.
             (Form::Utc, Some(zone)) => {
                 let (_, latest) = zone.local_bounds(until.local);

@@ -29,6 +29,8 @@ pub struct Object {
     zones: Zones,
     /// The series and the exceptions by their keys. The series has none.
     pub(crate) items: BTreeMap<Option<i64>, Item>,
+    /// The keys of the items that describe more than one occurrence.
+    pub(super) repeating: BTreeSet<Option<i64>>,
     /// The start of the series.
     pub(super) anchor: Option<Time>,
     pub(super) rules: Vec<Rule>,
@@ -67,6 +69,7 @@ impl Object {
             kind,
             zones,
             items: BTreeMap::new(),
+            repeating: BTreeSet::new(),
             anchor,
             rules: Vec::new(),
             dates: BTreeMap::new(),
@@ -89,6 +92,7 @@ impl Object {
             let start = key.unwrap_or(i64::MIN);
             item.keys = Some(Range { start, end });
             end = start;
+            self.repeating.insert(*key);
         }
     }
 

@@ -57,6 +57,16 @@ fn until_includes_its_time_in_any_form() {
 }
 
 #[test]
+fn all_day_series_ends_on_day_of_its_writer() {
+    let first_seconds = ["05T110000", "05T183000", "05T230000", "06T000000", "06T080000"];
+    let last_seconds = ["06T105959", "06T225959", "06T235959", "07T075959", "06T235900"];
+    for until in first_seconds.into_iter().chain(last_seconds) {
+        let object = event(&format!("DTSTART;VALUE=DATE:20270104|RRULE:FREQ=DAILY;UNTIL=202701{until}Z"));
+        assert_eq!(starts(&object, "20270105/"), "0105T0000 0106T0000", "{until}");
+    }
+}
+
+#[test]
 fn dates_and_floating_times_follow_the_calendar() {
     let mut context = Context::new(Zone::named("Europe/Berlin").unwrap());
     let days = event("DTSTART;VALUE=DATE:20270327|RRULE:FREQ=DAILY|EXDATE:20270326T230000Z");
