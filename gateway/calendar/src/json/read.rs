@@ -1,15 +1,20 @@
 //! Derives the JSON of an object, and of its occurrences.
 
+use std::sync::OnceLock;
+
 use serde_json::{Value, json};
 
 use super::clocks::{Clocks, local_text, utc_text, zone_name};
 use super::patch::{self, Json};
-use super::schema::OF_SERIES;
+use super::schema::{OF_SERIES, group_of, is_own};
 use super::times::{self, start_of, time_of};
 use super::{convert, rule};
 use crate::content::{self, Component};
 use crate::time::{Duration, Time};
 use crate::{Object, Occurrence};
+
+/// Unknown properties of a series times its exceptions. Each override may need an entry to remove each of them.
+const MAX_JSON_REMOVALS: usize = 1_000;
 
 /// Returns how much memory to reserve for the tree of `octets` and for its JSON.
 pub fn memory_octets(octets: &[u8]) -> usize {
@@ -26,12 +31,14 @@ pub struct View<'o> {
     pub(super) object: &'o Object,
     pub(super) clocks: Clocks,
     is_private: bool,
+    /// What the series is about. All its occurrences share one conversion.
+    series: OnceLock<Json>,
 }
 
 impl<'o> View<'o> {
     /// Prepares the conversions of one object.
     pub fn of(object: &'o Object) -> Self {
-        Self { object, clocks: Clocks::of(object), is_private: object.is_private() }
+        Self { object, clocks: Clocks::of(object), is_private: object.is_private(), series: OnceLock::new() }
     }
 
     /// Returns the component that the top level of the JSON stands for.
@@ -53,7 +60,7 @@ impl<'o> View<'o> {
     /// Returns the event without `recurrenceOverrides`.
     pub fn without_overrides(&self) -> Json {
         let Some(first) = self.object.components().next() else { return Json::new() };
-        let mut event = self.component(first);
+        let mut event = self.component(first, first);
         match (self.anchor(), first.value("RRULE").filter(|rule| !rule.is_empty())) {
             _ if self.is_single() => self.add_id(first, &mut event),
             (Some(anchor), _) if self.object.series().is_none() => {
@@ -77,11 +84,19 @@ impl<'o> View<'o> {
         let mut overrides =
             self.object.series().map(|series| self.dates(series, &anchor)).unwrap_or_default();
         let mut inherited = overridable(event.clone());
+        let is_known = |name: &str| is_own(name) || group_of(name).is_some();
+        let unknown = inherited.keys().filter(|name| !is_known(name)).count();
+        if unknown * self.object.components().count() > MAX_JSON_REMOVALS {
+            inherited.retain(|name, _| is_known(name));
+        }
         for component in self.object.components() {
             let Some(id) = time_of(component, "RECURRENCE-ID") else { continue };
             let key = self.clocks.key(&id, &anchor);
             inherited.insert("start".into(), key.clone().into());
-            overrides.insert(key, patch::between(&inherited, &overridable(self.component(component))).into());
+            overrides.insert(
+                key,
+                patch::between(&inherited, &overridable(self.component(component, component))).into(),
+            );
         }
         if !overrides.is_empty() {
             event.insert("recurrenceOverrides".into(), overrides.into());
@@ -92,7 +107,7 @@ impl<'o> View<'o> {
     /// Returns one occurrence, as an event of its own.
     pub fn occurrence(&self, occurrence: &Occurrence<'_>) -> Json {
         let instance = self.object.instance(occurrence);
-        let mut event = self.component(&instance);
+        let mut event = self.component(occurrence.component, &instance);
         self.add_id(&instance, &mut event);
         event
     }
@@ -123,8 +138,14 @@ impl<'o> View<'o> {
         overrides
     }
 
-    fn component(&self, component: &Component) -> Json {
-        let mut event = convert::to_json(component);
+    /// Converts `component`, which is `stored` or a copy of it with other times.
+    fn component(&self, stored: &Component, component: &Component) -> Json {
+        let mut event = match self.object.series() {
+            Some(series) if self.object.is_recurring() && std::ptr::eq(series, stored) => {
+                self.series.get_or_init(|| convert::to_json(series)).clone()
+            }
+            _ => convert::to_json(stored),
+        };
         times::read(component, &self.clocks, &mut event);
         let stamps =
             ["DTSTAMP", "LAST-MODIFIED", "CREATED"].map(|name| time_of(component, name).map(|it| it.local));

@@ -423,6 +423,36 @@ fn many_copies_of_large_series_are_refused() {
 }
 
 #[test]
+fn occurrences_share_no_times_or_exceptions() {
+    let series = object(GOOGLE);
+    let view = View::of(&series);
+    let weeks = series.occurrences(Range { start: NOW, end: NOW + 21 * 86_400 }, &mut Context::default());
+    let shown = |occurrence| {
+        let event = view.occurrence(occurrence);
+        json!([event["start"], event["participants"][bob(GOOGLE)]["participationStatus"]])
+    };
+    let expected = json!([
+        ["2027-01-05T10:00:00", "accepted"],
+        ["2027-01-12T11:00:00", "declined"],
+        ["2027-01-19T10:00:00", "accepted"]
+    ]);
+    assert_eq!(Value::from_iter(weeks.expect("simple").iter().map(shown)), expected);
+}
+
+#[test]
+fn unknown_properties_do_not_multiply_with_exceptions() {
+    let unknown: String = (0..100).map(|n| format!("JSPROP;JSPTR=unknown{n}:1\n")).collect();
+    let series = format!("BEGIN:VEVENT\nUID:a\nDTSTART:20270101\nRRULE:FREQ=DAILY\n{unknown}END:VEVENT");
+    let exception =
+        |day| format!("\nBEGIN:VEVENT\nUID:a\nRECURRENCE-ID:202701{day}\nDTSTART:202701{day}\nEND:VEVENT");
+    for (last, removals) in [(11, 100), (31, 0)] {
+        let event = shown(&object(&(series.clone() + &String::from_iter((11..=last).map(exception)))));
+        let patch = event["recurrenceOverrides"]["2027-01-11T00:00:00"].as_object();
+        assert_eq!(patch.map(Json::len), Some(removals));
+    }
+}
+
+#[test]
 fn invitation_cannot_set_standard_properties_as_json() {
     let lines = "JSPROP;JSPTR=title:\"Other\"\nJSPROP;JSPTR=alerts:5\nJSPROP;JSPTR=id:\"x\"\nSUMMARY";
     assert_eq!(shown(&object(&GOOGLE.replacen("SUMMARY", lines, 1))), shown(&object(GOOGLE)));
