@@ -23,6 +23,7 @@ use crate::objects::{SetArguments, SetResults};
 use crate::protocol::error::{MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids::account;
+use crate::protocol::json_size::{SMALL_OBJECT_OCTETS, memory_octets};
 use crate::protocol::patch::{differences, invalid_patch};
 use crate::protocol::request_budget::Held;
 use crate::protocol::rights::Right;
@@ -113,11 +114,13 @@ fn private() -> SetError {
 /// Returns the memory for an edit of a stored event: each override that changes can begin as a copy of it.
 fn edit_octets(stored: &[u8], old: &Json, new: &Json, patch: &Json) -> usize {
     let [old, new] = [old, new].map(|event| event.get("recurrenceOverrides").unwrap_or(&Value::Null));
-    let overrides = new.as_object().into_iter().flatten();
+    let overrides = new.as_object().into_iter().flatten().filter(|(_, patch)| patch["excluded"] != true);
     let changed = overrides.clone().filter(|(key, patch)| old[*key] != **patch).count() + 1;
-    let patch_octets = PATCH_COPIES * event_octets(patch);
-    let copies = changed * content::memory_octets(stored) + overrides.count() * patch_octets;
-    patch_octets + copies.min(EDIT_MEMORY_OCTETS)
+    let inherited = patch.iter().filter(|(path, _)| !path.starts_with("recurrence"));
+    let inherited_octets: usize = inherited.map(|(path, value)| path.len() + memory_octets(value)).sum();
+    let override_octets = PATCH_COPIES * (SMALL_OBJECT_OCTETS + inherited_octets);
+    let copies = changed * content::memory_octets(stored) + overrides.count() * override_octets;
+    PATCH_COPIES * event_octets(patch) + copies.min(EDIT_MEMORY_OCTETS)
 }
 
 /// Makes the changes of one call.
