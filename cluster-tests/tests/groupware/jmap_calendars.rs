@@ -129,6 +129,21 @@ fn occurrences_are_listed_moved_and_destroyed() {
 }
 
 #[test]
+fn dense_series_hides_no_other_event() {
+    let server = start(&["ann"]);
+    let ann = client(&server, "ann");
+    let mut event = monday(&default_calendar(&ann), "Review");
+    create(&ann, EVENT, event.clone()).expect("an event");
+    event["start"] = "2035-06-01T09:00:00".into();
+    event["recurrenceRule"] = json!({
+        "frequency": "yearly", "interval": 2, "byMonth": ["3"], "byMonthDay": Vec::from_iter(23..32),
+        "byHour": Vec::from_iter(0..24), "byMinute": Vec::from_iter(0..60),
+    });
+    create(&ann, EVENT, event).expect("a series with a quiet first year");
+    assert_eq!(starts(&ann), ["2035-06-01T07:00:00Z", "2037-03-23T08:00:00Z"]);
+}
+
+#[test]
 fn colleague_is_invited_and_answers_over_jmap() {
     let server = start(&["ann", "bob"]);
     let ann = client(&server, "ann");
@@ -211,6 +226,11 @@ fn share_decides_what_jmap_shows_and_changes() {
     let calls = [("Principal/get", principal), ("Calendar/get", json!({"accountId": bob.account}))];
     let responses = bob.request(&request_text(&calls)).expect("responses");
     assert_eq!(responses[0]["list"][0]["capabilities"][CALENDARS]["accountId"], ann.account);
+
+    let demotion = json!({format!("shareWith/{}/mayWriteAll", bob.account): false});
+    assert_eq!(update(&ann, "Calendar", &calendar, demotion), Ok(()));
+    let masked = get(&guest, EVENT, &private);
+    assert_eq!([&masked["title"], &masked["id"]], [&Value::Null, &json!(private)]);
 }
 
 #[test]

@@ -171,24 +171,25 @@ impl Search<'_> {
         Row { keys: self.sort.iter().map(key).collect(), start, id }
     }
 
-    /// Returns the matching occurrences of an object, or `None` in the place of the whole object.
+    /// Returns the matching occurrences of an object, or `None` in the place of the whole object. That also stands
+    /// for occurrences that are too many or too costly: one invitation must not hide all other events.
     fn results<'o>(
         &mut self,
         request: &Request<'_>,
         item: &Item,
         object: &'o Object,
-    ) -> MethodResult<Vec<Option<Occurrence<'o>>>> {
-        if !self.expands {
+    ) -> Vec<Option<Occurrence<'o>>> {
+        let expanded = self.expands.then(|| object.occurrences(self.range, &mut self.context));
+        let Some(Ok(mut occurrences)) = expanded else {
             let is_match = self.matches(request, item, object, &Vec::from_iter(object.components()));
-            return Ok(Vec::from_iter(is_match.then_some(None)));
-        }
-        let mut occurrences = object.occurrences(self.range, &mut self.context).map_err(|_| too_complex())?;
+            return Vec::from_iter(is_match.then_some(None));
+        };
         let mut tested = HashMap::new();
         occurrences.retain(|Occurrence { component, .. }| {
             let known = tested.entry(std::ptr::from_ref(*component));
             *known.or_insert_with(|| self.matches(request, item, object, &[component]))
         });
-        Ok(occurrences.into_iter().map(Some).collect())
+        occurrences.into_iter().map(Some).collect()
     }
 }
 
@@ -252,7 +253,7 @@ pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
         if needs_range && !object.overlaps(search.range, &mut search.context) {
             continue;
         }
-        for occurrence in search.results(request, &item, &object)? {
+        for occurrence in search.results(request, &item, &object) {
             let row = search.row(&item, &object, occurrence.as_ref());
             held.add(ROW_OCTETS + row.keys.iter().map(|(_, text)| ROW_OCTETS + text.len()).sum::<usize>())
                 .await?;

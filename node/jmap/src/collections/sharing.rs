@@ -88,7 +88,9 @@ fn parse_rights(table: RightsTable, old: Rights, object: &Value) -> Option<Right
     let mut kept = old;
     let mut granted = Rights::NONE;
     for (name, rights) in table.iter().filter(|(name, _)| !IMPLIED.contains(name)) {
-        if object[*name] == true {
+        // A client that does not know this right sends it back unchanged, also when it takes away the others.
+        let is_ended = *name == "mayActAsOwner" && old.contains(*rights) && object["mayWriteAll"] == false;
+        if object[*name] == true && !is_ended {
             granted = granted.union(rights.minus(MAY_DELETE));
         } else if old.contains(*rights) {
             kept = kept.minus(*rights);
