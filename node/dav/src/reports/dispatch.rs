@@ -18,7 +18,7 @@ pub(crate) async fn report(request: &mut Request, resource: &Resource, reply: &m
         }
         "free-busy-query" => objects::free_busy(request, resource, root, reply).await,
         "sync-collection" => sync::sync(request, resource, root, reply).await,
-        "expand-property" => expand::expand(request, resource, root, reply).await,
+        "expand-property" => expand::properties(request, resource, root, reply).await,
         "acl-principal-prop-set" => principals::in_acl(request, root, reply).await,
         "principal-match" => principals::matching(request, resource, root, reply).await,
         "principal-search-property-set" => principals::searchable(reply).await,

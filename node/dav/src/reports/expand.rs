@@ -25,7 +25,7 @@ struct Expansion<'a> {
 }
 
 #[boxed]
-pub(super) async fn expand(
+pub(super) async fn properties(
     request: &Request,
     resource: &Resource,
     root: &Element,
