@@ -13,15 +13,22 @@ use sterna_cluster_tests::{needs, require};
 use super::script::{self, Company};
 use crate::regions::backup_mx::{found, in_region, join};
 
+const SETTINGS: &str = "[webhooks]\nprivate_networks = [\"127.0.0.1\"]\n";
+
 fn run(name: &str) {
-    let settings = "[webhooks]\nprivate_networks = [\"127.0.0.1\"]\n";
-    script::run(&Company::start(settings).server, name);
+    script::run(&Company::start(SETTINGS).server, name);
+}
+
+fn run_with_calendars(name: &str) {
+    let mut company = Company::start(SETTINGS);
+    company.server.restart_with("[public]\n", "[public]\ndav = true\n");
+    script::run(&company.server, name);
 }
 
 #[test]
 fn every_page_passes_axe_core() {
     require!(script::needs());
-    run("pages");
+    run_with_calendars("pages");
 }
 
 #[test]
@@ -46,6 +53,12 @@ fn one_account_is_administered() {
 fn user_sets_up_own_account() {
     require!(script::needs());
     run("my_account");
+}
+
+#[test]
+fn calendars_are_shared_and_restored() {
+    require!(script::needs());
+    run_with_calendars("calendars");
 }
 
 #[test]
