@@ -64,7 +64,7 @@ fn imported_details_are_exported() {
     let state = server.cli(&["--json", "export", "--directory"]).stdout;
     let state: Value = serde_json::from_str(&state).expect("JSON");
     let ann = &state["accounts"][address("ann")];
-    assert_eq!(json!([ann["phone"], ann["title"], ann["department"]]), json!(["+1 555 0100", "Cook", null]));
+    assert_eq!(json!([ann["phone"], ann["title"], ann["department"]]), json!(["+1 555 0100", "Cook", ""]));
 }
 
 #[test]

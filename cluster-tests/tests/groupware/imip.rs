@@ -18,6 +18,7 @@ use crate::support::signer::Signer;
 const ANN: &str = "ann@example.test";
 const EVE: &str = "eve@other.test";
 const ORA: &str = "ora@far.test";
+const ASKED: &str = "ATTENDEE;PARTSTAT=NEEDS-ACTION";
 const CHECKED: &str = "[policy]\nunchecked_networks = []\n";
 const CALENDARS: &str = "[public]\ndav = true\n";
 const INVITATION: Itip<'static> = Itip {
@@ -103,7 +104,7 @@ fn wait_for_line(user: &DavClient, uid: &str, words: &[&str]) -> String {
 }
 
 fn invite(organizer: &DavClient, uid: &str, addresses: &[&str]) {
-    let attendees: String = addresses.iter().map(|address| format!("\nATTENDEE:mailto:{address}")).collect();
+    let attendees: String = addresses.iter().map(|address| format!("\n{ASKED}:mailto:{address}")).collect();
     let lines = format!(
         "DTSTART;TZID=Europe/Berlin:20600105T090000\nDURATION:PT1H\nSUMMARY:Review\\nBcc: eve@far.test\n\
          ORGANIZER:mailto:{ANN}{attendees}"
@@ -185,6 +186,35 @@ fn forged_old_or_junk_mail_changes_nothing() {
     refusals.push((office.send(&Itip { from: "ora@strict.test", ..cancel }.google()), "is junk"));
     refusals.iter().rev().for_each(|(id, reason)| office.assert_unchanged(id, reason));
     assert_eq!(wait_for_line(&office.ann, "plans", &["SUMMARY:Plans"]), before);
+    assert_eq!(office.ann.list(&office.ann.calendars("calendar/")).len(), 1);
+}
+
+#[test]
+fn quarantined_or_phishing_mail_changes_nothing() {
+    let office = Office::start(&[CHECKED, CALENDARS]);
+    let server = &office.server;
+    server.cli(&[
+        "domain",
+        "set",
+        DOMAIN,
+        "--phishing-checks",
+        "--rule",
+        "quarantine header Subject: casino",
+    ]);
+    let held = office.send_signed(&Itip { uid: "casino", ..INVITATION }.google());
+    trace_with(server, &held, "quarantined");
+    office.assert_unchanged(&held, "is junk");
+
+    let from = "ora@examp1e.test";
+    let lookalike = Signer::publish(&office.names, "examp1e.test", "email");
+    let message = Itip { from, lines: &INVITATION.lines.replace(ORA, from), ..INVITATION }.google();
+    let send = || incoming::send(server, from, &[ANN], &lookalike.sign("From:To:Subject", &message));
+    office.assert_unchanged(&send(), "is junk");
+    assert!(incoming::flags(server, "ann", "INBOX")[0].contains("$Phishing"));
+    assert_eq!(office.ann.list(&office.ann.calendars("calendar/")).len(), 0);
+    // Only the suspicion has kept that meeting out.
+    server.cli(&["domain", "set", DOMAIN, "--no-phishing-checks"]);
+    trace_with(server, &send(), "calendar_changed");
     assert_eq!(office.ann.list(&office.ann.calendars("calendar/")).len(), 1);
 }
 
@@ -290,7 +320,7 @@ fn two_servers_come_to_rest() {
         put_script(server, user, "require \"vacation\"; vacation \"Away.\";");
     }
     invite(&ann, "review", &[EVE]);
-    let lines = format!("DTSTART:20600106T090000Z\nORGANIZER:mailto:eve@other.test\nATTENDEE:mailto:{ANN}");
+    let lines = format!("DTSTART:20600106T090000Z\nORGANIZER:mailto:eve@other.test\n{ASKED}:mailto:{ANN}");
     eve.put(&path(&eve, "return"), &event("return", &lines)).expect(201);
     accept(&eve, EVE, "review");
     accept(&ann, ANN, "return");

@@ -166,7 +166,7 @@ fn colleague_is_invited_and_answers_over_jmap() {
     let busy = || {
         let period =
             json!({"id": bob.account, "utcStart": "2037-03-23T00:00:00Z", "utcEnd": "2037-03-24T00:00:00Z"});
-        call(&ann, "Principal/getAvailability", period)["list"][0].take()
+        call(&ann, "Principal/getAvailability", period)["list"][0].clone()
     };
     assert_eq!([&busy()["utcStart"], &busy()["busyStatus"]], ["2037-03-23T08:00:00Z", "tentative"]);
 

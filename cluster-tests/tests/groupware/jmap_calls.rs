@@ -33,7 +33,7 @@ pub(super) fn call(client: &JmapClient, name: &str, arguments: Value) -> Value {
 
 #[track_caller]
 pub(super) fn get(client: &JmapClient, kind: &str, id: &str) -> Value {
-    call(client, &format!("{kind}/get"), json!({"ids": [id]}))["list"][0].take()
+    call(client, &format!("{kind}/get"), json!({"ids": [id]}))["list"][0].clone()
 }
 
 #[track_caller]
