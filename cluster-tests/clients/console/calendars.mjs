@@ -87,7 +87,7 @@ async function addressBook(page) {
   await inspect(page, 'account-room');
   assert.equal((await save(`#/groups/${team}?tab=settings`, `/groups/${team}`, hide)).hidden, true);
   await visit(page, `#/accounts/${hall}?tab=calendars`);
-  await row(page, 'Calendars and contacts', 'Address book').waitFor();
+  await button(row(page, 'Calendars and contacts', /^Calendar/), 'Share').waitFor();
   assert.equal(await page.getByRole('link', { name: 'Download' }).count(), 0);
 }
 
