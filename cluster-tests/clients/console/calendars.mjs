@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 
-import { MARKUP, inspect, logIn, noticeAfter, settled, visit, withBrowser } from './browser.mjs';
+import { MARKUP, PHONE, inspect, logIn, noticeAfter, settled, visit, withBrowser } from './browser.mjs';
 import { DOMAIN, ann, bob, carol, createPeople } from './company.mjs';
 import { api, password, url } from './server.mjs';
 
@@ -34,11 +34,16 @@ async function share(page) {
   const carolSeesIt = async () => (await (await dav(carol, 'PROPFIND', '')).text()).includes('Work');
   await button(work(page), 'Share').click();
   await page.getByRole('dialog').getByLabel('Shared with').fill(carol);
+  await page.getByRole('dialog').getByLabel('Rights').selectOption({ label: 'Read and write' });
   await inspect(page, 'calendars-share');
   await finish(page, 'Share');
   assert.equal(await carolSeesIt(), true);
   await inspect(page, 'calendars-shared');
-  await button(work(page), `${carol}: Read`).click();
+  const known = button(work(page), `${carol}: Read and write`);
+  await page.setViewportSize(PHONE);
+  const { x, width } = await known.boundingBox();
+  assert.ok(x + width < PHONE.width, 'the share is cut off');
+  await known.click();
   await page.getByRole('dialog').getByLabel('Rights').selectOption({ label: 'Stop sharing' });
   await finish(page, 'Save');
   assert.equal(await carolSeesIt(), false);
