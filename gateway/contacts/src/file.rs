@@ -1,5 +1,7 @@
 //! Files with many cards (`.vcf`), as phones and mail programs save them.
 
+use std::collections::BTreeMap;
+
 use sterna_gateway_calendar::content::Reader;
 pub use sterna_gateway_calendar::content::decode_file as decode;
 
@@ -8,16 +10,20 @@ use crate::card::{Card, Error, uuid_of};
 /// Yields the cards of a file that has passed [`decode`], and an error for each broken one.
 ///
 /// Each card has the version 3.0 or 4.0, a name and a UID. A missing UID follows from the content, so a second
-/// import of the file adds nothing.
+/// import of the file adds nothing. So does that of a card if an earlier, different one has the same UID.
 pub fn split(file: &[u8]) -> impl Iterator<Item = Result<Card, Error>> {
-    Reader::new(file).map(|tree| {
+    let mut first_by_uid = BTreeMap::new();
+    Reader::new(file).map(move |tree| {
         let card = Card::from_tree(tree?)?;
         let version = card.version().unwrap_or_default();
         let mut card = card.into_version(version);
         card.complete(version);
-        if card.uid().is_none() {
-            let uid = uuid_of(card.to_string().as_bytes());
-            card.set_uid(&uid);
+        let derived = uuid_of(card.to_string().as_bytes());
+        let keeps_uid = card.uid().is_some_and(|uid| {
+            *first_by_uid.entry(uuid_of(uid.as_bytes())).or_insert_with(|| derived.clone()) == derived
+        });
+        if !keeps_uid {
+            card.set_uid(&derived);
         }
         Card::from_tree(card.tree)
     })

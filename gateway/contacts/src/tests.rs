@@ -150,3 +150,10 @@ fn files_split_in_any_encoding() {
     [ann, bob].iter().for_each(|card| file::append(&mut joined, card.to_string().trim_end().as_bytes()));
     assert_eq!(read(&joined), [Ok(ann.clone()), Ok(bob.clone())]);
 }
+
+#[test]
+fn different_cards_with_one_uid_are_kept() {
+    let whole = ["FN:Ann", "FN:Bob", "FN:Ann", "FN:Bob"].map(|name| text("3.0", &["UID:u", name])).concat();
+    let uids: Vec<_> = file::split(whole.as_bytes()).map(|card| card.unwrap().uid().unwrap()).collect();
+    assert!(uids[0] == "u" && uids[1] != "u" && uids[..2] == uids[2..], "{uids:?}");
+}
