@@ -17,6 +17,24 @@ const FILE_OCTETS_PER_ITEM: usize = 8;
 /// Memory for one item, without its text: its structure, the spare room in its list, and small allocations.
 const ITEM_OCTETS: usize = 256;
 
+/// Properties with a value that a further line would make invalid.
+const NOT_CONTINUED: [&str; 14] = [
+    "DTSTART",
+    "DTEND",
+    "DUE",
+    "DURATION",
+    "DTSTAMP",
+    "RECURRENCE-ID",
+    "RRULE",
+    "RDATE",
+    "EXDATE",
+    "SEQUENCE",
+    "TRIGGER",
+    "TZOFFSETFROM",
+    "TZOFFSETTO",
+    "VERSION",
+];
+
 /// Why octets are no tree. Lines count from 1.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Error {
@@ -199,7 +217,7 @@ impl<'a> Reader<'a> {
                 }
                 _ if is_skipping => {}
                 Some(property) => open.0.push(property),
-                None => continue_value(open.0.properties.last_mut().ok_or(Error::Line(before.1))?, &line),
+                None => keep_line(&mut open.0, &line).ok_or(Error::Line(before.1))?,
             }
         }
         if self.parts.is_empty() {
@@ -238,14 +256,20 @@ fn component_name(line: &Property) -> Option<&str> {
     (!name.is_empty() && name.chars().all(is_in_name)).then_some(name)
 }
 
-/// Appends a line that its writer should have escaped or folded.
-fn continue_value(property: &mut Property, line: &[u8]) {
+/// Keeps a line that is no content line. Most likely its writer should have escaped or folded it.
+fn keep_line(component: &mut Component, line: &[u8]) -> Option<()> {
+    let property = component.properties.last_mut()?;
+    if NOT_CONTINUED.iter().any(|name| property.is(name)) {
+        component.push(Property::new("X-INVALID-LINE", decode(line, None)));
+        return Some(());
+    }
     let is_base64 = |parameter: &Parameter| parameter.is("ENCODING") || parameter.is("BASE64");
     // Only the first few are looked at, so that many lines after many parameters stay cheap.
     if !property.parameters.iter().take(8).any(is_base64) {
         property.value.push_str("\\n");
     }
     property.value.push_str(&decode(line, None));
+    Some(())
 }
 
 fn is_quoted_printable(property: &Property) -> bool {

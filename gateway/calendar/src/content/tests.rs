@@ -30,6 +30,12 @@ fn sloppy_lines_are_read() {
 }
 
 #[test]
+fn line_without_colon_spoils_no_time() {
+    let tree = card(b"DTSTART:20270104\r\nSUMMARY=Lunch\r\nat noon");
+    assert_eq!(tree, card(b"DTSTART:20270104\r\nX-INVALID-LINE:SUMMARY=Lunch\\nat noon"));
+}
+
+#[test]
 fn encodings_of_old_cards_are_decoded() {
     let tree =
         card(b"N;CHARSET=KOI8-R;QUOTED-PRINTABLE:=F1=\r\n=0D=0Ab=\r\n c;d\r\nPHOTO;BASE64:\r\nQU\r\nJD\r\n");

@@ -335,6 +335,28 @@ fn occurrence_is_moved_and_removed_alone() {
 }
 
 #[test]
+fn range_outlives_its_first_occurrence() {
+    let mut object = crate::test_samples::event(
+        "DTSTART:20270101T090000Z|RRULE:FREQ=DAILY;COUNT=5|RDATE:20270110T090000Z||\
+         RECURRENCE-ID;RANGE=THISANDFUTURE:20270102T090000Z|DTSTART:20270102T110000Z||\
+         RECURRENCE-ID:20270103T090000Z|DTSTART:20270103T150000Z",
+    );
+    for (day, later) in [
+        ("02", " 0104T1100 0105T1100 0110T1100"),
+        ("05", " 0104T1100 0110T1100"),
+        ("04", " 0110T1100"),
+        ("10", ""),
+    ] {
+        let id = Time::parse(&format!("202701{day}T090000Z")).expect("a time");
+        let occurrence = object.occurrence(&id, &mut Context::default()).expect("simple").expect("found");
+        let removed = by("ann", |author| View::of(&object).remove_occurrence(&occurrence, author));
+        object = removed.expect("valid").expect("a series");
+        let starts = crate::test_samples::starts(&object, "20270101/20280101");
+        assert_eq!(starts, format!("0101T0900 0103T1500{later}"));
+    }
+}
+
+#[test]
 fn occurrences_without_series_are_one_event() {
     let (_, one) = GOOGLE.split_once("END:VEVENT\n").expect("two components");
     assert_eq!(shown(&object(one))["recurrenceId"], "2027-01-12T15:00:00");

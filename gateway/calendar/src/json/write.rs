@@ -16,7 +16,7 @@ use super::times::{self, start_of, time_of};
 use crate::content::{self, Component, Property};
 use crate::time::{Form, Time};
 use crate::zone::add_definitions;
-use crate::{Invalid, MAX_OBJECT_OCTETS, Object, Occurrence, new_calendar};
+use crate::{Context, Invalid, MAX_OBJECT_OCTETS, MAX_YEARLY_OCCURRENCES, Object, Occurrence, new_calendar};
 
 /// Octets of the JSON of all occurrences that one edit changes, and of the lines that it copies for them. Each
 /// begins as a copy of the series.
@@ -93,8 +93,17 @@ impl View<'_> {
         occurrence: &Occurrence<'_>,
         author: Author<'_>,
     ) -> Result<Option<Object>, Error> {
-        let key = self.key(occurrence);
-        key.map(|key| self.with_override(&self.event(), &key, json!({"excluded": true}), author)).transpose()
+        let Some(key) = self.key(occurrence) else { return Ok(None) };
+        let exclude = |view: &View<'_>| {
+            view.with_override(&view.event(), &key, json!({"excluded": true}), author).map(Some)
+        };
+        let rest = self.object.rest_of_range(occurrence, &mut Context::default());
+        let Some(rest) = rest.map_err(|_| Invalid::TooManyOccurrences(MAX_YEARLY_OCCURRENCES))? else {
+            return exclude(self);
+        };
+        let mut calendar = self.object.calendar().clone();
+        calendar.components.push(rest);
+        exclude(&View::of(&Object::new(calendar)?))
     }
 
     fn key(&self, occurrence: &Occurrence<'_>) -> Option<String> {

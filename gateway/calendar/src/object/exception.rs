@@ -20,18 +20,40 @@ impl Object {
         Ok(Some(self.instance(&occurrence)))
     }
 
+    /// If `occurrence` is the first of an exception with `RANGE=THISANDFUTURE`, returns that exception as it would be
+    /// if it began with its second one.
+    pub(crate) fn rest_of_range(
+        &self,
+        occurrence: &Occurrence<'_>,
+        context: &mut Context,
+    ) -> Result<Option<Component>, TooComplex> {
+        let item = occurrence.item;
+        if item.id.is_none() || item.id != occurrence.recurrence_id {
+            return Ok(None);
+        }
+        Ok(self.first_repetition(item, context)?.map(|next| {
+            let mut rest = self.instance(&next);
+            rest.all_mut("RECURRENCE-ID").for_each(|id| id.set_parameter("RANGE", "THISANDFUTURE"));
+            rest
+        }))
+    }
+
     /// Returns a component that describes this occurrence alone: with its times, and without rules.
     pub fn instance(&self, occurrence: &Occurrence<'_>) -> Component {
         let mut instance = occurrence.component.clone();
         for name in ["RRULE", "RDATE", "EXDATE", "EXRULE"] {
             instance.remove(name);
         }
+        let name = self.kind().end_property();
+        // Some programs write both, which RFC 5545 §3.6.1 forbids. The end counts.
+        if instance.property(name).and_then(Time::of).is_some() {
+            instance.remove("DURATION");
+        }
         let (Some(id), Some(start)) = (&occurrence.recurrence_id, &occurrence.start) else { return instance };
         instance.set(id.to_property("RECURRENCE-ID"));
         if occurrence.item.has_start() {
             instance.set(start.to_property("DTSTART"));
         }
-        let name = self.kind().end_property();
         let length = occurrence.length;
         if let Some(old) = instance.property(name).and_then(Time::of) {
             let end = match self.zones().zone(start) {

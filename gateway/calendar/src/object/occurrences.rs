@@ -89,6 +89,28 @@ impl Object {
         })
     }
 
+    /// Returns the first occurrence that an exception describes besides its own.
+    pub(super) fn first_repetition<'a>(
+        &'a self,
+        item: &'a Item,
+        context: &mut Context,
+    ) -> Result<Option<Occurrence<'a>>, TooComplex> {
+        let Some(mut keys) = item.keys else { return Ok(None) };
+        context.run(|floating, steps| {
+            let walk = Walk { object: self, floating, steps };
+            let mut found = None;
+            // The dates and each rule are in order, but another of them can have an earlier time.
+            while walk.any_of_series(item, keys, Range::ALL, &mut |occurrence| {
+                found = Some(occurrence);
+                true
+            })? {
+                let Some(id) = found.as_ref().and_then(|it| it.recurrence_id.as_ref()) else { break };
+                keys.end = self.key(id).clamp(keys.start, keys.end - 1);
+            }
+            Ok(found)
+        })
+    }
+
     /// Returns the item that describes the occurrence `key` if it has no exception.
     fn item_before(&self, key: i64) -> Option<&Item> {
         self.items.get(self.repeating.range(..Some(key)).next_back()?)

@@ -148,6 +148,14 @@ fn expansion_has_neither_rules_nor_zones() {
 }
 
 #[test]
+fn expansion_has_only_one_end() {
+    let object = event("DTSTART:20270326T090000Z|DTEND:20270326T100000Z|DURATION:PT0S");
+    let text =
+        retrieve(&object, Recurrence::Expand(range("20270326/20270327")), Selection::default()).unwrap();
+    assert!(text.contains("DTEND:20270326T100000Z") && !text.contains("DURATION"), "{text}");
+}
+
+#[test]
 fn limit_keeps_exceptions_that_affect_the_range() {
     let object = event(
         "DTSTART:20270101T090000Z|RRULE:FREQ=DAILY;COUNT=20|SUMMARY:series||\
