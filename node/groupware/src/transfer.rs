@@ -1,7 +1,7 @@
 //! Moves and copies objects. Neither sends a message (RFC 6638 §3.2.3).
 
 use sterna_gateway_net::budget::committing;
-use sterna_storage_groupware::{CollectionKind, Edit};
+use sterna_storage_groupware::Edit;
 use sterna_storage_kv::Transaction;
 use sterna_storage_types::{AccountId, Error as StorageError, boxed};
 
@@ -11,7 +11,7 @@ use crate::index::item_of;
 use crate::model::{CollectionKey, Item};
 use crate::rights::Action;
 use crate::service::Groupware;
-use crate::write::{Delete, Put, Sending, Written, check_place, check_unmasked};
+use crate::write::{Delete, Put, Sending, Written, check_movable, check_move, check_place, check_unmasked};
 
 /// An object to move or copy.
 #[derive(Debug, Clone, Copy)]
@@ -95,17 +95,9 @@ impl Groupware {
         let Transfer { from, name, conditions, to, to_name, overwrites } = transfer;
         let mut home = edit.open(tx, from.owner).await?;
         let grants = self.grants(&mut home, user).await?;
-        let kind = grants.check(from.id, Action::Remove)?;
-        if grants.check(to.id, Action::Add)? != kind || kind == CollectionKind::Inbox {
-            return Err(Error::denied("the target cannot take this object"));
-        }
+        check_move(&grants, from.id, to.id)?;
         let source = home.object_named(from.id, name).await?.ok_or_else(|| Error::not_found("object"))?;
-        check_unmasked(&grants, from.id, &source.attributes)?;
-        let may_schedule = |key: CollectionKey| grants.access(key.id).may(Action::Schedule);
-        if source.attributes.schedule_tag.is_some() && may_schedule(to) && !may_schedule(from) {
-            // The user could then change or cancel it in the owner's name.
-            return Err(Error::denied("only a delegate can move this meeting there"));
-        }
+        check_movable(&grants, &source, to.id)?;
         conditions.check(Some(&source))?;
         let target = home.object_named(to.id, to_name).await?;
         if let Some(target) = &target {

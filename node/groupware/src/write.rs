@@ -67,14 +67,16 @@ pub struct Written {
     pub item: Item,
     /// Whether its name was free.
     pub is_created: bool,
-    /// Whether the stored octets differ from the client's. The client must then get no ETag (RFC 4791 §5.3.4).
+    /// Whether a read returns other octets than these. The client must then get no ETag (RFC 4791 §5.3.4).
     pub is_rewritten: bool,
 }
 
-/// Whether a write stores [`Put::octets`].
+/// Whether and where a write stores [`Put::octets`].
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Content {
+enum Content<'a> {
     Stored,
+    /// The object also moves to this collection and name.
+    Moved(CollectionId, &'a str),
     Deleted,
 }
 
@@ -89,7 +91,7 @@ struct Attempt<'a> {
     user: AccountId,
     key: CollectionKey,
     put: Put<'a>,
-    content: Content,
+    content: Content<'a>,
     old: Option<Object>,
 }
 
@@ -99,6 +101,8 @@ struct Plan {
     /// `None` for a deletion.
     attributes: Option<Attributes>,
     rewritten: Option<String>,
+    /// Whether it is a card that is never returned as it is stored, such as one of version 2.1.
+    is_converted: bool,
     task: Option<Bytes>,
     /// Whether the owner, as the organizer, makes the change known.
     is_announced: bool,
@@ -109,7 +113,33 @@ struct Plan {
 impl Groupware {
     /// Creates or replaces an object. The caller has reserved the memory of its octets.
     pub async fn put(&self, user: AccountId, key: CollectionKey, put: Put<'_>) -> Result<Written> {
-        let committed = self.write(user, key, put, Content::Stored).await?;
+        self.write_and_send(user, key, put, Content::Stored).await
+    }
+
+    /// Replaces an object, and moves it to a free name in another collection of the account. That is one commit, so
+    /// neither collection shows the version that is meant for the other.
+    pub async fn put_and_move(
+        &self,
+        user: AccountId,
+        from: CollectionKey,
+        put: Put<'_>,
+        target: (CollectionKey, &str),
+    ) -> Result<Written> {
+        let (to, to_name) = target;
+        if to.owner != from.owner {
+            return Err(Error::not_found("collection"));
+        }
+        self.write_and_send(user, from, put, Content::Moved(to.id, to_name)).await
+    }
+
+    async fn write_and_send(
+        &self,
+        user: AccountId,
+        key: CollectionKey,
+        put: Put<'_>,
+        content: Content<'_>,
+    ) -> Result<Written> {
+        let committed = self.write(user, key, put, content).await?;
         if committed.has_task {
             self.send_scheduled(key.owner).await;
         }
@@ -143,7 +173,7 @@ impl Groupware {
         user: AccountId,
         key: CollectionKey,
         put: Put<'_>,
-        content: Content,
+        content: Content<'_>,
     ) -> Result<Committed> {
         for _ in 0..WRITE_ATTEMPTS {
             if let Some(committed) = self.try_write(Attempt { user, key, put, content, old: None }).await? {
@@ -175,7 +205,7 @@ impl Groupware {
         let mut plan = Plan::default();
         if kind == CollectionKind::Calendar {
             memory.grow_to(octets, GROUPWARE_WAIT).await?;
-            let accept = || (attempt.content == Content::Stored).then(|| CalendarObject::accept(put.octets));
+            let accept = || (attempt.content != Content::Deleted).then(|| CalendarObject::accept(put.octets));
             let new = compute(accept).await.transpose()?;
             let has_organizer =
                 |new: &CalendarObject| new.components().any(|part| part.property("ORGANIZER").is_some());
@@ -185,8 +215,10 @@ impl Groupware {
                 addresses = Some(Addresses::new(self.calendar_addresses(&grants.owner).await?));
             }
             plan = compute(|| attempt.plan_event(&grants, addresses.as_ref(), old.as_deref(), new)).await?;
-        } else if attempt.content == Content::Stored {
-            let uid = compute(|| Card::parse(put.octets).map(|card| card.uid())).await?;
+        } else if attempt.content != Content::Deleted {
+            let (uid, version) =
+                compute(|| Card::parse(put.octets).map(|card| (card.uid(), card.version()))).await?;
+            plan.is_converted = version.is_none();
             let name = put.name.to_owned();
             plan.attributes =
                 Some(Attributes { uid: uid.unwrap_or_else(|| name.clone()), name, ..Default::default() });
@@ -217,9 +249,18 @@ impl Groupware {
         }
         let object = match (&plan.attributes, old) {
             (Some(attributes), _) => {
-                check_place(&mut home, &grants, key.id, attributes, old.as_ref()).await?;
                 let octets = plan.rewritten.as_ref().map_or(put.octets, String::as_bytes);
-                home.put(key.id, attributes, octets, plan.quota).await?
+                if let (Content::Moved(to, name), Some(old)) = (attempt.content, old) {
+                    check_move(&grants, key.id, to)?;
+                    check_movable(&grants, old, to)?;
+                    let attributes = &Attributes { name: name.to_owned(), ..attributes.clone() };
+                    check_place(&mut home, &grants, to, attributes, Some(old)).await?;
+                    home.move_object(old.id, to, name).await?;
+                    home.put(to, attributes, octets, plan.quota).await?
+                } else {
+                    check_place(&mut home, &grants, key.id, attributes, old.as_ref()).await?;
+                    home.put(key.id, attributes, octets, plan.quota).await?
+                }
             }
             (None, Some(old)) => home.delete(old.id).await?,
             (None, None) => return Err(Error::not_found("object")),
@@ -233,8 +274,12 @@ impl Groupware {
             let last = meeting.or(old.as_ref().map(|old| &old.attributes)).unwrap_or(&object.attributes);
             remember_own(&mut home, last, meeting.is_none_or(|new| new.is_cancelled)).await?;
         }
-        let item = item_of(&object, grants.access(key.id));
-        let written = Written { item, is_created: old.is_none(), is_rewritten: plan.rewritten.is_some() };
+        let item = item_of(&object, grants.access(object.collection));
+        let written = Written {
+            item,
+            is_created: old.is_none(),
+            is_rewritten: plan.rewritten.is_some() || plan.is_converted,
+        };
         Ok(Some(Committed { written, has_task: plan.task.is_some() }))
     }
 }
@@ -244,8 +289,9 @@ impl Attempt<'_> {
     fn check(&self, grants: &Grants) -> Result<CollectionKind> {
         let action = match (self.content, &self.old) {
             (Content::Deleted, _) => Action::Remove,
-            (Content::Stored, Some(_)) => Action::Change,
+            (_, Some(_)) => Action::Change,
             (Content::Stored, None) => Action::Add,
+            (Content::Moved(..), None) => return Err(StorageError::Changed("the object".into()).into()),
         };
         let kind = grants.check(self.key.id, action)?;
         if kind == CollectionKind::Inbox && action != Action::Remove {
@@ -341,6 +387,26 @@ fn check_schedule(grants: &Grants, collection: CollectionId) -> Result<()> {
         true => Ok(()),
         false => Err(Error::denied("only a delegate can send invitations and answers for an active owner")),
     }
+}
+
+/// Checks the rights for a move within an account.
+pub(crate) fn check_move(grants: &Grants, from: CollectionId, to: CollectionId) -> Result<()> {
+    let kind = grants.check(from, Action::Remove)?;
+    if grants.check(to, Action::Add)? != kind || kind == CollectionKind::Inbox {
+        return Err(Error::denied("the target cannot take this object"));
+    }
+    Ok(())
+}
+
+/// Checks the rights that depend on the object that moves.
+pub(crate) fn check_movable(grants: &Grants, source: &Object, to: CollectionId) -> Result<()> {
+    check_unmasked(grants, source.collection, &source.attributes)?;
+    let may_schedule = |id| grants.access(id).may(Action::Schedule);
+    if source.attributes.schedule_tag.is_some() && may_schedule(to) && !may_schedule(source.collection) {
+        // The user could then change or cancel it in the owner's name.
+        return Err(Error::denied("only a delegate can move this meeting there"));
+    }
+    Ok(())
 }
 
 pub(crate) fn check_unmasked(

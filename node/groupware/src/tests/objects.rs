@@ -112,6 +112,38 @@ async fn move_keeps_id_and_respects_target() -> Result<()> {
 }
 
 #[tokio::test]
+async fn edit_and_move_happen_together() -> Result<()> {
+    let it = Fixture::new().await;
+    let from = it.calendar(it.ann).await;
+    let to = it.new_calendar(it.ann, it.ann, "other").await?;
+    let id = it.put(it.ann, from, "one", &event("one", "")).await?.item.id;
+    let private = event("one", "CLASS:PRIVATE\n");
+    let conditions = &Conditions::default();
+    let put = Put { name: "one", octets: private.as_bytes(), conditions, sending: Sending::Nothing };
+    let foreign = (it.calendar(it.bob).await, "moved");
+    assert_eq!(outcome(it.groupware.put_and_move(it.ann, from, put, foreign).await), "NotFound");
+    let other = event("other", "");
+    let refused = Put { octets: other.as_bytes(), ..put };
+    assert_eq!(outcome(it.groupware.put_and_move(it.ann, from, refused, (to, "moved")).await), "UidConflict");
+    assert_eq!(it.names(it.ann, Scope::Collection(from), Select::All).await?, ["one"]);
+    assert_eq!(it.groupware.put_and_move(it.ann, from, put, (to, "moved")).await?.item.id, id);
+    assert_eq!(it.names(it.ann, Scope::Account(it.ann, Calendar), Select::All).await?, ["moved"]);
+    assert_eq!(text(&it.groupware.item(it.ann, to, "moved", true).await?), private);
+    Ok(())
+}
+
+#[tokio::test]
+async fn converted_card_counts_as_rewritten() -> Result<()> {
+    let it = Fixture::new().await;
+    let book = it.address_book(it.ann).await;
+    for (version, is_rewritten) in [("2.1", true), ("3.0", false), ("4.0", false)] {
+        let card = format!("BEGIN:VCARD\r\nVERSION:{version}\r\nFN:Ann\r\nEND:VCARD\r\n");
+        assert_eq!(it.put(it.ann, book, version, &card).await?.is_rewritten, is_rewritten);
+    }
+    Ok(())
+}
+
+#[tokio::test]
 async fn import_keeps_octets_and_sends_nothing() -> Result<()> {
     let it = Fixture::new().await;
     let key = it.calendar(it.ann).await;

@@ -284,51 +284,29 @@ impl<'r> Writer<'r, '_> {
         Ok(edit)
     }
 
-    /// Fails with `Changed` unless the event is as it was found. The move comes first, because it can be undone.
+    /// Fails with `Changed` unless the event is as it was found.
     async fn store(self, found: &Found, edit: &Edit) -> Result<(), Error> {
         let groupware = self.request.groupware();
         let user = self.request.user.id;
         let conditions = &Conditions::unchanged(found.item.etag);
-        let is_moved = edit.calendar != found.key;
+        let (from, name, to, sending) = (found.key, &found.item.name, edit.calendar, self.sending);
         // The other calendar may have the name already.
-        let name = &if is_moved { format!("{}.ics", random_uuid()) } else { found.item.name.clone() };
-        let old_name = &found.item.name;
-        let transfer = Transfer {
-            from: found.key,
-            name: old_name,
-            conditions,
-            to: edit.calendar,
-            to_name: name,
-            overwrites: false,
-        };
-        if is_moved {
-            groupware.move_item(user, transfer).await?;
-        }
-        let sending = self.sending;
-        let stored = match &edit.content {
-            Content::Unchanged => Ok(()),
-            Content::Deleted => {
-                groupware.delete(user, edit.calendar, Delete { name, conditions, sending }).await
+        let to_name = &format!("{}.ics", random_uuid());
+        match &edit.content {
+            Content::Unchanged if to == from => Ok(()),
+            Content::Unchanged => {
+                let transfer = Transfer { from, name, conditions, to, to_name, overwrites: false };
+                groupware.move_item(user, transfer).await.map(drop)
             }
+            Content::Deleted => groupware.delete(user, from, Delete { name, conditions, sending }).await,
             Content::Replaced(text) => {
                 let put = Put { name, octets: text.as_bytes(), conditions, sending };
-                groupware.put(user, edit.calendar, put).await.map(drop)
+                match to == from {
+                    true => groupware.put(user, from, put).await.map(drop),
+                    false => groupware.put_and_move(user, from, put, (to, to_name)).await.map(drop),
+                }
             }
-        };
-        if is_moved && stored.is_err() {
-            let conditions = &Conditions::default();
-            let back = Transfer {
-                from: edit.calendar,
-                name,
-                conditions,
-                to: found.key,
-                to_name: old_name,
-                ..transfer
-            };
-            // The client must learn of the first error. If the event stays, `/changes` reports it.
-            let _ = groupware.move_item(user, back).await;
         }
-        stored
     }
 }
 
