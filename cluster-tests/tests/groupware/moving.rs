@@ -152,6 +152,30 @@ fn saved_forms_of_files_give_same_objects() {
 }
 
 #[test]
+fn odd_files_lose_nothing_silently() {
+    let server = TestServer::start(&["ann"]);
+    let ann = DavClient::new(&server, ANN);
+    let folder = tempfile::tempdir().expect("a folder");
+    let write = |name: &str, octets: &[u8]| fs::write(folder.path().join(name), octets).expect("written");
+    let meeting = event("meeting", &format!("{LUNCH}\nORGANIZER:mailto:{ANN}\nATTENDEE:mailto:{BOB}"));
+    write("a.ics", meeting.replace("VERSION:2.0", "X-WR-CALNAME:Team\r\nVERSION:2.0").as_bytes());
+    write("b.ics", meeting.as_bytes());
+    write("c.vcf", (card("c", "FN:Cid") + &card("c", "FN:Dora")).as_bytes());
+    write("d.vcf", b"BEGIN:VCARD\nUID:d\nFN:\xc8\xe2\xe0\xed \xcf\xe5\xf2\xf0\xee\xe2\nEND:VCARD\n");
+    let has_card = |name: &str| ann.get(&ann.contacts("contacts/")).body.contains(name);
+    let first = import_files(&server, ANN, folder.path()).succeeded();
+    assert_eq!(counts(&first), [4, 0, 1, 0]);
+    for warning in ["left out: Team: Lunch", "d.vcf is not UTF-8, and is read as windows-1251"] {
+        assert!(first.stderr.contains(warning), "{}", first.stderr);
+    }
+    assert_eq!(outline(&server, ANN), ["Calendar 1", "Contacts 3", "Tasks 0", "Team 0"]);
+    assert!(has_card("Иван Петров"));
+    let path = folder.path().to_str().expect("UTF-8");
+    assert_eq!(counts(&import(&server, &["calendars", ANN, path, "--encoding", "latin1"])), [0, 1, 4, 0]);
+    assert!(has_card("Èâàí"));
+}
+
+#[test]
 fn export_is_read_back_with_settings() {
     let server = TestServer::start(&["ann", "bob"]);
     let folder = tempfile::tempdir().expect("a folder");

@@ -166,6 +166,8 @@ pub struct ObjectImportView {
     pub updated: u64,
     /// Objects that the account has, or that it has deleted since their import.
     pub existed: u64,
+    /// The titles of the first meetings among them that are in another calendar. An account has a meeting only once.
+    pub elsewhere: Vec<String>,
     /// Number of objects that are not copied.
     pub failed: u64,
     /// The first of them.

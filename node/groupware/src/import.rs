@@ -35,6 +35,8 @@ pub enum Imported {
     Updated,
     /// The account has it, or has deleted or cancelled it.
     Known,
+    /// It is a meeting that another calendar of the account has.
+    Elsewhere,
     /// It has changed both at the source and here, and stays as it is here.
     Conflict,
 }
@@ -186,7 +188,8 @@ async fn store(
     let decision =
         arrival.decide(old.as_ref(), record.as_ref().map(|record| &record.details[..]), batch.replaces);
     if !matches!(decision, Imported::Created | Imported::Updated) {
-        return Ok(decision);
+        let is_elsewhere = record.is_none() && old.is_some_and(|old| old.collection != collection);
+        return Ok(if is_elsewhere { Imported::Elsewhere } else { decision });
     }
     if attributes.schedule_tag.is_some() && !attributes.is_cancelled {
         let meeting = home.memory(&attributes.uid).await?.unwrap_or_default();

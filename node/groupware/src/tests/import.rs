@@ -53,7 +53,7 @@ async fn imported_meeting_is_unique_and_sends_nothing() {
     edit.run(cancel).await.expect("commits");
     let texts = [event("meeting", MEETING), event("plain", ""), event("cancelled", MEETING)];
     assert_eq!(import(&fixture, key, &texts, false).await, [Created, Created, Known]);
-    assert_eq!(import(&fixture, other, &texts, false).await, [Known, Created, Known]);
+    assert_eq!(import(&fixture, other, &texts, false).await, [Imported::Elsewhere, Created, Known]);
     let meeting = item(&fixture, key, "meeting").await.expect("stored");
     assert!(meeting.schedule_tag.is_some() && text(&meeting) == texts[0]);
     assert!(fixture.store.claim(ann, Lane::Outgoing).await.expect("reads").is_none());

@@ -5,11 +5,13 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
+use encoding_rs::Encoding;
 use sterna_gateway_calendar::content::decode_file;
 use sterna_gateway_calendar::file::File;
 use sterna_node_api::CollectionKindView::{AddressBook, Calendar};
 use sterna_node_api::{CollectionKindView, CollectionView, ComponentView, NewCollectionView};
 
+use super::encoding::{decode, guess};
 use super::objects::component;
 use super::source::{Part, Place, Source, SourceCollection, read_file};
 use crate::source::Unreadable;
@@ -36,8 +38,8 @@ pub fn are_below(folder: &Path) -> bool {
     add_files(folder, 0, &mut paths).is_ok() && paths.iter().any(|path| has_ending(path))
 }
 
-/// Opens a file, or all files below a folder or in an archive.
-pub fn open(given: &Path) -> anyhow::Result<Source> {
+/// Opens a file, or all files below a folder or in an archive. Without `encoding`, that of each file is guessed.
+pub fn open(given: &Path, encoding: Option<&'static Encoding>) -> anyhow::Result<Source> {
     let unpacked = mbox::unpack(given)?;
     let root = unpacked.as_ref().map_or(given, |unpacked| &unpacked.path).to_owned();
     let real_root = root.canonicalize().with_context(|| format!("opening {}", given.display()))?;
@@ -61,8 +63,23 @@ pub fn open(given: &Path) -> anyhow::Result<Source> {
             .as_path()
             .display()
             .to_string();
-        match settings_of(&root, &real_root, &path) {
-            Ok(Some(settings)) => add(&mut source, settings, name, path),
+        match settings_of(&root, &real_root, &path, encoding) {
+            Ok(Some(settings)) => {
+                let encoding = encoding.or_else(|| {
+                    let guessed = guess(&read_file(&path).ok()?)?;
+                    source.warnings.push(format!(
+                        "{name} is not UTF-8, and is read as {}: if that is wrong, repeat with --encoding",
+                        guessed.name()
+                    ));
+                    Some(guessed)
+                });
+                let is_part = !path.ends_with(RADICALE_PROPERTIES);
+                add(
+                    &mut source,
+                    settings,
+                    is_part.then_some(Part { name, place: Place::File(path, encoding) }),
+                );
+            }
             Ok(None) => {}
             Err(error) => source.failures.push(Unreadable { name, reason: format!("{error:#}") }),
         }
@@ -77,7 +94,7 @@ pub fn open(given: &Path) -> anyhow::Result<Source> {
 }
 
 /// Adds a file to the collection that it shares with others, or to a new one.
-fn add(source: &mut Source, settings: NewCollectionView, name: String, path: PathBuf) {
+fn add(source: &mut Source, settings: NewCollectionView, part: Option<Part>) {
     let is_same = |other: &SourceCollection| {
         let other = &other.settings;
         (other.kind, &other.name, &other.title) == (settings.kind, &settings.name, &settings.title)
@@ -91,9 +108,7 @@ fn add(source: &mut Source, settings: NewCollectionView, name: String, path: Pat
         }
         None => source.collections.push(SourceCollection { settings, parts: Vec::new() }),
     }
-    if !path.ends_with(RADICALE_PROPERTIES) {
-        source.collections[at].parts.push(Part { name, place: Place::File(path) });
-    }
+    source.collections[at].parts.extend(part);
 }
 
 /// Adds the files below a folder, except for hidden ones and those of a Maildir.
@@ -118,7 +133,12 @@ fn add_files(folder: &Path, level: usize, paths: &mut Vec<PathBuf>) -> anyhow::R
 }
 
 /// Returns the collection for a file's objects, or `None` if the file does not seem to have any.
-fn settings_of(root: &Path, real_root: &Path, path: &Path) -> anyhow::Result<Option<NewCollectionView>> {
+fn settings_of(
+    root: &Path,
+    real_root: &Path,
+    path: &Path,
+    encoding: Option<&'static Encoding>,
+) -> anyhow::Result<Option<NewCollectionView>> {
     let read = |path: &Path| read_file(&links::resolve(real_root, path)?);
     let properties = path.with_file_name(RADICALE_PROPERTIES);
     if path != root && properties.is_file() {
@@ -137,7 +157,10 @@ fn settings_of(root: &Path, real_root: &Path, path: &Path) -> anyhow::Result<Opt
     }
     let start = signature::start(path)?;
     match kind_of(&start, has_ending(path) || path == root) {
-        Some(Calendar) => Ok(Some(calendar(root, path, &read(path)?))),
+        Some(Calendar) => {
+            let file = read(path)?;
+            Ok(Some(calendar(root, path, &decode(&file, encoding.or_else(|| guess(&file))))))
+        }
         Some(AddressBook) => {
             links::resolve(real_root, path)?;
             Ok(Some(NewCollectionView { kind: AddressBook, ..NewCollectionView::default() }))
@@ -266,12 +289,15 @@ mod tests {
             ("one.ics", one.as_bytes()),
             (".hidden/x.ics", two.as_bytes()),
         ]);
-        let source = open(folder.path()).expect("a source");
+        let source = open(folder.path(), None).expect("a source");
         let wanted =
             ["Calendar Work 1", "AddressBook - 2", "Calendar Club 1", "Calendar Trips 2", "Calendar - 1"];
         assert_eq!(outline(&source), wanted);
         assert!(matches!(&source.failures[..], [only] if only.name.ends_with("login.ics")));
-        assert_eq!(outline(&open(&folder.path().join("Club.ics")).expect("a source")), ["Calendar - 1"]);
+        assert_eq!(
+            outline(&open(&folder.path().join("Club.ics"), None).expect("a source")),
+            ["Calendar - 1"]
+        );
     }
 
     #[test]
@@ -285,8 +311,8 @@ mod tests {
             ("ann/b/.Radicale.props", br#"{"tag": "VCALENDAR"}"#),
             ("bob/a/.Radicale.props", properties),
         ]);
-        assert!(open(folder.path()).is_err_and(|error| error.to_string().contains("several users")));
-        let source = open(&folder.path().join("ann")).expect("a source");
+        assert!(open(folder.path(), None).is_err_and(|error| error.to_string().contains("several users")));
+        let source = open(&folder.path().join("ann"), None).expect("a source");
         assert_eq!(outline(&source), ["AddressBook Friends 1", "Calendar - 0"]);
         assert_eq!(source.collections[1].settings.name.as_deref(), Some("b"));
     }

@@ -5,13 +5,14 @@ use std::io::Read as _;
 use std::path::{Path, PathBuf};
 use std::rc::Rc;
 
+use encoding_rs::Encoding;
 use reqwest::StatusCode;
-use sterna_gateway_calendar::content::decode_file;
 use sterna_gateway_calendar::{Invalid, MAX_OBJECT_OCTETS};
 use sterna_node_api::NewCollectionView;
 use url::Url;
 
 use super::connection::Connection;
+use super::encoding::decode;
 use crate::mbox::Unpacked;
 use crate::source::Unreadable;
 
@@ -25,7 +26,7 @@ pub struct Source {
     pub collections: Vec<SourceCollection>,
     /// The files and collections that cannot be read.
     pub failures: Vec<Unreadable>,
-    /// What is left out on purpose.
+    /// What is left out on purpose, or guessed.
     pub warnings: Vec<String>,
     /// Keeps the files of an archive.
     pub(super) _unpacked: Option<Unpacked>,
@@ -47,7 +48,7 @@ pub struct Part {
 }
 
 pub(super) enum Place {
-    File(PathBuf),
+    File(PathBuf, Option<&'static Encoding>),
     Resource(Rc<Connection>, Url),
 }
 
@@ -55,9 +56,9 @@ impl Part {
     /// Returns its decoded octets, or why this part cannot be read. Fails if no part can be read.
     pub async fn read(&self) -> anyhow::Result<Result<Vec<u8>, String>> {
         match &self.place {
-            Place::File(path) => Ok(read_file(path)
-                .map(|file| decode_file(&file).into_owned())
-                .map_err(|error| error.to_string())),
+            Place::File(path, encoding) => {
+                Ok(read_file(path).map(|file| decode(&file, *encoding)).map_err(|error| error.to_string()))
+            }
             Place::Resource(connection, url) => {
                 let answer = connection.get(url, MAX_OBJECT_OCTETS).await?;
                 Ok(match answer.status {

@@ -3,10 +3,13 @@
 use std::path::PathBuf;
 
 use clap::{Args, Subcommand};
+use encoding_rs::Encoding;
 use sterna_node_import::imap::Security;
 use sterna_node_import::mbox::Quoting;
 use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::{Address, DomainName};
+
+use super::list_file::encoding;
 
 /// `sterna import`
 #[derive(Debug, Subcommand)]
@@ -53,6 +56,9 @@ pub enum ImportCommand {
         what: CollectionImportArgs,
         /// File, folder, or archive (ZIP, tar, gzip, Zstandard)
         path: PathBuf,
+        /// Encoding of files that are neither UTF-8 nor UTF-16, such as windows-1251; by default it is guessed
+        #[arg(long, value_name = "NAME", value_parser = encoding)]
+        encoding: Option<&'static Encoding>,
     },
     /// Copy the calendars and contacts of an account of any CalDAV or CardDAV server
     Dav {

@@ -22,7 +22,7 @@ pub struct ListFileArgs {
     pub dry_run: bool,
 }
 
-fn encoding(name: &str) -> Result<&'static Encoding, &'static str> {
+pub(super) fn encoding(name: &str) -> Result<&'static Encoding, &'static str> {
     Encoding::for_label_no_replacement(name.as_bytes())
         .ok_or("expected a name such as windows-1252, macintosh or gbk")
 }

@@ -34,10 +34,10 @@ impl ApiCommands {
                 let mut source = ImapSource::connect(server, limit_octets).await?;
                 run(&self.client, &self.output, &mut source, &options(what)).await
             }
-            ImportCommand::Calendars { what, path } => {
+            ImportCommand::Calendars { what, path, encoding } => {
                 // This request is not retried, so that a wrong address or token is reported at once.
                 self.client.send(&requests::import_target(&what.account)).await?;
-                copy_collections(&self.client, &self.output, files::open(&path)?, &what).await
+                copy_collections(&self.client, &self.output, files::open(&path, encoding)?, &what).await
             }
             ImportCommand::Dav { what, url, login } => {
                 self.client.send(&requests::import_target(&what.account)).await?;

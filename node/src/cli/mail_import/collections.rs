@@ -81,14 +81,14 @@ pub(in crate::cli) async fn copy_collections(
     }
 }
 
-/// Applies `--exclude` and `--into`.
+/// Applies `--exclude` and `--into`. The default calendar comes first, because a meeting is stored only once.
 fn select(collections: &mut Vec<SourceCollection>, given: &CollectionImportArgs) -> anyhow::Result<()> {
     for title in &given.exclude {
         let before = collections.len();
         collections.retain(|collection| title_of(&collection.settings) != title);
         ensure!(collections.len() < before, "nothing is copied: --dry-run shows no title {title}");
     }
-    for SourceCollection { settings, .. } in collections {
+    for SourceCollection { settings, .. } in &mut *collections {
         // Google calls the main calendar by the user's address.
         let is_main =
             settings.name.is_none() && title_of(settings).eq_ignore_ascii_case(&given.account.to_string());
@@ -97,6 +97,7 @@ fn select(collections: &mut Vec<SourceCollection>, given: &CollectionImportArgs)
                 NewCollectionView { kind: settings.kind, title: given.into.clone(), ..Default::default() };
         }
     }
+    collections.sort_by_key(|one| one.settings.title.is_some() || one.settings.name.is_some());
     Ok(())
 }
 
@@ -169,6 +170,10 @@ impl Import<'_> {
         self.totals.copied += done.copied;
         self.totals.updated += done.updated;
         self.totals.existed += done.existed;
+        for meeting in done.elsewhere {
+            self.output.warn(format!("left out: {title}: {meeting}: another calendar has this meeting"))?;
+            self.totals.elsewhere.push(meeting);
+        }
         done.failures
             .into_iter()
             .try_for_each(|failure| self.fail(format!("{title}: {}", failure.name), failure.reason))

@@ -51,6 +51,12 @@ pub(in crate::http) async fn import(
             Ok(Imported::Created) => result.copied += 1,
             Ok(Imported::Updated) => result.updated += 1,
             Ok(Imported::Known) => result.existed += 1,
+            Ok(Imported::Elsewhere) => {
+                result.existed += 1;
+                if result.elsewhere.len() < OBJECT_IMPORT_FAILURES {
+                    result.elsewhere.push(object.title.clone());
+                }
+            }
             Ok(Imported::Conflict) => {
                 fail(
                     &mut result,
