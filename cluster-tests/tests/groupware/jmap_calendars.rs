@@ -219,6 +219,7 @@ fn share_decides_what_jmap_shows_and_changes() {
     assert_eq!(destroy(&guest, EVENT, &private), refused("forbidden"));
     assert_eq!(update(&guest, "Calendar", &calendar, json!({"isVisible": false})), Ok(()));
     assert_eq!(get(&ann, "Calendar", &calendar)["isVisible"], true);
+    assert_eq!(update(&guest, "Calendar", &calendar, json!({"shareWith": {}})), refused("forbidden"));
 
     assert_eq!(share(json!({"mayActAsOwner": true})), Ok(()));
     assert_eq!(get(&guest, EVENT, &private)["title"], "Dentist");

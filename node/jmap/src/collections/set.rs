@@ -129,6 +129,10 @@ impl CollectionType {
     async fn update(&self, request: &Request<'_>, id: &str, patch: Value) -> Result<Value, SetError> {
         let Collection { key, properties: former, .. } = self.find(request, id).await?;
         let old = self.whole_object(request, key).await?;
+        // A user without the right sees no shares, so a patch that ends them would seem to change nothing.
+        if sharing::is_named_in(&patch) {
+            request.groupware().shares(request.user.id, key).await?;
+        }
         let mut wanted = old.clone();
         // Lets a patch add the first share.
         if old["shareWith"].is_null() {

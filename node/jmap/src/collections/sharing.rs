@@ -42,6 +42,12 @@ pub(super) async fn share_with(
     Ok(if shares.is_empty() { Value::Null } else { shares.iter().map(entry).collect() })
 }
 
+/// Returns whether a patch names shares. Null does not count: a client may send back what it has read.
+pub(super) fn is_named_in(patch: &Value) -> bool {
+    let mut paths = patch.as_object().into_iter().flatten();
+    paths.any(|(path, value)| path.starts_with("shareWith/") || (path == "shareWith" && !value.is_null()))
+}
+
 /// Changes the shares in which the `wanted` value of `shareWith` differs from the `known` one. So a share that
 /// another request has ended meanwhile does not return.
 pub(super) async fn share(
@@ -104,6 +110,13 @@ mod tests {
     use serde_json::json;
 
     use super::*;
+
+    #[test]
+    fn ending_shares_names_them() {
+        let patches =
+            [json!({"shareWith": {}}), json!({"shareWith/a": null}), json!({"shareWith": null, "name": "a"})];
+        assert_eq!(patches.map(|patch| is_named_in(&patch)), [true, true, false]);
+    }
 
     #[test]
     fn rights_without_member_stay() {
