@@ -45,6 +45,8 @@ struct Reader<'a> {
     service: &'a Groupware,
     claim: &'a Claim,
     note: &'a InvitationNote,
+    /// The invitations of the message that this attempt has come to.
+    invitations: u8,
 }
 
 impl Groupware {
@@ -55,12 +57,16 @@ impl Groupware {
             warn!(account = %claim.account, "dropping a message about a meeting that cannot be read");
             return Ok(self.store.finish_task(claim).await.map(|()| None)?);
         };
-        let decisions = match (Reader { service: self, claim, note: &note }).read(mailbox, uid).await {
+        let mut reader = Reader { service: self, claim, note: &note, invitations: 0 };
+        let decisions = match reader.read(mailbox, uid).await {
             Ok(decisions) => decisions,
             Err(error) if error.is_not_found() => refused("the message is gone"),
             Err(error) => {
                 warn!(account = %claim.account, id = %note.id, %error, "cannot deliver a message about a meeting");
                 if claim.attempts < attempts_for(&error) {
+                    if reader.invitations > reader.counted() {
+                        self.store.save_progress(claim, &[reader.invitations]).await?;
+                    }
                     return Ok(Some(BACKOFF.after(claim.attempts.saturating_sub(1)).next_delay()));
                 }
                 refused("the server has failed, its log has the error")
@@ -79,8 +85,8 @@ impl Groupware {
 
 impl Reader<'_> {
     /// Returns the decision for each calendar part, or one for the whole message.
-    async fn read(&self, mailbox: MailboxId, uid: Uid) -> Result<Vec<Decision>> {
-        let Self { service, claim, note } = *self;
+    async fn read(&mut self, mailbox: MailboxId, uid: Uid) -> Result<Vec<Decision>> {
+        let Self { service, claim, note, .. } = *self;
         let mail = service.store.mail();
         let mailboxes = mail.mailboxes(claim.account).await?;
         if mailboxes.into_iter().any(|one| one.id == mailbox && one.special_use == Some(SpecialUse::Junk)) {
@@ -114,7 +120,7 @@ impl Reader<'_> {
         }
     }
 
-    async fn apply(&self, recipient: &Account, part: &Part<'_>, encoded: &[u8]) -> Result<Decision> {
+    async fn apply(&mut self, recipient: &Account, part: &Part<'_>, encoded: &[u8]) -> Result<Decision> {
         let service = self.service;
         let refuse = |reason: &str| Ok(Err(reason.to_owned()));
         if parts::is_too_large(part) {
@@ -144,10 +150,16 @@ impl Reader<'_> {
         }
     }
 
-    /// Counts an invitation. Returns whether its sender is within the limits.
-    async fn count(&self, octets: usize) -> Result<bool> {
+    /// Returns how many invitations of the message earlier attempts have counted.
+    fn counted(&self) -> u8 {
+        self.claim.progress.first().copied().unwrap_or(0)
+    }
+
+    /// Counts an invitation, unless an earlier attempt has. Returns whether its sender is within the limits.
+    async fn count(&mut self, octets: usize) -> Result<bool> {
         let counters = SharedCounters::new(self.service.store.mail().database().clone());
-        let units = if self.claim.attempts > 1 { 0 } else { 1 + (octets / INVITATION_UNIT_OCTETS) as i64 };
+        let is_counted = self.invitations < self.counted();
+        let units = if is_counted { 0 } else { 1 + (octets / INVITATION_UNIT_OCTETS) as i64 };
         let author = &self.note.author;
         // The address comes first, so that it cannot use up the limit of its domain alone.
         let senders = [
@@ -155,13 +167,16 @@ impl Reader<'_> {
             (author.domain().to_string(), INVITATIONS_PER_DOMAIN),
         ];
         let account = self.claim.account.0.to_be_bytes();
+        let mut is_allowed = true;
         for (sender, limit) in senders {
             let counter = OperationId::derived(&[b"invitations", &account, sender.as_bytes()]);
             if counters.add(&[(counter, units)]).await?.iter().any(|total| *total > limit) {
-                return Ok(false);
+                is_allowed = false;
+                break;
             }
         }
-        Ok(true)
+        self.invitations = self.invitations.saturating_add(1);
+        Ok(is_allowed)
     }
 }
 
@@ -175,5 +190,36 @@ fn attempts_for(error: &Error) -> u32 {
         Error::Storage(StorageError::Overloaded(_)) => FEW_ATTEMPTS,
         Error::Storage(error) if error.is_temporary() => INVITATION_ATTEMPTS,
         _ => 1,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_storage_groupware::Lane;
+    use sterna_storage_kv::Transaction;
+    use sterna_storage_types::QueueId;
+
+    use super::*;
+    use crate::testing::Fixture;
+
+    #[tokio::test]
+    async fn invitation_counts_once_in_any_attempt() {
+        let fixture = Fixture::new().await;
+        let Fixture { store, groupware: service, ann, .. } = &fixture;
+        let edit = store.edit();
+        let add = async |tx: &mut Transaction| {
+            edit.open(tx, *ann).await?.add_task(Lane::Incoming, "-".into()).await
+        };
+        edit.run(add).await.expect("adds");
+        let mut claim = store.claim(*ann, Lane::Incoming).await.expect("claims").expect("a task");
+        claim.attempts = 2;
+        let author = "zoe@outside.example".parse().expect("valid");
+        let id = QueueId::new(Timestamp::now());
+        let note = &InvitationNote { id, author, is_confirmed: true, recipient: String::new() };
+        for (counted, is_allowed) in [(0, true), (1, true), (0, false)] {
+            claim.progress = vec![counted].into();
+            let mut reader = Reader { service, claim: &claim, note, invitations: 0 };
+            assert_eq!(reader.count(60 * INVITATION_UNIT_OCTETS).await.expect("counts"), is_allowed);
+        }
     }
 }
