@@ -24,6 +24,8 @@ pub struct Letter<'a> {
     pub from: &'a Address,
     /// Addresses as they are in the meeting: colleagues, groups and others.
     pub recipients: &'a [Address],
+    /// Whether the recipients were invited before.
+    pub is_update: bool,
     /// A calendar with METHOD, and with the time zones that it uses.
     pub message: &'a Component,
 }

@@ -227,6 +227,7 @@ fn reply(versions: &[&Meeting], answers: &Answers, sender: &Sender<'_>) -> Dispa
     dispatch.notices.push(Notice {
         method: Method::Reply,
         recipients: vec![newest.organizer_address()],
+        is_update: false,
         parts,
     });
     dispatch

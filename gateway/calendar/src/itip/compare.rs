@@ -61,10 +61,9 @@ impl Texts {
 pub(super) fn company(meeting: &Meeting) -> u64 {
     let of_part = |part: &Component| {
         let answers = attendees(part).into_iter().map(|(address, attendee)| (address, answer_of(attendee)));
-        let is_private = part.value("CLASS").is_some_and(|class| !class.eq_ignore_ascii_case("PUBLIC"));
-        hash((answers.collect::<Vec<_>>(), is_private))
+        hash(answers.collect::<Vec<_>>())
     };
-    hash(meeting.parts.values().map(of_part).collect::<BTreeSet<_>>())
+    hash((meeting.parts.values().map(of_part).collect::<BTreeSet<_>>(), meeting.is_private()))
 }
 
 /// Compares the rules and the RDATEs of two series. Fewer occurrences are [`Change::Details`].

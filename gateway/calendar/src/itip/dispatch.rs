@@ -43,6 +43,8 @@ pub struct Notice {
     pub method: Method,
     /// Addresses as in [`address_of`](super::address_of); they may be no mail addresses.
     pub recipients: Vec<String>,
+    /// Whether the recipients were invited before.
+    pub is_update: bool,
     /// The parts that it contains.
     pub(super) parts: Vec<Id>,
 }

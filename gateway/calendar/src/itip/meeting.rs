@@ -6,7 +6,7 @@ use super::address::address_of;
 use super::part::{self, brief, shortened};
 use super::times::{Period, Times};
 use crate::content::{Component, Property};
-use crate::object::MAX_ATTENDEES;
+use crate::object::{APPLE_ACCESS, MAX_ATTENDEES, is_restriction};
 
 /// Components of a meeting. A write compares each of them for each attendee.
 pub const MEETING_PARTS: usize = 2000;
@@ -133,11 +133,21 @@ impl Meeting {
         (!is_excluded && self.parts.contains_key(&source)).then_some(source)
     }
 
-    /// Returns copies of the parts that are not excluded; none if the series is cancelled.
+    /// Returns copies of the parts that are not excluded; none if the series is cancelled. If one is private, all
+    /// are, because a guest may get only some.
     pub(super) fn live_parts(&self) -> Vec<Component> {
         let is_live = !self.series().is_some_and(part::is_cancelled);
         let parts = self.parts.iter().filter(|(id, _)| is_live && self.source(**id).is_some());
-        parts.map(|(_, part)| part.clone()).collect()
+        let mut parts: Vec<Component> = parts.map(|(_, part)| part.clone()).collect();
+        if self.is_private() {
+            parts.iter_mut().for_each(part::make_private);
+        }
+        parts
+    }
+
+    pub(super) fn is_private(&self) -> bool {
+        let classes = self.parts.values().flat_map(|part| part.all("CLASS"));
+        classes.chain(self.frame.all(APPLE_ACCESS)).any(is_restriction)
     }
 
     /// Returns when an occurrence takes place.

@@ -59,16 +59,17 @@ pub(super) fn notices(
     let step =
         |(&id, &change)| Step { id, change, old_source: before.source(id), new_source: after.source(id) };
     let steps: Vec<Step> = changes.iter().map(step).collect();
-    let mut recipients: BTreeMap<(Method, Vec<Id>), Vec<String>> = BTreeMap::new();
+    let mut recipients: BTreeMap<(Method, Vec<Id>, bool), Vec<String>> = BTreeMap::new();
     let nothing = BTreeSet::new();
     for address in before.places.keys().chain(after.places.keys()).collect::<BTreeSet<_>>() {
         let had = before.places.get(address).unwrap_or(&nothing);
         let has = after.places.get(address).unwrap_or(&nothing);
-        for message in messages(had, has, &steps, forced.contains(address)) {
-            recipients.entry(message).or_default().push(address.clone());
+        for (method, parts) in messages(had, has, &steps, forced.contains(address)) {
+            recipients.entry((method, parts, !had.is_empty())).or_default().push(address.clone());
         }
     }
-    recipients.into_iter().map(|((method, parts), recipients)| Notice { method, recipients, parts }).collect()
+    let notice = |((method, parts, is_update), recipients)| Notice { method, recipients, is_update, parts };
+    recipients.into_iter().map(notice).collect()
 }
 
 /// Returns the messages for an attendee that was listed in the parts `had`, and is now listed in `has`.

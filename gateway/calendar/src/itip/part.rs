@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::address::{Addresses, address_of};
 use crate::content::{Component, Property};
+use crate::object::is_restriction;
 
 /// When the organizer has sent a part, in milliseconds since 1970; as a parameter, when an attendee has
 /// answered. DTSTAMP cannot order the messages: clients rewrite it, and it has whole seconds.
@@ -69,6 +70,12 @@ pub(super) fn set_value(part: &mut Component, name: &str, value: Option<String>)
     match value {
         Some(value) => part.set(Property::new(name, value)),
         None => drop(part.remove(name)),
+    }
+}
+
+pub(super) fn make_private(part: &mut Component) {
+    if !part.all("CLASS").any(is_restriction) {
+        part.set(Property::new("CLASS", "PRIVATE"));
     }
 }
 

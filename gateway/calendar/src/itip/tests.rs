@@ -438,3 +438,19 @@ fn replies_cannot_multiply_large_series() {
     let reply = message("REPLY", &parts.iter().map(String::as_str).collect::<Vec<_>>());
     assert_eq!(world.receive("eve", "ann", &reply, Origin::Mail), Err(Refusal::TooLarge));
 }
+
+#[test]
+fn guest_of_one_occurrence_gets_privacy_of_series() {
+    let world = World::with(&[&format!("{WEEKLY}CLASS:PRIVATE\n"), &format!("{SECOND}{BOB}{EVE}")]);
+    assert!(["bob", "eve"].iter().all(|name| world.text(name).contains("CLASS:PRIVATE")));
+}
+
+#[test]
+fn only_earlier_guests_get_updates() {
+    let mut world = World::with(&[BOB]);
+    assert_eq!(
+        world.edit("ann", "SUMMARY:Plan", &format!("{EVE}SUMMARY:Other")).unwrap(),
+        "REQUEST eve, REQUEST bob"
+    );
+    assert_eq!(Vec::from_iter(world.sent.iter().map(|(notice, _)| notice.is_update)), [false, true]);
+}

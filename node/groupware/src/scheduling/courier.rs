@@ -240,6 +240,7 @@ impl<'a> Courier<'a> {
             actor,
             from: &from,
             recipients: &addresses,
+            is_update: dispatch.notices[place].is_update,
             message: &message,
         };
         Ok(mailer.send(&letter).await?)

@@ -18,11 +18,12 @@ pub(super) struct Readable {
 }
 
 impl Readable {
-    pub(super) fn of(message: &Component, method: Method) -> Self {
+    pub(super) fn of(message: &Component, method: Method, is_update: bool) -> Self {
         let parts: Vec<&Component> = message.components.iter().filter(|part| !part.is("VTIMEZONE")).collect();
         let first = parts.first().copied().unwrap_or(message);
         let title = first.text("SUMMARY").map(|title| line(&title)).filter(|title| !title.is_empty());
-        let subject = format!("{}: {}", heading(first, method), title.as_deref().unwrap_or("(no title)"));
+        let subject =
+            format!("{}: {}", heading(first, method, is_update), title.as_deref().unwrap_or("(no title)"));
         let mut text = format!("{subject}\n\n");
         let mut add = |label: &str, value: Option<String>| {
             text.extend(value.filter(|value| !value.is_empty()).map(|value| format!("{label}: {value}\n")));
@@ -44,13 +45,13 @@ impl Readable {
     }
 }
 
-fn heading(part: &Component, method: Method) -> &'static str {
+fn heading(part: &Component, method: Method, is_update: bool) -> &'static str {
     let has_answered =
         |answer| part.all("ATTENDEE").any(|attendee| attendee.has_parameter("PARTSTAT", answer));
     match method {
         Method::Cancel => "Cancelled",
-        Method::Request if part.value("SEQUENCE").is_none_or(|sequence| sequence == "0") => "Invitation",
-        Method::Request => "Updated invitation",
+        Method::Request if is_update => "Updated invitation",
+        Method::Request => "Invitation",
         Method::Reply if has_answered("ACCEPTED") => "Accepted",
         Method::Reply if has_answered("DECLINED") => "Declined",
         Method::Reply if has_answered("TENTATIVE") => "Tentative",
@@ -104,7 +105,7 @@ mod tests {
 
     fn readable(method: Method, lines: &str) -> Readable {
         let text = format!("BEGIN:VCALENDAR\nBEGIN:VEVENT\nUID:u\n{lines}\nEND:VEVENT\nEND:VCALENDAR\n");
-        Readable::of(&content::parse(text.as_bytes()).expect("valid"), method)
+        Readable::of(&content::parse(text.as_bytes()).expect("valid"), method, false)
     }
 
     #[test]
@@ -115,6 +116,11 @@ mod tests {
                         When: 2027-01-04 09:00 (Europe/Berlin) to 2027-01-04 09:30 (UTC), repeating\n\
                         Where: Hall\nOrganizer: Ann <ann@x.test>\n\na\nb";
         assert_eq!(readable(Method::Request, lines).text, expected);
+    }
+
+    #[test]
+    fn update_is_named_without_new_sequence() {
+        assert_eq!(heading(&Component::new("VEVENT"), Method::Request, true), "Updated invitation");
     }
 
     #[test]

@@ -40,7 +40,8 @@ impl Mailer for SubmittingMailer {
         let memory = self.budget.reserve(3 * text_octets(letter.message), GROUPWARE_WAIT).await;
         let _memory = memory.map_err(|error| Error::Overloaded(error.to_string().into()))?;
         let (calendar, Readable { subject, text }) =
-            compute(|| (letter.message.to_string(), Readable::of(letter.message, method))).await;
+            compute(|| (letter.message.to_string(), Readable::of(letter.message, method, letter.is_update)))
+                .await;
         let owner = Arc::new(letter.owner.clone());
         let mut deliveries = vec![Delivery::Sent; letter.recipients.len()];
         for positions in batches(letter.from, letter.recipients) {
@@ -135,7 +136,16 @@ mod tests {
         let created = Timestamp::from_millis(1_700_000_000_123);
         let id = OperationId::random();
         let message = &new_calendar();
-        let letter = Letter { id, created, owner, actor: owner, from: &owner.address, recipients, message };
+        let letter = Letter {
+            id,
+            created,
+            owner,
+            actor: owner,
+            from: &owner.address,
+            recipients,
+            is_update: false,
+            message,
+        };
         let first = queue_id(&letter, recipients);
         assert_eq!((queue_id(&letter, recipients), first.time()), (first, created));
         assert_ne!(queue_id(&letter, &[]), first);
