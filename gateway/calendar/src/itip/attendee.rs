@@ -219,7 +219,12 @@ fn reply(versions: &[&Meeting], answers: &Answers, sender: &Sender<'_>) -> Dispa
     let answers = || answers.iter().take(MEETING_PARTS);
     let answer = |(id, answer): (&Id, &&str)| {
         let meeting = versions.iter().find(|meeting| meeting.parts.contains_key(id)).unwrap_or(&newest);
-        Some(meeting.outline(*id)?.with(own.clone().with_parameter("PARTSTAT", *answer)))
+        let mut outline = meeting.outline(*id)?;
+        // Without the rules, Thunderbird shows the answer to a series as a change to a single date.
+        outline
+            .properties
+            .extend(meeting.series().filter(|_| id.is_none()).into_iter().flat_map(part::brief_rules));
+        Some(outline.with(own.clone().with_parameter("PARTSTAT", *answer)))
     };
     let mut dispatch =
         sender.dispatch(&newest.uid, Some((newest, answers().filter_map(answer).collect())), None);

@@ -225,12 +225,7 @@ fn outline(part: &Component) -> Component {
     outline.properties.extend(part.value("UID").map(|uid| Property::new("UID", uid)));
     outline.push(Property::new("SEQUENCE", part::sequence(part).to_string()));
     for name in ["RECURRENCE-ID", "DTSTART", "DTEND", "DURATION", "DUE", "PERCENT-COMPLETE", "COMPLETED"] {
-        let Some(property) = part.property(name) else { continue };
-        let mut copy = Property::new(name, shortened(&property.value));
-        for name in ["VALUE", "TZID"] {
-            copy.set_parameter_values(name, property.parameter(name).map(shortened).into_iter().collect());
-        }
-        outline.push(copy);
+        outline.properties.extend(part.property(name).map(part::brief_time));
     }
     for name in ["SUMMARY", "LOCATION"] {
         outline.properties.extend(part.text(name).map(|text| Property::from_text(name, &shortened(&text))));

@@ -143,6 +143,22 @@ pub(super) fn shortened(text: &str) -> String {
     text.chars().take(BRIEF_CHARACTERS).collect()
 }
 
+/// Returns a property with times, with no more than a reply or a cancellation needs.
+pub(super) fn brief_time(property: &Property) -> Property {
+    let mut brief = Property::new(&property.name, shortened(&property.value));
+    for name in ["VALUE", "TZID"] {
+        brief.set_parameter_values(name, property.parameter(name).map(shortened).into_iter().collect());
+    }
+    brief
+}
+
+/// Returns the rules and further dates of a series for a reply; none if they are too long to be repeated whole.
+pub(super) fn brief_rules(series: &Component) -> Vec<Property> {
+    let rules = || series.all("RRULE").chain(series.all("RDATE"));
+    let length: usize = rules().map(|rule| rule.name.len() + rule.value.len()).sum();
+    rules().filter(|_| length <= BRIEF_CHARACTERS).map(brief_time).collect()
+}
+
 /// Returns an ORGANIZER or ATTENDEE with no more than a reply or a cancellation needs.
 pub(super) fn brief(user: &Property) -> Property {
     let mut brief = Property::new(&user.name, format!("mailto:{}", shortened(&address_of(user))));

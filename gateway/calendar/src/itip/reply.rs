@@ -9,6 +9,7 @@ use super::meeting::{Growth, Id, MEETING_PARTS, Meeting};
 use super::part::{self, SCHEDULE_STATUS, STAMP, answer_of};
 use crate::content::{Component, Property};
 use crate::object::MAX_ATTENDEES;
+use crate::time::Time;
 
 /// Up to this many attendees, each answer is shown to the others. In a larger meeting that would take quadratic
 /// work, so they are updated whenever another tenth has answered.
@@ -130,7 +131,11 @@ fn record(listed: &mut Property, attendee: &Property, reply: &Component) {
     let is_code =
         |code: &&str| (3..=8).contains(&code.len()) && code.chars().all(|c| c == '.' || c.is_ascii_digit());
     listed.set_parameter(SCHEDULE_STATUS, code.filter(is_code).unwrap_or("2.0"));
-    listed.set_parameter(STAMP, part::stamp(reply).unwrap_or(0).to_string());
+    let stamp = part::stamp(reply).unwrap_or(0);
+    listed.set_parameter(STAMP, stamp.to_string());
+    // Without these, Thunderbird offers to apply the reply's mail again. The server never reads them.
+    listed.set_parameter("RECEIVED-SEQUENCE", part::sequence(reply).to_string());
+    listed.set_parameter("RECEIVED-DTSTAMP", Time::utc(stamp.div_euclid(1000)).to_property("DTSTAMP").value);
 }
 
 /// Returns each attendee, and whether it has ever replied.

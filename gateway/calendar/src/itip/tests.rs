@@ -212,6 +212,47 @@ fn move_resets_answers_and_keeps_alarms() {
 }
 
 #[test]
+fn reply_to_series_repeats_short_rules() {
+    let mut world = World::with(&[&format!("{WEEKLY}RDATE:20270106T080000Z\n{BOB}")]);
+    world.answer("bob", "ACCEPTED");
+    let reply = text(&world.sent[0].1);
+    assert!(reply.contains(WEEKLY) && reply.contains("RDATE:20270106T080000Z"), "{reply}");
+    world.edit("bob", "COUNT=10", "COUNT=10\nEXDATE:20270111T080000Z").unwrap();
+    assert!(!text(&world.sent[0].1).contains(WEEKLY));
+    assert_eq!(world.answers("ann", "bob"), ["ACCEPTED", "DECLINED"]);
+
+    let dates: String = (10..29).map(|day| format!("RDATE:202702{day}T080000Z\n")).collect();
+    let mut world = World::with(&[&format!("{dates}{BOB}")]);
+    world.answer("bob", "ACCEPTED");
+    assert!(!text(&world.sent[0].1).contains("RDATE:202702"));
+}
+
+#[test]
+fn marks_of_applied_reply_stay_with_organizer() {
+    let mut world = World::with(&[&format!("{WEEKLY}SEQUENCE:2\n{BOB}{EVE}")]);
+    world.answer("eve", "ACCEPTED");
+    assert!(text(&world.sent[0].1).contains("DTSTAMP:20270101T000000Z"));
+    let marks = ";RECEIVED-SEQUENCE=2;RECEIVED-DTSTAMP=20270101T000000Z";
+    let marked = world.copies["ann"].clone();
+    let refreshes = world.refreshes;
+    for merges_answers in [false, true] {
+        world.merges_answers = merges_answers;
+        for written in ["", ";received-dtstamp=20280101T000000Z;Received-Sequence=7"] {
+            assert_eq!(world.put("ann", Some(edited(&marked, marks, written))).unwrap(), "");
+        }
+    }
+    assert_eq!(world.refreshes, refreshes);
+    assert_eq!(world.edit("bob", ":mailto:bob", &format!("{marks}:mailto:bob")).unwrap(), "");
+    let is_clean = |world: &World| !text(&world.sent[0].1).to_uppercase().contains("RECEIVED-");
+    assert_eq!(world.answer("bob", "ACCEPTED"), "REPLY ann");
+    assert!(is_clean(&world));
+    assert_eq!(world.edit("ann", "Plan", "Review").unwrap(), "REQUEST bob eve");
+    assert!(is_clean(&world) && !world.text("bob").contains("RECEIVED-"));
+    assert_eq!(world.put("ann", None).unwrap(), "CANCEL bob eve");
+    assert!(is_clean(&world));
+}
+
+#[test]
 fn shortened_series_keeps_answers() {
     let mut world = World::with(&[&format!("{WEEKLY}{BOB}")]);
     world.answer("bob", "ACCEPTED");

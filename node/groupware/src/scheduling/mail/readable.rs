@@ -3,6 +3,7 @@
 use sterna_gateway_calendar::content::{Component, Property};
 use sterna_gateway_calendar::itip::{Method, address_of};
 use sterna_gateway_calendar::time::{DAY, Form, Time};
+use sterna_gateway_calendar::zone::{Zone, Zones};
 
 /// Characters of a title, a place or a name.
 const LINE_CHARACTERS: usize = 200;
@@ -28,9 +29,11 @@ impl Readable {
         let mut add = |label: &str, value: Option<String>| {
             text.extend(value.filter(|value| !value.is_empty()).map(|value| format!("{label}: {value}\n")));
         };
+        let zones = Zones::of(message);
         for part in parts.iter().take(LISTED_OCCURRENCES) {
             let is_occurrence = part.property("RECURRENCE-ID").is_some();
             add(if is_occurrence { "One occurrence" } else { "When" }, period(part));
+            add("Originally", original_start(part, &zones));
         }
         add("Where", first.text("LOCATION").map(|place| line(&place)));
         add("Organizer", first.property("ORGANIZER").map(person));
@@ -73,6 +76,13 @@ fn period(part: &Component) -> Option<String> {
         text.push_str(", repeating");
     }
     Some(text)
+}
+
+/// Returns the start that the series gives an occurrence, if it has been moved from there.
+fn original_start(part: &Component, zones: &Zones) -> Option<String> {
+    let time = |name| part.property(name).and_then(Time::of);
+    let (original, start) = (time("RECURRENCE-ID")?, time("DTSTART")?);
+    (zones.to_utc(&original, &Zone::UTC) != zones.to_utc(&start, &Zone::UTC)).then(|| moment(&original))
 }
 
 fn moment(time: &Time) -> String {
@@ -121,6 +131,17 @@ mod tests {
     #[test]
     fn update_is_named_without_new_sequence() {
         assert_eq!(heading(&Component::new("VEVENT"), Method::Request, true), "Updated invitation");
+    }
+
+    #[test]
+    fn moved_occurrence_names_its_original_start() {
+        let text = |start: &str| {
+            let lines = format!("RECURRENCE-ID;TZID=Europe/Berlin:20270111T100000\nDTSTART:{start}");
+            readable(Method::Request, &lines).text
+        };
+        let moved = "One occurrence: 2027-01-13 13:00 (UTC)\nOriginally: 2027-01-11 10:00 (Europe/Berlin)\n";
+        assert!(text("20270113T130000Z").ends_with(moved));
+        assert!(!text("20270111T090000Z").contains("Originally"));
     }
 
     #[test]
