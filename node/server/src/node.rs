@@ -426,7 +426,12 @@ impl Workers {
         tasks.spawn(stop.clone().run_until_cancelled_owned(moving));
         if let Some(cluster) = &context.cluster {
             cluster.spawn_tasks(&tasks, &stop);
-            let merge = RegionMerge::new(config, stores.clone(), cluster.clone());
+            let merge = RegionMerge::new(
+                config,
+                stores.clone(),
+                cluster.clone(),
+                Box::new(context.groupware.clone()),
+            );
             let own_past = OwnPast::new(config, stores.clone(), cluster.clone(), merge);
             tasks.spawn(stop.clone().run_until_cancelled_owned(own_past.run()));
         }

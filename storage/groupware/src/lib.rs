@@ -33,7 +33,7 @@ pub use collections::{COLLECTIONS_PER_ACCOUNT, PROPERTIES_OCTETS};
 pub use history::{DeletedCollection, Version};
 pub use home::{Home, HomeEdit};
 pub use memory::MEMORY_OCTETS;
-pub use merge::MergedHome;
+pub use merge::{MergeRules, MergedHome, NoMeetings, Rewritten, Side};
 pub use model::{
     Attributes, Collection, CollectionKind, CollectionSettings, Components, ETag, Lane, Memory, NAME_OCTETS,
     OBJECT_OCTETS, Object, ObjectId, Properties, Span, UID_OCTETS,

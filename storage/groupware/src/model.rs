@@ -171,12 +171,23 @@ pub struct Object {
     pub modified: Timestamp,
     /// The number of that change in the account.
     pub sequence: u64,
+    /// Its last change, apart from those that have left a meeting its schedule tag and its place.
+    pub(crate) edited: Edited,
     /// The number of its creation.
     pub(crate) created: u64,
     /// The number under which its octets are stored.
     pub(crate) content: u64,
     /// The numbers of its earlier versions in the history, oldest first.
     pub(crate) versions: Vec<u64>,
+}
+
+/// When an object was edited.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Edited {
+    /// The number of the change; 0 if a merge has brought it.
+    pub(crate) sequence: u64,
+    /// By the wall clock.
+    pub(crate) at: Timestamp,
 }
 
 /// What an account remembers about a meeting, also after its object is deleted.

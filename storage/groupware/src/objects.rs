@@ -177,7 +177,7 @@ impl Home<'_> {
         let ObjectRecord { collection, sequence, created, content, size_octets, versions, sealed, .. } =
             ObjectRecord::decode(value)?;
         let key = GROUPWARE_OBJECTS.key(self.account.id, id);
-        let DetailsRecord { attributes, etag, modified } = self.keys.unseal_record(&key, &sealed)?;
+        let DetailsRecord { attributes, etag, edited, modified } = self.keys.unseal_record(&key, &sealed)?;
         Ok(Object {
             id,
             collection,
@@ -185,6 +185,7 @@ impl Home<'_> {
             etag,
             size_octets,
             modified,
+            edited,
             sequence,
             created,
             content,
@@ -200,6 +201,7 @@ impl Home<'_> {
             etag,
             size_octets,
             modified,
+            edited,
             sequence,
             created,
             content,
@@ -207,7 +209,7 @@ impl Home<'_> {
         } = object.clone();
         let uid = (!attributes.uid.is_empty()).then(|| self.keys.digest(&attributes.uid));
         let key = GROUPWARE_OBJECTS.key(self.account.id, id);
-        let sealed = self.keys.seal(&key, &DetailsRecord { attributes, etag, modified }.encode());
+        let sealed = self.keys.seal(&key, &DetailsRecord { attributes, etag, edited, modified }.encode());
         ObjectRecord { collection, sequence, created, content, size_octets, uid, versions, sealed }
     }
 }

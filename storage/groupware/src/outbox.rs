@@ -127,7 +127,7 @@ impl HomeEdit<'_> {
         Ok(state)
     }
 
-    fn new_task(&self, message: Option<(MailboxId, Uid)>, payload: Bytes) -> StoredTask {
+    pub(crate) fn new_task(&self, message: Option<(MailboxId, Uid)>, payload: Bytes) -> StoredTask {
         let id = OperationId::derived(&[&self.seed.to_be_bytes(), &self.new_id().to_be_bytes()]);
         StoredTask { id, created: self.now, message, payload, progress: Bytes::new() }
     }

@@ -7,7 +7,7 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_mail::mailstore::CollectionId;
 use sterna_storage_types::{MailboxId, OperationId, Timestamp, Uid};
 
-use crate::model::{Attributes, CollectionKind, Components, ETag, Memory, ObjectId, Properties};
+use crate::model::{Attributes, CollectionKind, Components, ETag, Edited, Memory, ObjectId, Properties};
 
 /// A keyed hash of a name or a UID.
 pub(crate) type Digest = [u8; 16];
@@ -21,8 +21,8 @@ pub(crate) struct HomeRecord {
     pub(crate) eras: Vec<Era>,
     /// By [`CollectionKind`].
     pub(crate) kinds: [KindRecord; 3],
-    /// For each era of a former primary region, the last change that is merged.
-    pub(crate) merged: Vec<(u64, u64)>,
+    /// One for each era of a former primary region.
+    pub(crate) merged: Vec<MergeRecord>,
     /// The size of the versions and the deleted collections.
     pub(crate) history_octets: u64,
     /// The number of remembered meetings.
@@ -35,6 +35,19 @@ impl HomeRecord {
     pub(crate) fn memory_count(&mut self, is_note: bool) -> &mut u64 {
         if is_note { &mut self.notes } else { &mut self.memories }
     }
+}
+
+/// How far the changes of a former primary region are merged.
+#[derive(Debug, Clone, Copy, Default, Serialize, Deserialize)]
+pub(crate) struct MergeRecord {
+    /// The id of that region's era.
+    pub(crate) era: u64,
+    /// Its last change that is merged.
+    pub(crate) sequence: u64,
+    /// Its last change after which a room's bookings were checked.
+    pub(crate) checked: u64,
+    /// The changes of either region that have lost. Each later pass must report them again.
+    pub(crate) superseded: u64,
 }
 
 /// The time between two data losses. After a loss the numbers of the lost changes are used again.
@@ -113,6 +126,7 @@ pub(crate) struct ObjectRecord {
 pub(crate) struct DetailsRecord {
     pub(crate) attributes: Attributes,
     pub(crate) etag: ETag,
+    pub(crate) edited: Edited,
     pub(crate) modified: Timestamp,
 }
 

@@ -7,7 +7,7 @@ use sterna_storage_mail::mailstore::{CollectionId, Quota};
 use sterna_storage_types::{Error, Result, boxed};
 
 use crate::home::HomeEdit;
-use crate::model::{Attributes, CollectionKind, ETag, OBJECT_OCTETS, Object, ObjectId, check_size};
+use crate::model::{Attributes, CollectionKind, ETag, Edited, OBJECT_OCTETS, Object, ObjectId, check_size};
 use crate::objects::time_entry;
 use crate::records::{CollectionRecord, Expiring, ObjectRecord, TombstoneRecord, VersionRecord};
 use crate::tables::{
@@ -88,6 +88,18 @@ impl HomeEdit<'_> {
         octets: Option<&[u8]>,
         limits: Quota,
     ) -> Result<Object> {
+        self.write_as(target, octets, limits, None).await
+    }
+
+    /// Like [`Self::write`]. With `edited`, the write does not itself count as an edit.
+    #[boxed]
+    pub(crate) async fn write_as(
+        &mut self,
+        target: Target<'_>,
+        octets: Option<&[u8]>,
+        limits: Quota,
+        edited: Option<Edited>,
+    ) -> Result<Object> {
         let Target { old, id, collection, attributes } = target;
         check_size("the object", octets.map_or(0, <[u8]>::len), OBJECT_OCTETS)?;
         let changed = octets.map(|octets| (octets, ETag::of(octets)));
@@ -107,6 +119,7 @@ impl HomeEdit<'_> {
             size_octets: 0,
             modified: self.time,
             sequence: 0,
+            edited: Edited { sequence: 0, at: self.time },
             created: self.record.sequence + 1,
             content: 0,
             versions: Vec::new(),
@@ -124,6 +137,11 @@ impl HomeEdit<'_> {
             }
         }
         object.sequence = self.next_sequence();
+        let is_edit = attributes.schedule_tag.is_none()
+            || attributes.schedule_tag != object.attributes.schedule_tag
+            || (collection, &attributes.name) != (object.collection, &object.attributes.name);
+        let own = is_edit.then_some(Edited { sequence: object.sequence, at: self.time });
+        object.edited = edited.or(own).unwrap_or(object.edited);
         object.collection = collection;
         object.attributes = attributes.clone();
         object.modified = self.time;

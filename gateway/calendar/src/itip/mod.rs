@@ -7,10 +7,12 @@
 //! - `dispatch`: the messages of one write, in the form that an outbox stores.
 //! - `write`, with `outgoing`, `organizer`, `notices` and `attendee`: a client's write.
 //! - `receive`, with `incoming`, `request`, `cancel` and `reply`: a received message.
+//! - `combine`: two versions of one copy.
 
 mod address;
 mod attendee;
 mod cancel;
+mod combine;
 mod compare;
 mod dispatch;
 mod incoming;
@@ -29,9 +31,10 @@ mod times;
 mod write;
 
 pub use address::{Addresses, address_of};
+pub use combine::{Combined, Fork, combine};
 pub use dispatch::{Dispatch, Messages, Method, Notice};
 pub use incoming::{Applied, Origin, Received, Refusal};
 pub use meeting::{Invalid, MEETING_PARTS, attendees_of, working_octets};
 pub use outgoing::{Forbidden, Planned, Write};
 pub use receive::receive;
-pub use write::{Delivery, answer, is_scheduling_object, plan, record_deliveries};
+pub use write::{Delivery, answer, is_scheduling_object, plan, record_deliveries, withdraw};

@@ -51,11 +51,16 @@ pub(super) fn change(old: Option<&Meeting>, new: &mut Meeting, write: &Write<'_>
         count_sequences(old, new, &changes, &notices);
     }
     let last = old.and_then(Meeting::stamp);
+    let stamp = part::next_stamp(last, write.now_ms);
+    let edited =
+        if notices.is_empty() { old.and_then(|old| part::edited(old.parts.values())) } else { Some(stamp) };
+    for part in new.parts.values_mut() {
+        part::set_value(part, part::EDITED, edited.map(|stamp| stamp.to_string()));
+    }
     if notices.is_empty() && !refreshes {
         new.set_stamp(last);
         return None;
     }
-    let stamp = part::next_stamp(last, write.now_ms);
     new.set_stamp(Some(stamp));
     let recipients: BTreeSet<&String> = notices.iter().flat_map(|notice| &notice.recipients).collect();
     for attendee in new.parts.values_mut().flat_map(|part| part.all_mut("ATTENDEE")) {

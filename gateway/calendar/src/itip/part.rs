@@ -9,6 +9,9 @@ use crate::object::is_restriction;
 /// When the organizer has sent a part, in milliseconds since 1970; as a parameter, when an attendee has
 /// answered. DTSTAMP cannot order the messages: clients rewrite it, and it has whole seconds.
 pub(super) const STAMP: &str = "X-STERNA-STAMP";
+/// In the organizer's copy, the stamp of its last change that attendees were notified of. An answer raises only
+/// [`STAMP`].
+pub(super) const EDITED: &str = "X-STERNA-EDITED";
 /// The SEQUENCE at which the organizer has last asked for answers, if it is not the present one.
 pub(super) const ASKED: &str = "X-STERNA-ASKED";
 /// The organizer's SEQUENCE, if the attendee's client has changed the number without a change of the time.
@@ -52,6 +55,10 @@ pub(super) fn set_sequence(part: &mut Component, number: u32) {
 
 pub(super) fn stamp(part: &Component) -> Option<i64> {
     part.value(STAMP)?.parse().ok()
+}
+
+pub(super) fn edited<'a>(parts: impl Iterator<Item = &'a Component>) -> Option<i64> {
+    parts.filter_map(|part| part.value(EDITED)?.parse().ok()).max()
 }
 
 pub(super) fn answer_stamp(attendee: &Property) -> Option<i64> {

@@ -159,7 +159,8 @@ fn is_refresh_due(copy: &Meeting, answered_before: usize) -> bool {
     }
 }
 
-fn refresh(copy: &mut Meeting, now_ms: i64) -> Dispatch {
+/// Returns a dispatch that only brings the copies of colleagues up to date.
+pub(super) fn refresh(copy: &mut Meeting, now_ms: i64) -> Dispatch {
     let stamp = part::next_stamp(copy.stamp(), now_ms);
     copy.set_stamp(Some(stamp));
     let sender = Sender { address: &copy.organizer_address(), sent_by: None, stamp };

@@ -79,6 +79,21 @@ pub fn answer(copy: &Component, room: &Addresses, declined: &BTreeSet<Option<i64
     Planned { rewritten: Some(meeting.into_calendar()), is_scheduling: true, dispatch }
 }
 
+/// Like [`answer`], for a room that has answered before: declines the parts in `taken` too. Plans nothing if it has
+/// accepted none of them.
+pub fn withdraw(copy: &Component, room: &Addresses, taken: &BTreeSet<Option<i64>>, now_ms: i64) -> Planned {
+    let Ok(meeting) = Meeting::read(copy) else { return Planned::default() };
+    let is_accepted = |part: &Component| {
+        let own = part::listed(part, room).and_then(|address| part::attendee(part, address));
+        own.map(part::answer_of) == Some(ACCEPTED)
+    };
+    if !taken.iter().filter_map(|id| meeting.parts.get(id)).any(is_accepted) {
+        return Planned::default();
+    }
+    let declined = meeting.parts.iter().filter(|(id, part)| taken.contains(id) || !is_accepted(part));
+    answer(copy, room, &declined.map(|(id, _)| *id).collect(), now_ms)
+}
+
 /// What has become of a message (RFC 6638 §3.2.9). This enum is stored, so only append variants.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub enum Delivery {

@@ -7,6 +7,7 @@ use std::sync::Arc;
 use sterna_gateway_delivery::backup_mx::{MergedQueue, merge_mail};
 use sterna_node_config::{Config, body_storage};
 use sterna_storage_bodies::objects::ExpectedOwner;
+use sterna_storage_groupware::MergeRules;
 use sterna_storage_kv::merge::Unmerged;
 use sterna_storage_transfer::standby::{FormerPrimary, MergedMailbox, Refill, merge_groupware, refill};
 use sterna_storage_types::{Address, Error, Result, boxed};
@@ -28,6 +29,7 @@ struct Inner {
     config: Config,
     stores: Stores,
     cluster: Arc<ClusterNode>,
+    meetings: Box<dyn MergeRules>,
     running: Mutex<()>,
 }
 
@@ -78,9 +80,14 @@ impl MergeReport {
 #[boxed]
 impl RegionMerge {
     /// Creates the service that merges mail into these stores.
-    pub fn new(config: &Config, stores: Stores, cluster: Arc<ClusterNode>) -> Self {
+    pub fn new(
+        config: &Config,
+        stores: Stores,
+        cluster: Arc<ClusterNode>,
+        meetings: Box<dyn MergeRules>,
+    ) -> Self {
         let config = config.clone();
-        Self(Arc::new(Inner { config, stores, cluster, running: Mutex::default() }))
+        Self(Arc::new(Inner { config, stores, cluster, meetings, running: Mutex::default() }))
     }
 
     /// Merges the mail from `data`, the data folder of a stopped node. Safe to repeat. Fails with `Invalid`
@@ -118,13 +125,14 @@ impl RegionMerge {
         is_dry_run: bool,
         progress: &(dyn Fn(u64) + Send + Sync),
     ) -> Result<MergeReport> {
-        let Inner { config, stores, .. } = &*self.0;
+        let Inner { config, stores, meetings, .. } = &*self.0;
         let owner =
             ExpectedOwner::known(&mut node.databases.mail.begin()).await?.map(|owner| owner.cluster.0);
         let bucket = body_storage::open_former(config, data, owner).await?;
         let key = crate::keys::key_file::for_reading(data, &stores.cluster_key);
         let former = FormerPrimary::open(node.databases.clone(), bucket, key, &stores.mail).await?;
-        let unmerged = merge_groupware(&former, &stores.groupware(), &stores.directory, is_dry_run).await?;
+        let unmerged =
+            merge_groupware(&former, &stores.groupware(), &stores.directory, &**meetings, is_dry_run).await?;
         let mut report = MergeReport { unmerged, ..MergeReport::default() };
         if !is_dry_run {
             report.objects = Box::pin(refill(&former, &stores.mail_db, &stores.bodies)).await?;

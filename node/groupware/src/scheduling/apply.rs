@@ -69,12 +69,12 @@ pub(super) struct Incoming<'a> {
 }
 
 /// What was read of the recipient's account.
-struct Found {
+pub(super) struct Found {
     object: Option<Object>,
     memory: Memory,
     state: SyncToken,
     /// The zone of the calendar that takes new events.
-    zone: Zone,
+    pub(super) zone: Zone,
 }
 
 /// What to commit.
@@ -193,7 +193,7 @@ impl Groupware {
         Ok((verdict, verdict == Verdict::Applied && plan.task.is_some()))
     }
 
-    async fn find(&self, account: &Account, uid: &str) -> Result<Found> {
+    pub(super) async fn find(&self, account: &Account, uid: &str) -> Result<Found> {
         let mut tx = self.store.begin();
         let mut home = self.store.open(&mut tx, account.id).await?;
         let object = copy_of(&mut home, uid).await?;

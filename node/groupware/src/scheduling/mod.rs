@@ -6,12 +6,16 @@
 //! - `courier`: the steps of one task; `outbox`: claims, retries and the worker
 //! - `mail`: the messages that travel as mail
 //! - `free_busy`: when attendees are busy
+//! - `merge`: meetings that two regions have changed
 
 mod apply;
 mod courier;
 mod free_busy;
 mod inbox;
 mod mail;
+mod merge;
+#[cfg(test)]
+mod merge_tests;
 mod outbox;
 mod rooms;
 mod roster;

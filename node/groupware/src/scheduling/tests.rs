@@ -22,7 +22,7 @@ use crate::{
 
 /// Notes the method and the recipients of each mail.
 #[derive(Default)]
-struct Post {
+pub(super) struct Post {
     sent: Mutex<Vec<String>>,
     is_down: AtomicBool,
 }
@@ -43,9 +43,9 @@ impl Mailer for Post {
     }
 }
 
-struct Office {
-    fixture: Fixture,
-    post: Arc<Post>,
+pub(super) struct Office {
+    pub(super) fixture: Fixture,
+    pub(super) post: Arc<Post>,
 }
 
 impl std::ops::Deref for Office {
@@ -60,25 +60,25 @@ fn address(name: &str) -> Address {
     if name.contains('@') { name.parse() } else { format!("{name}@a.example").parse() }.unwrap()
 }
 
-fn meeting(uid: &str, organizer: &str, attendees: &[&str], lines: &str) -> String {
+pub(super) fn meeting(uid: &str, organizer: &str, attendees: &[&str], lines: &str) -> String {
     let line = |name: &&str| format!("ATTENDEE:mailto:{}\n", address(name));
     let attendees: String = attendees.iter().map(line).collect();
     event(uid, &format!("ORGANIZER:mailto:{}\n{attendees}{lines}", address(organizer)))
 }
 
 impl Office {
-    async fn new() -> Self {
+    pub(super) async fn new() -> Self {
         let mut fixture = Fixture::new().await;
         let post = Arc::new(Post::default());
         fixture.groupware = fixture.groupware.with_mailer(post.clone());
         Self { fixture, post }
     }
 
-    fn mail(&self) -> String {
+    pub(super) fn mail(&self) -> String {
         std::mem::take(&mut *self.post.sent.lock().unwrap()).join(", ")
     }
 
-    async fn room(&self) -> AccountId {
+    pub(super) async fn room(&self) -> AccountId {
         let room = self.account("room@a.example").await;
         self.update(room, |room| {
             room.shared = true;
@@ -95,7 +95,7 @@ impl Office {
         self.directory.add_group_members(&address(name), &members).await.unwrap();
     }
 
-    async fn store(&self, owner: AccountId, uid: &str, text: &str) {
+    pub(super) async fn store(&self, owner: AccountId, uid: &str, text: &str) {
         self.put(owner, self.calendar(owner).await, &format!("{uid}.ics"), text).await.unwrap();
     }
 
@@ -116,7 +116,7 @@ impl Office {
         self.store.finish_task(&claim).await.unwrap();
     }
 
-    async fn work(&self) {
+    pub(super) async fn work(&self) {
         for _ in 0..2 {
             self.groupware.round(&Shards::all()).await.unwrap();
         }
@@ -137,20 +137,20 @@ impl Office {
     }
 
     /// Returns an account's copy, unfolded; nothing if it has none.
-    async fn text(&self, owner: AccountId, uid: &str) -> String {
+    pub(super) async fn text(&self, owner: AccountId, uid: &str) -> String {
         let content = self.item(owner, uid).await.and_then(|item| item.content).unwrap_or_default();
         String::from_utf8(content.to_vec()).unwrap().replace("\r\n ", "")
     }
 
     /// Returns a parameter of an attendee in each part of a copy.
-    async fn parameter(&self, owner: AccountId, uid: &str, attendee: &str, name: &str) -> String {
+    pub(super) async fn parameter(&self, owner: AccountId, uid: &str, attendee: &str, name: &str) -> String {
         let calendar = content::parse(self.text(owner, uid).await.as_bytes()).unwrap();
         let attendees = calendar.components.iter().flat_map(|part| part.all("ATTENDEE"));
         let own = attendees.filter(|one| one.value == format!("mailto:{}", address(attendee)));
         own.filter_map(|one| one.parameter(name)).collect::<Vec<_>>().join(" ")
     }
 
-    async fn accept(&self, owner: AccountId, uid: &str, name: &str) {
+    pub(super) async fn accept(&self, owner: AccountId, uid: &str, name: &str) {
         let mut calendar = content::parse(self.text(owner, uid).await.as_bytes()).unwrap();
         for attendee in calendar.components.iter_mut().flat_map(|part| part.all_mut("ATTENDEE")) {
             if attendee.value.contains(name) {

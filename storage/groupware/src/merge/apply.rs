@@ -1,45 +1,67 @@
-//! Applies one change of a former primary region. If both regions have changed an object, the higher revision wins, then
-//! a cancellation (invariant I13), then the later change. The other version goes to the history.
+//! Applies one change of a former primary region. If both regions have changed a meeting, the caller combines the
+//! versions. Of other objects the higher revision wins, then a cancellation (invariant I13), then the later edit. The
+//! other version goes to the history.
 
 use std::collections::HashMap;
 
+use bytes::Bytes;
+use sterna_storage_kv::PageOptions;
 use sterna_storage_mail::mailstore::{CollectionId, Quota};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use super::gap::{Change, FormerCollection};
+use super::rules::{MergeRules, Rewritten, Side};
+use crate::changes::CHANGES_PER_PAGE;
 use crate::history::Version;
 use crate::home::HomeEdit;
-use crate::model::{Attributes, CollectionKind, Lane, Memory, Object, ObjectId};
+use crate::model::{Attributes, CollectionKind, Edited, Lane, Memory, OBJECT_OCTETS, Object, ObjectId};
 use crate::records::RememberedRecord;
-use crate::tables::{DELETED_COLLECTIONS, GROUPWARE_OBJECTS};
+use crate::tables::{DELETED_COLLECTIONS, GROUPWARE_OBJECTS, OBJECT_CHANGES};
 use crate::write::Target;
 
+/// Largest version of a meeting that is combined. One transaction writes it, the result and the result's task.
+const COMBINED_OCTETS: usize = OBJECT_OCTETS / 2;
+
 /// What has happened in this installation since the regions were separated.
-pub(super) struct Separation {
+pub(super) struct Separation<'a> {
     /// The last change that both regions have.
     pub(super) base: u64,
     /// The objects that were deleted here since, with the time.
     pub(super) deleted: HashMap<ObjectId, Timestamp>,
+    pub(super) rules: &'a dyn MergeRules,
+}
+
+impl Separation<'_> {
+    /// Returns when an object of either region was edited, if that was after the separation.
+    fn edited(&self, object: &Object) -> Option<Timestamp> {
+        (object.edited.sequence > self.base).then_some(object.edited.at)
+    }
 }
 
 /// What has become of a change.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(super) enum Verdict {
     Applied,
-    /// A change of this installation has won.
+    /// It, or a change of this installation, has lost against the other.
     Superseded,
     /// Users see no effect of it.
     Internal,
 }
 
+impl Verdict {
+    fn of(is_lost: bool) -> Self {
+        if is_lost { Self::Superseded } else { Self::Applied }
+    }
+}
+
 fn rank(object: &Object) -> (u32, bool, Timestamp) {
-    (object.attributes.revision, object.attributes.is_cancelled, object.modified)
+    (object.attributes.revision, object.attributes.is_cancelled, object.edited.at)
 }
 
 impl HomeEdit<'_> {
     /// Applies a change with the time at which it was made.
     #[boxed]
-    pub(super) async fn apply(&mut self, separation: &Separation, change: &Change) -> Result<Verdict> {
+    pub(super) async fn apply(&mut self, separation: &Separation<'_>, change: &Change) -> Result<Verdict> {
         match change {
             Change::Settings(former) => self.merge_settings(separation, former).await,
             Change::Deletion(former) => {
@@ -49,16 +71,19 @@ impl HomeEdit<'_> {
                     Some(here) if here.sequence > separation.base && here.modified > self.time => {
                         Ok(Verdict::Superseded)
                     }
-                    Some(_) => self.delete_collection(id).await.map(|()| Verdict::Applied),
+                    Some(_) => {
+                        let is_lost = self.has_edits(separation, id).await?;
+                        self.delete_collection(id).await.map(|()| Verdict::of(is_lost))
+                    }
                     None => Ok(Verdict::Internal),
                 }
             }
             Change::Object(former, object, octets) => {
                 self.time = object.modified;
                 if let Some(collection) = self.merged_collection(separation, former).await?
-                    && self.merge_object(separation, collection, object, octets).await?
+                    && let Some(verdict) = self.merge_object(separation, collection, object, octets).await?
                 {
-                    return Ok(Verdict::Applied);
+                    return Ok(verdict);
                 }
                 self.archive_copy(object, octets, former.record.kind, false);
                 Ok(Verdict::Superseded)
@@ -84,7 +109,7 @@ impl HomeEdit<'_> {
     /// was deleted here, or if there is no room for it.
     async fn merged_collection(
         &mut self,
-        separation: &Separation,
+        separation: &Separation<'_>,
         former: &FormerCollection,
     ) -> Result<Option<CollectionId>> {
         let FormerCollection { record, collection } = former;
@@ -113,7 +138,7 @@ impl HomeEdit<'_> {
 
     async fn merge_settings(
         &mut self,
-        separation: &Separation,
+        separation: &Separation<'_>,
         former: &FormerCollection,
     ) -> Result<Verdict> {
         self.time = former.record.configured_at;
@@ -135,6 +160,15 @@ impl HomeEdit<'_> {
         self.change_collection(id, &settings).map(|()| Verdict::Applied)
     }
 
+    /// Returns whether objects of a collection were edited here. So many changes that they fill a page count as that.
+    async fn has_edits(&mut self, separation: &Separation<'_>, collection: CollectionId) -> Result<bool> {
+        let log = OBJECT_CHANGES.of(self.account.id).and(collection).after(Some(separation.base));
+        let page = self.home.tx.page(&log, PageOptions::pairs(CHANGES_PER_PAGE)).await?;
+        let ids: Vec<_> = OBJECT_CHANGES.values(&page.pairs)?.into_iter().map(ObjectId).collect();
+        let objects = self.objects(&ids).await?;
+        Ok(ids.len() >= CHANGES_PER_PAGE || objects.iter().any(|object| separation.edited(object).is_some()))
+    }
+
     /// Returns what stands for an object of the former region: the one with its id, or else with its UID.
     async fn twin(&mut self, collection: CollectionId, object: &Object) -> Result<Option<Object>> {
         let is_unique =
@@ -145,19 +179,36 @@ impl HomeEdit<'_> {
         }
     }
 
-    /// Returns whether the account has the object's octets afterwards.
+    /// Returns `None` if the account has nothing of the object's octets afterwards.
     async fn merge_object(
         &mut self,
-        separation: &Separation,
+        separation: &Separation<'_>,
         collection: CollectionId,
         object: &Object,
         octets: &[u8],
-    ) -> Result<bool> {
+    ) -> Result<Option<Verdict>> {
         let old = self.twin(collection, object).await?;
+        if let Some(here) = &old
+            && let Some(combined) = self.combined(separation, here, object, octets).await?
+        {
+            let (later, collection) = match separation.edited(object) > separation.edited(here) {
+                true => (object, collection),
+                false => (here, here.collection),
+            };
+            let attributes = Attributes { name: later.attributes.name.clone(), ..combined.attributes };
+            let edited = Edited { sequence: here.edited.sequence, at: later.edited.at };
+            let new = Object { collection, attributes, edited, ..object.clone() };
+            if !self.store_merged(Some(here), &new, &combined.octets).await? {
+                return Ok(None);
+            }
+            self.archive_copy(object, octets, CollectionKind::Calendar, false);
+            self.append_rewritten(combined.task).await?;
+            return Ok(Some(Verdict::of(combined.supersedes)));
+        }
         let loses = match &old {
             Some(here) => here.sequence > separation.base && rank(here) > rank(object),
             None => {
-                separation.deleted.get(&object.id).is_some_and(|deleted| *deleted > object.modified)
+                separation.deleted.get(&object.id).is_some_and(|deleted| *deleted > object.edited.at)
                     || self
                         .memory(&object.attributes.uid)
                         .await?
@@ -165,10 +216,53 @@ impl HomeEdit<'_> {
             }
         };
         if loses {
-            return Ok(old.is_some_and(|here| here.etag == object.etag));
+            return Ok(old.filter(|here| here.etag == object.etag).map(|_| Verdict::Applied));
         }
+        let is_lost = match &old {
+            Some(here) => separation.edited(here).is_some() && here.etag != object.etag,
+            None => separation.deleted.contains_key(&object.id),
+        };
+        let new = Object { collection, edited: Edited { sequence: 0, ..object.edited }, ..object.clone() };
+        Ok(self.store_merged(old.as_ref(), &new, octets).await?.then_some(Verdict::of(is_lost)))
+    }
+
+    /// Returns what the caller makes of a meeting that both regions have changed.
+    async fn combined(
+        &mut self,
+        separation: &Separation<'_>,
+        here: &Object,
+        former: &Object,
+        octets: &[u8],
+    ) -> Result<Option<Rewritten>> {
+        let is_meeting =
+            |one: &Object| one.attributes.schedule_tag.is_some() && one.size_octets <= COMBINED_OCTETS;
+        if here.sequence <= separation.base
+            || here.etag == former.etag
+            || !is_meeting(here)
+            || !is_meeting(former)
+        {
+            return Ok(None);
+        }
+        let Some(own) = self.content(here).await? else { return Ok(None) };
+        let sides = [
+            Side { octets, edited: separation.edited(former) },
+            Side { octets: &own, edited: separation.edited(here) },
+        ];
+        separation.rules.combine(self.account.id, here, sides).await
+    }
+
+    /// Adds the task of a [`Rewritten`], also to a full outbox.
+    pub(super) async fn append_rewritten(&mut self, task: Option<Bytes>) -> Result<()> {
+        let Some(payload) = task else { return Ok(()) };
+        let task = self.new_task(None, payload);
+        self.append_task(Lane::Outgoing, &task).await.map(drop)
+    }
+
+    /// Writes an object in place of `old`, under another name if its own is taken. Returns whether there was room.
+    async fn store_merged(&mut self, old: Option<&Object>, object: &Object, octets: &[u8]) -> Result<bool> {
+        let collection = object.collection;
         let holder = self.object_named(collection, &object.attributes.name).await?;
-        let attributes = match (&old, holder) {
+        let attributes = match (old, holder) {
             (Some(old), Some(_)) if old.collection == collection => {
                 Attributes { name: old.attributes.name.clone(), ..object.attributes.clone() }
             }
@@ -177,8 +271,8 @@ impl HomeEdit<'_> {
         // A deleted collection may have the id.
         let is_taken = GROUPWARE_OBJECTS.at(self.account.id, object.id).exists(self.home.tx).await?;
         let id = if is_taken { ObjectId(self.new_id()) } else { object.id };
-        let target = Target { old: old.as_ref(), id, collection, attributes: &attributes };
-        match self.write(target, Some(octets), Quota::default()).await {
+        let target = Target { old, id, collection, attributes: &attributes };
+        match self.write_as(target, Some(octets), Quota::default(), Some(object.edited)).await {
             Err(Error::Exists(_) | Error::TooLarge(_)) => Ok(false),
             written => written.map(|_| true),
         }
@@ -187,7 +281,7 @@ impl HomeEdit<'_> {
     /// Keeps a version that was written in the gap, for a legal hold and for an undelete, and repeats its deletion.
     async fn merge_version(
         &mut self,
-        separation: &Separation,
+        separation: &Separation<'_>,
         version: &Version,
         octets: &[u8],
         memory: Option<&Memory>,
@@ -199,10 +293,11 @@ impl HomeEdit<'_> {
         let twin = self.twin(object.collection, object).await?;
         let Some(here) = twin.filter(|_| version.is_deleted) else { return Ok(Verdict::Internal) };
         let is_cancelled = memory.is_some_and(|memory| memory.cancels(&here.attributes));
-        if here.sequence > separation.base && here.modified > version.ended && !is_cancelled {
+        let edited = separation.edited(&here);
+        if edited > Some(version.ended) && !is_cancelled {
             return Ok(Verdict::Superseded);
         }
-        self.delete(here.id).await.map(|_| Verdict::Applied)
+        self.delete(here.id).await.map(|_| Verdict::of(edited.is_some()))
     }
 
     fn archive_copy(&mut self, object: &Object, octets: &[u8], kind: CollectionKind, is_deleted: bool) {

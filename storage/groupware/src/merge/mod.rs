@@ -1,8 +1,10 @@
 //! Merges what an account has changed in a former primary region. `gap` lists and reads those changes, `apply` decides
-//! about each, and `run` goes through them.
+//! about each with the caller's `rules`, and `run` goes through them.
 
 mod apply;
 mod gap;
+mod rules;
 mod run;
 
+pub use rules::{MergeRules, NoMeetings, Rewritten, Side};
 pub use run::MergedHome;

@@ -4,20 +4,25 @@
 use std::collections::HashMap;
 
 use sterna_storage_kv::{PageOptions, Pager, Transaction};
-use sterna_storage_types::{AccountId, Error, Result, boxed};
+use sterna_storage_mail::mailstore::Quota;
+use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
 use super::apply::{Separation, Verdict};
-use super::gap;
-use crate::home::Home;
+use super::gap::{self, Place};
+use super::rules::MergeRules;
+use crate::home::{Home, HomeEdit};
+use crate::model::ObjectId;
+use crate::records::MergeRecord;
 use crate::store::GroupwareStore;
 use crate::tables::OBJECT_VERSIONS;
+use crate::write::Target;
 
 /// The numbers of changes in the merge of an account's collections.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct MergedHome {
     /// In force now.
     pub applied: u64,
-    /// Not in force, because this installation has a later change. The objects among them are in the history.
+    /// In conflict with a change of this installation, so that one has lost. The objects among these are in the history.
     pub superseded: u64,
     /// Left out, because the first of them is damaged in the former region.
     pub failed: u64,
@@ -36,30 +41,124 @@ struct Position {
 }
 
 impl Home<'_> {
-    fn merged_through(&self, era: u64) -> u64 {
-        self.record.merged.iter().find(|(id, _)| *id == era).map_or(0, |(_, sequence)| *sequence)
+    fn merge_record(&self, era: u64) -> MergeRecord {
+        let found = self.record.merged.iter().find(|record| record.era == era);
+        found.copied().unwrap_or(MergeRecord { era, ..MergeRecord::default() })
+    }
+}
+
+impl HomeEdit<'_> {
+    fn note_merge(&mut self, era: u64, change: impl FnOnce(&mut MergeRecord)) {
+        let mut record = self.merge_record(era);
+        change(&mut record);
+        self.home.record.merged.retain(|other| other.era != era);
+        self.home.record.merged.push(record);
+        self.save();
     }
 }
 
 #[boxed]
 impl GroupwareStore {
     /// Applies the changes of the account `old` in a former primary region to `account`, which may be closed. Quotas are
-    /// ignored. Only what the former region had yet to send is sent. Damage is counted and is no error, so that it
+    /// ignored. Only what the former region had yet to send, and the tasks of `rules`, are sent.
+    /// Damage is counted and is no error, so that it
     /// keeps neither other accounts nor mail from being merged.
-    pub async fn merge(&self, former: &Self, old: AccountId, account: AccountId) -> Result<MergedHome> {
-        match self.merge_changes(former, old, account).await {
+    pub async fn merge(
+        &self,
+        former: &Self,
+        old: AccountId,
+        account: AccountId,
+        rules: &dyn MergeRules,
+    ) -> Result<MergedHome> {
+        match self.merge_changes(former, old, account, rules).await {
             Err(Error::Corrupt(_)) => Ok(MergedHome { failed: 1, ..MergedHome::default() }),
             merged => merged,
         }
     }
 
-    async fn merge_changes(&self, former: &Self, old: AccountId, account: AccountId) -> Result<MergedHome> {
+    /// Ends [`Self::merge`] for an account: a room declines the later of two bookings. Call it when all accounts are
+    /// merged, so that the organizers have their meetings. Returns the superseded changes of all passes so far.
+    pub async fn finish_merge(
+        &self,
+        former: &Self,
+        old: AccountId,
+        account: AccountId,
+        rules: &dyn MergeRules,
+    ) -> Result<u64> {
+        let Position { era, base, .. } = match self.position(former, old, account).await {
+            // The merge has counted that.
+            Err(Error::Corrupt(_)) => return Ok(0),
+            position => position?,
+        };
+        let record = self.open(&mut self.begin(), account).await?.merge_record(era);
+        if record.checked >= record.sequence || !rules.is_room(account).await? {
+            return Ok(record.superseded);
+        }
+        self.decline_overlaps(account, era, base, rules).await?;
+        let edit = self.edit();
+        let note = async |tx: &mut Transaction| {
+            let mut home = edit.open_retained(tx, account).await?;
+            home.note_merge(era, |now| now.checked = now.checked.max(record.sequence));
+            Ok(home.merge_record(era).superseded)
+        };
+        edit.run(note).await
+    }
+
+    /// Checks the bookings that either region has changed, the latest first.
+    async fn decline_overlaps(
+        &self,
+        room: AccountId,
+        era: u64,
+        base: u64,
+        rules: &dyn MergeRules,
+    ) -> Result<()> {
+        let mut bookings = Vec::new();
+        for place in gap::list(self, room, base).await?.into_values() {
+            let Place::Object(id) = place else { continue };
+            let booking = self
+                .open(&mut self.begin(), room)
+                .await?
+                .object(id)
+                .await?
+                .filter(|object| object.attributes.schedule_tag.is_some());
+            bookings.extend(booking.map(|booking| (booking.edited.at, id)));
+        }
+        bookings.sort_unstable();
+        for (_, id) in bookings.into_iter().rev() {
+            let Some(old) = self.open(&mut self.begin(), room).await?.object(id).await? else { continue };
+            let Some(new) = rules.decline_overlap(room, &old).await? else { continue };
+            let edit = self.edit();
+            let decline = async |tx: &mut Transaction| {
+                let mut home = edit.open_retained(tx, room).await?;
+                // Another node has declined it, or a new request was answered.
+                if home.object(id).await?.as_ref() != Some(&old) {
+                    return Ok(());
+                }
+                let target =
+                    Target { old: Some(&old), id, collection: old.collection, attributes: &new.attributes };
+                home.write(target, Some(&new.octets), Quota::default()).await?;
+                home.append_rewritten(new.task.clone()).await?;
+                home.note_merge(era, |record| record.superseded += u64::from(new.supersedes));
+                Ok(())
+            };
+            edit.run(decline).await?;
+        }
+        Ok(())
+    }
+
+    async fn merge_changes(
+        &self,
+        former: &Self,
+        old: AccountId,
+        account: AccountId,
+        rules: &dyn MergeRules,
+    ) -> Result<MergedHome> {
         let Position { era, base, merged, last } = self.position(former, old, account).await?;
         let mut totals = MergedHome::default();
         if last <= merged {
             return Ok(totals);
         }
-        let separation = self.separation(account, base).await?;
+        let separation = Separation { base, deleted: self.deleted_since(account, base).await?, rules };
         let places = gap::list(former, old, merged).await?;
         let mut left = places.len() as u64;
         for (sequence, place) in places {
@@ -72,13 +171,14 @@ impl GroupwareStore {
             let edit = self.edit();
             let apply = async |tx: &mut Transaction| {
                 let mut home = edit.open_retained(tx, account).await?;
-                if home.merged_through(era) >= sequence {
+                if home.merge_record(era).sequence >= sequence {
                     return Ok(Verdict::Internal);
                 }
                 let verdict = home.apply(&separation, &change).await?;
-                home.home.record.merged.retain(|(id, _)| *id != era);
-                home.home.record.merged.push((era, sequence));
-                home.save();
+                home.note_merge(era, |record| {
+                    record.sequence = sequence;
+                    record.superseded += u64::from(verdict == Verdict::Superseded);
+                });
                 Ok(verdict)
             };
             let verdict = edit.run(apply).await?;
@@ -98,16 +198,16 @@ impl GroupwareStore {
         let next = home.record.eras.iter().find(|own| own.losses > era.losses);
         let next = next.ok_or(Error::Invalid("no promotion is recorded".into()))?;
         let base = if account == old { next.base } else { 0 };
-        Ok(Position { era: era.id, base, merged: base.max(home.merged_through(era.id)), last })
+        Ok(Position { era: era.id, base, merged: base.max(home.merge_record(era.id).sequence), last })
     }
 
-    async fn separation(&self, account: AccountId, base: u64) -> Result<Separation> {
+    async fn deleted_since(&self, account: AccountId, base: u64) -> Result<HashMap<ObjectId, Timestamp>> {
         let mut deleted = HashMap::new();
         let mut pager = Pager::new(OBJECT_VERSIONS.of(account).after(Some(base)), PageOptions::pairs(1_000));
         while let Some(pairs) = pager.next(self.mail.database()).await? {
             let versions = OBJECT_VERSIONS.values(&pairs)?.into_iter().filter(|version| version.is_deleted);
             deleted.extend(versions.map(|version| (version.object, version.ended)));
         }
-        Ok(Separation { base, deleted })
+        Ok(deleted)
     }
 }

@@ -8,7 +8,7 @@ use sterna_storage_mail::mailstore::Grantee;
 use sterna_storage_types::Timestamp;
 
 use super::{Region, change, event, read};
-use crate::{Attributes, Memory, MergedHome, RestoredHome};
+use crate::{Attributes, Memory, MergedHome, NoMeetings, RestoredHome};
 
 const CANCELLED: Memory = Memory { revision: 0, is_cancelled: true, details: Vec::new() };
 
@@ -26,7 +26,7 @@ async fn later() {
 
 impl Region {
     async fn merge(&self, former: &Self) -> MergedHome {
-        self.store.merge(&former.store, self.ann, self.ann).await.unwrap()
+        self.store.merge(&former.store, self.ann, self.ann, &NoMeetings).await.unwrap()
     }
 }
 
@@ -150,7 +150,10 @@ async fn later_change_wins_and_other_is_kept() {
     north.put("d", "d north").await;
     north.put_in(north.create("both").await, &event("e"), "e north").await;
 
-    assert_eq!(north.merge(&south).await.superseded, 4);
+    assert_eq!(north.merge(&south).await.superseded, 5);
+    // The report must stay until the operator confirms it.
+    assert_eq!(north.merge(&south).await, MergedHome::default());
+    assert_eq!(north.store.finish_merge(&south.store, south.ann, north.ann, &NoMeetings).await.unwrap(), 5);
     assert_eq!(north.texts().await, ["both/e=e north", "work/a=a south", "work/b=b north", "work/d=d north"]);
     assert_eq!(north.history().await[4..], ["b south", "c south", "e south", "a north"]);
 }

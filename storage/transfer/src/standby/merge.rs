@@ -363,7 +363,9 @@ mod tests {
 
     use sterna_storage_bodies::BodyStoreConfig;
     use sterna_storage_directory::{Account, Directory, NewAccount, NewDomain};
-    use sterna_storage_groupware::{CollectionKind, CollectionSettings, Components, GroupwareStore};
+    use sterna_storage_groupware::{
+        CollectionKind, CollectionSettings, Components, GroupwareStore, NoMeetings,
+    };
     use sterna_storage_kv::{KeyRange, MemoryEngine, RangeOptions, Transaction, record_data_loss};
     use sterna_storage_mail::mailstore::{FlagChange, MailStoreConfig};
     use sterna_storage_types::{Flags, Secret, SystemFlag, Timestamp, UidSet};
@@ -543,7 +545,9 @@ mod tests {
             let bucket = BodyStore::local_folder(folder.path()).await.expect("a folder").into();
             let former = FormerPrimary::open(databases, bucket, Secret::new(KEY).into(), &north.mail).await;
             let directory = Directory::open(north.database.clone()).await.expect("opens");
-            merge_groupware(&former.expect("opens"), &here, &directory, is_dry_run).await.expect("merges")
+            merge_groupware(&former.expect("opens"), &here, &directory, &NoMeetings, is_dry_run)
+                .await
+                .expect("merges")
         };
         assert_eq!(merge(false).await[0].object, "calendars and contacts of ann@a.example");
         let ann = north.create_ann().await.id;

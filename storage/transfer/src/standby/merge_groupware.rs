@@ -1,7 +1,7 @@
 //! Merges the calendars and address books of all accounts from a former primary region.
 
 use sterna_storage_directory::Directory;
-use sterna_storage_groupware::{GroupwareStore, MergedHome};
+use sterna_storage_groupware::{GroupwareStore, MergeRules, MergedHome};
 use sterna_storage_kv::merge::Unmerged;
 use sterna_storage_types::{Result, boxed};
 
@@ -9,15 +9,18 @@ use super::former::FormerPrimary;
 use super::merge_accounts::Counterpart;
 
 /// Applies the changes of the gap to `here`, unless this is a dry run. `directory` is that of this installation.
-/// Returns what stays in the former region. The changes of an account that is purged here are dropped with it.
+/// Returns what stays in the former region, and what is superseded.
+/// The changes of an account that is purged here are dropped with it.
 #[boxed]
 pub async fn merge_groupware(
     former: &FormerPrimary,
     here: &GroupwareStore,
     directory: &Directory,
+    rules: &dyn MergeRules,
     is_dry_run: bool,
 ) -> Result<Vec<Unmerged>> {
     let mut unmerged = Vec::new();
+    let mut merged = Vec::new();
     for (old, domain) in former.mail.retained_accounts().await? {
         if !former.groupware.has_data(old).await? {
             continue;
@@ -25,7 +28,8 @@ pub async fn merge_groupware(
         let (address, change) = match Counterpart::find(former, here.mail(), directory, old, domain).await? {
             Counterpart::Found(address, account, _) if !is_dry_run => {
                 let MergedHome { applied, superseded, failed } =
-                    here.merge(&former.groupware, old, account).await?;
+                    here.merge(&former.groupware, old, account, rules).await?;
+                merged.push((address.clone(), old, account));
                 if applied + superseded > 0 {
                     tracing::info!(account = %address, applied, superseded, "calendars and contacts merged");
                 }
@@ -38,6 +42,18 @@ pub async fn merge_groupware(
             Counterpart::Found(..) | Counterpart::Purged(_) => continue,
         };
         unmerged.push(Unmerged::mail(format!("calendars and contacts of {address}"), change));
+    }
+    for (address, old, account) in merged {
+        let superseded = here.finish_merge(&former.groupware, old, account, rules).await?;
+        if superseded > 0 {
+            let change = match rules.is_room(account).await? {
+                true => format!("{superseded} declined or superseded: both regions have booked the room"),
+                false => format!(
+                    "{superseded} superseded: both regions have changed them. The other versions are kept"
+                ),
+            };
+            unmerged.push(Unmerged::change(format!("calendars and contacts of {address}"), change));
+        }
     }
     Ok(unmerged)
 }
