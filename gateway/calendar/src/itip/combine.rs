@@ -225,4 +225,8 @@ fn take_privacy(kept: &mut Meeting, other: &Meeting) {
             part.set(Property::new("CLASS", class.clone()));
         }
     }
+    // Apple's programs mark the calendar, and not its parts.
+    if other.is_private() && !kept.is_private() {
+        kept.parts.values_mut().for_each(part::make_private);
+    }
 }

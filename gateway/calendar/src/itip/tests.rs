@@ -495,3 +495,15 @@ fn only_earlier_guests_get_updates() {
     );
     assert_eq!(Vec::from_iter(world.sent.iter().map(|(notice, _)| notice.is_update)), [false, true]);
 }
+
+#[test]
+fn privacy_of_apple_reaches_guests_and_survives_merge() {
+    let [mut south, mut north] = [(); 2].map(|()| World::with(&[BOB]));
+    south.edit("ann", "VERSION:2.0", "VERSION:2.0\nX-CALENDARSERVER-ACCESS:CONFIDENTIAL").unwrap();
+    assert!(south.text("bob").contains("CLASS:PRIVATE"));
+    north.edit("ann", "T090000", "T100000").unwrap();
+    let forks =
+        [&south, &north].map(|world| Fork { calendar: &world.copies["ann"], written_ms: Some(NOW_MS) });
+    let combined = combine(forks, &Addresses::new([address("ann")]), NOW_MS).unwrap();
+    assert!(["T100000", "CLASS:PRIVATE"].iter().all(|line| text(&combined.object).contains(line)));
+}
