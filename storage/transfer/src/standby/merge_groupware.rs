@@ -3,7 +3,7 @@
 use sterna_storage_directory::Directory;
 use sterna_storage_groupware::{GroupwareStore, MergeRules, MergedHome};
 use sterna_storage_kv::merge::Unmerged;
-use sterna_storage_types::{Result, boxed};
+use sterna_storage_types::{Error, Result, boxed};
 
 use super::former::FormerPrimary;
 use super::merge_accounts::Counterpart;
@@ -44,7 +44,15 @@ pub async fn merge_groupware(
         unmerged.push(Unmerged::mail(format!("calendars and contacts of {address}"), change));
     }
     for (address, old, account) in merged {
-        let superseded = here.finish_merge(&former.groupware, old, account, rules).await?;
+        let object = format!("calendars and contacts of {address}");
+        let superseded = match here.finish_merge(&former.groupware, old, account, rules).await {
+            // Damage in one room must keep neither other accounts nor mail from being merged.
+            Err(Error::Corrupt(_)) => {
+                unmerged.push(Unmerged::change(object, "damaged here: not checked for double bookings"));
+                continue;
+            }
+            superseded => superseded?,
+        };
         if superseded > 0 {
             let change = match rules.is_room(account).await? {
                 true => format!("{superseded} declined or superseded: both regions have booked the room"),
@@ -52,7 +60,7 @@ pub async fn merge_groupware(
                     "{superseded} superseded: both regions have changed them. The other versions are kept"
                 ),
             };
-            unmerged.push(Unmerged::change(format!("calendars and contacts of {address}"), change));
+            unmerged.push(Unmerged::change(object, change));
         }
     }
     Ok(unmerged)
