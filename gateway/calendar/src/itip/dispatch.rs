@@ -166,6 +166,16 @@ impl Messages {
         self.places.contains_key(address)
     }
 
+    /// Returns whether the write has deleted or cancelled the whole meeting.
+    pub fn is_ended(&self) -> bool {
+        self.current.is_none() && self.cancelled.is_some()
+    }
+
+    /// Returns whether the meeting is private after the write.
+    pub fn is_private(&self) -> bool {
+        self.current.as_ref().is_some_and(Meeting::is_private)
+    }
+
     /// Returns the attendees that are listed only because they have answered as members of a group that is
     /// invited. Mail to the group reaches them.
     pub fn members(&self) -> BTreeSet<String> {

@@ -36,5 +36,6 @@ pub use dispatch::{Dispatch, Messages, Method, Notice};
 pub use incoming::{Applied, Origin, Received, Refusal};
 pub use meeting::{Invalid, MEETING_PARTS, attendees_of, working_octets};
 pub use outgoing::{Forbidden, Planned, Write};
+pub use privacy::made_private;
 pub use receive::receive;
 pub use write::{Delivery, answer, is_scheduling_object, plan, record_deliveries, withdraw};

@@ -1,7 +1,8 @@
 //! What belongs to one user's copy of a meeting. It is in no message, and no message changes it.
 
 use super::address::address_of;
-use super::part::STAMP;
+use super::meeting::is_part;
+use super::part::{self, STAMP};
 use crate::content::{Component, Property};
 
 /// Beginnings of the names of personal properties. Alarms are personal too.
@@ -44,6 +45,13 @@ pub(super) fn strip(part: &mut Component) {
             user.value = format!("mailto:{address}");
         }
     }
+}
+
+/// Returns a copy of a meeting with all its parts private, or `None` if they are so already.
+pub fn made_private(copy: &Component) -> Option<Component> {
+    let mut private = copy.clone();
+    private.components.iter_mut().filter(|child| is_part(child)).for_each(part::make_private);
+    (private != *copy).then_some(private)
 }
 
 /// Returns what an attendee has added to a part, or has chosen in it.

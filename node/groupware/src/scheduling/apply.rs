@@ -155,7 +155,7 @@ impl Groupware {
         let now_ms = Timestamp::now().as_millis();
         let received =
             Received { stored: stored.as_ref(), message, sender, recipient: addresses, via, origin, now_ms };
-        let mut applied = compute(|| itip::receive(&received)).await;
+        let mut applied = compute(|| receive(&received, recipient)).await;
         if let (Err(Refusal::NotInvited), Some(stored)) = (&applied, &stored)
             && let Some(via) =
                 Roster::new(&self.directory, recipient).way_to(sender, itip::attendees_of(stored)).await?
@@ -231,8 +231,18 @@ impl Groupware {
     }
 }
 
+/// A room is refreshed only for a private meeting, and takes nothing but the privacy: no booking is checked then.
+fn receive(received: &Received<'_>, recipient: &Account) -> Result<Applied, Refusal> {
+    let mut applied = itip::receive(received)?;
+    if recipient.room && received.origin == Origin::Refresh {
+        applied.object = received.stored.and_then(itip::made_private).ok_or(Refusal::Unchanged)?;
+    }
+    Ok(applied)
+}
+
 fn books_room(incoming: &Incoming<'_>) -> bool {
-    incoming.recipient.room && incoming.message.has_value("METHOD", "REQUEST")
+    let is_request = incoming.message.has_value("METHOD", "REQUEST");
+    incoming.recipient.room && is_request && incoming.origin != Origin::Refresh
 }
 
 fn plan(

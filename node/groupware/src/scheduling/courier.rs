@@ -7,10 +7,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use futures::future::join_all;
+use futures::future::{join_all, try_join_all};
 use sterna_gateway_calendar::itip::{self, Addresses, Delivery, Messages, Method, Notice, Origin, Refusal};
 use sterna_gateway_net::budget::{committing, compute};
-use sterna_storage_directory::Account;
+use sterna_storage_directory::{Account, DIRECTORY_PAGE_ITEMS};
 use sterna_storage_groupware::{OBJECT_OCTETS, Task as Claim};
 use sterna_storage_kv::Transaction;
 use sterna_storage_mail::mailstore::Quota;
@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use tracing::warn;
 
 use super::apply::{Incoming, Verdict, copy_of};
-use super::roster::Roster;
+use super::roster::{MEETING_MEMBERS, Roster};
 use super::task::{Progress, Task};
 use crate::error::{Error, Result, optional};
 use crate::mailer::Letter;
@@ -130,6 +130,8 @@ impl<'a> Courier<'a> {
         let mut roster = Roster::new(&self.service.directory, self.owner);
         let mut targets = BTreeMap::new();
         let mut mailed = BTreeSet::new();
+        // A cancellation for an address that may have led to other accounts before.
+        let mut unsure = None;
         for address in addresses {
             let notice = notices.get(address.as_str()).copied();
             let reach = match notice.is_some_and(|notice| notice.method == Method::Reply) {
@@ -147,6 +149,9 @@ impl<'a> Courier<'a> {
                 self.progress.deliveries.extend(reach.refusal.map(|refusal| (*place, refusal)));
                 mailed.extend((reach.needs_mail() && !members.contains(&address)).then_some(*recipient));
             }
+            if messages.is_ended() && (reach.has_group || reach.refusal.is_some()) {
+                unsure = unsure.or(notice);
+            }
             for (id, account) in reach.accounts {
                 let new = || Target { account, addresses: Vec::new(), notice: None, is_listed: false };
                 let target = targets.entry(id).or_insert_with(new);
@@ -155,13 +160,58 @@ impl<'a> Courier<'a> {
                 target.is_listed |= !reach.has_group;
             }
         }
+        if unsure.is_some() {
+            let holders = self.holders().await.unwrap_or_else(|error| {
+                *attempt = (*attempt).max(self.failure(&error));
+                Vec::new()
+            });
+            for account in holders {
+                let target = Target { account, addresses: Vec::new(), notice: unsure, is_listed: false };
+                targets.entry(target.account.id).or_insert(target);
+            }
+        }
+        let is_private = messages.is_private();
         targets.retain(|id, target| {
-            let is_refreshed = dispatch.refreshes && target.is_listed && !target.account.room;
-            (target.notice.is_some() || is_refreshed)
+            let follows = if target.account.room { is_private } else { target.is_listed };
+            (target.notice.is_some() || (dispatch.refreshes && follows))
                 && *id != self.owner.id
                 && !self.progress.accounts.contains(id)
         });
         (targets.into_values().collect(), mailed)
+    }
+
+    /// Returns the colleagues with a live copy of the meeting, among the first `MEETING_MEMBERS` of the domain. The
+    /// organizer's copy cannot list them: it would show the members of groups and the accounts behind aliases.
+    async fn holders(&self) -> Result<Vec<Arc<Account>>> {
+        let directory = &self.service.directory;
+        let mut holders = Vec::new();
+        let mut after = None;
+        let mut left = MEETING_MEMBERS;
+        while left > 0 {
+            let limit = left.min(DIRECTORY_PAGE_ITEMS);
+            let page = directory.accounts(self.owner.address.domain(), after.as_deref(), limit).await?;
+            left = left.saturating_sub(page.items.len().max(1));
+            for batch in page.items.chunks(CONCURRENT_CALENDARS) {
+                let copies = batch.iter().map(|account| self.has_live_copy(account.id));
+                let found = batch.iter().zip(try_join_all(copies).await?);
+                holders.extend(found.filter(|(_, is_live)| *is_live).map(|(account, _)| account.clone()));
+            }
+            after = page.next;
+            if after.is_none() {
+                break;
+            }
+        }
+        Ok(holders)
+    }
+
+    async fn has_live_copy(&self, account: AccountId) -> Result<bool> {
+        let store = &self.service.store;
+        let mut tx = store.begin();
+        let Some(mut home) = optional(store.open(&mut tx, account).await.map_err(Error::from))? else {
+            return Ok(false);
+        };
+        let copy = copy_of(&mut home, &self.task.dispatch.uid).await?;
+        Ok(copy.is_some_and(|copy| copy.attributes.schedule_tag.is_some() && !copy.attributes.is_cancelled))
     }
 
     async fn hand_over(

@@ -9,7 +9,7 @@ use sterna_storage_directory::{Account, AddressGroup, DIRECTORY_PAGE_ITEMS, Dire
 use sterna_storage_types::{AccountId, Address, Result, boxed};
 
 /// Addresses that the groups and aliases of one meeting are expanded to. Further members get only mail.
-const MEETING_MEMBERS: usize = 4_000;
+pub(super) const MEETING_MEMBERS: usize = 4_000;
 
 /// Where one address leads.
 #[derive(Default)]

@@ -160,6 +160,11 @@ impl Office {
         self.store(owner, uid, &calendar.to_string()).await;
     }
 
+    async fn delete(&self, user: AccountId, owner: AccountId, name: &str) {
+        let delete = Delete { name, conditions: &Conditions::default(), sending: Sending::Scheduled };
+        self.groupware.delete(user, self.calendar(owner).await, delete).await.unwrap();
+    }
+
     async fn by_mail(&self, to: AccountId, from: &str, method: &str, text: &str) -> Verdict {
         let text = text.replace("VERSION:2.0", &format!("VERSION:2.0\r\nMETHOD:{method}"));
         let recipient = self.directory.account(to).await.unwrap().unwrap();
@@ -302,6 +307,57 @@ async fn groups_and_aliases_reach_each_account_once() {
     office.store(ann, "m", &without_group).await;
     assert!(office.text(cat, "m").await.contains("STATUS:CANCELLED"));
     assert!(!office.text(bob, "m").await.contains("STATUS:CANCELLED"));
+}
+
+#[tokio::test]
+async fn cancellation_reaches_those_that_an_address_has_lost() {
+    let office = Office::new().await;
+    let Fixture { ann, bob, .. } = office.fixture;
+    let cat = office.account("cat@a.example").await;
+    office.group("team", &["bob", "cat"]).await;
+    office.group("crew", &["bob"]).await;
+    let alias = Alias { address: address("boss"), targets: vec![address("bob")] };
+    office.directory.create_alias(&alias).await.unwrap();
+    for name in ["team", "crew", "boss"] {
+        office.store(ann, name, &meeting(name, "ann", &[name], "")).await;
+    }
+    // Another organizer's meeting has the same UID.
+    office.store(cat, "crew", &meeting("crew", "cat", &["zoe@outside.example"], "")).await;
+    office.directory.remove_group_members(&address("team"), &[address("bob")]).await.unwrap();
+    office.directory.delete_group(&address("crew")).await.unwrap();
+    office.directory.delete_alias(&address("boss")).await.unwrap();
+    for name in ["team", "crew", "boss"] {
+        assert!(!office.text(bob, name).await.contains("STATUS:CANCELLED"), "{name}");
+        office.delete(ann, ann, &format!("{name}.ics")).await;
+        assert!(office.text(bob, name).await.contains("STATUS:CANCELLED"), "{name}");
+    }
+    assert!(!office.text(cat, "crew").await.contains("STATUS:CANCELLED"));
+}
+
+#[tokio::test]
+async fn booking_becomes_private_with_its_meeting() {
+    let office = Office::new().await;
+    let room = office.room().await;
+    office.store(office.ann, "m", &meeting("m", "ann", &["room"], "")).await;
+    let private = office.text(office.ann, "m").await.replace("END:VEVENT", "CLASS:PRIVATE\r\nEND:VEVENT");
+    office.store(office.ann, "m", &private).await;
+    assert!(office.text(room, "m").await.contains("CLASS:PRIVATE"));
+    assert_eq!(office.parameter(room, "m", "room", "PARTSTAT").await, "ACCEPTED");
+    assert_eq!(office.mail(), "");
+    assert_eq!(office.store.due_lanes(Shards::all().owned()).await.unwrap(), []);
+}
+
+#[tokio::test]
+async fn delegate_frees_room_of_deleted_organizer() {
+    let office = Office::new().await;
+    let Fixture { ann, bob, .. } = office.fixture;
+    let room = office.room().await;
+    office.store(ann, "m", &meeting("m", "ann", &["room"], "")).await;
+    office.directory.delete_account(ann).await.unwrap();
+    office.share(office.calendar(room).await, bob, Some(crate::Level::Delegate)).await;
+    office.delete(bob, room, "m.ics").await;
+    office.store(bob, "n", &meeting("n", "bob", &["room"], "")).await;
+    assert_eq!(office.parameter(bob, "n", "room", "PARTSTAT").await, "ACCEPTED");
 }
 
 #[tokio::test]
