@@ -357,6 +357,23 @@ fn range_outlives_its_first_occurrence() {
 }
 
 #[test]
+fn first_occurrence_of_range_is_edited_alone() {
+    let old = crate::test_samples::event(
+        "DTSTART:20270101T090000Z|RRULE:FREQ=DAILY;COUNT=4||\
+         RECURRENCE-ID;RANGE=THISANDFUTURE:20270102T090000Z|DTSTART:20270102T110000Z",
+    );
+    let view = View::of(&old);
+    let id = Time::parse("20270102T090000Z").expect("a time");
+    let occurrence = old.occurrence(&id, &mut Context::default()).expect("simple").expect("found");
+    let mut event = view.occurrence(&occurrence);
+    event.insert("start".into(), "2027-01-02T15:00:00".into());
+    let new = by("ann", |author| view.update_occurrence(&occurrence, event, author)).expect("valid");
+    let starts = crate::test_samples::starts(&new, "20270101/20280101");
+    assert_eq!(starts, "0101T0900 0102T1500 0103T1100 0104T1100");
+    assert_eq!(new.to_string().matches("THISANDFUTURE").count(), 1);
+}
+
+#[test]
 fn occurrences_without_series_are_one_event() {
     let (_, one) = GOOGLE.split_once("END:VEVENT\n").expect("two components");
     assert_eq!(shown(&object(one))["recurrenceId"], "2027-01-12T15:00:00");

@@ -84,7 +84,7 @@ impl View<'_> {
         }
         let mut inherited = overridable(event.clone());
         inherited.insert("start".into(), key.clone().into());
-        self.with_override(&event, &key, patch::between(&inherited, &overridable(new)).into(), author)
+        self.override_alone(occurrence, &key, patch::between(&inherited, &overridable(new)).into(), author)
     }
 
     /// Returns the object without one occurrence, or `None` if it is the whole object.
@@ -94,16 +94,28 @@ impl View<'_> {
         author: Author<'_>,
     ) -> Result<Option<Object>, Error> {
         let Some(key) = self.key(occurrence) else { return Ok(None) };
-        let exclude = |view: &View<'_>| {
-            view.with_override(&view.event(), &key, json!({"excluded": true}), author).map(Some)
-        };
+        self.override_alone(occurrence, &key, json!({"excluded": true}), author).map(Some)
+    }
+
+    /// Sets the override of one occurrence. A `RANGE=THISANDFUTURE` that begins with it moves on to the next one.
+    fn override_alone(
+        &self,
+        occurrence: &Occurrence<'_>,
+        key: &str,
+        patch: Value,
+        author: Author<'_>,
+    ) -> Result<Object, Error> {
+        let write = |view: &View<'_>| view.with_override(&view.event(), key, patch, author);
         let rest = self.object.rest_of_range(occurrence, &mut Context::default());
         let Some(rest) = rest.map_err(|_| Invalid::TooManyOccurrences(MAX_YEARLY_OCCURRENCES))? else {
-            return exclude(self);
+            return write(self);
         };
         let mut calendar = self.object.calendar().clone();
+        for first in calendar.components.iter_mut().filter(|it| **it == *occurrence.component) {
+            first.all_mut("RECURRENCE-ID").for_each(|id| _ = id.remove_parameter("RANGE"));
+        }
         calendar.components.push(rest);
-        exclude(&View::of(&Object::new(calendar)?))
+        write(&View::of(&Object::new(calendar)?))
     }
 
     fn key(&self, occurrence: &Occurrence<'_>) -> Option<String> {
