@@ -60,6 +60,9 @@ pub struct Dispatch {
     pub notices: Vec<Notice>,
     /// Whether colleagues that get no notice should have their copies updated, without being alerted.
     pub refreshes: bool,
+    /// Whether the write has made the meeting private. It is not part of the stored form.
+    #[serde(skip)]
+    pub turns_private: bool,
     /// The calendar that requests and replies take their parts from.
     current: Option<String>,
     /// The calendar that cancellations take their parts from.
@@ -87,6 +90,7 @@ impl Sender<'_> {
             sender: self.address.to_owned(),
             notices: Vec::new(),
             refreshes: false,
+            turns_private: false,
             current: current.and_then(|(meeting, parts)| self.calendar(meeting, parts)),
             cancelled: cancelled.and_then(|(meeting, parts)| self.calendar(meeting, parts)),
         }

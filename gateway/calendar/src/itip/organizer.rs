@@ -70,6 +70,7 @@ pub(super) fn change(old: Option<&Meeting>, new: &mut Meeting, write: &Write<'_>
     }
     let mut dispatch = dispatch(old, Some(new), notices, stamp, write);
     dispatch.refreshes = refreshes;
+    dispatch.turns_private = new.is_private() && old.is_some_and(|old| !old.is_private());
     Some(dispatch)
 }
 

@@ -173,7 +173,7 @@ impl<'a> Courier<'a> {
         let is_private = messages.is_private();
         targets.retain(|id, target| {
             let follows = if target.account.room { is_private } else { target.is_listed };
-            (target.notice.is_some() || (dispatch.refreshes && follows))
+            (target.notice.is_some() || (dispatch.refreshes && follows) || self.task.turns_private)
                 && *id != self.owner.id
                 && !self.progress.accounts.contains(id)
         });

@@ -22,6 +22,9 @@ pub(crate) struct Task {
     pub(super) sends_mail: bool,
     /// By the wall clock.
     pub(super) created: Timestamp,
+    /// Keeps [`Dispatch::turns_private`], since only the end of a record can take a new field.
+    #[serde(default)]
+    pub(super) turns_private: bool,
 }
 
 impl Record for Task {
@@ -39,6 +42,7 @@ pub(super) enum Permit {
 impl Task {
     pub(crate) fn new(dispatch: Dispatch, holder: &Account) -> Self {
         Self {
+            turns_private: dispatch.turns_private,
             dispatch,
             holder: holder.id,
             tenure: Tenure::of(holder),

@@ -348,6 +348,23 @@ async fn booking_becomes_private_with_its_meeting() {
 }
 
 #[tokio::test]
+async fn silent_member_follows_privacy_but_no_answer() {
+    let office = Office::new().await;
+    let Fixture { ann, bob, .. } = office.fixture;
+    let cat = office.account("cat@a.example").await;
+    office.group("team", &["cat"]).await;
+    office.store(ann, "m", &meeting("m", "ann", &["bob", "team"], "")).await;
+    office.mail();
+    let private = office.text(ann, "m").await.replace("END:VEVENT", "CLASS:PRIVATE\r\nEND:VEVENT");
+    office.store(ann, "m", &private).await;
+    let copy = office.text(cat, "m").await;
+    assert!(copy.contains("CLASS:PRIVATE"), "{copy}");
+    assert_eq!(office.mail(), "");
+    office.accept(bob, "m", "bob").await;
+    assert_eq!(office.text(cat, "m").await, copy);
+}
+
+#[tokio::test]
 async fn delegate_frees_room_of_deleted_organizer() {
     let office = Office::new().await;
     let Fixture { ann, bob, .. } = office.fixture;
