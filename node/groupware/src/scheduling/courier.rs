@@ -70,7 +70,7 @@ fn recipients(task: &Task) -> BTreeMap<&str, usize> {
 #[boxed]
 impl<'a> Courier<'a> {
     /// Does the steps that are left, at least one, and goes on until `deadline`.
-    pub(super) async fn deliver(&mut self, actor: &Account, deadline: Instant) -> Result<Attempt> {
+    pub(super) async fn deliver(&mut self, deadline: Instant) -> Result<Attempt> {
         let dispatch = &self.task.dispatch;
         let memory_octets = dispatch.memory_octets();
         let concurrent =
@@ -103,7 +103,7 @@ impl<'a> Courier<'a> {
             if !self.progress.letters.contains(&place) {
                 let recipients: Vec<&str> =
                     notice.recipients.iter().map(String::as_str).filter(|one| mailed.contains(one)).collect();
-                let sent = self.send_mail(place, &recipients, &messages, actor).await;
+                let sent = self.send_mail(place, &recipients, &messages).await;
                 attempt = attempt.max(self.note_letter(place, &recipients, &places, sent));
                 if Instant::now() >= deadline && self.progress.letters.contains(&place) {
                     return Ok(Attempt::OutOfTime);
@@ -272,7 +272,6 @@ impl<'a> Courier<'a> {
         place: usize,
         recipients: &[&str],
         messages: &Messages,
-        actor: &Account,
     ) -> Result<Vec<Delivery>> {
         let dispatch = &self.task.dispatch;
         let parse = |address: &str| address.parse::<Address>().ok();
@@ -287,7 +286,6 @@ impl<'a> Courier<'a> {
             id,
             created: self.task.created,
             owner: self.owner,
-            actor,
             from: &from,
             recipients: &addresses,
             is_update: dispatch.notices[place].is_update,

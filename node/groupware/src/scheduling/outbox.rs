@@ -125,9 +125,8 @@ impl Groupware {
         let otherwise = match task.permit(&self.directory, &owner).await? {
             Permit::Paused if !is_expired => return Ok(Some(SUSPENDED_PAUSE)),
             Permit::Paused | Permit::Ended => Delivery::NotAllowed,
-            Permit::Granted(actor) => {
-                let attempt =
-                    courier.deliver(&actor, deadline).await.unwrap_or_else(|error| courier.failure(&error));
+            Permit::Granted => {
+                let attempt = courier.deliver(deadline).await.unwrap_or_else(|error| courier.failure(&error));
                 woken.append(&mut courier.woken);
                 courier.progress.failures += u32::from(attempt == Attempt::Failed);
                 let failures = courier.progress.failures;

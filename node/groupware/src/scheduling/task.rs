@@ -1,7 +1,6 @@
 //! A task of the outbox, its progress, and whether it may still go out.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use serde::{Deserialize, Serialize};
 use sterna_gateway_calendar::itip::{Delivery, Dispatch};
@@ -33,8 +32,7 @@ impl Record for Task {
 
 /// Whether a task may go out (invariant I13).
 pub(super) enum Permit {
-    /// It may, and this is its holder.
-    Granted(Arc<Account>),
+    Granted,
     Paused,
     Ended,
 }
@@ -62,8 +60,8 @@ impl Task {
         Ok(match self.tenure.standing(&holder, &domain) {
             Standing::Ended => Permit::Ended,
             _ if !owner.enabled || !domain.enabled => Permit::Paused,
-            Standing::Valid => Permit::Granted(holder),
-            Standing::Paused if self.is_shared => Permit::Granted(holder),
+            Standing::Valid => Permit::Granted,
+            Standing::Paused if self.is_shared => Permit::Granted,
             Standing::Paused if holder.id == owner.id => Permit::Paused,
             // The owner's later messages must not wait for a suspended delegate.
             Standing::Paused => Permit::Ended,

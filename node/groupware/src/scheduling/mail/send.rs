@@ -136,16 +136,8 @@ mod tests {
         let created = Timestamp::from_millis(1_700_000_000_123);
         let id = OperationId::random();
         let message = &new_calendar();
-        let letter = Letter {
-            id,
-            created,
-            owner,
-            actor: owner,
-            from: &owner.address,
-            recipients,
-            is_update: false,
-            message,
-        };
+        let letter =
+            Letter { id, created, owner, from: &owner.address, recipients, is_update: false, message };
         let first = queue_id(&letter, recipients);
         assert_eq!((queue_id(&letter, recipients), first.time()), (first, created));
         assert_ne!(queue_id(&letter, &[]), first);
