@@ -228,6 +228,34 @@ pub(crate) fn check_state(expected: Option<&str>, state: &str) -> MethodResult<(
     }
 }
 
+/// The arguments of `/copy` (RFC 8620 §5.4).
+#[derive(Deserialize)]
+#[serde(rename_all = "camelCase")]
+pub(crate) struct CopyArguments {
+    pub(crate) from_account_id: String,
+    pub(crate) if_from_in_state: Option<String>,
+    pub(crate) if_in_state: Option<String>,
+    pub(crate) create: Map<String, Value>,
+    pub(crate) on_success_destroy_original: Option<bool>,
+    pub(crate) destroy_from_if_in_state: Option<String>,
+}
+
+/// Returns the response to `/parse`.
+pub(crate) fn parse_response(
+    account: &str,
+    parsed: Map<String, Value>,
+    not_parsable: Vec<String>,
+    not_found: Vec<String>,
+) -> Value {
+    let unless_empty = |list: Vec<String>| if list.is_empty() { Value::Null } else { list.into() };
+    object_of([
+        ("accountId", account.into()),
+        ("parsed", if parsed.is_empty() { Value::Null } else { parsed.into() }),
+        ("notParsable", unless_empty(not_parsable)),
+        ("notFound", unless_empty(not_found)),
+    ])
+}
+
 /// Results of `/set`.
 #[derive(Debug, Default)]
 pub(crate) struct SetResults {

@@ -11,7 +11,7 @@ use sterna_gateway_calendar::{Kind, MAX_OBJECT_OCTETS, Object, content};
 
 use super::event::CALENDAR_IDS;
 use super::get::{event_octets, keep_properties};
-use crate::objects::{JMAP_OBJECTS_IN_GET, distinct_properties, object_of};
+use crate::objects::{JMAP_OBJECTS_IN_GET, distinct_properties, parse_response};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids::account;
@@ -79,11 +79,5 @@ pub(crate) async fn parse(request: &Request<'_>, given: Value) -> MethodResult {
             events => drop(parsed.insert(text, events.into())),
         }
     }
-    let unless_empty = |list: Vec<String>| if list.is_empty() { Value::Null } else { list.into() };
-    Ok(object_of([
-        ("accountId", account(request.id()).into()),
-        ("parsed", if parsed.is_empty() { Value::Null } else { parsed.into() }),
-        ("notParsable", unless_empty(not_parsable)),
-        ("notFound", unless_empty(not_found)),
-    ]))
+    Ok(parse_response(&account(request.id()), parsed, not_parsable, not_found))
 }

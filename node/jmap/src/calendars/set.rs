@@ -5,7 +5,6 @@ use serde::Deserialize;
 use serde_json::Value;
 use sterna_gateway_calendar::json::{self, Author, EDIT_MEMORY_OCTETS, Json, View};
 use sterna_gateway_calendar::{Context, Invalid, Object, content};
-use sterna_gateway_contacts::uuid_of;
 use sterna_node_groupware::{
     CollectionKey, Components, Conditions, Delete, Error, Put, Query, Select, Sending, Transfer,
 };
@@ -18,7 +17,7 @@ use super::identity::addresses;
 use crate::collections::changes::states;
 use crate::collections::copy::Copier;
 use crate::collections::ids;
-use crate::collections::items::{self, Found, PATCH_ATTEMPTS};
+use crate::collections::items::{self, Found, PATCH_ATTEMPTS, random_uuid};
 use crate::objects::{SetArguments, SetResults};
 use crate::protocol::error::{MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
@@ -101,10 +100,6 @@ impl From<json::Error> for SetError {
             json::Error::Object(_) => Self::invalid::<&str>([], why),
         }
     }
-}
-
-fn random_uuid() -> String {
-    uuid_of(&rand::random::<[u8; 16]>())
 }
 
 fn private() -> SetError {

@@ -1,30 +1,18 @@
 //! Answers the `/copy` of a type of objects (RFC 8620 §5.4).
 
 use futures::future::BoxFuture;
-use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_node_groupware::Query;
 
 use super::changes::states;
 use super::items::{self, Found};
 use crate::accounts;
-use crate::objects::{JMAP_OBJECTS_IN_SET, SetResults, check_state};
+use crate::objects::{CopyArguments, JMAP_OBJECTS_IN_SET, SetResults, check_state};
 use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids::account;
 use crate::protocol::rights::Right;
 use crate::request::{Request, Responses, arguments};
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Arguments {
-    from_account_id: String,
-    if_from_in_state: Option<String>,
-    if_in_state: Option<String>,
-    create: Map<String, Value>,
-    on_success_destroy_original: Option<bool>,
-    destroy_from_if_in_state: Option<String>,
-}
 
 /// Creates a copy in the request's account, with the properties that the client has given besides `id`.
 type Create =
@@ -41,7 +29,7 @@ pub(crate) struct Copier {
 
 impl Copier {
     pub(crate) async fn copy(&self, request: &mut Request<'_>, given: Value) -> MethodResult<Responses> {
-        let given: Arguments = arguments(given)?;
+        let given: CopyArguments = arguments(given)?;
         let kind = self.right.collections().expect("a right on collections");
         if given.create.len() > JMAP_OBJECTS_IN_SET {
             return Err(MethodError::new(ErrorType::RequestTooLarge));

@@ -1,6 +1,7 @@
 //! Finds the object and the collection that an operation of `/set` names.
 
 use serde_json::Value;
+use sterna_gateway_contacts::uuid_of;
 use sterna_node_groupware::{CollectionKey, CollectionKind, Item, Items, Query, Scope, Select};
 
 use super::ids;
@@ -12,6 +13,11 @@ use crate::request::Request;
 
 /// How often a patch is applied, if others change its object meanwhile.
 pub(crate) const PATCH_ATTEMPTS: usize = 8;
+
+/// Returns a UID or a name for a new object.
+pub(crate) fn random_uuid() -> String {
+    uuid_of(&rand::random::<[u8; 16]>())
+}
 
 /// Starts a query of all objects that the user may read in the request's account.
 pub(crate) async fn select(request: &Request<'_>, kind: CollectionKind, query: Query) -> MethodResult<Items> {

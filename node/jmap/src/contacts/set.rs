@@ -1,7 +1,7 @@
 //! `ContactCard/set` and `ContactCard/copy` (RFC 9610 §3.5, §3.6).
 
 use serde_json::{Map, Value};
-use sterna_gateway_contacts::{Card, json, uuid_of};
+use sterna_gateway_contacts::{Card, json};
 use sterna_node_groupware::{
     CollectionKey, Conditions, Delete, Error, Item, OBJECT_OCTETS, Put, Query, Select, Sending, Transfer,
 };
@@ -13,7 +13,7 @@ use super::media;
 use crate::collections::changes::states;
 use crate::collections::copy::Copier;
 use crate::collections::ids;
-use crate::collections::items::{self, Found, PATCH_ATTEMPTS};
+use crate::collections::items::{self, Found, PATCH_ATTEMPTS, random_uuid};
 use crate::objects::{SetArguments, SetResults};
 use crate::protocol::dates;
 use crate::protocol::error::{MethodResult, SetError};
@@ -70,10 +70,6 @@ impl From<json::Error> for SetError {
             json::Error::Unconvertible => Self::invalid::<&str>([], error.to_string()),
         }
     }
-}
-
-fn random_uuid() -> String {
-    uuid_of(&rand::random::<[u8; 16]>())
 }
 
 /// Reads a stored card, and charges the memory for working with it.

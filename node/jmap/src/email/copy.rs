@@ -2,8 +2,7 @@
 
 use std::sync::Arc;
 
-use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use sterna_storage_directory::Account;
 use sterna_storage_mail::mailstore::{MessageMetadata, NewMessage};
 use sterna_storage_types::Flags;
@@ -11,24 +10,13 @@ use sterna_storage_types::Flags;
 use super::new_email;
 use super::set;
 use crate::accounts;
-use crate::objects::{JMAP_OBJECTS_IN_SET, SetResults, check_state};
+use crate::objects::{CopyArguments, JMAP_OBJECTS_IN_SET, SetResults, check_state};
 use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids::{self, EmailId};
 use crate::protocol::rights::Right;
 use crate::request::{Request, Responses, arguments};
 use crate::store::folders::Folders;
-
-#[derive(Deserialize)]
-#[serde(rename_all = "camelCase")]
-struct Arguments {
-    from_account_id: String,
-    if_from_in_state: Option<String>,
-    if_in_state: Option<String>,
-    create: Map<String, Value>,
-    on_success_destroy_original: Option<bool>,
-    destroy_from_if_in_state: Option<String>,
-}
 
 /// An Email of the source account.
 struct Original {
@@ -38,7 +26,7 @@ struct Original {
 }
 
 pub(crate) async fn copy(request: &mut Request<'_>, given: Value) -> MethodResult<Responses> {
-    let given: Arguments = arguments(given)?;
+    let given: CopyArguments = arguments(given)?;
     if given.create.len() > JMAP_OBJECTS_IN_SET {
         return Err(MethodError::new(ErrorType::RequestTooLarge));
     }

@@ -9,7 +9,7 @@ use sterna_gateway_message::Summary;
 use super::properties::{EmailProperties, MessageView, PropertyArguments};
 use crate::mime::message_octets::MessageOctets;
 use crate::mime::raw_message::is_message;
-use crate::objects::{JMAP_OBJECTS_IN_GET, object_of};
+use crate::objects::{JMAP_OBJECTS_IN_GET, parse_response};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids;
@@ -73,11 +73,5 @@ pub(crate) async fn parse(request: &mut Request<'_>, given: Value) -> MethodResu
         view.write(&properties, &mut out).await?;
         parsed.insert(text, Value::Object(out));
     }
-    let unless_empty = |list: Vec<String>| if list.is_empty() { Value::Null } else { list.into() };
-    Ok(object_of([
-        ("accountId", ids::account(request.id()).into()),
-        ("parsed", if parsed.is_empty() { Value::Null } else { parsed.into() }),
-        ("notParsable", unless_empty(not_parsable)),
-        ("notFound", unless_empty(not_found)),
-    ]))
+    Ok(parse_response(&ids::account(request.id()), parsed, not_parsable, not_found))
 }
