@@ -11,7 +11,7 @@ use super::part::{self, SCHEDULE_STATUS, STAMP, answer_of, answer_stamp, attende
 use super::privacy::personal;
 use super::reply::refresh;
 use crate::content::{Component, Property};
-use crate::object::MAX_ATTENDEES;
+use crate::object::{MAX_ATTENDEES, is_restriction};
 
 /// One of two versions of a user's copy.
 #[derive(Debug, Clone, Copy)]
@@ -215,7 +215,7 @@ fn take_personal(kept: &mut Meeting, other: &Meeting, is_later: bool, growth: &m
 /// Makes private what is private in the other version. An occurrence without a part of its own makes all private.
 fn take_privacy(kept: &mut Meeting, other: &Meeting) {
     let class = |part: &Component| {
-        part.value("CLASS").filter(|class| !class.eq_ignore_ascii_case("PUBLIC")).map(part::shortened)
+        part.all("CLASS").find(|class| is_restriction(class)).map(|class| part::shortened(&class.value))
     };
     let classes: BTreeMap<Id, String> =
         other.parts.iter().filter_map(|(id, part)| Some((*id, class(part)?))).collect();

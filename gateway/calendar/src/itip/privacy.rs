@@ -4,6 +4,7 @@ use super::address::address_of;
 use super::meeting::is_part;
 use super::part::{self, STAMP};
 use crate::content::{Component, Property};
+use crate::object::is_restriction;
 
 /// Beginnings of the names of personal properties. Alarms are personal too.
 const PERSONAL: &[&str] = &[
@@ -57,7 +58,7 @@ pub fn made_private(copy: &Component) -> Option<Component> {
 /// Returns what an attendee has added to a part, or has chosen in it.
 pub(super) fn personal(part: &Component) -> Component {
     let is_chosen = |property: &&Property| {
-        let is_private = property.is("CLASS") && !property.value.eq_ignore_ascii_case("PUBLIC");
+        let is_private = property.is("CLASS") && is_restriction(property);
         let is_own = is_personal(property) && !property.name.starts_with("X-STERNA-");
         is_private || is_own || PROPOSED.contains(&property.name.as_str())
     };

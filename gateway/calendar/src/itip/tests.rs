@@ -507,3 +507,11 @@ fn privacy_of_apple_reaches_guests_and_survives_merge() {
     let combined = combine(forks, &Addresses::new([address("ann")]), NOW_MS).unwrap();
     assert!(["T100000", "CLASS:PRIVATE"].iter().all(|line| text(&combined.object).contains(line)));
 }
+
+#[test]
+fn empty_class_keeps_no_copy_public() {
+    let mut world = World::with(&[&format!("{BOB}CLASS:\n")]);
+    let private = edited(&world.copies["ann"], "CLASS:\n", "CLASS:PRIVATE\n");
+    world.put("ann", Some(private)).unwrap();
+    assert!(world.text("bob").contains("CLASS:PRIVATE"), "{}", world.text("bob"));
+}
