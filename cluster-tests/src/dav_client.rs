@@ -10,7 +10,7 @@ use base64::engine::general_purpose::STANDARD;
 use crate::server::{PASSWORD, Service, TestServer, address};
 use crate::xml_tree::Node;
 
-/// Longer than the server's time limit for a request.
+/// Time that a request may take.
 const TIMEOUT: Duration = Duration::from_secs(400);
 
 /// Declares the prefixes of requests: `d` WebDAV, `c` CalDAV, `r` CardDAV, `s` and `a` Apple's extensions.

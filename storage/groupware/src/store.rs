@@ -65,7 +65,7 @@ impl GroupwareStore {
         reseal(self.mail.database(), &self.cluster_key, &TABLES).await
     }
 
-    /// Deletes the keys of an account after [`MailStore::delete_account`], whose task clears all else.
+    /// Deletes the keys of an account after [`MailStore::delete_account`]. That task clears all else.
     pub async fn delete_keys(&self, account: AccountId) -> Result<()> {
         let delete = async |tx: &mut Transaction| {
             GROUPWARE_KEYS.at(account).clear(tx);

@@ -265,7 +265,7 @@ impl HomeEdit<'_> {
         Ok(())
     }
 
-    /// Stores a collection whose objects the last change has changed.
+    /// Stores a collection after a change of its objects.
     fn note_objects(&mut self, id: CollectionId, mut record: CollectionRecord) {
         record.sequence = self.record.sequence;
         record.modified = record.modified.max(self.time);

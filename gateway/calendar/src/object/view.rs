@@ -4,7 +4,7 @@ use super::invalid::Invalid;
 use super::read::{Object, new_calendar};
 use crate::content::{Component, Property};
 
-/// The properties that say when, but not what, where or with whom.
+/// The properties that give the time, but no subject, place or attendee.
 const VISIBLE: [&str; 15] = [
     "UID",
     "DTSTAMP",

@@ -194,7 +194,7 @@ impl Account {
         self.enabled && !self.shared
     }
 
-    /// Returns whether the company's address book has the account. A disabled person counts as one who has left.
+    /// Returns whether the company's address book has the account. A disabled user counts as a leaver.
     pub fn is_listed(&self) -> bool {
         !self.hidden && !self.has_left && (self.enabled || self.shared)
     }
