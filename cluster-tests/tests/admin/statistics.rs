@@ -206,8 +206,10 @@ fn long_queue_hides_no_age_of_other_domains() {
     server.stop();
     server.run();
     let token = ApiCaller::token(&server);
-    wait_for("the age of the last message", || (queue_age(&token, "domain=small.test") > 0).then_some(()));
-    assert!(queue_age(&token, "domain=large.test") > 0);
+    // The store clock has lost the seconds since its last sync, so the first sample may find no age yet.
+    for domain in ["domain=small.test", "domain=large.test"] {
+        wait_within(SAMPLE_TIMEOUT, domain, || (queue_age(&token, domain) > 0).then_some(()));
+    }
 }
 
 #[test]
