@@ -25,7 +25,9 @@ pub struct PublicSection {
     pub submissions_port: u16,
     /// Host name of another server for calendars and contacts (CalDAV and CardDAV at port 443), if there is one.
     pub calendar_host: Option<DomainName>,
-    /// URL of the webmail that users are led to, if there is one.
+    /// Whether the node serves its own webmail at `/mail/`, on the HTTPS port and on the private HTTP port.
+    pub webmail: bool,
+    /// URL of another webmail that users are led to, if there is one.
     pub webmail_url: Option<String>,
     /// Whether the HTTPS port also serves the console and the admin API. On that port, only accounts can log
     /// in; the admin token is refused.
@@ -34,7 +36,7 @@ pub struct PublicSection {
     pub jmap: bool,
     /// Whether calendars and contacts are on, and the HTTPS port serves CalDAV and CardDAV.
     pub dav: bool,
-    /// Port of HTTPS, as calendar programs see it.
+    /// Port of HTTPS, as calendar programs and links to the webmail have it.
     pub dav_port: u16,
     /// URL of the JMAP session that IMAP announces. If `None`, it follows from `host_name`.
     pub jmap_url: Option<String>,
@@ -53,6 +55,7 @@ impl Default for PublicSection {
             imaps_port: 993,
             submissions_port: 465,
             calendar_host: None,
+            webmail: false,
             webmail_url: None,
             console: false,
             jmap: false,
@@ -74,6 +77,20 @@ impl PublicSection {
     /// Returns whether the HTTPS port serves CalDAV and CardDAV.
     pub fn serves_dav(&self) -> bool {
         !self.https.is_empty() && self.dav
+    }
+
+    /// Returns whether the HTTPS port serves the webmail.
+    pub fn serves_webmail(&self) -> bool {
+        !self.https.is_empty() && self.webmail
+    }
+
+    /// Returns the URL of the webmail that users are led to: `webmail_url`, or else the own one on the HTTPS
+    /// port. `public_names` must not be empty.
+    pub fn webmail_link(&self, public_names: &[DomainName]) -> Option<String> {
+        let host = self.mail_servers(public_names).host_name;
+        let port = if self.dav_port == 443 { String::new() } else { format!(":{}", self.dav_port) };
+        let own = || self.serves_webmail().then(|| format!("https://{host}{port}/mail/"));
+        self.webmail_url.clone().or_else(own)
     }
 
     /// Returns whether users keep their calendars and contacts here. If not, mail and JMAP leave those of an account
@@ -122,6 +139,23 @@ impl PublicSection {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn webmail_url_wins_over_own_webmail() {
+        let https = "https = [\"[::]:443\"]\n";
+        let other = "webmail_url = \"https://other.example\"\n";
+        for (text, url) in [
+            (https.to_owned(), None),
+            ("webmail = true".to_owned(), None),
+            (format!("{https}webmail = true"), Some("https://mx.example/mail/")),
+            (format!("{https}webmail = true\ndav_port = 8443"), Some("https://mx.example:8443/mail/")),
+            (format!("{https}{other}webmail = true"), Some("https://other.example")),
+        ] {
+            let public: PublicSection = toml::from_str(&text).expect("valid");
+            let link = public.webmail_link(&["mx.example".parse().expect("a name")]);
+            assert_eq!(link.as_deref(), url, "{text}");
+        }
+    }
 
     #[test]
     fn calendar_host_wins_over_own_calendars() {
