@@ -109,6 +109,9 @@ fn occurrences_are_listed_moved_and_destroyed() {
     let work = create(&ann, "Calendar", json!({"name": "Work", "color": "#00ff00"})).expect("a calendar");
     assert_eq!(update(&ann, EVENT, &id, json!({"calendarIds": {&work: true}, "title": "Weekly"})), Ok(()));
     assert_eq!(found(&ann, json!({"inCalendar": work, "title": "weekly"})), json!([id]));
+    for other in [default_calendar(&ann).as_str(), "Cffffff", "none"] {
+        assert_eq!(found(&ann, json!({"inCalendar": other})), json!([]), "{other}");
+    }
     assert_eq!(destroy(&ann, "Calendar", &work), refused("calendarHasEvent"));
 
     let filter = json!({"after": "2037-01-01T00:00:00", "before": "2047-01-01T00:00:00"});
@@ -246,4 +249,6 @@ fn invitation_is_parsed_with_its_method() {
     let parsed = &response["parsed"][&good][0];
     assert_eq!([&parsed["method"], &parsed["title"], &parsed["timeZone"]], ["request", "Visit", "Etc/UTC"]);
     assert_eq!([&response["notParsable"], &response["notFound"]], [&json!([bad]), &json!(["none"])]);
+    let large = ann.upload(invitation.repeat(30_000).as_bytes()).expect("a blob");
+    assert_eq!(call(&ann, "CalendarEvent/parse", json!({"blobIds": [large]}))["notParsable"], json!([large]));
 }

@@ -18,6 +18,9 @@ use crate::protocol::ids::account;
 use crate::protocol::request_budget::Output;
 use crate::request::{Request, arguments};
 
+/// The most that a transfer encoding makes of one octet: three characters, and their share of the line breaks.
+const MOST_ENCODED_OCTETS: u64 = 4;
+
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
 struct Arguments {
@@ -74,6 +77,10 @@ pub(crate) async fn parse(request: &Request<'_>, given: Value) -> MethodResult {
             not_found.push(text);
             continue;
         };
+        if blob.octets().unwrap_or(blob.stored_octets() / MOST_ENCODED_OCTETS) > MAX_OBJECT_OCTETS as u64 {
+            not_parsable.push(text);
+            continue;
+        }
         match events(&blobs.load(blob).await?, properties.as_deref(), &output).await? {
             events if events.is_empty() => not_parsable.push(text),
             events => drop(parsed.insert(text, events.into())),

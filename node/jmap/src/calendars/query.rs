@@ -1,5 +1,5 @@
-//! `CalendarEvent/query` and `CalendarEvent/queryChanges`. A time or a UID that all results must have selects them
-//! through an index.
+//! `CalendarEvent/query` and `CalendarEvent/queryChanges`. A calendar, a time or a UID that all results must have
+//! selects them through an index.
 
 use std::cell::RefCell;
 use std::cmp::Ordering;
@@ -242,7 +242,9 @@ pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
     let needs_range = matches!(select, Select::Uid(_)) && search.range != Range::ALL;
     let state = states(request, KIND).await?.objects;
     let zone = Some(search.context.floating.clone());
-    let mut items = items::select(request, KIND, Query { zone, ..Query::with_content(select) }).await?;
+    let scope = items::scope(request, KIND, &given.filter, "inCalendar").await?;
+    let query = Query { zone, ..Query::with_content(select) };
+    let mut items = request.groupware().select(request.user.id, scope, query).await?;
     let mut held = request.budget.hold(0).await?;
     let mut rows = Vec::new();
     while let Some(item) = items.next().await? {

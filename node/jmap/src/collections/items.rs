@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use sterna_gateway_contacts::uuid_of;
-use sterna_node_groupware::{CollectionKey, CollectionKind, Item, Items, Query, Scope, Select};
+use sterna_node_groupware::{Action, CollectionKey, CollectionKind, Item, Items, Query, Scope, Select};
 
 use super::ids;
 use crate::protocol::error::{MethodError, MethodResult, SetError};
@@ -22,6 +22,26 @@ pub(crate) fn random_uuid() -> String {
 /// Starts a query of all objects that the user may read in the request's account.
 pub(crate) async fn select(request: &Request<'_>, kind: CollectionKind, query: Query) -> MethodResult<Items> {
     Ok(request.groupware().select(request.user.id, Scope::Account(request.id(), kind), query).await?)
+}
+
+/// Returns the collection that a filter requires with the condition `name`, or else the whole account.
+pub(crate) async fn scope(
+    request: &Request<'_>,
+    kind: CollectionKind,
+    filter: &Value,
+    name: &str,
+) -> MethodResult<Scope> {
+    let all = Scope::Account(request.id(), kind);
+    let Some(key) = required(filter, name).and_then(|id| ids::parse_collection(request, id)) else {
+        return Ok(all);
+    };
+    match request.groupware().collection(request.user.id, key).await {
+        Ok(collection) if collection.kind == kind && collection.access.may(Action::Read) => {
+            Ok(Scope::Collection(key))
+        }
+        Err(error) if !error.is_not_found() => Err(error.into()),
+        _ => Ok(all),
+    }
 }
 
 /// Returns the value of a condition that all results meet, so that the store need not read other objects.
