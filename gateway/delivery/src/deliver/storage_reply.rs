@@ -7,6 +7,8 @@ use sterna_storage_types::Error;
 pub const TRY_AGAIN: Reply = Reply::new(451, E(4, 3, 0), "Temporary failure, try again");
 /// Disk full or server overloaded; nothing was stored.
 pub const NO_ROOM: Reply = Reply::new(452, E(4, 3, 1), "Not enough storage now, try again");
+/// The sender's submissions are no longer in the state that it has named; nothing was stored.
+pub const SUBMISSIONS_CHANGED: Reply = Reply::new(451, E(4, 3, 0), "The submissions have changed");
 /// The recipient is over quota.
 pub const MAILBOX_FULL: Reply = Reply::new(452, E(4, 2, 2), "Mailbox full");
 /// The recipient does not exist.

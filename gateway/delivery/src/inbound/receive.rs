@@ -474,12 +474,14 @@ impl Stages<'_> {
         let from = message.envelope.logged_sender();
         let to = message.envelope.logged_recipients();
         let is_scheduled = message.envelope.is_scheduled();
+        let has_submission = message.submission.is_some();
         match acceptor.accept(message).await {
             Ok(()) => {
                 tracing::info!(%id, from, to, octets, recipients, peer = %peer.address, "accepted");
                 Ok(id)
             }
             Err(error @ Error::Denied(_)) if is_scheduled => Err(storage_reply::reply_for_scheduled(&error)),
+            Err(Error::Changed(_)) if has_submission => Err(storage_reply::SUBMISSIONS_CHANGED),
             Err(Error::OverQuota(_))
                 if let Some(Submitter { account, recipients_per_day, .. }) = submitter =>
             {

@@ -1,16 +1,20 @@
 //! `EmailSubmission/set` (RFC 8621 §7.5). Messages are sent with the same rights and limits as in SMTP submission on
 //! port 587. A message with HOLDFOR or HOLDUNTIL can be cancelled until the queue releases it.
+//!
+//! `ifInState` is checked again in the transaction that queues the message. So a client that has got no response can
+//! repeat its call, and at most one of the two sends the message.
 
 use std::collections::HashMap;
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
+use sterna_gateway_delivery::deliver::storage_reply::SUBMISSIONS_CHANGED;
 use sterna_gateway_delivery::inbound::sender_check::BAD_FROM;
 use sterna_gateway_delivery::inbound::submission::{OutgoingMessage, SendError};
 use sterna_gateway_message::{ImapEnvelope, header};
 use sterna_gateway_smtp::codec::Reply;
 use sterna_node_mailbox::line_ends;
-use sterna_storage_mail::submissions::{NewSubmission, UndoStatus};
+use sterna_storage_mail::submissions::{LogPosition, NewSubmission, UndoStatus};
 use sterna_storage_types::{QueueId, SystemFlag, Timestamp};
 
 use super::identity;
@@ -50,7 +54,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     if update.len() + destroy.len() > JMAP_OBJECTS_IN_SET {
         return Err(MethodError::new(ErrorType::RequestTooLarge));
     }
-    let (results, emails) = Box::pin(apply(request, given.set)).await;
+    let (results, emails) = Box::pin(apply(request, given.set)).await?;
     // Messages may have left by now, so the client must get the results even without the new state.
     let new = submission_get::state(request.store(), request.id()).await.unwrap_or_else(|_| old.clone());
     let email = |key: &str| emails.get(request.resolve(key)?).cloned();
@@ -69,16 +73,24 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
 }
 
 /// Creates, updates and destroys submissions. Returns the results, and the Email of each submission for which that has
-/// succeeded.
-async fn apply(request: &mut Request<'_>, set: SetArguments) -> (SetResults, HashMap<String, String>) {
+/// succeeded. Fails, without a change, if another request has ended the expected state first.
+async fn apply(
+    request: &mut Request<'_>,
+    set: SetArguments,
+) -> MethodResult<(SetResults, HashMap<String, String>)> {
+    let mut if_position = set.if_in_state.as_deref().and_then(submission_get::parse_state);
     let mut results = SetResults::default();
     let mut emails = HashMap::new();
     for (key, object) in set.create.unwrap_or_default() {
-        match Box::pin(create(request, object)).await {
+        match Box::pin(create(request, object, if_position)).await {
             Ok(Sent { id, email, created }) => {
+                if_position = None;
                 request.created.insert(key.clone(), id_text(id));
                 emails.insert(id_text(id), email);
                 results.created.insert(key, created);
+            }
+            Err(error) if error == state_mismatch() => {
+                return Err(MethodError::new(ErrorType::StateMismatch));
             }
             Err(error) => drop(results.not_created.insert(key, error.into_value())),
         }
@@ -97,7 +109,11 @@ async fn apply(request: &mut Request<'_>, set: SetArguments) -> (SetResults, Has
             results.destroy(id, destroyed.map(drop));
         }
     }
-    (results, emails)
+    Ok((results, emails))
+}
+
+fn state_mismatch() -> SetError {
+    SetError::new(ErrorType::StateMismatch, "the submissions have changed")
 }
 
 /// Cancels a submission, which is the only possible change. Returns the id of its Email.
@@ -178,7 +194,11 @@ impl Wanted {
     }
 }
 
-async fn create(request: &Request<'_>, object: Value) -> Result<Sent, SetError> {
+async fn create(
+    request: &Request<'_>,
+    object: Value,
+    if_position: Option<LogPosition>,
+) -> Result<Sent, SetError> {
     let Wanted { identity_id, identity_address, email_id, email, envelope } =
         Wanted::read(request, object).await?;
     let context = request.context;
@@ -218,6 +238,7 @@ async fn create(request: &Request<'_>, object: Value) -> Result<Sent, SetError> 
         envelope: stored.into(),
         send_at: Timestamp::now(),
         undo: UndoStatus::Final,
+        if_position,
     };
     let outgoing = OutgoingMessage { sender, parameters, recipients, message, memory, submission };
     let sent = context.services.submission.send(
@@ -262,6 +283,7 @@ fn refusal(error: SendError, recipients: &[EnvelopeAddress], is_generated: bool)
     let text = |reply: &Reply| format!("{} {}", reply.code(), reply.text());
     let is_sender = matches!(error, SendError::Sender(_));
     match error {
+        SendError::Message(reply) if reply == SUBMISSIONS_CHANGED => state_mismatch(),
         SendError::Author(reply) => SetError::new(ErrorType::ForbiddenFrom, text(&reply)),
         SendError::Recipients(refused) => match refused.iter().find(|(_, reply)| reply.code() < 500) {
             Some((_, reply)) => SetError::new(ErrorType::ServerUnavailable, text(reply)),

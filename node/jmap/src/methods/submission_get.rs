@@ -56,7 +56,7 @@ fn state_text(position: LogPosition) -> String {
     }
 }
 
-fn parse_state(text: &str) -> Option<LogPosition> {
+pub(super) fn parse_state(text: &str) -> Option<LogPosition> {
     let (sequence, tag) = text.split_once('-').unwrap_or((text, "0"));
     Some(LogPosition { sequence: sequence.parse().ok()?, tag: u32::from_str_radix(tag, 16).ok()? })
 }

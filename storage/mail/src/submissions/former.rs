@@ -37,7 +37,7 @@ impl FormerSubmission {
         }
         let SubmissionRecord { identity, email, thread, send_at, undo, .. } = self.record.clone();
         let SubmissionDetails { envelope, statuses } = self.details.clone();
-        let new = NewSubmission { identity, email, thread, envelope, send_at, undo };
+        let new = NewSubmission { identity, email, thread, envelope, send_at, undo, if_position: None };
         write::add(tx, self.account, self.id, &new, statuses).await
     }
 

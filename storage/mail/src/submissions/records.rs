@@ -123,6 +123,8 @@ pub struct NewSubmission {
     pub send_at: Timestamp,
     /// Whether the sender can cancel it.
     pub undo: UndoStatus,
+    /// The position at which the account's log must still end when the submission is added, if any.
+    pub if_position: Option<LogPosition>,
 }
 
 /// The status of each recipient, in the order of the envelope.

@@ -20,6 +20,7 @@ async fn submit(db: &Database, number: u64, undo: UndoStatus, envelope: Vec<u8>)
         envelope: envelope.into(),
         send_at,
         undo,
+        if_position: None,
     };
     let status = DeliveryStatus { outcome: DeliveryOutcome::Queued, reply: text() };
     db.run(async |tx| add(tx, ANN, id, &new, vec![status.clone()]).await).await.expect("added");
@@ -56,6 +57,28 @@ async fn log_refuses_positions_it_never_had() {
     assert_eq!(kinds(created).await, Some(vec![ChangeKind::Destroyed]));
     assert_eq!(kinds(LogPosition { tag: !created.tag, ..created }).await, None);
     assert_eq!(kinds(LogPosition { sequence: 3, ..created }).await, None);
+}
+
+#[tokio::test]
+async fn one_of_two_submissions_at_same_position_commits() {
+    let db = Database::new(MemoryEngine::new());
+    let send_at = Timestamp::from_secs(0);
+    let new = NewSubmission {
+        identity: String::new(),
+        email: String::new(),
+        thread: String::new(),
+        envelope: Vec::new().into(),
+        send_at,
+        undo: UndoStatus::Final,
+        if_position: Some(LogPosition::default()),
+    };
+    let (mut first, mut second) = (db.begin(), db.begin());
+    add(&mut first, ANN, QueueId::new(send_at), &new, Vec::new()).await.expect("added");
+    add(&mut second, ANN, QueueId::new(send_at), &new, Vec::new()).await.expect("added");
+    first.commit().await.expect("commits");
+    assert!(matches!(second.commit().await, Err(Error::Conflict)));
+    let repeated = add(&mut db.begin(), ANN, QueueId::new(send_at), &new, Vec::new()).await;
+    assert!(matches!(repeated, Err(Error::Changed(_))), "{repeated:?}");
 }
 
 #[tokio::test]

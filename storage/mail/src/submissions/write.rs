@@ -2,7 +2,7 @@
 
 use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, QueueId, Result, boxed};
+use sterna_storage_types::{AccountId, Error, QueueId, Result, boxed};
 
 use super::records::{
     ChangeKind, DELIVERY_STATUSES, DeliveryOutcome, DeliveryStatus, ENVELOPES, LogPosition, NewSubmission,
@@ -22,7 +22,7 @@ pub const STATUS_TEXTS_OCTETS: usize = 256 << 10;
 /// Octets that are counted for the status of one recipient, with the longest reply that the queue keeps.
 const STATUS_OCTETS: usize = 1024;
 
-/// Adds a submission.
+/// Adds a submission. Fails with `Changed` if the log does not end at [`NewSubmission::if_position`].
 #[boxed]
 pub async fn add(
     tx: &mut Transaction,
@@ -31,9 +31,12 @@ pub async fn add(
     new: &NewSubmission,
     statuses: Vec<DeliveryStatus>,
 ) -> Result<()> {
-    let NewSubmission { identity, email, thread, envelope, send_at, undo } = new.clone();
+    let NewSubmission { identity, email, thread, envelope, send_at, undo, if_position } = new.clone();
     let octets = (envelope.len() + STATUS_TEXTS_OCTETS.min(statuses.len() * STATUS_OCTETS)) as u64;
     let mut totals = read_totals(tx, account).await?;
+    if if_position.is_some_and(|position| position != totals.end) {
+        return Err(Error::Changed("the list of submissions".into()));
+    }
     totals.count += 1;
     totals.octets += octets;
     for (old, record) in evicted(tx, account, &totals).await? {
