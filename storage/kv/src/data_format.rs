@@ -103,8 +103,10 @@ impl DataFormat {
     pub const LARGE_STORES: Self = Self(14);
     /// Accounts can have calendars and address books, which must be deleted with them.
     pub const GROUPWARE: Self = Self(15);
+    /// Domains can have a display name, and a logo, which must be deleted with them.
+    pub const BRANDS: Self = Self(16);
     /// Highest format that this release reads.
-    pub const CURRENT: Self = Self::GROUPWARE;
+    pub const CURRENT: Self = Self::BRANDS;
 
     /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
     pub fn octet(self) -> u8 {

@@ -341,6 +341,12 @@ pub struct DomainChanges {
     /// Let only administrators reset passwords, which is the default
     #[arg(long)]
     pub no_password_reset: bool,
+    /// The name that users see in the webmail and in My account, such as that of the company
+    #[arg(long, value_name = "NAME", conflicts_with = "no_display_name")]
+    pub display_name: Option<String>,
+    /// Show the domain's own name there
+    #[arg(long)]
+    pub no_display_name: bool,
 }
 
 impl DomainChanges {
@@ -375,6 +381,7 @@ impl DomainChanges {
             any_recipient: switch(self.any_recipient, self.listed_recipients),
             login_networks: items_or_empty(self.login_networks.clone(), self.no_login_networks),
             password_reset: switch(self.password_reset, self.no_password_reset),
+            display_name: value_or_none(self.display_name.clone(), self.no_display_name),
         }
     }
 }

@@ -17,9 +17,9 @@ use crate::records::{CacheKey, NameRecord, SettingsRecord};
 use crate::referrers;
 use crate::store::{Directory, settings_in};
 use crate::tables::{
-    ACTIVE_DOMAIN_SCRIPTS, ADDRESSES, ALIAS_DOMAIN_NAMES, DELETED_DOMAINS, DOMAIN_ACCOUNTS, DOMAIN_NAMES,
-    DOMAINS, GROUP_MEMBERSHIPS, GROUPS, KEY_USERS, MEMBER_TOKENS, PERSONAL_ALIAS_OWNERS, SCIM_ENDPOINTS,
-    SETTINGS, domain_in_shard, scripts_of,
+    ACTIVE_DOMAIN_SCRIPTS, ADDRESSES, ALIAS_DOMAIN_NAMES, DELETED_DOMAINS, DOMAIN_ACCOUNTS, DOMAIN_LOGOS,
+    DOMAIN_NAMES, DOMAINS, GROUP_MEMBERSHIPS, GROUPS, KEY_USERS, MEMBER_TOKENS, PERSONAL_ALIAS_OWNERS,
+    SCIM_ENDPOINTS, SETTINGS, domain_in_shard, scripts_of,
 };
 
 /// Maximum DKIM keys of a domain: current and previous ones for two algorithms, and spare ones for a
@@ -188,6 +188,7 @@ impl Directory {
             for stage in [ScriptStage::Before, ScriptStage::After] {
                 ACTIVE_DOMAIN_SCRIPTS.at(id, stage).clear(tx);
             }
+            DOMAIN_LOGOS.at(id).clear(tx);
             DOMAIN_NAMES.at(name).clear(tx);
             referrers::write(tx, DOMAINS.key(id), None).await?;
             domain_in_shard(id).clear(tx);

@@ -1,4 +1,4 @@
-//! Domains, with their DKIM keys, subdomains and relay recipients.
+//! Domains, with their DKIM keys, logos, subdomains and relay recipients.
 
 pub(crate) mod dkim_keys;
 pub(crate) mod dkim_states;
@@ -6,5 +6,6 @@ pub(crate) mod dkim_tasks;
 pub(crate) mod domain;
 pub(crate) mod domain_shards;
 mod encoding;
+mod logos;
 pub(crate) mod relay_recipients;
 pub(crate) mod subdomains;

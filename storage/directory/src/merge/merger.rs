@@ -27,9 +27,9 @@ use crate::scim::{apply_scim, describe_scim};
 use crate::store::Directory;
 use crate::tables::{
     ACCOUNTS, ACTIVE_ACCOUNT_SCRIPTS, ACTIVE_DOMAIN_SCRIPTS, ADDRESSES, ADMIN_ROLES, API_TOKEN_HASHES,
-    APP_PASSWORD_HASHES, BROWSER_SESSIONS, DOMAIN_NAMES, DOMAINS, GROUP_MEMBERSHIPS, GROUPS, LINKS,
-    LOGIN_LINKS, PASSWORD_LINKS, RECOVERY_ADDRESSES, RESTORABLE_ACCOUNTS, SCIM_MEMBERS, SCIM_RESOURCES,
-    SCRIPTS_OF_ACCOUNTS, SCRIPTS_OF_DOMAINS, SECOND_FACTORS, SETTINGS, TABLES,
+    APP_PASSWORD_HASHES, BROWSER_SESSIONS, DOMAIN_LOGOS, DOMAIN_NAMES, DOMAINS, GROUP_MEMBERSHIPS, GROUPS,
+    LINKS, LOGIN_LINKS, PASSWORD_LINKS, RECOVERY_ADDRESSES, RESTORABLE_ACCOUNTS, SCIM_MEMBERS,
+    SCIM_RESOURCES, SCRIPTS_OF_ACCOUNTS, SCRIPTS_OF_DOMAINS, SECOND_FACTORS, SETTINGS, TABLES,
 };
 
 /// The tables that have keys among those of the directory.
@@ -140,7 +140,7 @@ impl DirectoryMerger<'_> {
     }
 }
 
-/// Returns what a report calls a script, a credential or a role.
+/// Returns what a report calls a script, a logo, a credential or a role.
 fn name_of_part(key: &[u8], value: &[u8]) -> Result<Option<String>> {
     Ok(Some(match key {
         key if SCRIPTS_OF_ACCOUNTS.has(key) => format!("script {:?}", SCRIPTS_OF_ACCOUNTS.parse(key)?.1),
@@ -152,6 +152,7 @@ fn name_of_part(key: &[u8], value: &[u8]) -> Result<Option<String>> {
             format!("app password {:?}", AppPasswordRecord::decode(value)?.name)
         }
         key if API_TOKEN_HASHES.has(key) => format!("API token {:?}", ApiToken::decode(value)?.name),
+        key if DOMAIN_LOGOS.has(key) => "logo".to_owned(),
         key if ADMIN_ROLES.has(key) => "role".to_owned(),
         key if SECOND_FACTORS.has(key) => "second factor".to_owned(),
         key if RECOVERY_ADDRESSES.has(key) => "recovery address".to_owned(),

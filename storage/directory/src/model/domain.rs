@@ -2,6 +2,7 @@
 
 use sterna_storage_types::{DomainId, DomainName, Error, Result, Timestamp};
 
+use super::account::check_detail;
 use super::setting::{NO_NETWORKS_YET, NOT_YET, check_range, describe_settings, struct_with_settings};
 use super::types::{DkimKey, DomainPolicy, DomainRelay, InactiveKey};
 use crate::age_limit::TRASH_DAYS;
@@ -277,6 +278,14 @@ macro_rules! domain_settings {
             default: false, changed_by: Domain, needs_mail_access: Always,
             format: (SELF_SERVICE, NOT_YET),
         }
+
+        /// The name that its users see in the webmail and in My account, such as that of the company.
+        #[view(default)]
+        display_name: Option<String> {
+            default: None, changed_by: Domain, needs_mail_access: Never,
+            format: (BRANDS, NOT_YET),
+            check: |name| name.as_deref().map_or(Ok(()), |name| check_detail("display_name", name)),
+        }
     ]
     } };
 }
@@ -301,6 +310,8 @@ macro_rules! declare_domain {
                 session_epoch: u32 = 0,
                 /// The other server that hosts the domain's mailboxes. With `None`, this system hosts them.
                 relay: Option<DomainRelay> = None,
+                /// The [digest](crate::Logo::digest) of its logo, if it has one.
+                logo_digest: Option<String> = None,
             }
             $basics $spam $rules $tls $accounts $mail $newest
         }
@@ -310,6 +321,11 @@ macro_rules! declare_domain {
 domain_settings!(declare_domain);
 
 impl Domain {
+    /// Returns its display name, or its name if it has none.
+    pub fn brand_name(&self) -> &str {
+        self.display_name.as_deref().filter(|name| !name.trim().is_empty()).unwrap_or(self.name.as_str())
+    }
+
     /// Returns the settings that override the server's filtering policy.
     pub fn policy(&self) -> DomainPolicy {
         DomainPolicy {

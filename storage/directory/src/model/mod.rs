@@ -8,6 +8,7 @@ pub(crate) mod account;
 mod details;
 pub(crate) mod domain;
 mod group;
+pub(crate) mod logo;
 mod role;
 pub(crate) mod setting;
 mod types;

@@ -12,7 +12,7 @@ use crate::model::{
 };
 
 /// Octets that the fields after `dkim_origins` take in a [`DomainRecord`].
-const LATER_FIELDS_OCTETS: usize = 3;
+const LATER_FIELDS_OCTETS: usize = 5;
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct DomainRecord {
@@ -89,6 +89,11 @@ pub(crate) struct DomainRecord {
     /// Requires `DataFormat::SELF_SERVICE`.
     #[serde(default)]
     password_reset: bool,
+    /// Requires `DataFormat::BRANDS`, and so does `logo_digest`.
+    #[serde(default)]
+    display_name: Option<String>,
+    #[serde(default)]
+    pub(crate) logo_digest: Option<String>,
 }
 
 impl Record for DomainRecord {
@@ -184,6 +189,8 @@ impl From<&Domain> for DomainRecord {
             footer: domain.footer.clone(),
             login_networks: domain.login_networks.clone(),
             password_reset: domain.password_reset,
+            display_name: domain.display_name.clone(),
+            logo_digest: domain.logo_digest.clone(),
         }
     }
 }
@@ -237,6 +244,8 @@ impl From<DomainRecord> for Domain {
             footer: record.footer,
             login_networks: record.login_networks,
             password_reset: record.password_reset,
+            display_name: record.display_name,
+            logo_digest: record.logo_digest,
         }
     }
 }

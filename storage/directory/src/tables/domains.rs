@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 use sterna_storage_kv::record::Record;
+use sterna_storage_kv::table::facts::whole_value;
 use sterna_storage_kv::table::{Row, Sealed, presets};
 use sterna_storage_kv::tables;
 use sterna_storage_types::{DomainId, DomainName, Result, Timestamp, boxed};
@@ -16,6 +17,13 @@ tables! {
         database: Config, stripe: Subspace, owner: Domain,
         backup: Copied, migration: Copied, restore: Unaffected, merge: Applied(facts::domain), deletion: Cleared,
         undelete: Kept, rename: Kept, export: Directory, rotation: Resealed(reseal_dkim_keys),
+    }
+    /// The file of a domain's logo.
+    pub(crate) DOMAIN_LOGOS: Bytes {
+        key: [b"d9", domain: DomainId],
+        database: Config, stripe: Subspace, owner: Domain,
+        backup: Copied, migration: Copied, restore: Unaffected, merge: Reported(whole_value), deletion: Cleared,
+        undelete: Kept, rename: Kept, export: Dropped("the export of the directory is text"), rotation: Plain,
     }
     /// What a name refers to. Domains and alias domains share one namespace.
     pub(crate) DOMAIN_NAMES: NameRecord {

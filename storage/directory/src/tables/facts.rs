@@ -131,6 +131,8 @@ pub(super) fn domain(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
         enabled: true,
         needs_second_factor: false,
         password_reset: false,
+        display_name: None,
+        logo_digest: None,
         quarantine_digest: QuarantineDigest::Off,
         digest_language: DigestLanguage::English,
         external_forwarding: true,
@@ -152,6 +154,7 @@ pub(super) fn domain(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
         .with_each(PASSWORD_RESET, domain.password_reset.then_some(true))
         .with_each(DIGEST, digest)
         .with_each("language of digests", language)
+        .with_each("name", &domain.display_name)
         .with(FORWARD, domain.external_forwarding)
         .with(NETWORKS, &domain.login_networks)
         .with("catch-all", &domain.catch_all)

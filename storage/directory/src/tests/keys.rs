@@ -26,6 +26,7 @@ fn keys_are_those_of_released_versions() {
     let term = [&b"dddomain_1\x04\0"[..], blake3::hash(b"term").as_bytes(), b"user____________"].concat();
     let keys: &[(_, &[u8])] = &[
         (DOMAINS.key(HOME), b"dDdomain_1"),
+        (DOMAIN_LOGOS.key(HOME), b"d9domain_1"),
         (DOMAIN_NAMES.key(ann.domain()), b"dna.example\0"),
         (ALIAS_DOMAIN_NAMES.key(HOME, ann.domain()), b"dNdomain_1a.example\0"),
         (DELETED_DOMAINS.key(HOME), b"dydomain_1"),

@@ -9,6 +9,7 @@ mod groups;
 mod keys;
 mod listing;
 mod local_replica;
+mod logos;
 mod manage;
 mod many;
 mod model;

@@ -1,0 +1,67 @@
+//! Stores the logos of domains, and finds the domain whose name and logo a login page shows. The record of a domain
+//! has only the digest of its logo, so that deliveries and logins never read the image.
+
+use std::sync::Arc;
+
+use sterna_storage_kv::DataFormat;
+use sterna_storage_types::{DomainId, DomainName, Error, Result, boxed};
+
+use super::domain::domain_in;
+use crate::change_log;
+use crate::model::Domain;
+use crate::model::logo::Logo;
+use crate::model::setting::NOT_YET;
+use crate::records::CacheKey;
+use crate::store::{Directory, encode_bounded};
+use crate::tables::{DOMAIN_LOGOS, DOMAINS};
+
+/// Most labels of a host's name that are left out in the search for its domain. Each costs a lookup, and the client
+/// chooses the name.
+const HOST_LABELS: usize = 3;
+
+#[boxed]
+impl Directory {
+    /// Replaces the logo of a domain, or removes it.
+    pub async fn set_logo(&self, name: &DomainName, logo: Option<&Logo>) -> Result<()> {
+        self.change(async |tx| {
+            if logo.is_some() && !tx.may_write(DataFormat::BRANDS) {
+                return Err(Error::Invalid(NOT_YET.into()));
+            }
+            let id = domain_in(tx, name).await?;
+            let record = DOMAINS.at(id).get(tx).await?;
+            let mut record = record.ok_or_else(|| Error::NotFound(format!("domain {name}").into()))?;
+            record.logo_digest = logo.map(Logo::digest);
+            tx.set(DOMAINS.key(id), encode_bounded(&record)?);
+            match logo {
+                Some(logo) => DOMAIN_LOGOS.at(id).set(tx, logo.octets()),
+                None => DOMAIN_LOGOS.at(id).clear(tx),
+            }
+            change_log::append(tx, vec![CacheKey::Domain(id)]).await
+        })
+        .await
+    }
+
+    /// Reads the logo of a domain. The read is not cached.
+    pub async fn logo(&self, domain: DomainId) -> Result<Option<Logo>> {
+        let octets = DOMAIN_LOGOS.at(domain).get_snapshot(&mut self.shared.database.begin()).await?;
+        octets.map(Logo::new).transpose()
+    }
+
+    /// Returns the domain that a host such as `mail.example.org:443` is in, or else the default domain.
+    pub async fn domain_of_host(&self, host: &str) -> Result<Option<Arc<Domain>>> {
+        let mut rest = host.split(':').next().unwrap_or_default();
+        for _ in 0..=HOST_LABELS {
+            if let Ok(name) = rest.parse::<DomainName>()
+                && let Some(domain) = self.domain(&name).await?
+            {
+                return Ok(Some(domain));
+            }
+            let Some((_, parent)) = rest.split_once('.') else { break };
+            rest = parent;
+        }
+        match self.settings().await?.default_domain {
+            Some(id) => self.domain_by_id(id).await,
+            None => Ok(None),
+        }
+    }
+}
