@@ -210,29 +210,29 @@ async fn try_update(
     }
 }
 
-/// Moves a card to `book`, and then replaces its content. Fails with `Changed` unless it is as it was found.
+/// Moves a card to `book` and replaces its content, in one commit. Fails with `Changed` unless it is as it was found.
 async fn store(
     request: &Request<'_>,
     found: &Found,
     book: CollectionKey,
     vcard: Option<String>,
 ) -> Result<Item, Error> {
-    if vcard.as_ref().is_some_and(|vcard| vcard.len() > OBJECT_OCTETS) {
-        return Err(Error::ObjectTooLarge);
-    }
-    let conditions = &Conditions::unchanged(found.item.etag);
-    let mut item = found.item.clone();
-    if book != found.key {
-        // The other book may have the name already. The name of a card without a UID stands for that.
-        let to_name =
-            &if item.uid == item.name { item.name.clone() } else { format!("{}.vcf", random_uuid()) };
-        let name = &found.item.name;
-        let transfer = Transfer { from: found.key, name, conditions, to: book, to_name, overwrites: false };
-        item = request.groupware().move_item(request.user.id, transfer).await?.item;
-    }
+    let Found { key: from, item, .. } = found;
+    let conditions = &Conditions::unchanged(item.etag);
+    let name = &item.name;
+    // The other book may have the name already. The name of a card without a UID stands for that.
+    let to_name = &if item.uid == item.name { item.name.clone() } else { format!("{}.vcf", random_uuid()) };
     match vcard {
-        Some(vcard) => put(request, book, &item.name, vcard.as_bytes(), conditions).await,
-        None => Ok(item),
+        None if book == *from => Ok(item.clone()),
+        None => {
+            let transfer = Transfer { from: *from, name, conditions, to: book, to_name, overwrites: false };
+            Ok(request.groupware().move_item(request.user.id, transfer).await?.item)
+        }
+        Some(vcard) if book == *from => put(request, book, name, vcard.as_bytes(), conditions).await,
+        Some(vcard) => {
+            let put = Put { name, octets: vcard.as_bytes(), conditions, sending: Sending::Nothing };
+            Ok(request.groupware().put_and_move(request.user.id, *from, put, (book, to_name)).await?.item)
+        }
     }
 }
 
