@@ -156,6 +156,47 @@ fn cards_are_checked_and_searched() {
 }
 
 #[test]
+fn company_book_is_searched_like_own_cards() {
+    let server = start(&["ann", "bob"]);
+    let ann = client(&server, "ann");
+    let [book, company] = books(&ann);
+    let own = create(&ann, "ContactCard", person(&book, "Bob", "Zorn")).expect("a card");
+    let colleague = text(&found(&ann, json!({"inAddressBook": company, "email": "BOB@"}))[0]);
+    assert_eq!(found(&ann, json!({"text": "bOb"})), json!([colleague, own]));
+    for (filter, ids) in [
+        (json!({"text": "example bo*"}), json!([colleague])),
+        (json!({"text": "bob", "inAddressBook": book}), json!([own])),
+        (json!({"text": "\"bob zorn\""}), json!([own])),
+        (json!({"text": "\"example bob\""}), json!([])),
+        (json!({"text": "bob", "kind": "location"}), json!([])),
+        (json!({"text": "bob", "name": "zorn"}), json!([own])),
+        (json!({"email": "zorn"}), json!([])),
+    ] {
+        assert_eq!(call(&ann, "ContactCard/query", json!({"filter": filter}))["ids"], ids, "{filter}");
+    }
+}
+
+#[test]
+fn card_is_moved_and_changed_together() {
+    let server = start(&["ann"]);
+    let ann = client(&server, "ann");
+    let dav = DavClient::new(&server, "ann");
+    let [first, _] = books(&ann);
+    let club = create(&ann, "AddressBook", json!({"name": "Club"})).expect("a book");
+    let id = create(&ann, "ContactCard", person(&first, "A", "B")).expect("a card");
+    // The card fits into the account, but not with this note.
+    server.cli(&["account", "set", &address("ann"), "--quota", "10kB"]);
+    let patch = |note: &str| json!({"addressBookIds": {&club: true}, "notes": {"n": {"note": note}}});
+    assert_eq!(update(&ann, "ContactCard", &id, patch(&"x".repeat(20_000))), refused("overQuota"));
+    assert_eq!(dav.objects(&dav.contacts("contacts/")).len(), 1);
+
+    assert_eq!(update(&ann, "ContactCard", &id, patch("Treasurer")), Ok(()));
+    let moved = get(&ann, "ContactCard", &id);
+    assert_eq!(moved["addressBookIds"], json!({&club: true}));
+    assert_eq!(moved["notes"]["n"]["note"], "Treasurer");
+}
+
+#[test]
 fn shared_book_grants_only_its_rights() {
     let server = start(&["ann", "bob"]);
     let ann = client(&server, "ann");

@@ -3,12 +3,14 @@
 use std::collections::{BTreeMap, HashMap};
 
 use bytes::Bytes;
-use sterna_gateway_contacts::{Colleague, Kind, Phone, PhoneKind, uuid_of};
+use sterna_gateway_contacts::{Colleague, Field, Kind, Phone, PhoneKind, uuid_of};
+use sterna_gateway_message::collation::unicode_casemap;
 use sterna_storage_directory::{EntryKind, ListingEntry};
 use sterna_storage_groupware::{Components, ETag, ListedCard, ListingHead, ObjectId};
 use sterna_storage_types::DomainId;
 
 use crate::model::{COMPANY_BOOK, Item};
+use crate::words::Words;
 
 /// Memory of a card apart from its texts, in octets.
 const CARD_OVERHEAD_OCTETS: usize = 512;
@@ -19,6 +21,8 @@ pub struct Book {
     domain: u64,
     /// Sorted by address.
     cards: Vec<(ListingEntry, Item)>,
+    /// The case-folded text of each of `cards`, so that a search parses none of them.
+    texts: Vec<String>,
     places: HashMap<ObjectId, usize>,
     /// Present and removed cards, sorted by their last change.
     pub(crate) log: Vec<ListedCard>,
@@ -40,6 +44,12 @@ impl Book {
     /// Returns the cards, with their content.
     pub(crate) fn items(&self) -> impl Iterator<Item = &Item> {
         self.cards.iter().map(|(_, item)| item)
+    }
+
+    /// Returns the ids of the cards that contain each word.
+    pub(crate) fn search(&self, words: &Words) -> Vec<ObjectId> {
+        let found = self.items().zip(&self.texts).filter(|(_, text)| words.are_in_folded(text));
+        found.map(|(item, _)| item.id).collect()
     }
 
     pub(crate) fn item(&self, id: ObjectId) -> Option<&Item> {
@@ -87,8 +97,12 @@ impl Book {
             organization: entry.address.domain().as_str(),
             department: &entry.department,
         };
-        let content = Bytes::from(colleague.card().to_string());
-        self.octets += 2 * content.len() + CARD_OVERHEAD_OCTETS;
+        let card = colleague.card();
+        let content = Bytes::from(card.to_string());
+        let text = unicode_casemap(&card.searchable_text(Field::Any));
+        // The entry has no texts other than the searchable ones.
+        self.octets += content.len() + 2 * text.len() + CARD_OVERHEAD_OCTETS;
+        self.texts.push(text);
         let item = Item {
             id,
             collection: COMPANY_BOOK,

@@ -3,7 +3,7 @@
 //!
 //! Reading order:
 //! - `error`, `rights`, `model`, `conditions`: what callers see
-//! - `book`: the cards of a company; `service`: the handle, and how a call finds its rights
+//! - `words`: a search; `book`: the cards of a company; `service`: the handle, and how a call finds its rights
 //! - `index`: what the store knows about an object; `defaults`: what each account has
 //! - `company`, `principals`: the directory as users see it
 //! - `home`, `collections`, `sharing`: calendars and address books
@@ -36,6 +36,7 @@ pub mod testing;
 #[cfg(test)]
 mod tests;
 mod transfer;
+mod words;
 mod write;
 
 pub use book::Book;
@@ -55,4 +56,5 @@ pub use sterna_storage_groupware::{
     CollectionId, CollectionKind, Components, DeletedCollection, OBJECT_OCTETS, ObjectId, Properties, Version,
 };
 pub use transfer::Transfer;
+pub use words::SEARCHED_WORDS;
 pub use write::{Delete, Put, Sending, Written};

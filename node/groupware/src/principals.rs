@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use sterna_gateway_message::collation::unicode_casemap;
 use sterna_gateway_net::budget::compute;
 use sterna_storage_directory::{Account, ListingEntry};
 use sterna_storage_mail::mailstore::Grantee;
@@ -11,6 +10,7 @@ use sterna_storage_types::{AccountId, Address, boxed};
 use crate::book::Book;
 use crate::error::Result;
 use crate::service::Groupware;
+use crate::words::Words;
 
 /// Maximum aliases that count as calendar addresses of an account.
 const CALENDAR_ADDRESSES: usize = 200;
@@ -114,23 +114,5 @@ impl Groupware {
         let words = Words::new(text);
         let matches = |entry: &&ListingEntry| words.are_in(&format!("{}\n{}", entry.name, entry.address));
         Ok(compute(|| book.entries().filter(matches).take(limit).cloned().collect()).await)
-    }
-}
-
-/// Maximum words of a search. Further ones are ignored.
-const SEARCHED_WORDS: usize = 32;
-
-/// The words of a search, in which case does not matter.
-pub(crate) struct Words(Vec<String>);
-
-impl Words {
-    pub(crate) fn new(text: &str) -> Self {
-        Self(text.split_whitespace().take(SEARCHED_WORDS).map(unicode_casemap).collect())
-    }
-
-    /// Returns whether the text contains each word.
-    pub(crate) fn are_in(&self, text: &str) -> bool {
-        let text = unicode_casemap(text);
-        self.0.iter().all(|word| text.contains(word))
     }
 }

@@ -20,9 +20,9 @@ use crate::book::Book;
 use crate::error::{Error, Result};
 use crate::index::{components_of, item_of, span_of};
 use crate::model::{COMPANY_BOOK, CollectionKey, Item, Scope, property};
-use crate::principals::Words;
 use crate::rights::Action;
 use crate::service::{GROUPWARE_WAIT, Grants, Groupware};
+use crate::words::Words;
 
 /// Objects that one transaction of a query reads.
 const QUERY_BATCH_OBJECTS: usize = 256;
@@ -95,7 +95,9 @@ impl Query {
     /// Masks the content of an item, and returns whether it matches.
     fn examine(&self, item: &mut Item, context: &mut Context) -> Result<bool> {
         let octets = item.content.clone().unwrap_or_default();
-        if !item.is_masked && !self.is_filter() {
+        // The company's address book has searched its cards already.
+        let is_found = item.collection == COMPANY_BOOK && matches!(self.select, Select::Text(_));
+        if is_found || (!item.is_masked && !self.is_filter()) {
             return Ok(true);
         }
         if item.components == Components::NONE {
@@ -336,6 +338,7 @@ impl Items {
                 with(&|item| names.contains(&item.name))
             }
             Select::Uid(uid) => with(&|item| item.uid == *uid),
+            Select::Text(text) => book.search(&Words::new(text)),
             _ => with(&|_| true),
         };
         self.cards.reverse();

@@ -7,7 +7,7 @@ use serde::Deserialize;
 use serde_json::Value;
 use sterna_gateway_contacts::{Card, Field};
 use sterna_gateway_message::collation::unicode_casemap;
-use sterna_node_groupware::{Item, Query, Scope, Select};
+use sterna_node_groupware::{Item, Query, SEARCHED_WORDS, Scope, Select};
 use sterna_storage_types::Timestamp;
 
 use super::books::KIND;
@@ -98,10 +98,17 @@ fn time(card: &Card, name: &str) -> Option<Timestamp> {
     dates::parse(&card.time(if name == "created" { "CREATED" } else { "REV" })?)
 }
 
-fn matches(request: &Request<'_>, filter: &Filter<Condition>, item: &Item, card: Option<&Card>) -> bool {
+/// With `is_searched`, the store has found that the card meets the filter's only condition on its content.
+fn matches(
+    request: &Request<'_>,
+    filter: &Filter<Condition>,
+    item: &Item,
+    card: Option<&Card>,
+    is_searched: bool,
+) -> bool {
     let mut texts = HashMap::new();
     for condition in filter.conditions() {
-        if let (Condition::Text(field, _), Some(card)) = (condition, card) {
+        if let (Condition::Text(field, _), Some(card), false) = (condition, card, is_searched) {
             texts.entry(*field).or_insert_with(|| unicode_casemap(&card.searchable_text(*field)));
         }
     }
@@ -110,6 +117,7 @@ fn matches(request: &Request<'_>, filter: &Filter<Condition>, item: &Item, card:
             ids::parse_collection(request, id).is_some_and(|key| key.id == item.collection)
         }
         (Condition::Uid(uid), _) => item.uid == *uid,
+        _ if is_searched => true,
         (_, None) => false,
         (Condition::Member(uid), Some(card)) => card.has_member(uid),
         (Condition::Kind(kind), Some(card)) => card.kind() == *kind,
@@ -120,6 +128,21 @@ fn matches(request: &Request<'_>, filter: &Filter<Condition>, item: &Item, card:
             terms.iter().all(|term| texts[field].contains(term.as_str()))
         }
     })
+}
+
+/// Returns the cards that can match a filter, and how many of its passes the store makes exactly as the filter would.
+/// The store searches the company's address book without parsing a card, which a client needs at each keystroke.
+fn candidates(filter: &Value) -> (Select, usize) {
+    if let Some(uid) = required(filter, "uid") {
+        return (Select::Uid(uid.to_owned()), 0);
+    }
+    let searched =
+        ["text", "name", "email"].into_iter().find_map(|name| Some((name, required(filter, name)?)));
+    let Some((name, text)) = searched else { return (Select::All, 0) };
+    let terms = words(text);
+    let has_phrase = terms.iter().any(|term| term.contains(char::is_whitespace));
+    let is_exact = name == "text" && !has_phrase && terms.len() <= SEARCHED_WORDS;
+    (Select::Text(terms.join(" ")), if is_exact { terms.len() } else { 0 })
 }
 
 fn sort_key(comparator: &Comparator, card: &Card) -> String {
@@ -152,15 +175,16 @@ pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
     let books = request.groupware().collections(request.user.id, request.id(), KIND).await?;
     let book = required(&written, "inAddressBook").and_then(|id| ids::parse_collection(request, id));
     let scope = book.filter(|key| books.iter().any(|one| one.key == *key)).map_or(all, Scope::Collection);
-    let select = required(&written, "uid").map_or(Select::All, |uid| Select::Uid(uid.to_owned()));
-    let query = Query { with_content: passes > 0 || !sort.is_empty(), ..Query::of(select) };
+    let (select, passed) = candidates(&written);
+    let is_searched = passes == passed;
+    let query = Query { with_content: !is_searched || !sort.is_empty(), ..Query::of(select) };
     let mut items = request.groupware().select(request.user.id, scope, query).await?;
     let mut held = request.budget.hold(0).await?;
     let mut rows: Vec<(Vec<String>, String)> = Vec::new();
     while let Some(item) = items.next().await? {
         let _working = request.budget.hold(item.content.as_deref().map_or(0, working_octets)).await?;
         let card = item.content.as_deref().and_then(|vcard| Card::parse(vcard).ok());
-        if matches(request, &filter, &item, card.as_ref()) {
+        if matches(request, &filter, &item, card.as_ref(), is_searched) {
             let key = |comparator| card.as_ref().map(|card| sort_key(comparator, card)).unwrap_or_default();
             let keys: Vec<String> = sort.iter().map(key).collect();
             held.add(ROW_OCTETS + keys.iter().map(|key| ROW_OCTETS + key.len()).sum::<usize>()).await?;
