@@ -8,6 +8,7 @@ pub mod background;
 pub mod binary;
 pub mod bind;
 pub mod browser;
+pub mod browser_script;
 pub mod bulk_mail;
 pub mod certificates;
 pub mod cluster;

@@ -20,3 +20,4 @@ mod smtp;
 mod source;
 pub(crate) mod support;
 mod tenants;
+mod webmail;

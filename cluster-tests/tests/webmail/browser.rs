@@ -1,0 +1,30 @@
+//! The daily work in the webmail. Each test runs a script of `cluster-tests/clients/webmail`.
+
+use sterna_cluster_tests::require;
+
+use super::script::{run, run_on_cluster};
+use crate::console::script::needs;
+
+#[test]
+fn recipients_are_completed_and_pasted() {
+    require!(needs());
+    run("recipients");
+}
+
+#[test]
+fn contacts_are_kept_and_found() {
+    require!(needs());
+    run("contacts");
+}
+
+#[test]
+fn inbox_needs_three_round_trips() {
+    require!(needs());
+    run("round_trips");
+}
+
+#[test]
+fn draft_survives_death_of_its_node() {
+    require!(needs());
+    run_on_cluster("failover");
+}

@@ -1,0 +1,4 @@
+//! The webmail in Chromium.
+
+mod browser;
+mod script;

@@ -1,0 +1,39 @@
+//! Starts the servers that the scripts in `cluster-tests/clients/webmail` expect.
+
+use sterna_cluster_tests::browser_script::{self, describe};
+use sterna_cluster_tests::cluster::TestCluster;
+use sterna_cluster_tests::dns::NameServer;
+use sterna_cluster_tests::host::free_port;
+use sterna_cluster_tests::server::{Options, TestServer};
+
+use crate::console::script::name_server;
+
+const SETTINGS: &str = "[public]\nwebmail = true\ndav = true\n[policy]\nunchecked_networks = []\n\
+    [webhooks]\nprivate_networks = [\"127.0.0.1\"]\n";
+
+fn options(names: &NameServer, more_settings: &str) -> Options {
+    Options {
+        name_server: Some(names.address()),
+        outbound_port: Some(free_port()),
+        settings: format!("{SETTINGS}{more_settings}"),
+        ..Options::default()
+    }
+}
+
+/// Runs the script `NAME.mjs` against one server.
+pub(super) fn run(name: &str) {
+    let names = name_server();
+    let server = TestServer::start_with(&[], &options(&names, ""));
+    browser_script::run(&format!("webmail/{name}"), &describe(&server));
+}
+
+/// Runs the script `NAME.mjs` against three nodes. The browser begins on the first, and the script itself uses the last.
+pub(super) fn run_on_cluster(name: &str) {
+    let names = name_server();
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let settings = format!("[bodies]\nfolder = {:?}\n", bodies.path());
+    let cluster = TestCluster::start_with(&[], &options(&names, &settings));
+    let mut description = describe(&cluster.nodes[2]);
+    description["nodes"] = cluster.nodes.iter().map(describe).collect();
+    browser_script::run(&format!("webmail/{name}"), &description);
+}
