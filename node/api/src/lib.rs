@@ -10,6 +10,7 @@ mod app_password;
 mod audit;
 mod backups;
 mod bodies;
+mod brand;
 pub mod byte_size;
 mod checks;
 pub mod client;
@@ -82,6 +83,7 @@ pub use backups::{
     RestoredMailboxView, RestoredView, StoredBackupView, VerifyBackupsQuery,
 };
 pub use bodies::{BodiesView, RequestsView, VerifyBodiesQuery, VerifyView};
+pub use brand::{BrandView, LogoView, NewLogoView};
 pub use checks::{
     AcceptanceView, ChecksQuery, DomainChecksQuery, FindingsQuery, LastRunView, StoredFindingView,
     SubjectView,

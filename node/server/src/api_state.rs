@@ -134,6 +134,8 @@ fn public(config: &Config, context: &NodeContext) -> PublicEndpoints {
             tls: Some(context.tls.clone()),
         },
         webmail_url: config.public.webmail_url.clone(),
+        has_webmail: config.public.webmail,
+        has_calendars: config.public.has_calendars(),
         has_console: config.public.console && !config.public.https.is_empty(),
     }
 }

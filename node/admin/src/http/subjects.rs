@@ -77,6 +77,10 @@ pub struct PublicEndpoints {
     pub client_setup: ClientSetup,
     /// URL of the webmail (`public.webmail_url`).
     pub webmail_url: Option<String>,
+    /// Whether the node serves its own webmail (`public.webmail`).
+    pub has_webmail: bool,
+    /// Whether users keep their calendars and contacts here.
+    pub has_calendars: bool,
     /// Whether the public HTTPS port serves the console.
     pub has_console: bool,
 }

@@ -12,7 +12,7 @@ use serde_json::{Map, Value};
 use super::caller::Caller;
 
 /// Fields of requests that are never shown or stored.
-pub(super) const SECRETS: [&str; 8] = [
+pub(super) const SECRETS: [&str; 9] = [
     "private_key",
     "code",
     "password",
@@ -21,6 +21,7 @@ pub(super) const SECRETS: [&str; 8] = [
     "current",
     "new",
     "message_base64",
+    "image_base64",
 ];
 
 /// Shows the objects of one route.

@@ -108,6 +108,9 @@ routes! {
     change_domain(name: &DomainName) body(DomainChange) -> Changed<DomainView> = PATCH "/domains/{name}";
     delete_domain(name: &DomainName) query(DeleteDomainQuery { accounts: bool })
         -> ProgressLine<Changed<DeletedView>> = DELETE "/domains/{name}";
+    logo -> LogoView = GET "/domains/{name}/logo";
+    set_logo(name: &DomainName) body(NewLogoView) -> Changed<Empty> = PUT "/domains/{name}/logo";
+    delete_logo(name: &DomainName) -> Changed<Empty> = DELETE "/domains/{name}/logo";
     dns_records(name: &DomainName) query(DnsQuery { all: Option<bool> }) -> Vec<DnsRecord>
         = GET "/domains/{name}/dns";
     zone_changes -> ZoneChangesView = GET "/domains/{name}/dns/changes";
@@ -192,6 +195,7 @@ routes! {
     end_session(address: &Address, id: &str) -> Empty = DELETE "/accounts/{address}/sessions/{id}";
     logins(address: &Address) -> Page<RecentLoginView> = GET "/accounts/{address}/logins";
     client_setup -> ClientSetupView = GET "/accounts/{address}/client-setup";
+    brand -> BrandView = GET "/accounts/{address}/brand";
     revoke_credentials(address: &Address) -> Changed<Empty> = DELETE "/accounts/{address}/credentials";
     create_login_link(address: &Address) -> LoginLinkView = POST "/accounts/{address}/login-link";
     identity(address: &Address) -> IdentityView = GET "/accounts/{address}/identity";

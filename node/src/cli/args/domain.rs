@@ -61,6 +61,18 @@ pub enum DomainCommand {
         #[arg(long)]
         with_accounts: bool,
     },
+    /// Set the logo that users see in the webmail and in My account
+    SetLogo {
+        /// Domain name
+        name: DomainName,
+        /// A PNG, JPEG or WebP image of at most 64 KiB
+        file: PathBuf,
+    },
+    /// Remove the logo of a domain
+    DeleteLogo {
+        /// Domain name
+        name: DomainName,
+    },
     /// Print the DNS records to publish
     Dns {
         /// Domain name

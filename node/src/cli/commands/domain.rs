@@ -9,8 +9,9 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sterna_gateway_delivery::dkim_import::DKIM_KEY_FILE_OCTETS;
 use sterna_node_api::client::requests;
-use sterna_node_api::{AliasDomainView, DnsRecord, DomainView, NewDkimView, NewDomainView};
+use sterna_node_api::{AliasDomainView, DnsRecord, DomainView, NewDkimView, NewDomainView, NewLogoView};
 use sterna_node_config::Config;
+use sterna_storage_directory::LOGO_OCTETS;
 use sterna_storage_types::DomainName;
 
 use crate::cli::api_commands::{ApiCommands, ensure_change, has_fields};
@@ -60,6 +61,8 @@ impl ApiCommands {
                     self.follow(&requests::delete_domain(&name, with_accounts), "accounts deleted").await?;
                 self.changed(&format!("Domain {name} is deleted."), &result)
             }
+            DomainCommand::SetLogo { name, file } => self.set_logo(&name, &file).await,
+            DomainCommand::DeleteLogo { name } => self.delete_logo(&name).await,
             DomainCommand::Dns { name, all } => self.dns(&name, all).await,
             DomainCommand::Publish(given) => self.publish(config, &given).await,
             DomainCommand::Recipients { name } => self.list_recipients(&name).await,
@@ -125,6 +128,23 @@ impl ApiCommands {
         let changed = self.client.send(&requests::change_domain(&changes.name, &change)).await?;
         self.changed(&format!("Domain {} is changed.", changes.name), &changed)?;
         self.warn_of_missing(&targets).await
+    }
+
+    async fn set_logo(&self, name: &DomainName, path: &Path) -> anyhow::Result<()> {
+        let mut octets = Vec::new();
+        let read =
+            File::open(path).and_then(|file| file.take(LOGO_OCTETS as u64 + 1).read_to_end(&mut octets));
+        read.with_context(|| format!("reading {}", path.display()))?;
+        let most = LOGO_OCTETS >> 10;
+        anyhow::ensure!(octets.len() <= LOGO_OCTETS, "{} is larger than {most} KiB", path.display());
+        let new = NewLogoView { image_base64: STANDARD.encode(octets) };
+        let result = self.client.send(&requests::set_logo(name, &new)).await?;
+        self.changed(&format!("The logo of {name} is set."), &result)
+    }
+
+    async fn delete_logo(&self, name: &DomainName) -> anyhow::Result<()> {
+        let result = self.client.send(&requests::delete_logo(name)).await?;
+        self.changed(&format!("The logo of {name} is removed."), &result)
     }
 
     async fn dns(&self, name: &DomainName, all: bool) -> anyhow::Result<()> {

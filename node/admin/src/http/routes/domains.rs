@@ -3,10 +3,10 @@
 use sterna_node_api::routes as api;
 
 use super::route::{Route, Section, row};
-use crate::http::access::Access::{Admins, Domain, Server};
+use crate::http::access::Access::{Account, Admins, Domain, Server};
 use crate::http::api::domain;
 use crate::http::api::domains::{
-    dkim, dns_publish, dns_records, domain_alias, domain_summary, relay_recipients,
+    brand, dkim, dns_publish, dns_records, domain_alias, domain_summary, relay_recipients,
 };
 use crate::http::api::installation::checks;
 use crate::http::mail_access::MailAccess::{Always, BySettings, Except, Free};
@@ -65,8 +65,19 @@ pub(super) fn domains() -> Section {
         )
         .errors("400 if the domain does not relay its mail; 413 above 500 addresses in a list."),
     ];
+    routes.extend(logos());
     routes.extend(dkim_keys());
     Section { title: "Domains", introduction: "", routes }
+}
+
+fn logos() -> Vec<Route> {
+    vec![
+        row(api::logo(), Domain, Free, "Shows the logo of a domain", brand::show_logo),
+        row(api::set_logo(), Domain, Free, "Sets the logo of a domain", brand::set_logo)
+            .errors("400 unless the content is a PNG, JPEG or WebP image; 413 if it is too large."),
+        row(api::delete_logo(), Domain, Free, "Removes the logo of a domain", brand::delete_logo),
+        row(api::brand(), Account, Free, "Shows the name and logo of an account's domain", brand::show),
+    ]
 }
 
 fn dkim_keys() -> Vec<Route> {

@@ -17,6 +17,8 @@ const WITHOUT_RIGHT: &[&str] = &[
     "POST /session/confirmation",
     "POST /domains",
     "PATCH /domains/{name}",
+    "PUT /domains/{name}/logo",
+    "DELETE /domains/{name}/logo",
     "POST /domains/{name}/dkim",
     "POST /domains/{name}/dkim-check",
     "POST /domains/{name}/dkim-rotation",

@@ -118,6 +118,8 @@ fn public() -> PublicEndpoints {
         has_client_setup: false,
         client_setup: ClientSetup { servers: Config::default().public.mail_servers(&names), tls: None },
         webmail_url: None,
+        has_webmail: false,
+        has_calendars: false,
         has_console: false,
         names,
     }

@@ -1,5 +1,6 @@
-//! What belongs to a domain: keys, DNS records, scripts, reports and settings.
+//! What belongs to a domain: logo, keys, DNS records, scripts, reports and settings.
 
+pub(in crate::http) mod brand;
 pub(in crate::http) mod dkim;
 pub(in crate::http) mod dns_publish;
 pub(in crate::http) mod dns_records;
