@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 
 use serde::Deserialize;
+use sterna_gateway_net::ip_network::Network;
 use sterna_storage_types::DomainName;
 use url::Url;
 
@@ -27,6 +28,8 @@ pub struct PublicSection {
     pub calendar_host: Option<DomainName>,
     /// Whether the node serves its own webmail at `/mail/`, on the HTTPS port and on the private HTTP port.
     pub webmail: bool,
+    /// Private networks that the webmail may reach to load images and to unsubscribe.
+    pub webmail_private_networks: Vec<Network>,
     /// URL of another webmail that users are led to, if there is one.
     pub webmail_url: Option<String>,
     /// Whether the HTTPS port also serves the console and the admin API. On that port, only accounts can log
@@ -56,6 +59,7 @@ impl Default for PublicSection {
             submissions_port: 465,
             calendar_host: None,
             webmail: false,
+            webmail_private_networks: Vec::new(),
             webmail_url: None,
             console: false,
             jmap: false,

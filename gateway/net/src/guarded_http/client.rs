@@ -1,4 +1,4 @@
-//! A client that connects only to allowed addresses. It follows no redirects and reads no response bodies.
+//! A client that connects only to allowed addresses. It sends no cookies and no referrer.
 
 use std::error::Error;
 use std::net::{IpAddr, SocketAddr};
@@ -6,8 +6,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use reqwest::dns::{Addrs, Name, Resolve, Resolving};
-use reqwest::header::RETRY_AFTER;
-use reqwest::{RequestBuilder, StatusCode, redirect};
+use reqwest::header::{ACCEPT, LOCATION, RETRY_AFTER, USER_AGENT};
+use reqwest::{RequestBuilder, Response, StatusCode, redirect};
 use rustls::ClientConfig;
 use sterna_storage_types::boxed;
 use url::Url;
@@ -20,8 +20,10 @@ use crate::ip_network::Network;
 const GUARDED_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum idle connections that are kept open to one host.
 const GUARDED_IDLE_CONNECTIONS: usize = 8;
+/// Maximum redirects that a download follows.
+const DOWNLOAD_REDIRECTS: usize = 3;
 
-/// Posts to URLs that users have chosen. Cheap to clone.
+/// Sends requests to URLs that users have chosen. Cheap to clone.
 #[derive(Clone)]
 pub struct GuardedClient {
     client: reqwest::Client,
@@ -101,7 +103,6 @@ impl GuardedClient {
             .pool_idle_timeout(GUARDED_TIMEOUT)
             .timeout(GUARDED_TIMEOUT)
             .tls_backend_preconfigured(tls.clone())
-            .https_only(true)
             .no_proxy()
             .build()?;
         Ok(Self { client, resolver })
@@ -117,6 +118,7 @@ impl GuardedClient {
     }
 
     /// Posts a request, to which `complete` adds the headers and the body. Succeeds if the status is 2xx.
+    /// Needs HTTPS, follows no redirect, and reads no response body.
     pub async fn post(
         &self,
         url: &str,
@@ -133,5 +135,27 @@ impl GuardedClient {
         let seconds = response.headers().get(RETRY_AFTER).and_then(|value| value.to_str().ok()?.parse().ok());
         let retry_after = seconds.map(Duration::from_secs);
         Err(PostError { reason: format!("status {status}"), status: Some(status), retry_after })
+    }
+
+    /// Begins a download by HTTPS or HTTP, and checks the target of each redirect like the first URL. Returns
+    /// the response if its status is 200. The caller must limit the size of the body.
+    pub async fn download(&self, url: &str, media_types: &'static str) -> Result<Response, PostError> {
+        let mut next = Url::parse(url).ok();
+        for _ in 0..=DOWNLOAD_REDIRECTS {
+            let url = self.resolver.destinations.check_download(next).map_err(PostError::new)?;
+            // Many servers refuse requests whose User-Agent does not begin like a browser's.
+            let request = self.client.get(url.clone()).header(USER_AGENT, "Mozilla/5.0 (compatible; Sterna)");
+            let response = request.header(ACCEPT, media_types).send().await.map_err(PostError::of_request)?;
+            let status = response.status();
+            if status == StatusCode::OK {
+                return Ok(response);
+            }
+            let target = response.headers().get(LOCATION).and_then(|value| value.to_str().ok());
+            let Some(target) = target.filter(|_| status.is_redirection()) else {
+                return Err(PostError { status: Some(status), ..PostError::new(format!("status {status}")) });
+            };
+            next = url.join(target).ok();
+        }
+        Err(PostError::new("too many redirects"))
     }
 }

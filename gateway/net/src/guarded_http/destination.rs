@@ -10,6 +10,8 @@ use crate::public_addresses::PublicAddresses;
 
 /// Longest URL of a push subscription or a webhook.
 const GUARDED_URL_OCTETS: usize = 2048;
+/// Longest URL of a download. Common servers refuse longer ones.
+const DOWNLOAD_URL_OCTETS: usize = 8192;
 
 /// The addresses that requests may go to.
 #[derive(Debug, Clone)]
@@ -32,7 +34,17 @@ impl Destinations {
             return Err("the URL is too long");
         }
         let url = Url::parse(text).ok().filter(|_| text.starts_with("https://"));
-        let url = url.ok_or("the URL must be valid and begin with https://")?;
+        self.check(url.ok_or("the URL must be valid and begin with https://")?)
+    }
+
+    /// Like [`Self::parse`], for a download, which may also use plain HTTP.
+    pub(super) fn check_download(&self, url: Option<Url>) -> Result<Url, &'static str> {
+        let url = url.filter(|url| matches!(url.scheme(), "http" | "https"));
+        let url = url.ok_or("the URL must be valid and begin with https:// or http://")?;
+        if url.as_str().len() > DOWNLOAD_URL_OCTETS { Err("the URL is too long") } else { self.check(url) }
+    }
+
+    fn check(&self, url: Url) -> Result<Url, &'static str> {
         if !url.username().is_empty() || url.password().is_some() {
             return Err("the URL must not contain a user name or password");
         }
