@@ -16,6 +16,7 @@ use tokio::net::TcpStream;
 use tokio_rustls::server::TlsStream;
 
 use super::deflate::{Deflate, final_block};
+use super::http_client::Client;
 use super::record_socket::RecordSocket;
 use super::{AddressMonitor, ConnectionPermit, Eviction, ServerTls};
 
@@ -92,6 +93,16 @@ impl Connection {
     /// Returns the state that decides whether the connection is evicted in favour of a new one.
     pub fn eviction(&self) -> Option<&Eviction> {
         self.permit.as_ref().map(ConnectionPermit::eviction)
+    }
+
+    /// Returns what the handlers of HTTP requests know about this connection.
+    pub fn http_client(&self) -> Client {
+        let eviction = self.eviction().cloned().unwrap_or_default();
+        Client {
+            peer: self.peer,
+            eviction,
+            counter: self.permit.as_ref().and_then(ConnectionPermit::counter),
+        }
     }
 
     /// Sets whether the connection is in use, which protects it from eviction. Only idle connections are

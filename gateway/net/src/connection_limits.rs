@@ -86,6 +86,26 @@ pub struct ConnectionPermit {
     _of_whole: Option<Box<ConnectionPermit>>,
 }
 
+/// Moves a connection into the count of an account, for code that does not own the connection.
+#[derive(Debug, Clone)]
+pub struct ConnectionCounter {
+    permits: ConnectionLimits,
+    number: u64,
+}
+
+impl ConnectionCounter {
+    /// Counts the connection towards the limit of `account`, unless that has [`ACCOUNT_CONNECTIONS`] already.
+    /// Returns whether it had room.
+    pub(super) fn count_for_account(&self, account: AccountId) -> bool {
+        let mut held = self.permits.inner.held.lock();
+        let has_room = held.accounts.get(&account).is_none_or(|count| *count < ACCOUNT_CONNECTIONS);
+        if has_room {
+            held.recount(self.number, Some(account));
+        }
+        has_room
+    }
+}
+
 impl Held {
     fn count(&self, network: &Network) -> usize {
         self.networks.get(network).copied().unwrap_or(0)
@@ -299,16 +319,23 @@ impl ConnectionPermit {
     /// other accounts. Returns false if the connection would use that reserve; the login must then be
     /// refused.
     pub(super) fn count_for_account(&self, account: AccountId) -> bool {
-        let inner = &*self.permits.inner;
-        let mut held = inner.held.lock();
-        if held.accounts.get(&account).is_none_or(|count| *count < ACCOUNT_CONNECTIONS) {
-            held.recount(self.number, Some(account));
+        let counter = ConnectionCounter { permits: self.permits.clone(), number: self.number };
+        if counter.count_for_account(account) {
             return true;
         }
+        let inner = &*self.permits.inner;
+        let held = inner.held.lock();
         let Some(peer) = held.connections.get(&self.number).map(|one| one.peer) else { return false };
         let usable = inner.per_source - inner.per_source.div_ceil(SOURCE_RESERVE_SHARE);
         let has_room = |(network, share)| held.count(&network) <= usable.saturating_mul(share);
         inner.is_shared(peer) || source_networks(peer).all(has_room)
+    }
+
+    /// Returns the counter of an HTTP connection. A port that replaces connections within a source has none:
+    /// its limit per source keeps room for administrators and health checks.
+    pub(super) fn counter(&self) -> Option<ConnectionCounter> {
+        let counter = ConnectionCounter { permits: self.permits.clone(), number: self.number };
+        (!self.permits.inner.replaces_in_source).then_some(counter)
     }
 
     /// Counts the connection towards the limit of its source again.

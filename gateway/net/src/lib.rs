@@ -48,7 +48,7 @@ pub use certificates::{CertificateFiles, TlsError, is_valid_for, presented_for};
 pub use connection::with_timeout;
 pub use connection::{CLOSE_TIMEOUT, TLS_HANDSHAKE};
 pub use connection::{Connection, NegotiatedTls, Stream};
-pub use connection_limits::{ACCOUNT_CONNECTIONS, ConnectionLimits, ConnectionPermit};
+pub use connection_limits::{ACCOUNT_CONNECTIONS, ConnectionCounter, ConnectionLimits, ConnectionPermit};
 pub use drain::{Drain, ShutdownSlot};
 pub use eviction::Eviction;
 pub use handshake_signature::SignatureCheck;

@@ -10,7 +10,6 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanism, Proof};
 use sterna_gateway_login::{Authenticator, LoginError, Protocol};
-use sterna_gateway_net::budget::{self, Payer};
 use sterna_gateway_net::http_client::Client;
 use sterna_gateway_net::ip_network::Network;
 use sterna_storage_directory::Account;
@@ -65,8 +64,7 @@ impl HttpLogin<'_> {
         let error = match verified {
             Ok(Accepted::Continue(_)) => return Err(self.challenge("log in with a password or a token")),
             Ok(Accepted::Account(account, credential)) => {
-                client.eviction.set_protected(true);
-                budget::charge_to(Payer::Account(account.id));
+                client.admit(account.id);
                 return Ok((account, credential));
             }
             Err(error) => error,

@@ -12,7 +12,6 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-use sterna_gateway_net::budget::{self, Payer};
 use sterna_gateway_net::http_client::Client;
 use sterna_node_api::ProofView;
 use sterna_node_api::proof::{constant_time_eq, proof};
@@ -122,10 +121,10 @@ async fn admit_account(state: &ApiState, signed_in: SignedIn, request: Request, 
 
 async fn admit(caller: Caller, mut request: Request, next: Next) -> Response {
     if let Some(client) = request.extensions().get::<Client>() {
-        client.eviction.set_protected(true);
-    }
-    if let Some(signed_in) = caller.signed_in() {
-        budget::charge_to(Payer::Account(signed_in.account.id));
+        match caller.signed_in() {
+            Some(signed_in) => client.admit(signed_in.account.id),
+            None => client.eviction.set_protected(true),
+        }
     }
     request.extensions_mut().insert(caller.clone());
     audit::log_change(&caller, request, next).await

@@ -11,7 +11,6 @@ use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use parking_lot::Mutex;
-use sterna_gateway_net::http_client::Client;
 use sterna_gateway_net::http_upgrade::Upgrade;
 use sterna_gateway_net::{Connection, Drain, budget};
 use sterna_node_cluster::readiness::Readiness;
@@ -81,8 +80,8 @@ pub fn serve_routes(
 }
 
 async fn converse(connection: Connection, router: Router, drain: Drain) {
-    let eviction = connection.eviction().cloned().unwrap_or_default();
-    let client = Client { peer: connection.peer, eviction: eviction.clone() };
+    let client = connection.http_client();
+    let eviction = client.eviction.clone();
     let upgrade = Upgrade::default();
     let offered_upgrade = upgrade.clone();
     let routes = TowerToHyperService::new(router);
