@@ -31,13 +31,18 @@ function answerConfirmations(secret) {
   }).observe(document, { childList: true, subtree: true });
 }
 
-/** Runs `work` with a Playwright page. Fails if a script has thrown, or was stopped by the content security policy. */
-export async function withBrowser(work, options = {}) {
+/** Starts a Chromium that reaches only loopback. */
+export function launch() {
   // The headless shell has no user interface of its own, and takes a third less processor time.
   const folders = process.env.PATH.split(delimiter);
   const executablePath = ['chromium-headless-shell', 'chromium'].flatMap((name) => folders.map((folder) => join(folder, name))).find(existsSync);
   const args = ['--disable-gpu', '--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost'];
-  const browser = await chromium.launch({ executablePath, args });
+  return chromium.launch({ executablePath, args });
+}
+
+/** Runs `work` with a Playwright page. Fails if a script has thrown, or was stopped by the content security policy. */
+export async function withBrowser(work, options = {}) {
+  const browser = await launch();
   const page = await browser.newPage({ viewport: DESKTOP, locale: 'en-US', timezoneId: 'UTC', reducedMotion: 'reduce', ...options });
   const errors = [];
   page.setDefaultTimeout(PATIENCE);
@@ -96,9 +101,9 @@ export async function noticeAfter(page, act) {
 }
 
 /** Lists what is wrong with the page. It runs in the browser. */
-async function faults() {
+async function faults(axeOptions) {
   await new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done)));
-  const { violations } = await axe.run({ resultTypes: ['violations'] });
+  const { violations } = await axe.run({ resultTypes: ['violations'], ...axeOptions });
   return [
     ...violations.flatMap(({ id, nodes }) => nodes.slice(0, 3).map((node) => `${id}: ${node.html.slice(0, 200)} ${node.failureSummary}`)),
     document.querySelectorAll('h1').length !== 1 && 'not one main heading',
@@ -108,6 +113,12 @@ async function faults() {
   ].filter(Boolean);
 }
 
+/** Returns what is wrong with the page as it is now. */
+export async function faultsOf(page, axeOptions = {}) {
+  if (!await page.evaluate(() => 'axe' in globalThis)) await page.evaluate(require('axe-core').source);
+  return page.evaluate(faults, axeOptions);
+}
+
 /**
  * Checks the page with axe-core, on a phone in the dark scheme and on a desktop in the light one. With
  * `STERNA_SCREENSHOTS` it checks both in both schemes, and stores their screenshots in that folder.
@@ -115,11 +126,10 @@ async function faults() {
 export async function inspect(page, name) {
   await settled(page);
   await page.mouse.move(0, 0);
-  if (!await page.evaluate(() => 'axe' in globalThis)) await page.evaluate(require('axe-core').source);
   for (const [device, size, colorScheme] of screenshots ? [...FURTHER_VIEWS, ...VIEWS] : VIEWS) {
     await page.setViewportSize(size);
     await page.emulateMedia({ colorScheme });
-    const found = await page.evaluate(faults);
+    const found = await faultsOf(page);
     const fullPage = !await page.locator('dialog').count();
     if (screenshots) await page.screenshot({ path: join(screenshots, `${name}-${device}-${colorScheme}.png`), fullPage });
     assert.deepEqual(found, [], `${name}, ${device}, ${colorScheme}: ${found.join('\n')}`);

@@ -53,11 +53,16 @@ export function send({ from, to, subject, headers = [], text = 'Hello.', isSubmi
   const recipients = [to].flat();
   const lines = [`From: ${from}`, `To: ${recipients.join(', ')}`, `Subject: ${subject}`, `Date: ${new Date().toUTCString()}`,
     `Message-ID: <${crypto.randomUUID()}@${from.split('@')[1]}>`, ...headers, '', text, ''];
+  return transfer({ from, recipients, content: lines.join('\r\n'), isSubmitted });
+}
+
+/** Like `send`, for the text of a whole message. */
+export function transfer({ from, recipients, content, isSubmitted = false }) {
   const target = isSubmitted
     ? [`smtps://localhost:${ports.submissions}/client.test`, '--cacert', server.authority, '--user', `${from}:${password}`]
     : [`smtp://127.0.0.1:${ports.mx}/mail.${from.split('@')[1]}`];
   const envelope = ['--mail-from', from, ...recipients.flatMap((one) => ['--mail-rcpt', one])];
-  return run('curl', ['--silent', '--show-error', '--noproxy', '*', ...target, ...envelope, '--upload-file', '-'], lines.join('\r\n'));
+  return run('curl', ['--silent', '--show-error', '--noproxy', '*', ...target, ...envelope, '--upload-file', '-'], content);
 }
 
 /** Logs in by IMAP, passes the ImapFlow client to `work`, and returns its result. */

@@ -8,8 +8,8 @@ use sterna_cluster_tests::server::{Options, TestServer};
 
 use crate::console::script::name_server;
 
-const SETTINGS: &str = "[public]\nwebmail = true\ndav = true\n[policy]\nunchecked_networks = []\n\
-    [webhooks]\nprivate_networks = [\"127.0.0.1\"]\n";
+const SETTINGS: &str = "[public]\nwebmail = true\ndav = true\nwebmail_private_networks = [\"127.0.0.1\"]\n\
+    [policy]\nunchecked_networks = []\n[login]\nhash_memory_kib = 8192\nhash_passes = 1\n";
 
 fn options(names: &NameServer, more_settings: &str) -> Options {
     Options {
