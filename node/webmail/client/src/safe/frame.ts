@@ -1,0 +1,104 @@
+// Puts a sanitized message into the frame's document, and fits it to the frame's width.
+
+import type { SafeMail } from "./sanitize";
+
+export const FRAME_URL = "/mail/frame";
+/** No scripts, forms or navigation of the page. The server sends the same as the frame's policy. */
+export const SANDBOX = "allow-same-origin allow-popups allow-popups-to-escape-sandbox allow-modals";
+
+/** A message that needs no smaller scale than this keeps its layout. */
+const LAYOUT_SCALE = 0.8;
+/** What is still too wide at this scale scrolls sideways. */
+const SMALLEST_SCALE = 0.6;
+
+/** The defaults, which a message may override. */
+export const BASE_CSS = `
+body{margin:0;color:#16201f;overflow-wrap:break-word;
+  font:14px/1.45 system-ui,-apple-system,"Segoe UI",Roboto,"Noto Sans","PingFang SC","Microsoft YaHei",sans-serif}
+:where(body>:first-child){margin-top:0}
+a:where([href]){color:#0b62c4}
+img{max-width:100%}
+img:where(:not([src])){display:inline-block;overflow:hidden;font-size:12px;line-height:1.2}
+pre{white-space:pre-wrap}
+blockquote:where([type=cite]){margin:.5em 0;padding-inline-start:12px;border-inline-start:2px solid #8a959b}
+body[data-reflow] *{max-width:100%!important;min-width:0!important;box-sizing:border-box;text-wrap-mode:wrap!important}
+body[data-reflow] :is(table,td,th,col,div):not([width$="%"],[style*="width: 100%"]){width:auto!important}
+body[data-reflow] table{table-layout:auto!important}
+body[data-reflow] :is(blockquote,dd){margin-inline:10px 0!important}
+body[data-reflow] [data-long]{overflow-wrap:anywhere!important}
+body[data-reflow=stack] :is(table,tbody,tr,td):is([data-stack],[data-stack]>*){display:block!important;
+  width:auto!important;height:auto!important;float:none!important}
+[data-folded]{display:none!important}
+`;
+
+/** Returns the elements that show a message in this document: its style sheet and its body. */
+export function mailElements(target: Document, mail: SafeMail): [HTMLStyleElement, HTMLElement] {
+  const style = target.createElement("style");
+  style.textContent = BASE_CSS + mail.css;
+  const body = target.createElement("body");
+  body.dir = "auto";
+  for (const { name, value } of mail.body.attributes) body.setAttribute(name, value);
+  for (const child of mail.body.childNodes) body.append(target.importNode(child, true));
+  force(body, { display: "flow-root", height: "auto", "min-height": "0", "max-height": "none", margin: "0" });
+  force(body, { width: "auto", "min-width": "0", overflow: "visible", "box-sizing": "border-box" });
+  return [style, body];
+}
+
+/** Replaces the content of the frame's document. */
+export function fill(target: Document, mail: SafeMail): void {
+  const [style, body] = mailElements(target, mail);
+  target.head.replaceChildren(style);
+  target.body.replaceWith(body);
+  const root = target.documentElement;
+  root.removeAttribute("style");
+  force(root, { display: "block", height: "auto", "min-height": "0", margin: "0", overflow: "auto hidden" });
+  force(root, { width: "auto", "min-width": "0", "-webkit-text-size-adjust": "100%" });
+}
+
+/** Sets declarations that no style sheet of a message can override. */
+export function force(element: HTMLElement, declarations: Record<string, string>): void {
+  for (const [name, value] of Object.entries(declarations)) element.style.setProperty(name, value, "important");
+}
+
+/** Makes a wide message fit: by a smaller scale, then by narrower tables, then by putting columns below each other. */
+export function fitWidth({ body, documentElement: root }: Document): void {
+  const scale = () => root.clientWidth / root.scrollWidth;
+  body.style.zoom = "";
+  delete body.dataset.reflow;
+  if (root.clientWidth === 0) return;
+  if (scale() < LAYOUT_SCALE) {
+    markLongWords(body);
+    body.dataset.reflow = "narrow";
+    if (markColumns(body, scale() < LAYOUT_SCALE)) body.dataset.reflow = "stack";
+  }
+  let zoom = 1;
+  // Margins in percent grow with the room that a smaller scale gives, so one step may not suffice.
+  for (let step = 0; step < 3 && scale() < 1; step += 1) {
+    zoom = Math.max(SMALLEST_SCALE, zoom * scale() - 0.003);
+    body.style.zoom = String(zoom);
+  }
+}
+
+/** Lets words break that are wider than a phone. Other words must not, or narrow columns would shrink to a letter. */
+function markLongWords(body: HTMLElement): void {
+  const walker = body.ownerDocument.createTreeWalker(body, NodeFilter.SHOW_TEXT);
+  while (walker.nextNode()) {
+    const { nodeValue, parentElement } = walker.currentNode;
+    if (parentElement && /[^ \t\n]{24}/.test(nodeValue ?? "")) parentElement.dataset.long = "";
+  }
+}
+
+/** Marks the rows that set running text in columns too narrow to read. Returns whether there are any. */
+function markColumns(body: HTMLElement, isTooWide: boolean): boolean {
+  const hasProse = (cell: HTMLElement) => cell.textContent.replace(/\s+/g, " ").length > 160;
+  const isCramped = (cell: HTMLElement) => (isTooWide || cell.offsetWidth < 240) && hasProse(cell);
+  const rows = Array.from(body.querySelectorAll("tr")).filter(
+    ({ cells }) => cells.length > 1 && Array.from(cells).some(isCramped),
+  );
+  // A table with a head holds data, whose columns must stay beside each other.
+  const layout = rows.filter((row) => !row.closest("table")?.querySelector(":scope > * > tr > th"));
+  for (const row of layout) {
+    for (const element of [row, row.parentElement, row.closest("table")]) element?.setAttribute("data-stack", "");
+  }
+  return layout.length > 0;
+}

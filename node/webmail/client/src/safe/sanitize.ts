@@ -1,0 +1,62 @@
+// Prepares the HTML of a message for the frame.
+
+import { filterRules, parseSheet } from "./css";
+import { parseInert, purify, takeBody, takeSheets } from "./purify";
+import { isLocalImage } from "./raster";
+import { imageSource } from "./urls";
+
+/** A sanitized message. Its nodes belong to an inert document. */
+export interface SafeMail {
+  /** Stands for the body: it has its attributes and children. */
+  body: HTMLElement;
+  css: string;
+  /** The sources of CSS backgrounds. The CSS names the Nth as the variable `--image-N`. */
+  backgrounds: string[];
+  /** The `cid:` and web URLs of all images. */
+  sources: string[];
+  /** Whether it shows neither text nor an image. */
+  isEmpty: boolean;
+}
+
+/** Sanitizes the HTML of a message. This requests nothing, and neither does the result. */
+export function sanitizeMail(html: string): SafeMail {
+  const root = parseInert(html);
+  const numbers = new Map<string, number>();
+  const background = (given: string): string | null => {
+    const source = isLocalImage(given) ? given : imageSource(given);
+    if (source === null) return null;
+    if (!numbers.has(source)) numbers.set(source, numbers.size);
+    return `var(--image-${String(numbers.get(source))}, none)`;
+  };
+  const css = filterRules(takeSheets(root).flatMap(parseSheet), background);
+  const holder = root.ownerDocument.createDocumentFragment();
+  holder.append(takeBody(root));
+  modernize(holder);
+  const clean = purify(holder, { place: "frame", background }).firstElementChild;
+  const body = clean instanceof HTMLElement ? clean : root.ownerDocument.createElement("div");
+  const backgrounds = [...numbers.keys()];
+  const images = Array.from(body.querySelectorAll("img"), (image) => image.dataset.source ?? "");
+  const sources = [...new Set([...images, ...backgrounds])].filter((source) => imageSource(source) !== null);
+  return { body, css, backgrounds, sources, isEmpty: images.length === 0 && body.textContent.trim() === "" };
+}
+
+/** Replaces attributes that the last pass drops, or that keep a message from fitting a narrow window. */
+function modernize(nodes: DocumentFragment): void {
+  for (const element of nodes.querySelectorAll<HTMLElement>("[background]")) {
+    const source = imageSource(element.getAttribute("background") ?? "");
+    if (source !== null) element.style.backgroundImage ||= `url(${JSON.stringify(source)})`;
+  }
+  for (const anchor of nodes.querySelectorAll("a[name]")) anchor.id ||= anchor.getAttribute("name") ?? "";
+  for (const image of nodes.querySelectorAll("img")) {
+    const width = pixels(image.style.width || image.getAttribute("width"));
+    const height = pixels(image.style.height || image.getAttribute("height"));
+    if (width > 40 && height > 0) {
+      image.style.aspectRatio = `${String(width)} / ${String(height)}`;
+      image.style.height = "auto";
+    }
+  }
+}
+
+function pixels(length: string | null): number {
+  return Number(/^([\d.]+)(px)?$/.exec(length ?? "")?.[1] ?? 0);
+}
