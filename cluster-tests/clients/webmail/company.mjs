@@ -27,7 +27,8 @@ export async function createCompany() {
   for (const member of [ann, bob]) await api('PUT', `/accounts/${support}/shares`, { with: member, rights: 'lrswipkxte' });
   await api('POST', '/accounts', { address: room, name: 'Board room', shared: true });
   await api('PATCH', `/accounts/${room}`, { room: true });
-  await api('POST', '/groups', { address: team, name: 'Team', owners: [bob] });
+  await api('POST', '/groups', { address: team, owners: [bob] });
+  await api('PATCH', `/groups/${team}`, { name: 'Team' });
   await api('PATCH', `/groups/${team}/members`, { add: Object.keys(NAMES) });
 }
 

@@ -4,6 +4,7 @@ import { createHash } from 'node:crypto';
 import { once } from 'node:events';
 import { existsSync, readFileSync } from 'node:fs';
 import http from 'node:http';
+import https from 'node:https';
 import net from 'node:net';
 import { extname, join } from 'node:path';
 import { pipeline } from 'node:stream';
@@ -23,16 +24,27 @@ export async function listen(service) {
   return service.address().port;
 }
 
-/** Starts a web server that notes its requests. It answers with an image, unless `respond` is given. */
-export async function listener(respond = (_, response) => response.writeHead(200, { 'Content-Type': 'image/png' }).end(PIXEL)) {
+function sendImage(_, response) {
+  response.writeHead(200, { 'Content-Type': 'image/png' }).end(PIXEL);
+}
+
+/** Returns the certificate and the key of the server under test. */
+function credentials() {
+  const [, certificate, key] = /^certificate = "(.*)"\nkey = "(.*)"$/m.exec(readFileSync(server.configuration, 'utf8'));
+  return { cert: readFileSync(certificate), key: readFileSync(key) };
+}
+
+/** Starts a web server that notes its requests. With `isSecure` it has a certificate that the server under test trusts. */
+export async function listener(respond = sendImage, { isSecure = false } = {}) {
   const seen = { requests: [], connections: 0 };
-  const service = http.createServer(async (request, response) => {
+  const service = isSecure ? https.createServer(credentials()) : http.createServer();
+  service.on('connection', () => seen.connections++);
+  service.on('request', async (request, response) => {
     const { method, url, headers } = request;
     seen.requests.push({ method, url, headers, body: await text(request).catch(() => '') });
     respond(request, response);
   });
-  service.on('connection', () => seen.connections++);
-  return Object.assign(seen, { url: `http://127.0.0.1:${await listen(service)}` });
+  return Object.assign(seen, { url: `${isSecure ? 'https' : 'http'}://127.0.0.1:${await listen(service)}` });
 }
 
 function balancer() {

@@ -4,7 +4,7 @@ use sterna_cluster_tests::browser_script::{self, describe};
 use sterna_cluster_tests::cluster::TestCluster;
 use sterna_cluster_tests::dns::NameServer;
 use sterna_cluster_tests::host::free_port;
-use sterna_cluster_tests::server::{Options, TestServer};
+use sterna_cluster_tests::server::{DOMAIN, Options, TestServer};
 
 use crate::console::script::name_server;
 
@@ -23,7 +23,12 @@ fn options(names: &NameServer, more_settings: &str) -> Options {
 /// Runs the script `NAME.mjs` against one server.
 pub(super) fn run(name: &str) {
     let names = name_server();
-    let server = TestServer::start_with(&[], &options(&names, ""));
+    let mut server = TestServer::prepare(&options(&names, ""));
+    // A script's HTTPS listener has the server's own certificate.
+    server
+        .reconfigure("[policy]\n", &format!("[webhooks]\nauthority = {:?}\n[policy]\n", server.authority()));
+    server.run();
+    server.cli(&["domain", "add", DOMAIN]);
     browser_script::run(&format!("webmail/{name}"), &describe(&server));
 }
 
