@@ -5,6 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 
+use super::company::{NameServer, fill};
 use super::environment::{DemoServer, Folder, People, Ports};
 use super::keyboard::Keys;
 use super::s3::{self, Bucket};
@@ -27,15 +28,18 @@ pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Serve
     screen.line(format_args!("  data folders  {}/node1 to node{NODES}", folder.path.display()))?;
     let bucket = Bucket::start(&folder.path.join("bucket")).await?;
     screen.line(format_args!("  S3 service    {} (in this process)", bucket.endpoint))?;
-    let demo_servers = configure_nodes(folder, &bucket)?;
+    let name_server = NameServer::start().await?;
+    let demo_servers = configure_nodes(folder, &bucket, &name_server)?;
     form(&demo_servers, screen, servers).await?;
     create_accounts(&demo_servers[0], screen).await?;
+    fill(&demo_servers[0], screen).await?;
     screen.title("Ann sends to Bob on node 1: SMTP submission over TLS")?;
     mail::send(&demo_servers[0], screen).await?;
     kill_node(0, &demo_servers, screen, servers).await?;
     instructions::commands(&demo_servers[1], screen)?;
     instructions::settings(&demo_servers[1], screen)?;
     instructions::console(&demo_servers[1], screen)?;
+    instructions::webmail(&demo_servers[1], screen)?;
     screen.title(format_args!("Ready in {}", duration(begin.elapsed())))?;
     let mut keys = Keys::new();
     let mut down = 0;
@@ -53,7 +57,11 @@ pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Serve
 }
 
 /// Writes the configuration of each node.
-fn configure_nodes(folder: &Folder, bucket: &Bucket) -> anyhow::Result<Vec<DemoServer>> {
+fn configure_nodes(
+    folder: &Folder,
+    bucket: &Bucket,
+    name_server: &NameServer,
+) -> anyhow::Result<Vec<DemoServer>> {
     let people = People::new();
     let certificates = certificates::generate()?;
     // Keeps the ports bound until all nodes have their ports, so that no two nodes get the same port.
@@ -64,9 +72,10 @@ fn configure_nodes(folder: &Folder, bucket: &Bucket) -> anyhow::Result<Vec<DemoS
         let more = format!(
             "[metadata]\nengine = \"raft\"\n\
              [cluster]\nlisten = [\"127.0.0.1:{port}\"]\naddress = \"127.0.0.1:{port}\"\n\
-             [bodies]\nstore = \"s3\"\nbucket = \"{}\"\nendpoint = \"{}\"\nplain_http = true\n",
+             [bodies]\nstore = \"s3\"\nbucket = \"{}\"\nendpoint = \"{}\"\nplain_http = true\n{}",
             s3::NAME,
             bucket.endpoint,
+            name_server.settings(),
         );
         let folder = folder.path.join(format!("node{number}"));
         let mut demo_server = DemoServer::set(&folder, ports, people.clone(), &certificates, &more)?;

@@ -158,7 +158,7 @@ impl DemoServer {
             "[pop3]\n".to_owned() + &listen("pop3", ports.pop3) + &listen("pop3s", ports.pop3s),
             "[doctor]\ndaily = false\n".to_owned(),
             "[managesieve]\nlisten = []\n".to_owned(),
-            "[public]\ndav = true\n".to_owned(),
+            "[public]\ndav = true\nwebmail = true\n".to_owned(),
             "[http]\n".to_owned() + &listen("listen", ports.http),
         ]
         .concat()

@@ -1,5 +1,5 @@
 //! Prints shell commands that the user can paste, the settings for a mail program, and the
-//! login to the console.
+//! logins to the console and the webmail.
 
 use std::io;
 
@@ -64,9 +64,19 @@ pub(super) fn settings(demo_server: &DemoServer, screen: Screen) -> io::Result<(
 
 /// Prints the address of the console, and the login of the administrator.
 pub(super) fn console(demo_server: &DemoServer, screen: Screen) -> io::Result<()> {
-    let ann = &demo_server.people.ann;
     screen.title("Web console")?;
-    screen.line(format_args!("  address     http://127.0.0.1:{}", demo_server.ports.http))?;
+    login_at("", demo_server, screen)
+}
+
+/// Prints the address of the webmail, and the login that has the company's mail.
+pub(super) fn webmail(demo_server: &DemoServer, screen: Screen) -> io::Result<()> {
+    screen.title("Webmail, calendar and contacts")?;
+    login_at("/mail/", demo_server, screen)
+}
+
+fn login_at(path: &str, demo_server: &DemoServer, screen: Screen) -> io::Result<()> {
+    let ann = &demo_server.people.ann;
+    screen.line(format_args!("  address     http://127.0.0.1:{}{path}", demo_server.ports.http))?;
     screen.line(format_args!("  login       {}", ann.address))?;
     screen.line(format_args!("  password    {}", ann.password))
 }

@@ -6,6 +6,7 @@ use std::time::Instant;
 
 use anyhow::Context as _;
 
+use super::company::{NameServer, fill};
 use super::environment::{DOMAIN, DemoServer, Folder, People, Person, Ports};
 use super::keyboard::Keys;
 use super::server::{Server, cli};
@@ -22,12 +23,13 @@ fn show_paths(demo_server: &DemoServer, screen: Screen) -> io::Result<()> {
 /// Runs the demo of a single server. Returns when the user ends the demo, or on an error.
 pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Server>) -> anyhow::Result<()> {
     let begin = Instant::now();
+    let name_server = NameServer::start().await?;
     let demo_server = &DemoServer::set(
         &folder.path,
         Ports::free(&mut Vec::new())?,
         People::new(),
         &certificates::generate()?,
-        "",
+        &name_server.settings(),
     )?;
     show_paths(demo_server, screen)?;
     let (server, took) = Server::start(demo_server).await?;
@@ -36,9 +38,11 @@ pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Serve
     screen.line(format_args!("  server started in {}", duration(took)))?;
     create_accounts(demo_server, screen).await?;
     send_and_read(demo_server, screen).await?;
+    fill(demo_server, screen).await?;
     instructions::commands(demo_server, screen)?;
     instructions::settings(demo_server, screen)?;
     instructions::console(demo_server, screen)?;
+    instructions::webmail(demo_server, screen)?;
     screen.title(format_args!("Ready in {}", duration(begin.elapsed())))?;
     let mut keys = Keys::new();
     loop {

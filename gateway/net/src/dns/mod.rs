@@ -22,6 +22,7 @@ mod tests;
 
 pub use authoritative::{AuthorityError, AuthorityReach, ServedTexts};
 pub use mx::{HostOrder, MxRecord, RouteError, order_hosts};
+pub use name_servers::system_name_servers;
 pub use records::{CaaRecord, LookupError, Records};
 pub use resolver::interleave;
 pub use resolver::{DnsConfig, DnsError, MailHost, MailHosts, Resolver};

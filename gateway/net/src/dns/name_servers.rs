@@ -28,6 +28,8 @@ const DNS_SYSTEM_SERVERS: usize = 3;
 /// After a name server has failed to answer, the other servers are asked first for this long.
 pub(super) const DNS_SILENT_SERVER: Duration = Duration::from_secs(30);
 
+/// The file with the system's name servers.
+pub(super) const SYSTEM_FILE: &str = "/etc/resolv.conf";
 /// Port of name servers in `/etc/resolv.conf`.
 const PORT: u16 = 53;
 
@@ -198,6 +200,11 @@ impl NameServers {
             }
         }
     }
+}
+
+/// Reads the system's name servers.
+pub fn system_name_servers() -> Vec<SocketAddr> {
+    named_servers(&std::fs::read(SYSTEM_FILE).unwrap_or_default())
 }
 
 /// Returns the name servers listed in the text of a resolv.conf(5), or localhost if it lists none.

@@ -11,7 +11,7 @@ use hickory_resolver::proto::rr::{Name, RData, RecordType};
 use sterna_storage_types::{DomainName, boxed};
 
 use super::mx::{HostOrder, MxRecord, RouteError, order_hosts};
-use super::name_servers::{NameServers, ServerSource};
+use super::name_servers::{NameServers, SYSTEM_FILE, ServerSource};
 use super::silence_breaker::SilenceBreaker;
 use super::validated_cache::{DNS_CACHE_AGE, DNS_CACHE_NEGATIVE_AGE, ValidatedCache};
 
@@ -86,7 +86,7 @@ impl Resolver {
     /// Creates a resolver without sending queries. It uses `/etc/resolv.conf` if no servers are configured.
     pub fn new(config: &DnsConfig) -> Result<Self, DnsError> {
         let source = match config.servers.as_slice() {
-            [] => ServerSource::File("/etc/resolv.conf".into()),
+            [] => ServerSource::File(SYSTEM_FILE.into()),
             servers => ServerSource::Fixed(servers.to_vec()),
         };
         let mut options = ResolverOpts::default();

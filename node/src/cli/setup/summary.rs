@@ -122,12 +122,17 @@ pub(super) fn show_next(
         }
     };
     report.document["console"] = json!(console);
+    let webmail = config.public.webmail_link(&config.public_names());
+    report.document["webmail"] = json!(webmail);
     let output = &report.output;
     output.say("\nThe server runs. Next:")?;
     output.say("  1. Publish the DNS records above. `sudo sterna doctor` checks them.")?;
     output.say(format!("  2. Open the console: {console}"))?;
     if let Some(login) = login {
         output.say(format!("     {login}"))?;
+    }
+    if let Some(webmail) = webmail {
+        output.say(format!("     Users read their mail at {webmail}"))?;
     }
     output.say(
         "  3. Store the output of `sudo sterna cluster key` on another machine. Mail and backups need that key.",
