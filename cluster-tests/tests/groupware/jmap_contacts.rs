@@ -177,6 +177,19 @@ fn company_book_is_searched_like_own_cards() {
 }
 
 #[test]
+fn colleagues_are_ranked_and_sorted_by_name() {
+    let server = start(&["ann", "hamid", "amy"]);
+    let ann = client(&server, "ann");
+    let names = |arguments: Value| -> Vec<String> {
+        let ids = call(&ann, "ContactCard/query", arguments)["ids"].take();
+        let name = |id| text(&get(&ann, "ContactCard", &text(id))["name"]["full"]);
+        ids.as_array().expect("a list").iter().map(name).collect()
+    };
+    assert_eq!(names(json!({"filter": {"text": "am"}, "limit": 1})), [address("amy")]);
+    assert_eq!(names(json!({"sort": [{"property": "name"}]})), ["amy", "ann", "hamid"].map(address));
+}
+
+#[test]
 fn card_is_moved_and_changed_together() {
     let server = start(&["ann"]);
     let ann = client(&server, "ann");

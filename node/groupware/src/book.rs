@@ -46,10 +46,12 @@ impl Book {
         self.cards.iter().map(|(_, item)| item)
     }
 
-    /// Returns the ids of the cards that contain each word.
+    /// Returns the ids of the cards that contain each word, the best first. A text begins with the name.
     pub(crate) fn search(&self, words: &Words) -> Vec<ObjectId> {
         let found = self.items().zip(&self.texts).filter(|(_, text)| words.are_in_folded(text));
-        found.map(|(item, _)| item.id).collect()
+        let mut found: Vec<_> = found.map(|(item, text)| (words.rank(text), item.id)).collect();
+        found.sort_by_key(|(rank, _)| *rank);
+        found.into_iter().map(|(_, id)| id).collect()
     }
 
     pub(crate) fn item(&self, id: ObjectId) -> Option<&Item> {

@@ -48,7 +48,7 @@ pub enum Select {
     Calendar(Box<ComponentFilter>),
     /// Cards that match a filter that is not too large.
     Cards(Filter),
-    /// Those that contain each word of the text.
+    /// Those that contain each word of the text. The cards of the company come last, the best match first.
     Text(String),
 }
 

@@ -22,4 +22,11 @@ impl Words {
     pub(crate) fn are_in_folded(&self, text: &str) -> bool {
         self.0.iter().all(|word| text.contains(word))
     }
+
+    /// Returns the first offset at which a word of a case-folded text begins with the first word, or the maximum.
+    pub(crate) fn rank(&self, text: &str) -> usize {
+        let mut offsets = self.0.iter().take(1).flat_map(|word| text.match_indices(word.as_str()));
+        let start = offsets.find(|(offset, _)| !text[..*offset].ends_with(char::is_alphanumeric));
+        start.map_or(usize::MAX, |(offset, _)| offset)
+    }
 }

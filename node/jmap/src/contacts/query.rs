@@ -24,7 +24,8 @@ use crate::protocol::filter::{Filter, unsupported, wrong_type};
 use crate::protocol::ids::account;
 use crate::request::{Request, arguments};
 
-const SORTS: [&str; 5] = ["created", "updated", "name/given", "name/surname", "name/surname2"];
+/// RFC 9610 has no `name`, which is the name that a list shows.
+const SORTS: [&str; 6] = ["created", "updated", "name", "name/given", "name/surname", "name/surname2"];
 /// How much of a name decides its place, in octets.
 const SORTED_OCTETS: usize = 256;
 /// Memory of a result without the texts of its keys, in octets.
@@ -98,7 +99,8 @@ fn time(card: &Card, name: &str) -> Option<Timestamp> {
     dates::parse(&card.time(if name == "created" { "CREATED" } else { "REV" })?)
 }
 
-/// With `is_searched`, the store has found that the card meets the filter's only condition on its content.
+/// With `is_searched`, the store has found that the card meets the filter's only condition on its content, and
+/// `card` is `None`.
 fn matches(
     request: &Request<'_>,
     filter: &Filter<Condition>,
@@ -108,7 +110,7 @@ fn matches(
 ) -> bool {
     let mut texts = HashMap::new();
     for condition in filter.conditions() {
-        if let (Condition::Text(field, _), Some(card), false) = (condition, card, is_searched) {
+        if let (Condition::Text(field, _), Some(card)) = (condition, card) {
             texts.entry(*field).or_insert_with(|| unicode_casemap(&card.searchable_text(*field)));
         }
     }
@@ -117,8 +119,7 @@ fn matches(
             ids::parse_collection(request, id).is_some_and(|key| key.id == item.collection)
         }
         (Condition::Uid(uid), _) => item.uid == *uid,
-        _ if is_searched => true,
-        (_, None) => false,
+        (_, None) => is_searched,
         (Condition::Member(uid), Some(card)) => card.has_member(uid),
         (Condition::Kind(kind), Some(card)) => card.kind() == *kind,
         (Condition::Time { name, limit, is_before }, Some(card)) => {
@@ -149,7 +150,7 @@ fn sort_key(comparator: &Comparator, card: &Card) -> String {
     let Some(field) = field(&comparator.property) else {
         return time(card, &comparator.property).map(dates::utc).unwrap_or_default();
     };
-    let text = card.searchable_text(field);
+    let text = if field == Field::Name { card.name() } else { card.searchable_text(field) };
     comparator.collation().key(&text[..text.floor_char_boundary(SORTED_OCTETS)])
 }
 
@@ -177,25 +178,31 @@ pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
     let scope = book.filter(|key| books.iter().any(|one| one.key == *key)).map_or(all, Scope::Collection);
     let (select, passed) = candidates(&written);
     let is_searched = passes == passed;
+    let is_ranked = sort.is_empty() && matches!(select, Select::Text(_));
     let query = Query { with_content: !is_searched || !sort.is_empty(), ..Query::of(select) };
     let mut items = request.groupware().select(request.user.id, scope, query).await?;
     let mut held = request.budget.hold(0).await?;
     let mut rows: Vec<(Vec<String>, String)> = Vec::new();
     while let Some(item) = items.next().await? {
+        if is_searched && !matches(request, &filter, &item, None, true) {
+            continue;
+        }
         let _working = request.budget.hold(item.content.as_deref().map_or(0, working_octets)).await?;
         let card = item.content.as_deref().and_then(|vcard| Card::parse(vcard).ok());
-        if matches(request, &filter, &item, card.as_ref(), is_searched) {
+        if is_searched || matches(request, &filter, &item, card.as_ref(), false) {
             let key = |comparator| card.as_ref().map(|card| sort_key(comparator, card)).unwrap_or_default();
             let keys: Vec<String> = sort.iter().map(key).collect();
             held.add(ROW_OCTETS + keys.iter().map(|key| ROW_OCTETS + key.len()).sum::<usize>()).await?;
             rows.push((keys, ids::object(item.id)));
         }
     }
-    rows.sort_unstable_by(|(one, id), (other, other_id)| {
-        let orders =
-            sort.iter().zip(one.iter().zip(other)).map(|(by, (one, other))| by.directed(one.cmp(other)));
-        orders.fold(Ordering::Equal, Ordering::then).then_with(|| id.cmp(other_id))
-    });
+    if !is_ranked {
+        rows.sort_unstable_by(|(one, id), (other, other_id)| {
+            let orders =
+                sort.iter().zip(one.iter().zip(other)).map(|(by, (one, other))| by.directed(one.cmp(other)));
+            orders.fold(Ordering::Equal, Ordering::then).then_with(|| id.cmp(other_id))
+        });
+    }
     let results: Vec<String> = rows.into_iter().map(|(_, id)| id).collect();
     let mut response = window.response(&account(request.id()), &state, &results)?;
     response["canCalculateChanges"] = false.into();
