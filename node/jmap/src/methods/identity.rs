@@ -27,6 +27,9 @@ const LISTED_ADDRESSES: usize = JMAP_OBJECTS_IN_GET - STORED_IDENTITIES;
 const LIST: DerivedList = DerivedList { list: ObjectList::Identities, letter: 'I' };
 const PROPERTIES: [&str; 8] =
     ["id", "name", "email", "replyTo", "bcc", "textSignature", "htmlSignature", "mayDelete"];
+/// A property of Sterna's own, which is only returned on request. It tells the user's addresses from those of shared
+/// mailboxes, other persons and groups, so that a client can choose the sender and the recipients of a reply.
+const IS_PERSONAL: &str = "isPersonal";
 
 /// An identity as clients see it.
 struct Identity {
@@ -69,6 +72,13 @@ pub(crate) struct Identities {
 
 fn id_of(address: &Address) -> IdentityId {
     derived_list::hash_of(address.to_string().to_lowercase().as_bytes())
+}
+
+/// Returns an address in lower case, and without its `+detail`.
+fn without_detail(email: &str) -> String {
+    let (local_part, domain) = email.rsplit_once('@').unwrap_or((email, ""));
+    let user = local_part.split_once('+').map_or(local_part, |(user, _)| user);
+    format!("{user}@{domain}").to_lowercase()
 }
 
 /// Returns, for each listed address that has replaced others in a rename of the account or of a team, the ids of those
@@ -193,11 +203,18 @@ impl Identities {
 
 pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult {
     let mut given: GetArguments = arguments(given)?;
-    given.check(&PROPERTIES)?;
+    given.check(&[PROPERTIES.as_slice(), [IS_PERSONAL].as_slice()].concat())?;
     given.resolve(request);
     let identities = Identities::of(request).await?;
     let state = LIST.publish(request, &identities.hashes()).await;
-    let objects = identities.list.iter().map(Identity::object).collect();
+    let mut objects: Vec<Map<String, Value>> = identities.list.iter().map(Identity::object).collect();
+    if given.properties.is_some() && given.wants(IS_PERSONAL) {
+        let own = request.context.services.directory.addresses_of(&request.account, LISTED_ADDRESSES).await?;
+        let own: BTreeSet<String> = own.iter().map(|address| without_detail(&address.to_string())).collect();
+        for (object, identity) in objects.iter_mut().zip(&identities.list) {
+            object.insert(IS_PERSONAL.to_owned(), own.contains(&without_detail(&identity.email)).into());
+        }
+    }
     Ok(given.select(&ids::account(request.id()), &state, objects))
 }
 
