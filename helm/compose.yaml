@@ -13,8 +13,9 @@
 #   [pop3]
 #   pop3 = []
 #   pop3s = []
-#   [public]                    # calendars and contacts, and the settings for mail programs
+#   [public]                    # webmail, calendars and contacts, and the settings for mail programs
 #   https = ["[::]:8443"]
+#   webmail = true
 #   dav = true
 #   dav_port = 8443
 #
@@ -33,7 +34,7 @@ services:
     cap_drop: [ALL]
     security_opt: ["no-new-privileges:true"]
     ulimits: {nofile: 1048576, core: 0}
-    # Port 443 is left to the proxy of a webmail.
+    # Port 443 is left to the proxy of other web programs.
     ports: ["25:2525", "587:2587", "465:2465", "143:2143", "993:2993", "8443:8443"]
     volumes:
       - data:/var/lib/sterna

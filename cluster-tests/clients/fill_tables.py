@@ -33,6 +33,7 @@ OLGA = "olga@other.test"
 RANDOM = random.Random(5321)
 SCIM = "urn:ietf:params:scim:"
 SCRIPT = 'if header :is "subject" "hello" { redirect "friend@far.test"; keep; }'
+LOGO = {"image_base64": "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg=="}
 GOOD = "meeting agenda minutes budget review draft thanks tomorrow project"
 JUNK = "winner casino bonus cheap pills lottery prize claim jackpot"
 
@@ -138,7 +139,8 @@ def directory() -> None:
         sterna(f"domain add {domain} --activate-keys --quota 1GB")
     sterna("domain add-name alias.test example.test")
     sterna("domain add-key other.test next --algorithm ed25519")
-    sterna("domain set example.test --personal-aliases 5")
+    sterna("domain set example.test --personal-aliases 5 --display-name Example")
+    api("PUT", "/domains/example.test/logo", LOGO)
     sterna("domain set example.test", "--rule", "quarantine sender held.test", "--rule", "junk sender junk.test")
     sterna(f"settings set --default-domain example.test --postmaster {BOSS}")
     for address in (ANN, BOB, CARL, DORA, BOSS, OLGA):
@@ -383,6 +385,7 @@ def gap() -> None:
     assert provider.send("DELETE", f"/Users/{ids['user0@example.test']}")[0] == 204
     for owner in (BOB, "other.test"):
         put_script(owner, "gap")
+    api("PUT", "/domains/other.test/logo", LOGO)
     imap(User(BOB), 'SETMETADATA Plans (/private/comment "Gap")')
     assert push(BOB, "set", destroy=[subscription["id"] for subscription in push(BOB, "get")["list"]])["destroyed"]
     for line in (

@@ -68,6 +68,7 @@ jobs:
     volumes: [{name: old, persistentVolumeClaim: {claimName: old}}]
     volumeMounts: [{name: old, mountPath: /old}]
 dav: {public: true}
+webmail: {public: true}
 jmap: {public: true, origins: [https://webmail.example.org]}
 ingress: {host: console.example.org, className: nginx, tlsSecret: console, annotations: {example.org/a: b}}
 namespaceOverride: post

@@ -25,6 +25,7 @@ from dav_requests import DavUser, card, event, people
 
 PASSWORD = "correct horse battery"
 ANN, BOB = "ann@example.org", "bob@example.org"
+LOGO = "iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg=="
 IMAP, MX, SUBMISSIONS, HTTP = 2143, 2525, 2465, 28425
 
 CONFIGURATION = f"""\
@@ -322,6 +323,9 @@ def make(sterna, target, engine, bodies):
             meet(command)
             command("backup", "run")
             help_themselves(command, folder)
+            (folder / "logo.png").write_bytes(base64.b64decode(LOGO))
+            command("domain", "set-logo", "example.org", "logo.png")
+            command("domain", "set", "example.org", "--display-name", "Example")
             # Ann's first read builds the index for the guests of Bob's account.
             jmap("Email/query", owner=BOB, collapseThreads=True)
             emails = jmap("Email/get", properties=["threadId", "blobId", "mailboxIds", "keywords"])

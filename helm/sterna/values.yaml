@@ -155,6 +155,10 @@ dav:
   # on, an upgrade keeps what is installed, and `helm template`, which cannot see that, leaves them off.
   public: null
 
+webmail:
+  # Serves the webmail at /mail/ on mail.ports.https. The default is found as that of dav.public.
+  public: null
+
 # An Ingress for the console and JMAP. It switches `public.console` on, which also serves them on mail.ports.https.
 ingress:
   host: ""

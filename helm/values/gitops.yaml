@@ -8,8 +8,9 @@ bodies:
 backup:
   bucket: example-mail-backup
   region: eu-central-1
-# Calendars and contacts. Only `helm install` turns them on by itself.
+# Calendars, contacts and the webmail. Only `helm install` turns them on by itself.
 dav: {public: true}
+webmail: {public: true}
 join: {existingSecret: join}
 adminApi: {existingSecret: admin}
 directory:

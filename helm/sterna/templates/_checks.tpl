@@ -55,6 +55,9 @@
 {{- if and (.Values.dav).public (not .Values.mail.ports.https) -}}
 {{- $wrong = append $wrong "dav.public needs mail.ports.https, on which calendars and contacts are served." -}}
 {{- end -}}
+{{- if and (.Values.webmail).public (not .Values.mail.ports.https) -}}
+{{- $wrong = append $wrong "webmail.public needs mail.ports.https, on which the webmail is served." -}}
+{{- end -}}
 {{- range (.Values.jmap).origins -}}
 {{- if not (regexMatch "^[a-z][a-z0-9+.-]*://[^/*]+$" .) -}}
 {{- $wrong = append $wrong (printf "jmap.origins has %q: write an origin without a path, such as https://webmail.example.org." .) -}}

@@ -208,18 +208,24 @@ route:
 {{- end }}
 {{- end -}}
 
-{{/* "true" if calendars and contacts are on. The default is kept in .Release, because finding it takes several requests. */}}
-{{- define "sterna.hasDav" -}}
-{{- $isOn := (.Values.dav).public -}}
-{{- if kindIs "invalid" $isOn -}}
-{{- if not (hasKey .Release "HasDav") -}}
-{{- $installed := include "sterna.installed" . | fromJson -}}
-{{- $wasOn := contains "\ndav = true\n" ($installed.toml | default "") -}}
-{{- $_ := set .Release "HasDav" (or $wasOn (and $installed.isNew (not (.Values.config.public).calendar_host))) -}}
+{{/*
+"true" if a service that only a new installation turns on by itself is on. Takes the root, `dav` or `webmail`, and the
+setting that names another server for it. The default is kept in .Release, because finding it takes several requests.
+*/}}
+{{- define "sterna.isPublished" -}}
+{{- $root := index . 0 -}}
+{{- $service := index . 1 -}}
+{{- $isOn := get (index $root.Values $service | default dict) "public" -}}
+{{- if not (kindIs "bool" $isOn) -}}
+{{- if not (hasKey $root.Release "Installed") -}}
+{{- $_ := set $root.Release "Installed" (include "sterna.installed" $root | fromJson) -}}
 {{- end -}}
-{{- $isOn = .Release.HasDav -}}
+{{- $installed := $root.Release.Installed -}}
+{{- $wasOn := contains (printf "\n%s = true\n" $service) ($installed.toml | default "") -}}
+{{- $hasOther := get ($root.Values.config.public | default dict) (index . 2) -}}
+{{- $isOn = or $wasOn (and $installed.isNew (not $hasOther)) -}}
 {{- end -}}
-{{- if and $isOn .Values.mail.ports.https }}true{{ end -}}
+{{- if and $isOn $root.Values.mail.ports.https }}true{{ end -}}
 {{- end -}}
 
 {{/* The whole configuration as YAML: the settings derived from the values, overridden by `config`. */}}
@@ -252,10 +258,12 @@ route:
 {{- $_ := set $config.public "jmap_url" (printf "https://%s:%d/.well-known/jmap" .Values.hostName (int .Values.mail.ports.https)) -}}
 {{- end -}}
 {{- end -}}
-{{- if include "sterna.hasDav" . -}}
-{{- $_ := set $config.public "dav" true -}}
-{{- if ne (int .Values.mail.ports.https) 443 -}}
-{{- $_ := set $config.public "dav_port" (int .Values.mail.ports.https) -}}
+{{- range $service, $other := dict "dav" "calendar_host" "webmail" "webmail_url" -}}
+{{- if include "sterna.isPublished" (list $ $service $other) -}}
+{{- $_ := set $config.public $service true -}}
+{{- if ne (int $.Values.mail.ports.https) 443 -}}
+{{- $_ := set $config.public "dav_port" (int $.Values.mail.ports.https) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- with (.Values.jmap).origins -}}

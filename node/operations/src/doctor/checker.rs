@@ -41,6 +41,7 @@ pub struct CheckSettings {
     /// The host name that mail programs connect to. If `None`, they connect to the first mail host.
     client_host: Option<DomainName>,
     client_ports: Vec<ClientPort>,
+    calendar_host: Option<DomainName>,
     is_self_signed: bool,
     has_acme: bool,
     has_automatic_names: bool,
@@ -69,6 +70,7 @@ impl CheckSettings {
             public_names: config.public_names(),
             client_host: config.public.host_name.clone(),
             client_ports: ClientPort::all_of(config),
+            calendar_host: config.public.calendar_host.clone(),
             is_self_signed: !config.acme.enabled && config.tls.certificate.is_none(),
             has_acme: config.acme.enabled,
             has_automatic_names: config.acme.enabled
@@ -134,7 +136,7 @@ impl Checker {
 
     /// Checks mail hosts from the point of view of other mail servers and of mail programs. The first host
     /// must belong to the primary region. It is also checked as the host for mail programs, unless
-    /// `public.host_name` is set.
+    /// `public.host_name` is set. Also checks `public.calendar_host`.
     pub async fn hosts(&self, hosts: &[String]) -> Vec<Finding> {
         let Self { resolver, settings } = self;
         let Some(first) = hosts.first() else { return Vec::new() };
@@ -159,13 +161,20 @@ impl Checker {
             }
         };
         let checks = join_all(hosts.iter().map(|host| self.host(host, tls.as_ref().ok())));
-        let (mut findings, ports) = tokio::join!(checks, Box::pin(ports));
+        let calendars = async {
+            match (&tls, &settings.calendar_host) {
+                (Ok(tls), Some(host)) => tls.check_calendar_host(resolver, host.as_str()).await,
+                _ => Vec::new(),
+            }
+        };
+        let (mut findings, ports, calendars) = tokio::join!(checks, Box::pin(ports), Box::pin(calendars));
         match hosts.iter().position(|host| host == client_host) {
             // The host for mail programs is also a mail host, so the check of that mail host has already
             // reported any problem with its addresses.
             Some(position) => findings[position].extend(ports.into_iter().filter(|one| one.check != ADDRESS)),
             None => findings.push(ports),
         }
+        findings.push(calendars);
         findings.concat()
     }
 

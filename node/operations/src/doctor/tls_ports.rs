@@ -1,5 +1,5 @@
 //! Tests TLS connections as a client: by STARTTLS to a mail host, and by implicit TLS to the ports for mail
-//! programs.
+//! programs and to another server for calendars.
 
 use std::net::SocketAddr;
 use std::path::Path;
@@ -19,6 +19,8 @@ use tokio::time::timeout;
 use tokio_rustls::TlsConnector;
 
 use super::lookup::{GREETING_TIMEOUT, addresses, read_greeting, unknown};
+
+const HTTPS_PORT: u16 = 443;
 
 /// A port with implicit TLS, as mail programs see it.
 #[derive(Clone, Copy)]
@@ -112,6 +114,44 @@ impl TlsClient {
         )
     }
 
+    /// Checks the certificate of `public.calendar_host` at each of its addresses.
+    pub(super) async fn check_calendar_host(&self, resolver: &Resolver, host: &str) -> Vec<Finding> {
+        let found = match addresses(resolver, host).await {
+            Ok(found) => found,
+            Err(error) => return vec![unknown(host, &text!("address"), &error)],
+        };
+        if found.is_empty() {
+            let text = text!("the name has no address: calendar programs cannot connect");
+            let finding = Finding::new(host, &text!("address"), State::Problem, text);
+            return vec![finding.with_cure(text!("publish an A record for {host}", host))];
+        }
+        let mut checks = Vec::new();
+        for address in found {
+            checks.push(self.check_calendars(host, (address, HTTPS_PORT).into()));
+        }
+        join_all(checks).await
+    }
+
+    async fn check_calendars(&self, host: &str, at: SocketAddr) -> Finding {
+        let check = text!("{protocol} at {at}", protocol = "HTTPS", at);
+        let finding = |state, text: Text| Finding::new(host, &check, state, text);
+        let handshake = async {
+            let name = ServerName::try_from(host.to_owned())?;
+            self.connector.connect(name, TcpStream::connect(at).await?).await?;
+            anyhow::Ok(())
+        };
+        let reason = match timeout(GREETING_TIMEOUT, Box::pin(handshake)).await {
+            Ok(Ok(())) => return finding(State::Ok, text!("answers, with a valid certificate")),
+            Ok(Err(error)) => error.to_string(),
+            Err(_) => return finding(State::Unknown, text!("timed out from this machine")),
+        };
+        finding(State::Problem, Text::verbatim(&reason).then(text!("calendar programs warn or cannot connect")))
+            .with_error(&reason)
+            .with_cure(text!(
+                "lead public.calendar_host to the calendar server's proxy, with a certificate for that name: see docs/admin/other-webmails.md"
+            ))
+    }
+
     /// Converts the outcome of a TLS connection into a finding. `outcome` is `None` after a timeout.
     fn judge(
         &self,
@@ -152,5 +192,37 @@ impl TlsClient {
             }
         };
         finding(state, Text::verbatim(&reason).then(consequence)).with_error(&reason).with_cure(cure)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use sterna_gateway_net::ServerTls;
+    use tokio::net::TcpListener;
+    use tokio_rustls::TlsAcceptor;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn calendar_host_needs_certificate_for_its_name() {
+        let made = rcgen::generate_simple_self_signed(["mail.a.example".to_owned()]).expect("a certificate");
+        let chain = made.cert.pem();
+        let key = made.signing_key.serialize_pem();
+        let authority = tempfile::NamedTempFile::new().expect("a file");
+        std::fs::write(authority.path(), &chain).expect("written");
+        let tls = ServerTls::from_pem(chain.as_bytes(), key.as_bytes()).expect("valid");
+        let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
+        let at = listener.local_addr().expect("bound");
+        tokio::spawn(async move {
+            while let Ok((socket, _)) = listener.accept().await {
+                // The client ends the handshake if the name is wrong.
+                let _ = TlsAcceptor::from(tls.current_config()).accept(socket).await;
+            }
+        });
+        let client = TlsClient::new("mail.a.example", Some(authority.path()), true, false).expect("valid");
+        let good = client.check_calendars("mail.a.example", at).await;
+        let bad = client.check_calendars("calendar.a.example", at).await;
+        assert_eq!((good.state, bad.state), (State::Ok, State::Problem), "{good:?} {bad:?}");
+        assert!(bad.text.contains("certificate") && bad.cure.contains("calendar_host"), "{bad:?}");
     }
 }
