@@ -1,0 +1,3 @@
+// The reading pane: a conversation with its messages, notices and attachments.
+
+export { Conversation } from "./Conversation";

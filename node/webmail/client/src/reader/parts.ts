@@ -1,0 +1,65 @@
+// Decides which parts of a message are its text and which are files.
+
+import type { EmailBodyPart } from "../core";
+import { rasterType, sanitizeMail, type SafeMail } from "../safe";
+import type { Content } from "./message";
+import { valuesOf } from "./verdict";
+
+/** Further parts of the text are offered as files, because each may need a frame. */
+const SHOWN_PARTS = 20;
+
+export type Section =
+  | { kind: "html"; mail: SafeMail }
+  | { kind: "text"; text: string; flowed: { deletesSpace: boolean } | undefined }
+  | { kind: "image"; part: EmailBodyPart };
+
+export interface Parts {
+  sections: Section[];
+  files: EmailBodyPart[];
+  hasRemoteImages: boolean;
+  isTruncated: boolean;
+  hasEncodingProblem: boolean;
+}
+
+/** Returns the raster image to which a `cid:` URL refers (RFC 2392). */
+export function partOfCid(content: Content, source: string): EmailBodyPart | undefined {
+  const given = source.slice("cid:".length);
+  const decoded = given.replace(/%([0-7][0-9a-f])/gi, (_, hex: string) => String.fromCharCode(parseInt(hex, 16)));
+  const matches = (part: EmailBodyPart) => (part.cid === given || part.cid === decoded) && rasterType(part.type, part.name) !== null;
+  return content.attachments.find(matches) ?? content.htmlBody.find(matches);
+}
+
+function sectionOf(content: Content, part: EmailBodyPart): Section | undefined {
+  const text = content.bodyValues[part.partId ?? ""]?.value;
+  if (text === undefined) return rasterType(part.type) === null ? undefined : { kind: "image", part };
+  if (part.type === "text/html") return { kind: "html", mail: sanitizeMail(text) };
+  const type = valuesOf(part.headers ?? [], "content-type")[0] ?? "";
+  const flowed = /format="?flowed/i.test(type) ? { deletesSpace: /delsp="?yes/i.test(type) } : undefined;
+  return { kind: "text", text, flowed };
+}
+
+function isEmpty(section: Section): boolean {
+  return section.kind === "html" ? section.mail.isEmpty : section.kind === "text" && section.text.trim() === "";
+}
+
+/** Sanitizes and sorts the parts. The plain text is used on request, or if the HTML shows nothing. */
+export function partsOf(content: Content, prefersPlain: boolean): Parts {
+  const body = prefersPlain ? content.textBody : content.htmlBody;
+  const read = body.map((part, at) => ({ part, section: at < SHOWN_PARTS ? sectionOf(content, part) : undefined }));
+  const sources = read.flatMap(({ section }) => (section?.kind === "html" ? section.mail.sources : []));
+  const cids = sources.filter((source) => source.startsWith("cid:"));
+  const embedded = new Set(cids.map((source) => partOfCid(content, source)?.partId));
+  const sections = read.flatMap(({ part, section }) => (!section || isEmpty(section) || embedded.has(part.partId) ? [] : section));
+  if (sections.length === 0 && !prefersPlain) return partsOf(content, true);
+  const others = read.filter(({ section }) => !section || section.kind === "image").map(({ part }) => part);
+  const files = new Map([...others, ...content.attachments].map((part) => [part.partId, part]));
+  const values = body.flatMap(({ partId }) => content.bodyValues[partId ?? ""] ?? []);
+  return {
+    sections,
+    files: [...files.values()].filter((part) => !embedded.has(part.partId) || part.disposition === "attachment"),
+    hasRemoteImages: sources.length > cids.length,
+    isTruncated: values.some((value) => value.isTruncated),
+    // Most old mail has stray octets, which matter only if they show.
+    hasEncodingProblem: values.some(({ isEncodingProblem, value }) => isEncodingProblem && /[^\t\n -~]/.test(value)),
+  };
+}

@@ -1,0 +1,171 @@
+// Loads the messages of a conversation, and follows their changes.
+
+import { batch as together, signal } from "@preact/signals";
+import { Batch, call, getAll, isAbort } from "../core";
+import { mailboxById } from "../mail/mailboxes";
+import { contentArguments, isUnread, SUMMARY, type Content, type Summary } from "./message";
+
+/** A longer conversation shows its first message and so many of its last, and as many more on each request. */
+const PAGE_MESSAGES = 100;
+/** No more unread messages open by themselves, and no more are read in one call. */
+const OPEN_MESSAGES = 15;
+/** The contents of so many messages are requested if nothing is known about the conversation. */
+const GUESSED_MESSAGES = 6;
+
+export interface Place {
+  accountId: string;
+  threadId: string;
+  /** A message that opens, even if it is read and old. */
+  emailId?: string | undefined;
+  /** Whether only `emailId` is shown. */
+  single?: boolean | undefined;
+  /** The folder from which the user comes. */
+  mailboxId?: string | undefined;
+  /** What the list knows. A result reference cannot name the last or the unread messages. */
+  known?: { emailIds: string[]; unreadIds: string[] } | undefined;
+}
+
+export class ThreadView {
+  /** The ids of all messages, oldest first. Undefined until they are loaded. */
+  readonly ids = signal<string[] | undefined>(undefined);
+  readonly summaries = signal(new Map<string, Summary>());
+  readonly contents = signal(new Map<string, Content>());
+  readonly open = signal(new Set<string>());
+  /** Why the conversation, or the content of a message, could not be loaded. */
+  readonly error = signal<unknown>(undefined);
+  readonly errors = signal(new Map<string, unknown>());
+  readonly showsDiscarded = signal(false);
+  /** The state of the Emails at the last load. */
+  state: string | undefined;
+
+  private readonly place: Place;
+  private readonly stop = new AbortController();
+  private readonly options = { signal: this.stop.signal };
+  private readonly loading = new Set<string>();
+  private count = PAGE_MESSAGES;
+  private running: Promise<void> | undefined;
+  private isStale = false;
+
+  constructor(place: Place) {
+    this.place = place;
+  }
+
+  close(): void {
+    this.stop.abort();
+  }
+
+  /** Returns the loaded messages, oldest first. */
+  loaded(): Summary[] {
+    return this.page(this.ids.value ?? []).flatMap((id) => this.summaries.value.get(id) ?? []);
+  }
+
+  /** Returns the messages to show: those in Trash or Junk only there, on request, or if there are no others. */
+  shown(): Summary[] {
+    const { accountId, mailboxId, emailId } = this.place;
+    const isKept = (id: string) => id === mailboxId || !/^(trash|junk)$/.test(mailboxById(accountId, id)?.role ?? "");
+    const all = this.loaded();
+    const kept = all.filter(({ id, mailboxIds }) => id === emailId || Object.keys(mailboxIds).some(isKept));
+    return this.showsDiscarded.value || kept.length === 0 ? all : kept;
+  }
+
+  /** Loads the conversation, or what has changed. If a load is running, another follows it. */
+  refresh(): Promise<void> {
+    this.isStale = true;
+    this.running ??= this.loadUntilFresh();
+    return this.running;
+  }
+
+  showEarlier(): Promise<void> {
+    this.count += PAGE_MESSAGES;
+    return this.refresh();
+  }
+
+  /** Opens or collapses messages. */
+  setOpen(ids: string[], isOpen: boolean): void {
+    const others = [...this.open.value].filter((id) => !ids.includes(id));
+    this.open.value = new Set(isOpen ? [...others, ...ids] : others);
+    if (isOpen) void this.loadContents(ids.filter((id) => !this.contents.value.has(id)));
+  }
+
+  /** Loads the contents of messages. With `isWhole`, their texts are cut only at the server's limit. */
+  async loadContents(wanted: string[], isWhole = false): Promise<void> {
+    const missing = wanted.filter((id) => !this.loading.has(id));
+    for (const id of missing) this.loading.add(id);
+    this.errors.value = new Map([...this.errors.value].filter(([id]) => !missing.includes(id)));
+    while (missing.length > 0) {
+      const ids = missing.splice(-OPEN_MESSAGES);
+      try {
+        const given = { accountId: this.place.accountId, ids, ...contentArguments(isWhole) };
+        this.addContents((await call("Email/get", given, this.options)).list);
+      } catch (error) {
+        if (isAbort(error)) return;
+        this.errors.value = new Map([...this.errors.value, ...ids.map((id) => [id, error] as const)]);
+      }
+      for (const id of ids) this.loading.delete(id);
+    }
+  }
+
+  private addContents(list: (Content & { id: string })[]): void {
+    this.contents.value = new Map([...this.contents.value, ...list.map((one) => [one.id, one] as const)]);
+  }
+
+  private page(ids: string[]): string[] {
+    return ids.filter((id, at) => at === 0 || at >= ids.length - this.count || id === this.place.emailId);
+  }
+
+  private async loadUntilFresh(): Promise<void> {
+    try {
+      while (this.isStale) {
+        this.isStale = false;
+        await this.load();
+      }
+      this.error.value = undefined;
+    } catch (error) {
+      if (!isAbort(error)) this.error.value = error;
+    }
+    this.running = undefined;
+  }
+
+  /** Needs one request, unless the conversation is long and not as it was known. */
+  private async load(): Promise<void> {
+    const { accountId, threadId, emailId, single, known } = this.place;
+    const only = single && emailId !== undefined ? [emailId] : undefined;
+    const expected = this.ids.value ?? known?.emailIds ?? [];
+    const request = new Batch();
+    const thread = request.add("Thread/get", { accountId, ids: only ? [] : [threadId] });
+    const wanted = only ?? (expected.length > this.count ? this.page(expected) : thread.ref("/list/*/emailIds"));
+    const summaries = request.add("Email/get", { accountId, ids: wanted, properties: SUMMARY });
+    const likely = [...expected.slice(-1), ...(known?.unreadIds.slice(-OPEN_MESSAGES) ?? []), emailId ?? []].flat();
+    const positions = Array.from({ length: only || known ? 0 : GUESSED_MESSAGES }, (_, at) => String(at));
+    const guesses = [only ?? [...new Set(likely)], ...positions.map((at) => thread.ref(`/list/*/emailIds/${at}`))];
+    const contents = (this.ids.value ? [] : guesses).map((ids) =>
+      request.add("Email/get", { accountId, ids, ...contentArguments() }),
+    );
+    await request.send(this.options);
+
+    const ids = only ?? thread.result.list[0]?.emailIds ?? [];
+    const first = summaries.error?.type === "requestTooLarge" ? undefined : summaries.result;
+    const found = new Map(first?.list.map((one) => [one.id, one]));
+    const missing = this.page(ids).filter((id) => !found.has(id) && !first?.notFound.includes(id));
+    const rest = missing.length > 0 ? await getAll("Email/get", { accountId, ids: missing, properties: SUMMARY }, this.options) : undefined;
+    for (const one of rest?.list ?? []) found.set(one.id, one);
+    this.state = (first ?? rest)?.state;
+    together(() => {
+      const before = new Set(this.ids.value);
+      // A position beyond the end of the conversation fails.
+      this.addContents(contents.flatMap((one) => (one.error ? [] : one.result.list)));
+      this.summaries.value = found;
+      this.ids.value = only && found.size === 0 ? [] : ids;
+      this.openNew(before);
+    });
+  }
+
+  /** Opens those of the new messages that are unread, asked for, or last. */
+  private openNew(before: Set<string>): void {
+    const messages = this.shown().filter(({ keywords }) => !keywords.$draft);
+    const unread = messages.filter(isUnread).slice(-OPEN_MESSAGES);
+    const asked = messages.filter(({ id }) => id === this.place.emailId);
+    const ids = new Set([...unread, ...asked, ...messages.slice(-1)].map(({ id }) => id));
+    this.setOpen([...ids].filter((id) => !before.has(id)), true);
+  }
+}
