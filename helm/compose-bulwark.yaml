@@ -1,4 +1,5 @@
-# Adds Bulwark, a webmail on JMAP, to compose.yaml. See docs/admin/webmail.md. sterna.toml needs these settings:
+# Adds Bulwark, a webmail on JMAP, to compose.yaml. See docs/admin/other-webmails.md.
+# sterna.toml needs these settings:
 #
 #   [public]
 #   https = ["[::]:8443"]

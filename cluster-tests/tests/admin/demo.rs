@@ -5,6 +5,7 @@ use std::io::{BufRead as _, BufReader, Write as _};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{Receiver, channel};
 
+use serde_json::{Value, json};
 use sterna_cluster_tests::host::TIMEOUT;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::{binary, host, needs, require};
@@ -79,6 +80,7 @@ fn demo_message_survives_server_kill() {
     assert!(message.contains("Subject: A message across Sterna"), "{message}");
     paste_the_first(&commands);
     log_in_to_console(&commands);
+    look_at_company(&commands);
 
     demo.keys.write_all(b"k").expect("a pipe");
     demo.expect("Killed");
@@ -137,7 +139,43 @@ fn log_in_to_console(lines: &[String]) {
         run(curl.args(options).arg(format!("{address}{path}"))).succeeded().stdout
     };
     assert!(request("/", &[]).contains("<html"));
-    let body = serde_json::json!({ "login": login, "password": password }).to_string();
+    let body = json!({ "login": login, "password": password }).to_string();
     request("/v1/session", &["--header", "Content-Type: application/json", "--data", &body]);
     assert!(request("/v1/accounts", &[]).contains("bob@demo.test"));
+}
+
+/// Reads Ann's mail and calendar by JMAP, with the login that the demo prints for the webmail.
+fn look_at_company(lines: &[String]) {
+    let start = lines.iter().position(|line| line.contains("Webmail")).expect("the webmail");
+    let value = |number: usize| lines[start + number].split_whitespace().last().expect("a value");
+    let [address, login, password] = [1, 2, 3].map(value);
+    let origin = address.strip_suffix("/mail/").expect("the webmail's path");
+    let request = |path: &str, options: &[&str]| -> Value {
+        let mut curl = Command::new("curl");
+        curl.args(["--fail", "--location", "--user", &format!("{login}:{password}")]).args(options);
+        serde_json::from_str(&run(curl.arg(format!("{origin}{path}"))).succeeded().stdout).expect("JSON")
+    };
+    let session = request("/.well-known/jmap", &[]);
+    assert!(session["accounts"].to_string().contains("support@demo.test"), "{session}");
+    let account = &session["primaryAccounts"]["urn:ietf:params:jmap:mail"];
+    let count = |method: &str, filter: Value| {
+        let using =
+            ["core", "mail", "calendars", "contacts"].map(|name| format!("urn:ietf:params:jmap:{name}"));
+        let calls = json!([[method, { "accountId": account, "filter": filter }, "0"]]);
+        let body = json!({ "using": using, "methodCalls": calls }).to_string();
+        let reply = request("/jmap/api", &["--header", "Content-Type: application/json", "--data", &body]);
+        reply["methodResponses"][0][1]["ids"].as_array().unwrap_or_else(|| panic!("{reply}")).len()
+    };
+    for (method, filter, expected) in [
+        ("Email/query", json!({ "subject": "Colours" }), 5),
+        ("Email/query", json!({ "hasKeyword": "$phishing", "subject": "desk" }), 1),
+        ("Email/query", json!({ "header": ["X-Spam-Flag"] }), 1),
+        ("CalendarEvent/query", json!({ "title": "Call about the frames" }), 1),
+        ("CalendarEvent/query", json!({ "title": "Weekly planning" }), 1),
+        ("ContactCard/query", json!({ "text": "Priya" }), 1),
+    ] {
+        host::wait_for(&format!("{method} {filter}"), || {
+            (count(method, filter.clone()) == expected).then_some(())
+        });
+    }
 }

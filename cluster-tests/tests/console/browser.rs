@@ -56,6 +56,14 @@ fn user_sets_up_own_account() {
 }
 
 #[test]
+fn users_see_name_logo_and_tasks() {
+    require!(script::needs());
+    let mut company = Company::start("");
+    company.server.restart_with("[public]\n", "[public]\ndav = true\nwebmail = true\n");
+    script::run(&company.server, "brand");
+}
+
+#[test]
 fn calendars_are_shared_and_restored() {
     require!(script::needs());
     run_with_calendars("calendars");

@@ -4,6 +4,7 @@
 import { fill, h } from './dom.js';
 import { number } from './format.js';
 import { t } from './i18n.js';
+import { scheme } from './scheme.js';
 import uPlot from './vendor/uplot.js';
 
 const HEIGHT_PIXELS = 200;
@@ -93,7 +94,6 @@ function key({ label, colour }, value) {
 function keepDrawn(area, create) {
   /** @type {uPlot | undefined} */
   let plot;
-  const scheme = matchMedia('(prefers-color-scheme: dark)');
   const recolour = () => plot?.redraw(true, true);
   const observer = new ResizeObserver(() => {
     const width = area.clientWidth;

@@ -1,16 +1,17 @@
 // @ts-check
 // What surrounds each page: the navigation, the search box, and the user's name.
 
+import { brandElements } from './brand.js';
 import { h } from './dom.js';
 import { language, setLanguage, t } from './i18n.js';
+import { icon } from './layout.js';
 import { readable } from './names.js';
 import { pageGroups } from './navigation.js';
 import { quarantineCount, refreshCount } from './quarantine_count.js';
+import './scheme.js';
 import { searchBox } from './search_box.js';
 import { isAdmin } from './session.js';
 import { button, choice } from './ui.js';
-
-const SVG = 'http://www.w3.org/2000/svg';
 
 /**
  * The choice of language.
@@ -28,12 +29,8 @@ export function languages(done) {
 }
 
 /** @param {import('./navigation.js').Page} page */
-function link({ name, title, icon = '' }) {
-  const image = document.createElementNS(SVG, 'svg');
-  image.setAttribute('viewBox', '0 0 24 24');
-  image.setAttribute('aria-hidden', 'true');
-  image.appendChild(document.createElementNS(SVG, 'path')).setAttribute('d', icon);
-  return h('a', { href: `#/${name}`, 'data-page': name }, image, title, name === 'quarantine' && quarantineCount());
+function link({ name, title, icon: path = '' }) {
+  return h('a', { href: `#/${name}`, 'data-page': name }, icon(path), title, name === 'quarantine' && quarantineCount());
 }
 
 /**
@@ -59,12 +56,13 @@ export function frame(session, { restart, logOut }) {
     content.querySelector('h1')?.focus();
   };
   const search = h('div', { class: 'search' }, isAdmin(session) && searchBox());
+  const brand = brandElements(session.address);
   const element = h('div', { class: 'frame' },
     h('header', { class: 'top' },
       h('a', { class: 'skip', href: '#content', onclick: skip }, t('Skip to the content')),
-      h('div', { class: 'brand' }, h('img', { src: 'console/icon.svg', alt: '', width: 26, height: 26 }), 'Sterna'),
-      menu, search,
-      h('div', { class: 'who' }, h('a', { href: '#/mine' }, readable(session.address)), languages(restart), button(t('Log out'), logOut, 'plain'))),
+      brand.name, brand.link, menu, search,
+      h('div', { class: 'who' }, session.may_administer && h('a', { class: 'button plain', href: '#/administer' }, t('Administration')),
+        h('a', { href: '#/mine' }, readable(session.address)), languages(restart), button(t('Log out'), logOut, 'plain'))),
     navigation, content);
   const select = (/** @type {string} */ name) => {
     for (const one of navigation.querySelectorAll('a')) one.ariaCurrent = one.dataset.page === name ? 'page' : null;

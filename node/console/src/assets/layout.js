@@ -1,9 +1,26 @@
 // @ts-check
-// The large parts of a page: heading, tabs, tiles, and lists of facts.
+// The large parts of a page: heading, tabs, tiles, icons, and lists of facts.
 
 import { h } from './dom.js';
 import { t } from './i18n.js';
 import { href, place } from './location.js';
+
+const SVG = 'http://www.w3.org/2000/svg';
+/** A phone shows up to this many tabs. Of more it shows the current one, and the others on request. */
+const PHONE_TABS = 5;
+
+/**
+ * An icon beside a text.
+ * @param {string} path an SVG path in a square of 24
+ */
+export function icon(path) {
+  const image = document.createElementNS(SVG, 'svg');
+  image.setAttribute('class', 'icon');
+  image.setAttribute('viewBox', '0 0 24 24');
+  image.setAttribute('aria-hidden', 'true');
+  image.appendChild(document.createElementNS(SVG, 'path')).setAttribute('d', path);
+  return image;
+}
 
 /**
  * The header of a page. `crumb` is the text and the target of a link to the page above.
@@ -31,7 +48,9 @@ export async function tabs(candidates, kept) {
   const shown = candidates.filter((tab) => !!tab);
   const current = shown.find((tab) => tab.name === query.tab) ?? shown[0];
   const links = shown.map((tab) => h('a', { href: href([name, ...parts], { ...kept, tab: tab.name }), 'aria-current': tab === current && 'page' }, tab.title));
-  return [h('nav', { class: 'tabs', 'aria-label': t('Sections') }, links), await current.show()];
+  const unfold = h('button', { type: 'button', class: 'button unfold', 'aria-expanded': 'false' }, t('All sections'), icon('M6 9l6 6 6-6'));
+  unfold.addEventListener('click', () => unfold.setAttribute('aria-expanded', unfold.ariaExpanded !== 'true'));
+  return [h('nav', { class: 'tabs', 'aria-label': t('Sections') }, shown.length > PHONE_TABS && unfold, links), await current.show()];
 }
 
 /**

@@ -11,6 +11,7 @@ import { href } from '../location.js';
 import { readable } from '../names.js';
 import { isServerAdmin } from '../session.js';
 import { badge, button, changed } from '../ui.js';
+import { appearance } from './domain/appearance.js';
 import { dnsRecords } from './domain/dns.js';
 import { keys } from './domain/keys.js';
 import { names } from './domain/names.js';
@@ -45,6 +46,7 @@ export async function show({ session, parts }) {
       { name: 'keys', title: t('DKIM keys'), show: () => keys(name) },
       { name: 'names', title: t('Domain aliases'), show: () => names(name, session) },
       { name: 'settings', title: t('Settings'), show: () => generalSettings(domain, session) },
+      { name: 'appearance', title: t('Name and logo'), show: () => appearance(domain, session) },
       { name: 'spam', title: t('Spam'), show: () => spam(domain, session) },
       { name: 'retention', title: t('Retention'), show: () => retentionSettings(domain, session) },
       { name: 'scripts', title: t('Scripts'), show: () => scripts(name, session) },

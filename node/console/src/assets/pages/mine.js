@@ -12,6 +12,7 @@ import { scripts } from '../account/scripts.js';
 import { senders, spamFilter } from '../account/senders.js';
 import { sharing } from '../account/sharing.js';
 import { folders, storageTiles } from '../account/storage.js';
+import { tasks } from '../account/tasks.js';
 import { tokens } from '../account/tokens.js';
 import { transfer } from '../account/transfer.js';
 import { appPasswords } from '../app_passwords.js';
@@ -70,6 +71,7 @@ async function overview(account) {
   const state = (label, tab, isOn, below, value = isOn ? t('On') : t('Off')) =>
     tile({ label, value, below: isOn && h('span', { class: 'break' }, below), link: href(['mine'], { tab }) });
   return [
+    await tasks(note.isOn),
     storageTiles(account, [
       state(t('Out of office'), 'absence', note.isOn, filter.note.subject, note.label),
       state(t('Forwarding'), 'forwarding', targets.length > 0, targets.join(', ')),
