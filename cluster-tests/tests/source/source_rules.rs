@@ -274,6 +274,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("node/operations/src/doctor/schedule.rs", "the hour of the daily checks"),
     ("node/admin/src/http/api/installation/check_results.rs", "when the checks ran"),
     ("node/admin/src/http/session.rs", "logins in browsers, which expire"),
+    ("node/driver/src/browser/validity.rs", "logins in browsers, which expire"),
     ("node/admin/src/http/api/access/app_password.rs", "when a password was created, for display"),
     ("node/provision/src/administration/account_change.rs", "temporary passwords"),
     ("node/provision/src/administration/actor.rs", "confirmations of sessions, which expire"),

@@ -16,6 +16,12 @@ pub struct LoginView {
     /// Code of the authenticator app, or a recovery code, for accounts with a second factor.
     #[serde(default)]
     pub code: Option<String>,
+    /// Whether to open only a mail session, which has no role. This needs `public.webmail`.
+    #[serde(default)]
+    pub mail_only: bool,
+    /// Whether the webmail stays logged in for 30 days instead of 12 hours. The role never does.
+    #[serde(default)]
+    pub stay: bool,
 }
 
 /// What the user of a session enters again.
@@ -60,6 +66,15 @@ pub struct SessionView {
     /// The server's settings that domains and accounts can override; `null` for an account without a role.
     #[serde(default)]
     pub defaults: Option<ServerDefaultsView>,
+    /// Whether this browser can open the webmail as this account.
+    #[serde(default)]
+    pub webmail: bool,
+    /// Whether this is a mail session, which has no role.
+    #[serde(default)]
+    pub mail_only: bool,
+    /// Whether this is a mail session of an account that a new login on this port would give a role.
+    #[serde(default)]
+    pub may_administer: bool,
 }
 
 /// Settings in the configuration of the node that answers. They apply where a domain or an account has `null`.

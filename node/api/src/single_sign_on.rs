@@ -13,6 +13,12 @@ pub struct LoginOptionsView {
     pub providers: Vec<LoginProviderView>,
     /// Whether to offer the reset of a forgotten password: some domain may allow it.
     pub password_reset: bool,
+    /// Whether a login also opens the webmail.
+    pub webmail: bool,
+    /// The `display_name` of the domain that the requested host is in, or of the default domain; `null` if it has none.
+    pub name: Option<String>,
+    /// The logo of that domain as a `data:` URL; `null` if it has none.
+    pub logo: Option<String>,
 }
 
 /// An identity provider for the console.
@@ -59,6 +65,9 @@ pub struct SignOnResponse {
     /// The parameter `error`, which may be followed by `error_description`.
     #[serde(default)]
     pub error: Option<String>,
+    /// Whether to open only a mail session, which has no role. This needs `public.webmail`.
+    #[serde(default)]
+    pub mail_only: bool,
 }
 
 /// A link that logs an account in to the console, once.

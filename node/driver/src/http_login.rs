@@ -123,3 +123,10 @@ pub fn is_secure(is_public: bool, headers: &HeaderMap) -> bool {
     let protocol = field(headers, "x-forwarded-proto");
     is_public || protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("https"))
 }
+
+/// Returns the host and the port that the client has addressed, if they are valid.
+pub fn requested_host(is_public: bool, headers: &HeaderMap) -> Option<&str> {
+    let is_allowed = |octet: u8| octet.is_ascii_alphanumeric() || b".-:[]".contains(&octet);
+    let proxied = field(headers, "x-forwarded-host").filter(|_| !is_public);
+    proxied.or_else(|| field(headers, "host")).filter(|host| !host.is_empty() && host.bytes().all(is_allowed))
+}

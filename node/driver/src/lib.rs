@@ -5,8 +5,9 @@
 //! session learns from its driver), [`Driver`] (one connection), [`run`] (the loop over the commands of a
 //! [`Handler`]).
 //!
-//! JMAP and DAV share [`http_login`] and [`Permits`].
+//! JMAP and DAV share [`http_login`] and [`Permits`]. JMAP, the webmail and the admin API share [`browser`].
 
+pub mod browser;
 mod command_loop;
 mod connection;
 mod connection_info;

@@ -10,6 +10,7 @@ use sterna_gateway_net::Drain;
 use sterna_gateway_net::budget::Budget;
 use sterna_gateway_net::ip_network::Network;
 use sterna_node_driver::Permits;
+use sterna_node_driver::browser::BrowserSessions;
 use sterna_node_groupware::Groupware;
 use sterna_node_mailbox::columns::ColumnCache;
 use sterna_node_mailbox::context::MailboxContext;
@@ -67,6 +68,8 @@ pub struct JmapServices {
     pub groupware: Groupware,
     /// Verifies logins.
     pub authenticator: Authenticator,
+    /// Verifies the webmail's cookie; `None` if the webmail is off.
+    pub browser_sessions: Option<BrowserSessions>,
     /// Memory budget of all sessions of the node.
     pub budget: Budget,
     /// Signals a graceful shutdown.

@@ -33,7 +33,8 @@ mod store;
 pub mod console_script;
 pub mod web_push;
 
-pub use api::routes::routes;
+pub use api::routes::{routes, webmail_routes};
 pub use context::{JmapConfig, JmapContext, JmapServices};
 pub use mime::header_forms;
+pub use protocol::ids::account as account_id;
 pub use push::worker::push_worker;

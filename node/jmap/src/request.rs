@@ -9,6 +9,7 @@ use serde::de::DeserializeOwned;
 use serde_json::Value;
 use sterna_gateway_login::Protocol;
 use sterna_gateway_smtp::Peer;
+use sterna_node_driver::browser::SessionId;
 use sterna_node_groupware::Groupware;
 use sterna_storage_directory::Account;
 use sterna_storage_mail::mailstore::{MailStore, Quota};
@@ -36,6 +37,8 @@ pub(crate) struct Request<'c> {
     pub(crate) account: Arc<Account>,
     /// The credential with which the client has logged in.
     pub(crate) credential: Credential,
+    /// The session of the webmail, if the request has its cookie.
+    pub(crate) mail_session: Option<SessionId>,
     pub(crate) peer: &'c Peer,
     /// Ids of the created objects, by creation id (RFC 8620 §5.3).
     pub(crate) created: HashMap<String, String>,

@@ -133,7 +133,7 @@ fn public(config: &Config, context: &NodeContext) -> PublicEndpoints {
             servers: config.public.mail_servers(&config.public_names()),
             tls: Some(context.tls.clone()),
         },
-        webmail_url: config.public.webmail_url.clone(),
+        webmail_url: config.public.webmail_link(&config.public_names()),
         has_webmail: config.public.webmail,
         has_calendars: config.public.has_calendars(),
         has_console: config.public.console && !config.public.https.is_empty(),

@@ -155,8 +155,8 @@ fn digests(config: &Config, context: &NodeContext) -> Digests {
     let Stores { directory, mail, .. } = context.stores.clone();
     let notices = Notices::new(directory.clone(), context.deliverer.clone(), config.host_name());
     let host = config.public.mail_servers(&config.public_names()).host_name;
-    let has_console = config.public.console && !config.public.https.is_empty();
-    Digests { directory, mail, notices, console_url: has_console.then(|| format!("https://{host}/")) }
+    let has_own_pages = (config.public.console || config.public.webmail) && !config.public.https.is_empty();
+    Digests { directory, mail, notices, console_url: has_own_pages.then(|| format!("https://{host}/")) }
 }
 
 /// Returns the workers of the primary region that stop together with the sessions, when the shutdown starts.

@@ -14,6 +14,8 @@ use sterna_gateway_net::{Drain, ServerTls};
 use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_cluster::stores::Stores;
+use sterna_node_config::Config;
+use sterna_node_driver::browser::BrowserSessions;
 use sterna_node_groupware::Groupware;
 use sterna_node_jmap::web_push::PushClient;
 use sterna_node_operations::acme::Acme;
@@ -79,6 +81,15 @@ pub struct NodeContext {
 }
 
 impl NodeContext {
+    /// Returns the sessions of browsers.
+    pub(crate) fn browser_sessions(&self, config: &Config) -> BrowserSessions {
+        BrowserSessions {
+            directory: self.stores.directory.clone(),
+            authenticator: self.authenticator.clone(),
+            allows_passwords: config.login.console_passwords,
+        }
+    }
+
     /// Returns the resources that sessions need apart from the stores.
     pub fn sessions(&self) -> SessionResources {
         let Self { tls, budget, drain, readiness, .. } = self.clone();

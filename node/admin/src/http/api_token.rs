@@ -3,12 +3,13 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use sterna_gateway_login::LoginError;
+use sterna_node_driver::browser::short_hash;
 use sterna_storage_directory::ApiToken;
 use sterna_storage_types::{AccountId, Timestamp};
 
 use super::caller::{Proof, SignedIn};
 use super::error::{ApiError, ApiResult};
-use super::session::{enabled_account, short_hash, sign_in};
+use super::session::{enabled_account, sign_in};
 use super::state::ApiState;
 
 /// A fixed prefix, so that secret scanners can recognize a leaked token.

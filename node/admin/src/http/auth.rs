@@ -76,6 +76,9 @@ pub(super) async fn identify(
         if listener == ListenerKind::Private && is_admin_token(given, &state.access.token) {
             return admit(Caller::Token, request, next).await;
         }
+        if !state.has_roles(listener) {
+            return refuse(&request, "this port does not serve administrators");
+        }
         return match api_token::find(&state, given).await {
             Ok(Some(signed_in)) => admit_account(&state, signed_in, request, next).await,
             Ok(None) => refuse(
@@ -86,7 +89,7 @@ pub(super) async fn identify(
             Err(error) => error.into_response(),
         };
     }
-    match session::find(&state, request.method(), request.headers()).await {
+    match session::find(&state, listener, request.method(), request.headers()).await {
         Ok(Some(signed_in)) => admit_account(&state, signed_in, request, next).await,
         Ok(None) => refuse(&request, "log in, or send the admin token"),
         Err(error) => error.into_response(),

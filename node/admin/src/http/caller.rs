@@ -7,6 +7,7 @@ use std::sync::Arc;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use sterna_gateway_net::budget::Payer;
+use sterna_node_driver::browser::{SessionScope, SessionSecret};
 use sterna_node_operations::log_views::scope::CallerScope;
 use sterna_node_provision::administration::{ActingAccount, Actor};
 use sterna_storage_directory::{Account, AdminRole, Directory, WebSession};
@@ -42,8 +43,8 @@ pub(in crate::http) enum Proof {
     /// The account has logged in, usually with its password, and has a session.
     Password {
         session: Box<WebSession>,
-        /// Every request that changes something must carry this token.
-        csrf_token: String,
+        /// The secret in the request's cookie.
+        secret: SessionSecret,
     },
     /// The account has sent one of its API tokens. A token has only administrative rights, and none of the
     /// personal rights of the account's owner.
@@ -54,6 +55,13 @@ pub(in crate::http) enum Proof {
         /// Id of the identity provider whose session has created the token.
         provider: Option<String>,
     },
+}
+
+impl Proof {
+    /// Returns whether the request has come with the webmail's cookie.
+    pub(in crate::http) fn is_mail_session(&self) -> bool {
+        matches!(self, Self::Password { secret, .. } if secret.scope == SessionScope::Mail)
+    }
 }
 
 impl Caller {

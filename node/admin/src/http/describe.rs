@@ -241,6 +241,15 @@ impl<T: JsonSchema> Answer for Created<T> {
     }
 }
 
+impl<T: Answer> Answer for (HeaderMap, T) {
+    const IS_JOB: bool = T::IS_JOB;
+    type Response = T::Response;
+
+    fn describe(generator: &mut SchemaGenerator) -> (u16, Value) {
+        T::describe(generator)
+    }
+}
+
 impl<T: Answer> Answer for ([(HeaderName, HeaderValue); 1], T) {
     const IS_JOB: bool = T::IS_JOB;
     type Response = T::Response;

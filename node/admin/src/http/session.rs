@@ -1,79 +1,19 @@
-//! Sessions of accounts: the session cookie and the CSRF token.
+//! Sessions of accounts: creates them, finds that of a request, and looks up its rights.
 
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
 
-use aws_lc_rs::constant_time::verify_slices_are_equal;
-use axum::http::{HeaderMap, HeaderValue, Method, header};
-use base64::Engine as _;
-use base64::engine::general_purpose::URL_SAFE_NO_PAD;
+use axum::http::{HeaderMap, Method};
 use sterna_gateway_login::session_validity::SessionKind;
-use sterna_storage_directory::{Account, AdminRole, Domain, SingleSignOn, WebSession};
+use sterna_node_driver::browser::{CSRF_HEADER, OpenSession, SessionSecret, is_temporary, password_mark};
+use sterna_node_driver::http_login::is_secure;
+use sterna_storage_directory::{Account, AdminRole, SingleSignOn, WebSession};
 use sterna_storage_types::{AccountId, Credential, Login, Timestamp};
 
 use super::caller::{Proof, SignedIn};
 use super::error::{ApiError, ApiResult};
-use super::state::ApiState;
-
-/// How long an account stays logged in to the admin API.
-const WEB_SESSION_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
-
-/// Name of the session cookie.
-const COOKIE: &str = "sterna_session";
-/// Header that carries the CSRF token.
-pub(super) const CSRF_HEADER: &str = "x-csrf-token";
-
-/// The secret of a session, which only the browser stores.
-pub(in crate::http) struct SessionSecret {
-    account: AccountId,
-    secret: [u8; 32],
-}
-
-impl SessionSecret {
-    /// Reads the cookie.
-    fn of(headers: &HeaderMap) -> Option<Self> {
-        let (account, secret) = read_cookie(headers, COOKIE)?.split_once('.')?;
-        let secret = URL_SAFE_NO_PAD.decode(secret).ok()?.try_into().ok()?;
-        Some(Self { account: AccountId(account.parse().ok()?), secret })
-    }
-
-    fn id(&self) -> [u8; 16] {
-        short_hash(&self.secret)
-    }
-
-    /// Returns the CSRF token, which requests that change something must carry. Other sites cannot read it.
-    fn csrf_token(&self) -> String {
-        URL_SAFE_NO_PAD
-            .encode(blake3::derive_key("sterna admin API, token against forged requests", &self.secret))
-    }
-
-    /// Returns the header that stores the secret in the browser. Scripts cannot read the cookie, and the
-    /// browser sends the cookie only with requests that the console itself makes.
-    pub(in crate::http) fn cookie(&self, is_secure: bool) -> HeaderValue {
-        let value = format!("{}.{}", self.account.0, URL_SAFE_NO_PAD.encode(self.secret));
-        cookie(COOKIE, &value, WEB_SESSION_LIFETIME.as_secs(), is_secure)
-    }
-}
-
-/// Returns the header that removes the cookie.
-pub(in crate::http) fn removed_cookie(is_secure: bool) -> HeaderValue {
-    cookie(COOKIE, "", 0, is_secure)
-}
-
-/// Returns the value of the request's cookie with this name.
-pub(in crate::http) fn read_cookie<'h>(headers: &'h HeaderMap, name: &str) -> Option<&'h str> {
-    let cookies = headers.get_all(header::COOKIE).iter().filter_map(|value| value.to_str().ok());
-    let mut cookies = cookies.flat_map(|value| value.split(';')).filter_map(|one| one.trim().split_once('='));
-    cookies.find(|(found, _)| *found == name).map(|(_, value)| value)
-}
-
-/// Returns the header that sets a cookie which neither scripts nor other sites can use.
-pub(in crate::http) fn cookie(name: &str, value: &str, seconds: u64, is_secure: bool) -> HeaderValue {
-    let secure = if is_secure { "; Secure" } else { "" };
-    let text = format!("{name}={value}; Path=/; HttpOnly; SameSite=Strict; Max-Age={seconds}{secure}");
-    text.parse().expect("digits, letters and punctuation are a valid header")
-}
+use super::state::{ApiState, ListenerKind};
 
 /// How an account has proven its identity.
 pub(in crate::http) enum Entry {
@@ -83,24 +23,32 @@ pub(in crate::http) enum Entry {
     SingleSignOn(SingleSignOn),
 }
 
+/// What a new session is made of.
+pub(in crate::http) struct NewSession {
+    pub(in crate::http) entry: Entry,
+    pub(in crate::http) secret: SessionSecret,
+    pub(in crate::http) lifetime: Duration,
+    pub(in crate::http) source: IpAddr,
+    /// The browser's User-Agent text.
+    pub(in crate::http) client: String,
+}
+
 /// Creates a session for an account that has proven its identity.
 pub(in crate::http) async fn start(
     state: &ApiState,
     account: Arc<Account>,
-    entry: Entry,
-    source: IpAddr,
-    client: String,
-) -> ApiResult<(SessionSecret, SignedIn)> {
+    new: NewSession,
+) -> ApiResult<SignedIn> {
+    let NewSession { entry, secret, lifetime, source, client } = new;
     let (credential, single_sign_on) = match entry {
         Entry::Password(credential) => (credential, None),
         Entry::SingleSignOn(single_sign_on) => (Credential::Token, Some(single_sign_on)),
     };
-    let secret = SessionSecret { account: account.id, secret: rand::random() };
     let created = Timestamp::now();
     let session = WebSession {
         id: secret.id(),
         created,
-        expires: created.plus(WEB_SESSION_LIFETIME),
+        expires: created.plus(lifetime),
         password_mark: password_mark(&account),
         source: Some(source.to_canonical()),
         client: client.replace(char::is_control, " "),
@@ -111,58 +59,63 @@ pub(in crate::http) async fn start(
     state.directory.put_web_session(account.id, &session).await?;
     // The login does not depend on the mail store, so a failure only leaves the time of the last login unchanged.
     let record = state.mail.record_browser_login(account.id, created);
-    let _ = tokio::time::timeout(std::time::Duration::from_secs(1), Box::pin(record)).await;
-    let proof = Proof::Password { session: Box::new(session), csrf_token: secret.csrf_token() };
-    Ok((secret, sign_in(state, account, proof).await?))
+    let _ = tokio::time::timeout(Duration::from_secs(1), Box::pin(record)).await;
+    sign_in(state, account, Proof::Password { session: Box::new(session), secret }).await
 }
 
-/// Ends the session whose cookie a new login is about to replace, for example to confirm a new credential.
-pub(in crate::http) async fn end_replaced(state: &ApiState, headers: &HeaderMap) -> ApiResult<()> {
-    let Some(secret) = SessionSecret::of(headers) else { return Ok(()) };
-    Ok(state.directory.delete_web_session(secret.account, secret.id()).await?)
-}
-
-/// Returns the account that has sent the request; `None` without a valid session. Fails if a request other
-/// than GET or HEAD lacks the CSRF token.
+/// Returns the account that has sent the request; `None` without a valid session. The console's cookie comes before
+/// the webmail's. Fails if a request other than GET or HEAD lacks the CSRF token.
 pub(super) async fn find(
     state: &ApiState,
+    listener: ListenerKind,
     method: &Method,
     headers: &HeaderMap,
 ) -> ApiResult<Option<SignedIn>> {
-    let Some(secret) = SessionSecret::of(headers) else { return Ok(None) };
-    let Some(session) = state.directory.web_session(secret.account, secret.id()).await? else {
-        return Ok(None);
-    };
-    if !state.access.console_passwords && session.single_sign_on.is_none() {
-        return Ok(None);
+    let console = SessionSecret::of_console(headers).filter(|_| state.has_roles(listener));
+    // A page whose console session has ended still sends that session's token. It must ask for a new login.
+    let has_token = headers.get(CSRF_HEADER).is_some_and(|token| !token.is_empty());
+    let mail =
+        mail_secret(state, listener, headers).filter(|secret| !has_token || secret.is_token_in(headers));
+    for secret in [console, mail].into_iter().flatten() {
+        let Some(OpenSession { session, account, .. }) = state.browser_sessions().find(&secret).await? else {
+            continue;
+        };
+        if !secret.allows(method, headers) {
+            return Err(ApiError::forbidden(
+                "the header X-CSRF-Token is missing or wrong: GET /session returns it",
+            ));
+        }
+        return sign_in(state, account, Proof::Password { session: Box::new(session), secret })
+            .await
+            .map(Some);
     }
-    let found = state.directory.account_with_domain(secret.account).await?.found;
-    let Some((account, _)) = found.filter(|(account, domain)| is_valid(&session, account, domain)) else {
-        return Ok(None);
-    };
-    let csrf_token = secret.csrf_token();
-    let given = headers.get(CSRF_HEADER).map_or(&b""[..], HeaderValue::as_bytes);
-    let is_read = matches!(*method, Method::GET | Method::HEAD);
-    if !is_read && verify_slices_are_equal(given, csrf_token.as_bytes()).is_err() {
-        return Err(ApiError::forbidden(
-            "the header X-CSRF-Token is missing or wrong: GET /session returns it",
-        ));
-    }
-    sign_in(state, account, Proof::Password { session: Box::new(session), csrf_token }).await.map(Some)
+    Ok(None)
 }
 
-/// Returns whether a stored session is valid: it has not expired, and its login still holds.
-pub(in crate::http) fn is_valid(session: &WebSession, account: &Account, domain: &Domain) -> bool {
-    let login =
-        session.login.unwrap_or_else(|| SessionKind::Browser.login(account, domain, Credential::Password));
-    session.expires > Timestamp::now()
-        && session.password_mark == password_mark(account)
-        && SessionKind::Browser.is_valid(&login, account, domain)
+/// Reads the webmail's cookie, unless the webmail is off.
+pub(in crate::http) fn mail_secret(
+    state: &ApiState,
+    listener: ListenerKind,
+    headers: &HeaderMap,
+) -> Option<SessionSecret> {
+    let is_secure = is_secure(listener == ListenerKind::Public, headers);
+    SessionSecret::of_mail(headers, is_secure).filter(|_| state.public.has_webmail)
 }
 
-/// Returns whether a temporary password has opened the session.
-pub(in crate::http) fn is_temporary(session: &WebSession) -> bool {
-    session.login.is_some_and(|login| login.credential == Credential::TemporaryPassword)
+/// Returns whether the secret in the webmail's cookie opens the mail of this account.
+pub(in crate::http) async fn opens_mail(
+    state: &ApiState,
+    secret: Option<SessionSecret>,
+    account: AccountId,
+) -> ApiResult<bool> {
+    let Some(secret) = secret.filter(|secret| secret.account == account) else { return Ok(false) };
+    Ok(state.browser_sessions().find(&secret).await?.is_some_and(|open| open.opens_mail()))
+}
+
+/// Returns whether the session in which a long request has begun is still valid.
+pub(in crate::http) async fn is_open(state: &ApiState, signed_in: &SignedIn) -> ApiResult<bool> {
+    let Proof::Password { secret, .. } = &signed_in.proof else { return Ok(false) };
+    Ok(state.browser_sessions().find(secret).await?.is_some())
 }
 
 /// Notes that the user of a session has entered the password again. Fails if the session has ended meanwhile.
@@ -199,7 +152,8 @@ pub(super) async fn enabled_account(state: &ApiState, id: AccountId) -> ApiResul
 }
 
 /// Looks up the rights of an account that has identified itself. A temporary password opens the account, but
-/// not its role: an administrator can create credentials that outlast that password.
+/// not its role: an administrator can create credentials that outlast that password. A mail session has no role
+/// either.
 ///
 /// The role from a provider's groups does not apply to a login by password, which would keep it after the user
 /// has left the groups, nor to a login at another provider. The provider also answers for the second factor of
@@ -213,7 +167,7 @@ pub(super) async fn sign_in(state: &ApiState, account: Arc<Account>, proof: Proo
     let parts = state.directory.admin_role_parts(account.id).await?;
     let role = match (session, single_sign_on) {
         (None, _) => state.authenticator.unattended_role(&parts, token_provider),
-        (Some(session), _) if is_temporary(session) => AdminRole::default(),
+        (Some(session), _) if is_temporary(session) || proof.is_mail_session() => AdminRole::default(),
         (Some(_), Some(login)) if !login.lacks_groups => parts.through(login.provider.as_deref()),
         (Some(_), _) => parts.manual,
     };
@@ -222,14 +176,4 @@ pub(super) async fn sign_in(state: &ApiState, account: Arc<Account>, proof: Proo
         && !account.second_factor
         && domain.is_some_and(|domain| domain.needs_second_factor);
     Ok(SignedIn { account, role, needs_second_factor, proof, source: None })
-}
-
-/// Returns a fingerprint of the account's password hash. Earlier releases check a session by this
-/// fingerprint alone.
-fn password_mark(account: &Account) -> [u8; 16] {
-    short_hash(account.password_hash.as_ref().map_or("", |hash| hash.expose().as_str()).as_bytes())
-}
-
-pub(super) fn short_hash(octets: &[u8]) -> [u8; 16] {
-    *blake3::hash(octets).as_bytes().first_chunk().expect("a hash has at least 16 octets")
 }

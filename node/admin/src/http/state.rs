@@ -12,6 +12,7 @@ use sterna_node_cluster::ClusterNode;
 use sterna_node_cluster::mail_hosts::{MailHostSource, MailHosts};
 use sterna_node_cluster::readiness::Readiness;
 use sterna_node_dav::DavContext;
+use sterna_node_driver::browser::BrowserSessions;
 use sterna_node_groupware::Groupware;
 use sterna_node_jmap::JmapContext;
 use sterna_node_operations::dkim::KeyManager;
@@ -100,6 +101,20 @@ impl ApiState {
     /// Returns the state for these services.
     pub fn new(services: ApiServices) -> Arc<Self> {
         Arc::new(Self(Box::new(services)))
+    }
+
+    /// Returns the sessions of browsers.
+    pub(in crate::http) fn browser_sessions(&self) -> BrowserSessions {
+        BrowserSessions {
+            directory: self.directory.clone(),
+            authenticator: self.authenticator.clone(),
+            allows_passwords: self.access.console_passwords,
+        }
+    }
+
+    /// Returns whether callers can have a role on this port. They cannot if it serves the API only for the webmail.
+    pub(in crate::http) fn has_roles(&self, listener: ListenerKind) -> bool {
+        listener == ListenerKind::Private || self.public.has_console || !self.public.has_webmail
     }
 
     /// Returns the names of the installation's mail servers. Fails with `Invalid` if no node of the primary

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_gateway_smtp::Peer;
+use sterna_node_driver::browser::SessionId;
 use sterna_storage_directory::Account;
 use sterna_storage_types::Credential;
 
@@ -110,6 +111,7 @@ impl From<MethodError> for Failure {
 pub(crate) struct Caller<'c> {
     pub(crate) account: Arc<Account>,
     pub(crate) credential: Credential,
+    pub(crate) mail_session: Option<SessionId>,
     pub(crate) peer: &'c Peer,
 }
 
@@ -194,7 +196,7 @@ fn written_members(text: &[u8]) -> usize {
 pub(crate) async fn answer(
     context: &JmapContext,
     budget: &RequestBudget,
-    Caller { account, credential, peer }: Caller<'_>,
+    Caller { account, credential, mail_session, peer }: Caller<'_>,
     given: RequestObject,
     mut response: Value,
 ) -> MethodResult<Bytes> {
@@ -209,6 +211,7 @@ pub(crate) async fn answer(
         user: account.clone(),
         account,
         credential,
+        mail_session,
         peer,
         using,
         created,

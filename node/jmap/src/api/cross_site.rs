@@ -1,8 +1,8 @@
 //! Decides which requests may come from web pages of other sites.
 //!
 //! Pages of the origins in `cors_origins` count as this site. If that list is empty, pages of any origin may
-//! send requests (CORS). JMAP does not authenticate by cookie, but a browser may add a stored Basic login to
-//! a request. A request that needs a CORS preflight is safe: if the fetch would use a stored login, the
+//! send requests (CORS). The webmail's cookie counts only on its own origin, but a browser may add a stored Basic
+//! login to a request. A request that needs a CORS preflight is safe: if the fetch would use a stored login, the
 //! preflight fails, because the server allows credentials only for listed origins.
 
 use axum::http::header::{self, HeaderMap, HeaderValue};

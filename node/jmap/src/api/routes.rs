@@ -1,7 +1,7 @@
 //! The HTTP side of JMAP: the table of endpoints, logins, the session object, requests, files and events.
 //!
-//! Each request carries a login: a password or app password (Basic), or a token of an identity provider
-//! (Bearer). Its further work is charged to the account.
+//! Each request carries a login: a password or app password (Basic), a token of an identity provider
+//! (Bearer), or the webmail's cookie. Its further work is charged to the account.
 
 use std::collections::HashMap;
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use axum::body::{Body, BodyDataStream, Bytes};
 use axum::extract::{Extension, Path, Query, Request, State};
-use axum::http::header::{self, HeaderMap, HeaderName};
+use axum::http::header::{self, HeaderMap, HeaderName, HeaderValue};
 use axum::http::{Method, StatusCode};
 use axum::middleware::{self, Next};
 use axum::response::{AppendHeaders, IntoResponse, Response};
@@ -23,7 +23,8 @@ use sterna_gateway_login::Protocol;
 use sterna_gateway_net::http_client::Client;
 use sterna_gateway_net::http_upgrade::Upgrade;
 use sterna_gateway_smtp::Peer;
-use sterna_node_driver::http_login::{HttpLogin, field, is_secure};
+use sterna_node_driver::browser::{SessionId, is_from_webmail};
+use sterna_node_driver::http_login::{HttpLogin, field, is_secure, requested_host};
 use sterna_storage_directory::Account;
 use sterna_storage_types::{Credential, Error};
 
@@ -46,8 +47,15 @@ use crate::store::folders::Viewer;
 #[derive(Clone, Copy)]
 struct IsPublic(bool);
 
-/// The account of a request, and the credential with which the client has logged in.
-type LoggedIn = (Extension<Arc<Account>>, Extension<Credential>);
+/// The clients that a port serves.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Clients {
+    All,
+    Webmail,
+}
+
+/// The account of a request, the credential with which the client has logged in, and the webmail's session.
+type LoggedIn = (Extension<Arc<Account>>, Extension<Credential>, Extension<Option<SessionId>>);
 
 /// What the caller of an endpoint needs: a right on the account in the path, and an allowed origin.
 type Access = (Right, OtherSites);
@@ -69,11 +77,20 @@ fn endpoints() -> [(&'static str, Access, MethodRouter<Arc<JmapContext>>); 8] {
 /// Returns the routes. On a port without TLS, passwords are accepted only from this machine and from trusted
 /// networks.
 pub fn routes(context: Arc<JmapContext>, is_public: bool) -> Router {
+    routes_for(context, is_public, Clients::All)
+}
+
+/// Returns the routes for a public port that serves JMAP only to the webmail.
+pub fn webmail_routes(context: Arc<JmapContext>) -> Router {
+    routes_for(context, true, Clients::Webmail)
+}
+
+fn routes_for(context: Arc<JmapContext>, is_public: bool, clients: Clients) -> Router {
     let mut router = Router::new();
     for (path, (right, other_sites), handler) in endpoints() {
         let checks = (
             middleware::from_fn_with_state((context.clone(), other_sites), check_origin),
-            middleware::from_fn_with_state(context.clone(), authenticate),
+            middleware::from_fn_with_state((context.clone(), clients), authenticate),
             middleware::from_fn_with_state((context.clone(), right), check_right),
         );
         router = router.route(path, handler.layer(checks));
@@ -156,12 +173,31 @@ fn unavailable(error: &MethodError) -> Response {
 
 /// Checks the login of each request.
 async fn authenticate(
-    State(context): State<Arc<JmapContext>>,
+    State((context, clients)): State<(Arc<JmapContext>, Clients)>,
     Extension(IsPublic(is_public)): Extension<IsPublic>,
     Extension(client): Extension<Client>,
     mut request: Request,
     next: Next,
 ) -> Response {
+    if let Some(sessions) = &context.services.browser_sessions
+        && is_from_webmail(is_public, request.headers())
+    {
+        let checked = sessions.check_mail(&client, is_public, request.method(), request.headers()).await;
+        let login = match checked {
+            Ok(login) => login,
+            Err(refusal) => return refusal.into_response(),
+        };
+        request.extensions_mut().insert(Some(login.secret.id()));
+        request.extensions_mut().insert(login.account);
+        request.extensions_mut().insert(login.credential);
+        let mut response = next.run(request).await;
+        // A browser's cache would keep attachments after the logout.
+        response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("no-store"));
+        return response;
+    }
+    if clients == Clients::Webmail {
+        return problem(StatusCode::NOT_FOUND, "this port serves JMAP only to the webmail");
+    }
     let login = HttpLogin {
         authenticator: &context.services.authenticator,
         trusted_networks: &context.config.trusted_networks,
@@ -173,6 +209,7 @@ async fn authenticate(
         Ok((account, credential)) => {
             request.extensions_mut().insert(account);
             request.extensions_mut().insert(credential);
+            request.extensions_mut().insert(None::<SessionId>);
             next.run(request).await
         }
         Err(refusal) => {
@@ -183,13 +220,7 @@ async fn authenticate(
 
 /// Returns this server's base URL, as the client addressed it.
 fn base(context: &JmapContext, is_public: bool, headers: &HeaderMap) -> String {
-    let is_host = |host: &&str| {
-        let is_allowed = |octet: u8| octet.is_ascii_alphanumeric() || b".-:[]".contains(&octet);
-        !host.is_empty() && host.bytes().all(is_allowed)
-    };
-    let proxied = field(headers, "x-forwarded-host").filter(|_| !is_public);
-    let host =
-        proxied.or_else(|| field(headers, "host")).filter(is_host).unwrap_or(&context.config.host_name);
+    let host = requested_host(is_public, headers).unwrap_or(&context.config.host_name);
     let scheme = if is_secure(is_public, headers) { "https" } else { "http" };
     format!("{scheme}://{host}")
 }
@@ -215,7 +246,7 @@ async fn call(
     State(context): State<Arc<JmapContext>>,
     Extension(IsPublic(is_public)): Extension<IsPublic>,
     Extension(client): Extension<Client>,
-    (Extension(account), Extension(credential)): LoggedIn,
+    (Extension(account), Extension(credential), Extension(mail_session)): LoggedIn,
     request: Request,
 ) -> Response {
     let (parts, body) = request.into_parts();
@@ -233,7 +264,7 @@ async fn call(
     let state = session_state(&context, &account, &base(&context, is_public, &parts.headers));
     let peer = Peer { address: client.peer, tls: None };
     let context = &*context;
-    let caller = Caller { account, credential, peer: &peer };
+    let caller = Caller { account, credential, mail_session, peer: &peer };
     let work = |budget: RequestBudget| async move {
         let body = match read(&budget, &mut pieces).await {
             Ok(body) => body,
@@ -429,7 +460,7 @@ struct EventsQuery {
 
 async fn events(
     State(context): State<Arc<JmapContext>>,
-    Extension(account): Extension<Arc<Account>>,
+    (Extension(account), _, Extension(mail_session)): LoggedIn,
     Query(query): Query<EventsQuery>,
     headers: HeaderMap,
 ) -> Response {
@@ -450,7 +481,7 @@ async fn events(
             format!("event: ping\ndata: {data}\n\n")
         }
     };
-    let events = match events::events(context, account, options).await {
+    let events = match events::events(context, account, mail_session, options).await {
         Ok(events) => events.map(move |event| Ok::<_, std::io::Error>(text(event))),
         Err(error) => return unavailable(&error.into()),
     };
@@ -469,7 +500,7 @@ async fn open_socket(
     State(context): State<Arc<JmapContext>>,
     Extension(IsPublic(is_public)): Extension<IsPublic>,
     Extension(client): Extension<Client>,
-    (Extension(account), Extension(credential)): LoggedIn,
+    (Extension(account), Extension(credential), Extension(mail_session)): LoggedIn,
     request: Request,
 ) -> Response {
     let headers = request.headers();
@@ -490,6 +521,7 @@ async fn open_socket(
         context,
         account,
         credential,
+        mail_session,
         peer: Peer { address: client.peer, tls: None },
         state,
     };

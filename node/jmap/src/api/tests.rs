@@ -72,6 +72,7 @@ async fn start(database: Database, folder: &TempDir) -> JmapContext {
         bodies,
         directory,
         authenticator,
+        browser_sessions: None,
         budget: Budget::new(64 << 20),
         drain,
         trainer: None,
@@ -114,7 +115,12 @@ async fn run(context: &JmapContext, account: &Arc<Account>, calls: Value) -> Val
         "methodCalls": calls,
     });
     let Ok(request) = RequestObject::from_value(request) else { panic!("not a request") };
-    let caller = Caller { account: account.clone(), credential: Credential::Password, peer: &peer };
+    let caller = Caller {
+        account: account.clone(),
+        credential: Credential::Password,
+        mail_session: None,
+        peer: &peer,
+    };
     let work = |budget: RequestBudget| async move {
         answer(context, &budget, caller, request, json!({"sessionState": "0"})).await
     };

@@ -13,9 +13,9 @@ use futures::stream::{self, BoxStream};
 use futures::{SinkExt as _, Stream, StreamExt as _};
 use serde::Deserialize;
 use serde_json::{Value, json};
-use sterna_gateway_login::session_validity::{self, SessionValidity};
 use sterna_gateway_net::budget::Payer;
 use sterna_gateway_smtp::Peer;
+use sterna_node_driver::browser::SessionId;
 use sterna_storage_directory::Account;
 use sterna_storage_types::Credential;
 use tokio::io::{AsyncRead, AsyncWrite};
@@ -64,6 +64,7 @@ pub(crate) struct Session {
     pub(crate) context: Arc<JmapContext>,
     pub(crate) account: Arc<Account>,
     pub(crate) credential: Credential,
+    pub(crate) mail_session: Option<SessionId>,
     pub(crate) peer: Peer,
     /// The state string of the client's session object.
     pub(crate) state: Value,
@@ -195,12 +196,7 @@ impl Session {
     }
 
     async fn is_valid(&mut self) -> bool {
-        match session_validity::check(&self.context.services.directory, &self.account).await {
-            SessionValidity::Valid(account) => self.account = account,
-            SessionValidity::Revoked => return false,
-            SessionValidity::Unknown => {}
-        }
-        true
+        events::is_logged_in(&self.context.services.directory, &mut self.account, self.mail_session).await
     }
 
     /// Handles a message, and returns the response, if the message needs one.
@@ -246,15 +242,21 @@ impl Session {
                     response["requestId"] = id.into();
                 }
                 let request = RequestObject::from_value(message)?;
-                let caller =
-                    Caller { account: self.account.clone(), credential: self.credential, peer: &self.peer };
+                let caller = Caller {
+                    account: self.account.clone(),
+                    credential: self.credential,
+                    mail_session: self.mail_session,
+                    peer: &self.peer,
+                };
                 return Ok(Some(calls::answer(&self.context, budget, caller, request, response).await?));
             }
             Some("WebSocketPushEnable") => {
                 let PushEnable { data_types: types, push_state: last_id } =
                     serde_json::from_value(message).map_err(|error| invalid(error.to_string()))?;
                 let options = PushOptions { types, last_id, ends_after_change: false, ping: None };
-                let started = events::events(self.context.clone(), self.account.clone(), options).await;
+                let started =
+                    events::events(self.context.clone(), self.account.clone(), self.mail_session, options)
+                        .await;
                 *events = self.in_own_task(started.map_err(MethodError::from)?);
             }
             Some("WebSocketPushDisable") => *events = stream::pending().boxed(),

@@ -13,7 +13,7 @@ use super::scripts::{Scripts, ShownScript};
 use super::sieve_get::{LIST, hashes, object};
 use crate::console_script::CONSOLE_SCRIPT;
 use crate::objects::{SetArguments, SetResults};
-use crate::protocol::error::{MethodResult, SetError};
+use crate::protocol::error::{MethodError, MethodResult, SetError};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids;
 use crate::request::{Request, arguments};
@@ -56,9 +56,12 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     }
 }
 
-/// Fails for an app password that does not work in ManageSieve. A script can go on forwarding mail after the password
-/// is deleted.
+/// Fails for the webmail, and for an app password that does not work in ManageSieve. A script can go on forwarding
+/// mail after the session has ended or the password is deleted.
 async fn check_credential(request: &Request<'_>) -> MethodResult<()> {
+    if request.mail_session.is_some() {
+        return Err(MethodError::described(ErrorType::Forbidden, "change filters in My account"));
+    }
     let refusal = "filters need an app password that also works for ManageSieve";
     request.check_app_password(Protocol::ManageSieve, refusal).await
 }

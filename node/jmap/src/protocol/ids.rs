@@ -21,7 +21,7 @@ use sterna_storage_mail::mailstore::MessageMetadata;
 use sterna_storage_types::AccountId;
 
 /// Returns the identifier of an account.
-pub(crate) fn account(id: AccountId) -> String {
+pub fn account(id: AccountId) -> String {
     format!("A{}", id.0)
 }
 

@@ -6,7 +6,8 @@ use std::time::Duration;
 use futures::stream::{self, Stream, StreamExt as _};
 use serde_json::Value;
 use sterna_gateway_login::session_validity::{self, SessionValidity};
-use sterna_storage_directory::Account;
+use sterna_node_driver::browser::{SessionId, still_opens_mail};
+use sterna_storage_directory::{Account, Directory};
 use sterna_storage_types::{Error, Result};
 use tokio::time::Instant;
 
@@ -44,6 +45,7 @@ pub(crate) enum PushEvent {
 struct Watcher {
     context: Arc<JmapContext>,
     account: Arc<Account>,
+    mail_session: Option<SessionId>,
     options: PushOptions,
     feed: Feed,
     /// Hashes of the states that the client knows.
@@ -58,6 +60,7 @@ struct Watcher {
 pub(crate) async fn events(
     context: Arc<JmapContext>,
     account: Arc<Account>,
+    mail_session: Option<SessionId>,
     mut options: PushOptions,
 ) -> Result<impl Stream<Item = PushEvent> + Send> {
     // The stream lasts long, so it keeps no more of the client's input than it needs.
@@ -69,13 +72,32 @@ pub(crate) async fn events(
     let JmapServices { store, directory, groupware, .. } = &context.services;
     let groupware = states::wants_collections(options.types.as_deref()).then(|| groupware.clone());
     let feed = Feed::new(store.clone(), directory.clone(), groupware, account.id, None);
-    let mut watcher = Watcher { context, account, options, feed, known, last_event, is_over: false };
+    let mut watcher =
+        Watcher { context, account, mail_session, options, feed, known, last_event, is_over: false };
     let missed = watcher.changed().await?;
     let later = stream::unfold(watcher, |mut watcher| async move {
         let event = watcher.next().await?;
         Some((event, watcher))
     });
     Ok(stream::iter(missed).chain(later))
+}
+
+/// Returns whether the login of an open connection still holds, and updates its copy of the account. The connection
+/// stays open while the directory cannot be read.
+pub(crate) async fn is_logged_in(
+    directory: &Directory,
+    account: &mut Arc<Account>,
+    mail_session: Option<SessionId>,
+) -> bool {
+    match session_validity::check(directory, account).await {
+        SessionValidity::Revoked => return false,
+        SessionValidity::Valid(current) => *account = current,
+        SessionValidity::Unknown => {}
+    }
+    match mail_session {
+        Some(id) => still_opens_mail(directory, account.id, id).await.unwrap_or(true),
+        None => true,
+    }
 }
 
 impl Watcher {
@@ -119,12 +141,9 @@ impl Watcher {
 
     /// Returns `None` if the session has ended.
     async fn check_session(&mut self) -> Option<()> {
-        match session_validity::check(&self.context.services.directory, &self.account).await {
-            SessionValidity::Revoked => return None,
-            SessionValidity::Valid(account) => self.account = account,
-            SessionValidity::Unknown => {}
-        }
-        Some(())
+        is_logged_in(&self.context.services.directory, &mut self.account, self.mail_session)
+            .await
+            .then_some(())
     }
 
     /// Returns the change since the last event, if there is one.

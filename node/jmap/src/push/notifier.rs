@@ -8,6 +8,7 @@ use std::time::Duration;
 use serde_json::Value;
 use sterna_gateway_login::session_validity;
 use sterna_gateway_net::budget::Budget;
+use sterna_node_driver::browser::still_opens_mail;
 use sterna_node_groupware::Groupware;
 use sterna_storage_directory::{Account, Directory, MaybeStale};
 use sterna_storage_kv::Watch;
@@ -176,7 +177,10 @@ impl Notifier {
     /// account's domain is disabled.
     async fn is_revoked(&mut self, account: Option<&Account>, one: &PushSubscription) -> Result<bool> {
         if account.is_some_and(|account| credential_mark(account, one.credential) != one.credential_mark) {
-            return Ok(true);
+            // The mark may be the id of a session of the webmail.
+            let is_open = one.credential == Credential::Token
+                && still_opens_mail(&self.context.directory, self.account, one.credential_mark).await?;
+            return Ok(!is_open);
         }
         match one.credential {
             Credential::AppPassword(id) => {

@@ -68,13 +68,19 @@ pub(crate) fn credential_mark(account: &Account, credential: Credential) -> [u8;
     *blake3::hash(text.as_bytes()).as_bytes().first_chunk().expect("the hash has 32 octets")
 }
 
+/// Returns the mark of the caller's subscriptions. For the webmail it is the id of its session, so that they end with
+/// the session. An earlier release takes such a subscription for revoked.
+fn own_mark(request: &Request<'_>) -> [u8; 16] {
+    request.mail_session.unwrap_or_else(|| credential_mark(&request.account, request.credential))
+}
+
 fn shown_id(subscription: &PushSubscription) -> String {
     format!("P{:032x}", u128::from_be_bytes(subscription.id))
 }
 
 fn is_visible(request: &Request<'_>, subscription: &PushSubscription) -> bool {
     subscription.credential == request.credential
-        && subscription.credential_mark == credential_mark(&request.account, request.credential)
+        && subscription.credential_mark == own_mark(request)
         && subscription.expires > Timestamp::now()
 }
 
@@ -247,7 +253,7 @@ async fn create(request: &Request<'_>, object: &Value) -> Result<PushSubscriptio
         return Err(forbidden("a temporary password cannot subscribe"));
     }
     let now = Timestamp::now();
-    let new = parse(object, request.credential, credential_mark(&request.account, request.credential), now)?;
+    let new = parse(object, request.credential, own_mark(request), now)?;
     client.check(&new.url).await.map_err(|reason| SetError::invalid(["url"], reason))?;
     request.store().change_push_subscriptions(request.id(), |all| add(all, &new, now)).await??;
     tracing::info!(account = %request.account.address, "push subscription created");

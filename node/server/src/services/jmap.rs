@@ -22,6 +22,7 @@ pub(super) fn build(
         directory: context.stores.directory.clone(),
         groupware: context.groupware.clone(),
         authenticator: context.authenticator.clone(),
+        browser_sessions: config.public.webmail.then(|| context.browser_sessions(config)),
         budget: context.budget.clone(),
         drain: context.drain.clone(),
         trainer: imap.trainer.clone(),

@@ -4,6 +4,7 @@ use axum::Json;
 use sterna_node_api::{
     BrowserSessionView, CredentialView, Empty, Page, RecentLoginView, WithPropagation, shown_id,
 };
+use sterna_node_driver::browser::is_valid;
 use sterna_storage_directory::WebSession;
 use sterna_storage_mail::mailstore::RecentLogin;
 use sterna_storage_types::{Address, Credential};
@@ -12,7 +13,6 @@ use crate::http::api::account::load_or_404;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiPath;
-use crate::http::session::is_valid;
 use crate::http::state::Context;
 
 /// Lists the valid browser sessions, newest first.

@@ -14,8 +14,9 @@ use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_directory::SingleSignOn;
 use sterna_storage_types::{Address, Error, Timestamp};
 
+use super::browser::Browser;
 use super::password_link;
-use super::session::{Browser, Opened, check_encryption};
+use super::session::{Opened, check_encryption, open};
 use crate::http::api::account::load_or_404;
 use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
@@ -56,6 +57,9 @@ pub(in crate::http) async fn log_in(
 ) -> ApiResult<Opened> {
     let peer = client.peer.ip();
     check_encryption(&state, listener, peer, &headers)?;
+    if !state.has_roles(listener) {
+        return Err(ApiError::forbidden("this port does not serve administrators"));
+    }
     let refused = || {
         tracing::info!(%peer, "login link refused");
         metrics::count_login("http", "refused");
@@ -79,6 +83,6 @@ pub(in crate::http) async fn log_in(
         ..RecordedChange::default()
     };
     let login = SingleSignOn { provider: None, authenticated: Some(Timestamp::now()), lacks_groups: false };
-    let browser = Browser { listener, peer, headers: &headers };
-    browser.open_session(&state, account, Entry::SingleSignOn(login), change).await
+    let browser = Browser { listener, peer, headers: &headers, is_mail_only: false, stays: false };
+    open(&state, browser, account, Entry::SingleSignOn(login), change).await
 }

@@ -1,6 +1,7 @@
 //! Credentials, sessions and roles.
 
 pub(in crate::http) mod app_password;
+mod browser;
 pub(in crate::http) mod client_setup;
 pub(in crate::http) mod credentials;
 pub(in crate::http) mod devices;

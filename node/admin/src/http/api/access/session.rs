@@ -5,59 +5,45 @@ use std::sync::Arc;
 
 use axum::Json;
 use axum::extract::Extension;
-use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode};
 use sterna_gateway_login::sasl::{Accepted, logged_login};
 use sterna_gateway_login::{LoginError, metrics};
 use sterna_gateway_net::http_client::Client;
 use sterna_node_api::{ConfirmationView, Empty, LoginView, RoleView, ServerDefaultsView, SessionView};
-use sterna_node_operations::audit_log::{RecordedChange, store};
+use sterna_node_driver::browser::{SessionSecret, WEB_SESSION_LIFETIME};
+use sterna_node_operations::audit_log::RecordedChange;
 use sterna_node_provision::administration::confirmed_until;
 use sterna_storage_directory::{Account, CodeResult};
 use sterna_storage_types::Secret;
 
-use crate::http::audit::client_name;
+use super::browser::{Browser, is_secure};
 use crate::http::caller::{Caller, Proof, SignedIn};
 use crate::http::confirmation::Confirmation;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiJson;
 use crate::http::reply::Created;
 use crate::http::second_factor;
-use crate::http::session::{self, Entry, removed_cookie};
+use crate::http::session::{self, Entry};
 use crate::http::state::{ApiState, Context, ListenerKind};
 
-/// A new session, with the header that sets its cookie.
-pub(in crate::http) type Opened = ([(HeaderName, HeaderValue); 1], Created<SessionView>);
+/// A new session, with the header fields that set its cookies.
+pub(in crate::http) type Opened = (HeaderMap, Created<SessionView>);
 
-/// The request with which a browser logs in.
-pub(in crate::http::api) struct Browser<'r> {
-    pub(in crate::http::api) listener: ListenerKind,
-    pub(in crate::http::api) peer: IpAddr,
-    pub(in crate::http::api) headers: &'r HeaderMap,
-}
-
-impl Browser<'_> {
-    /// Opens a session, and records the login. `change` has the action, the summary and the values.
-    pub(in crate::http::api) async fn open_session(
-        &self,
-        state: &ApiState,
-        account: Arc<Account>,
-        entry: Entry,
-        change: RecordedChange,
-    ) -> ApiResult<Opened> {
-        let Self { listener, peer, headers } = *self;
-        if matches!(entry, Entry::SingleSignOn(_)) {
-            session::end_replaced(state, headers).await?;
-        }
-        let (secret, signed_in) = session::start(state, account, entry, peer, client_name(headers)).await?;
-        tracing::info!(%peer, account = %signed_in.account.address, "http login");
-        if let Some(audit) = &state.logs.audit {
-            let actor = signed_in.account.address.to_string();
-            let client = (peer.to_canonical().to_string(), client_name(headers));
-            store(audit, RecordedChange { objects: vec![actor.clone()], actor, client, ..change }).await;
-        }
-        let cookie = secret.cookie(is_secure(listener, headers));
-        Ok(([(header::SET_COOKIE, cookie)], Created(Json(view(state, &signed_in).await?))))
-    }
+/// Opens a session, and returns the response to its login.
+pub(super) async fn open(
+    state: &ApiState,
+    browser: Browser<'_>,
+    account: Arc<Account>,
+    entry: Entry,
+    change: RecordedChange,
+) -> ApiResult<Opened> {
+    let (cookies, signed_in) = browser.open_session(state, account, entry, change).await?;
+    let new = match &signed_in.proof {
+        Proof::Password { secret, .. } => secret.for_mail(),
+        Proof::Token { .. } => None,
+    };
+    let mail = new.or_else(|| session::mail_secret(state, browser.listener, browser.headers));
+    Ok((cookies, Created(Json(view(state, browser.listener, &signed_in, mail).await?))))
 }
 
 /// Checks the password, and sets the session cookie. Failed logins are throttled as in all other protocols.
@@ -68,7 +54,7 @@ pub(in crate::http) async fn login(
     headers: HeaderMap,
     given: ApiJson<LoginView>,
 ) -> ApiResult<Opened> {
-    let LoginView { login, password, code } = given.0;
+    let LoginView { login, password, code, mail_only, stay } = given.0;
     let peer = client.peer.ip();
     if !state.access.console_passwords {
         return Err(ApiError::forbidden(
@@ -95,8 +81,8 @@ pub(in crate::http) async fn login(
         summary: "Logs in".into(),
         ..RecordedChange::default()
     };
-    let browser = Browser { listener, peer, headers: &headers };
-    browser.open_session(&state, account, Entry::Password(credential), change).await
+    let browser = Browser { listener, peer, headers: &headers, is_mail_only: mail_only, stays: stay };
+    open(&state, browser, account, Entry::Password(credential), change).await
 }
 
 /// Checks the second factor, after the password.
@@ -143,24 +129,36 @@ fn may_log_in_without_tls(state: &ApiState, peer: IpAddr) -> bool {
     peer.to_canonical().is_loopback() || trusted.any(|network| network.contains(peer))
 }
 
-/// Returns whether the browser has used HTTPS. If so, the cookie is marked `Secure`.
-pub(in crate::http::api) fn is_secure(listener: ListenerKind, headers: &HeaderMap) -> bool {
-    let protocol = headers.get("x-forwarded-proto").and_then(|value| value.to_str().ok());
-    listener == ListenerKind::Public
-        || protocol.is_some_and(|protocol| protocol.eq_ignore_ascii_case("https"))
-}
-
 /// Returns the account that is logged in.
-pub(in crate::http) async fn show(state: Context, caller: Caller) -> ApiResult<Json<SessionView>> {
+pub(in crate::http) async fn show(
+    state: Context,
+    Extension(listener): Extension<ListenerKind>,
+    headers: HeaderMap,
+    caller: Caller,
+) -> ApiResult<Json<SessionView>> {
     let signed_in = caller.signed_in().ok_or_else(|| ApiError::invalid("the admin token has no session"))?;
-    Ok(Json(view(&state, signed_in).await?))
+    let mail = session::mail_secret(&state, listener, &headers);
+    Ok(Json(view(&state, listener, signed_in, mail).await?))
 }
 
-async fn view(state: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> {
+/// `mail` is the secret in the webmail's cookie.
+async fn view(
+    state: &ApiState,
+    listener: ListenerKind,
+    signed_in: &SignedIn,
+    mail: Option<SessionSecret>,
+) -> ApiResult<SessionView> {
+    let mail_only = signed_in.proof.is_mail_session();
     let (expires, csrf_token) = match &signed_in.proof {
-        Proof::Password { session, csrf_token } => (session.expires, csrf_token.clone()),
+        Proof::Password { session, secret } if mail_only => (session.expires, secret.csrf_token()),
+        Proof::Password { session, secret } => {
+            (session.expires.min(session.created.plus(WEB_SESSION_LIFETIME)), secret.csrf_token())
+        }
         Proof::Token { expires, .. } => (*expires, String::new()),
     };
+    let may_administer = mail_only
+        && state.has_roles(listener)
+        && state.directory.admin_role(signed_in.account.id).await?.is_any();
     let session = match &signed_in.proof {
         Proof::Password { session, .. } => Some(&**session),
         _ => None,
@@ -179,6 +177,9 @@ async fn view(state: &ApiState, signed_in: &SignedIn) -> ApiResult<SessionView> 
             && (signed_in.role.mail_access || !state.access.strict_mail_access),
         groups_missing: single_sign_on.is_some_and(|login| login.lacks_groups),
         defaults: signed_in.role.is_any().then(|| server_defaults(state)),
+        webmail: session::opens_mail(state, mail, signed_in.account.id).await?,
+        mail_only,
+        may_administer,
     })
 }
 
@@ -213,19 +214,18 @@ pub(in crate::http) async fn confirm(
     Ok(Json(Empty {}))
 }
 
-/// Ends the session.
+/// Ends the sessions of the console and of the webmail in this browser.
 pub(in crate::http) async fn logout(
     state: Context,
     Extension(listener): Extension<ListenerKind>,
     headers: HeaderMap,
     caller: Caller,
-) -> ApiResult<([(HeaderName, HeaderValue); 1], Json<Empty>)> {
-    let (Some(signed_in), Some(session)) = (caller.signed_in(), caller.session()) else {
+) -> ApiResult<(HeaderMap, Json<Empty>)> {
+    if caller.session().is_none() {
         return Err(ApiError::invalid(
             "a token has no session, and stays valid: DELETE /accounts/{address}/tokens/{id} revokes an account's token",
         ));
-    };
-    state.directory.delete_web_session(signed_in.account.id, session.id).await?;
-    let cookie = removed_cookie(is_secure(listener, &headers));
-    Ok(([(header::SET_COOKIE, cookie)], Json(Empty {})))
+    }
+    let cookies = state.browser_sessions().log_out(&headers, is_secure(listener, &headers)).await?;
+    Ok((cookies, Json(Empty {})))
 }

@@ -13,14 +13,18 @@ use sterna_gateway_net::http_client::Client;
 use sterna_node_api::{
     LoginOptionsView, LoginProviderView, RoleView, SignOnResponse, SignOnStart, SignOnStarted,
 };
+use sterna_node_driver::browser::{cookie, read_cookie};
+use sterna_node_driver::http_login::requested_host;
 use sterna_node_operations::audit_log::RecordedChange;
 use sterna_storage_directory::{Account, AdminRole, SingleSignOn};
 
+use super::browser::{Browser, has_webmail, is_secure};
 use super::password_reset;
-use super::session::{Browser, Opened, check_encryption, is_secure};
+use super::session::{Opened, check_encryption, open};
+use crate::http::api::domains::brand::logo_url;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiJson;
-use crate::http::session::{Entry, cookie, read_cookie};
+use crate::http::session::Entry;
 use crate::http::state::{ApiState, Context, ListenerKind};
 
 /// How long a user may take at the provider, in seconds.
@@ -32,7 +36,11 @@ fn cookie_name(is_secure: bool) -> &'static str {
     if is_secure { "__Host-sterna_login" } else { "sterna_login" }
 }
 
-pub(in crate::http) async fn options(state: Context) -> ApiResult<Json<LoginOptionsView>> {
+pub(in crate::http) async fn options(
+    state: Context,
+    Extension(listener): Extension<ListenerKind>,
+    headers: HeaderMap,
+) -> ApiResult<Json<LoginOptionsView>> {
     let password_reset = password_reset::is_offered(&state).await;
     let providers = state.authenticator.console_providers().iter().map(|provider| LoginProviderView {
         id: provider.id().to_owned(),
@@ -40,7 +48,21 @@ pub(in crate::http) async fn options(state: Context) -> ApiResult<Json<LoginOpti
         console_url: provider.config().url.clone(),
     });
     let providers: Vec<LoginProviderView> = providers.collect();
-    Ok(Json(LoginOptionsView { passwords: state.access.console_passwords, providers, password_reset }))
+    // The login must also work while the name and the logo cannot be read.
+    let host = requested_host(listener == ListenerKind::Public, &headers).unwrap_or_default();
+    let domain = state.directory.domain_of_host(host).await.ok().flatten();
+    let logo = match &domain {
+        Some(domain) => logo_url(&state, domain).await.ok().flatten(),
+        None => None,
+    };
+    Ok(Json(LoginOptionsView {
+        passwords: state.access.console_passwords,
+        providers,
+        password_reset,
+        webmail: has_webmail(&state, listener, &headers),
+        name: domain.and_then(|domain| domain.display_name.clone()).filter(|name| !name.trim().is_empty()),
+        logo,
+    }))
 }
 
 pub(in crate::http) async fn start(
@@ -75,7 +97,7 @@ pub(in crate::http) async fn finish(
         let text = "this browser has not begun the login, or the login took too long: log in again";
         refusal(peer, &SignOnError::Refused(text.into()))
     })?;
-    let SignOnResponse { state: echoed, code, iss, error } = given.0;
+    let SignOnResponse { state: echoed, code, iss, error, mail_only } = given.0;
     let response = AuthorizationResponse { state: echoed, code, iss, error };
     let signed_on = Box::pin(state.authenticator.finish_sign_on(&flow, &response, peer)).await;
     let SignedOn { account, role, authenticated } = signed_on.map_err(|error| refusal(peer, &error))?;
@@ -103,8 +125,8 @@ pub(in crate::http) async fn finish(
         }
     }
     let login = SingleSignOn { provider: Some(flow.provider().to_owned()), authenticated, lacks_groups };
-    let browser = Browser { listener, peer, headers: &headers };
-    browser.open_session(&state, account, Entry::SingleSignOn(login), change).await
+    let browser = Browser { listener, peer, headers: &headers, is_mail_only: mail_only, stays: false };
+    open(&state, browser, account, Entry::SingleSignOn(login), change).await
 }
 
 /// Returns the account's role from `provider`. Removes its roles from providers that are no longer configured,

@@ -26,10 +26,20 @@ const API_TOKEN_MAX_DAYS: u32 = 366;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 
+/// Fails for a mail session. Tokens are for administration.
+fn check_session(caller: &Caller) -> ApiResult<()> {
+    match caller.signed_in().is_some_and(|signed_in| signed_in.proof.is_mail_session()) {
+        true => Err(ApiError::forbidden("this needs more rights than your account has")),
+        false => Ok(()),
+    }
+}
+
 pub(in crate::http) async fn list(
     state: Context,
+    caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Json<Page<ApiTokenView>>> {
+    check_session(&caller)?;
     let account = load_or_404(&state, &address.0).await?;
     let parts = state.directory.admin_role_parts(account.id).await?;
     let mut items = Vec::new();
@@ -47,6 +57,7 @@ pub(in crate::http) async fn create(
     address: ApiPath<Address>,
     given: ApiJson<NewApiTokenView>,
 ) -> ApiResult<Created<NewApiTokenReply>> {
+    check_session(&caller)?;
     let account = load_or_404(&state, &address.0).await?;
     let NewApiTokenView { name, days, read_only: is_read_only, domains: names, mail_access, password, code } =
         given.0;
@@ -96,8 +107,10 @@ pub(in crate::http) async fn create(
 
 pub(in crate::http) async fn delete(
     state: Context,
+    caller: Caller,
     path: ApiPath<(Address, String)>,
 ) -> ApiResult<Json<Empty>> {
+    check_session(&caller)?;
     let (address, id) = path.0;
     let account = load_or_404(&state, &address).await?;
     let tokens = state.directory.api_tokens(account.id).await?;

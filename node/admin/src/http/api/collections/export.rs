@@ -4,7 +4,7 @@ use std::io;
 use std::sync::Arc;
 
 use axum::body::Body;
-use axum::http::{HeaderMap, Method, header};
+use axum::http::header;
 use axum::response::IntoResponse as _;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
 use sterna_gateway_calendar::content::{self, Property};
@@ -16,7 +16,7 @@ use sterna_node_groupware::{Item, Items, Query, Scope, Select};
 use sterna_storage_types::Address;
 
 use super::view;
-use crate::http::caller::Caller;
+use crate::http::caller::{Caller, SignedIn};
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::ApiPath;
 use crate::http::reply::Messages;
@@ -29,8 +29,8 @@ const EXPORT_PIECE_OCTETS: usize = 64 << 10;
 /// An export that is being sent.
 struct Export {
     state: Arc<ApiState>,
-    /// The header of the request, with its cookie; `None` for the admin token.
-    session: Option<HeaderMap>,
+    /// `None` for the admin token.
+    signed_in: Option<Arc<SignedIn>>,
     items: Items,
     /// `None` for an address book.
     joiner: Option<Joiner>,
@@ -42,7 +42,6 @@ pub(in crate::http) async fn export(
     state: Context,
     caller: Caller,
     path: ApiPath<(Address, String)>,
-    headers: HeaderMap,
 ) -> ApiResult<Messages> {
     let key = view::key_at(&state, &path.0).await?;
     let collection = view::without_shares(&view::load(&state, key).await?);
@@ -50,7 +49,7 @@ pub(in crate::http) async fn export(
     let head = joiner.as_ref().map(|joiner| Ok(head_of(joiner, &collection).into_bytes()));
     let ending = if joiner.is_some() { "ics" } else { "vcf" };
     let export = Export {
-        session: caller.signed_in().is_some().then_some(headers),
+        signed_in: caller.signed_in().cloned(),
         items: state
             .groupware
             .select(key.owner, Scope::Collection(key), Query::with_content(Select::All))
@@ -84,8 +83,10 @@ fn head_of(joiner: &Joiner, collection: &CollectionView) -> String {
 /// Returns the next octets of the file, and what is left to do.
 async fn next_piece(export: Option<Export>) -> ApiResult<Option<(Vec<u8>, Option<Export>)>> {
     let Some(mut export) = export else { return Ok(None) };
-    if let Some(headers) = &export.session {
-        session::find(&export.state, &Method::GET, headers).await?.ok_or_else(ApiError::unauthorized)?;
+    if let Some(signed_in) = &export.signed_in
+        && !session::is_open(&export.state, signed_in).await?
+    {
+        return Err(ApiError::unauthorized());
     }
     let mut piece = Vec::new();
     while piece.len() < EXPORT_PIECE_OCTETS {

@@ -12,7 +12,8 @@ use crate::http::error::{ApiError, ApiResult, InField as _};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::{ApiState, Context};
 
-async fn logo_url(state: &ApiState, domain: &Domain) -> ApiResult<Option<String>> {
+/// Returns the logo of a domain as a `data:` URL, if it has one.
+pub(in crate::http) async fn logo_url(state: &ApiState, domain: &Domain) -> ApiResult<Option<String>> {
     if domain.logo_digest.is_none() {
         return Ok(None);
     }

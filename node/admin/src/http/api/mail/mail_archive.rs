@@ -6,7 +6,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use axum::body::Body;
-use axum::http::{HeaderMap, Method, header};
+use axum::http::header;
 use axum::response::IntoResponse as _;
 use futures::stream::BoxStream;
 use futures::{StreamExt as _, TryStreamExt as _, stream};
@@ -20,6 +20,7 @@ use sterna_storage_types::{AccountId, Address, MailboxId, Timestamp, Uid};
 use super::mail_import::IMPORT_MEMORY_TIMEOUT;
 use crate::http::api::account::load_or_404;
 use crate::http::author::Author;
+use crate::http::caller::SignedIn;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiPath, ApiQuery};
 use crate::http::reply::Messages;
@@ -38,8 +39,8 @@ const SESSION_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 struct Export {
     state: Arc<ApiState>,
     account: AccountId,
-    /// The header of the request, with its cookie; `None` for the admin token.
-    session: Option<HeaderMap>,
+    /// `None` for the admin token.
+    signed_in: Option<Arc<SignedIn>>,
     checked: Instant,
     archive: ExportArchive,
     /// The mailboxes that are not begun yet.
@@ -60,7 +61,6 @@ pub(in crate::http) async fn export(
     author: Author,
     address: ApiPath<Address>,
     query: ApiQuery<ArchiveQuery>,
-    headers: HeaderMap,
 ) -> ApiResult<Messages> {
     let account = load_or_404(&state, &address.0).await?;
     let mut mailboxes: VecDeque<_> =
@@ -88,7 +88,7 @@ pub(in crate::http) async fn export(
     }
     let export = Export {
         account: account.id,
-        session: author.caller.signed_in().is_some().then_some(headers),
+        signed_in: author.caller.signed_in().cloned(),
         checked: Instant::now(),
         archive: ExportArchive::new(Timestamp::now()),
         mailboxes,
@@ -150,11 +150,10 @@ impl Export {
 
     async fn check_session(&mut self) -> io::Result<()> {
         self.checked = Instant::now();
-        let Some(headers) = &self.session else { return Ok(()) };
-        let method = Method::GET;
-        match session::find(&self.state, &method, headers).await {
-            Ok(Some(_)) => Ok(()),
-            Ok(None) => Err(io::ErrorKind::PermissionDenied.into()),
+        let Some(signed_in) = &self.signed_in else { return Ok(()) };
+        match session::is_open(&self.state, signed_in).await {
+            Ok(true) => Ok(()),
+            Ok(false) => Err(io::ErrorKind::PermissionDenied.into()),
             Err(error) => Err(io::Error::other(error.into_view().message)),
         }
     }
