@@ -1,0 +1,45 @@
+// Texts in the user's language. The English text is the key under which its translation is looked up.
+
+import { type ReadonlySignal, signal } from "@preact/signals";
+import { chinese } from "sterna:chinese";
+import { type Language, LANGUAGE_KEY, languageOf } from "./appearance";
+import { readLocal, writeLocal } from "./storage";
+
+type Values = Record<string, string | number>;
+
+const hasPage = typeof document !== "undefined";
+const current = signal<Language>(hasPage ? languageOf(readLocal(LANGUAGE_KEY)) : "en");
+
+export const language: ReadonlySignal<Language> = current;
+
+/** Changes the language, and remembers it in this browser. */
+export function setLanguage(chosen: Language): void {
+  writeLocal(LANGUAGE_KEY, chosen);
+  current.value = chosen;
+}
+
+/** Returns the locale for `Intl`: the browser's regional variant of the language, if it has one. */
+export function locale(): string {
+  const chosen = current.value;
+  if (chosen === "zh") return "zh-CN";
+  // Some systems report tags that `Intl` refuses, such as `en-US@posix`.
+  return (hasPage ? navigator.languages : []).find((tag) => /^en-[A-Z]{2}$/.test(tag)) ?? "en-US";
+}
+
+/** Translates a text, and replaces each `{name}`. An ending such as `|folder` tells equal texts apart and is not shown. */
+export function t(text: string, values: Values = {}): string {
+  const translated = (current.value === "zh" ? chinese[text] : undefined) ?? text.replace(/\|[\w -]+$/, "");
+  return translated.replace(/\{(\w+)\}/g, (whole, name: string) => String(values[name] ?? whole));
+}
+
+/** Translates a text with `{count}`. Chinese has one form, which is listed under `other`. */
+export function plural(count: number, one: string, other: string, values: Values = {}): string {
+  const isOne = new Intl.PluralRules(locale()).select(count) === "one";
+  return t(isOne ? one : other, { count: count.toLocaleString(locale()), ...values });
+}
+
+/** Keeps the direction of foreign text from affecting the sentence around it. */
+export function isolate(text: string): string {
+  // The text's own controls could end the isolation early.
+  return `\u2068${text.replace(/[\u202a-\u202e\u2066-\u2069]/g, "")}\u2069`;
+}

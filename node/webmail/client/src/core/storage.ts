@@ -1,0 +1,61 @@
+// What this browser stores. The browser may refuse to store anything, so nothing here throws.
+
+import { parseJson } from "./json";
+import { start } from "./start";
+
+/** Reads a key that all accounts share. */
+export function readLocal(key: string): string | null {
+  try {
+    return localStorage.getItem(key);
+  } catch {
+    return null;
+  }
+}
+
+/** Writes a key that all accounts share, or removes it with `null`. Returns whether the browser has accepted that. */
+export function writeLocal(key: string, text: string | null): boolean {
+  try {
+    if (text === null) localStorage.removeItem(key);
+    else localStorage.setItem(key, text);
+    return true;
+  } catch {
+    return false;
+  }
+}
+
+// Account ids repeat when a server is set up again, so the address is part of the key.
+const PREFIX = `sterna-mail/${start.accountId}/${start.address}/`;
+
+let isClosed = false;
+
+/** JSON values of the account. Logging out removes them. */
+export const stored = {
+  get: (key: string): unknown => parseJson(readLocal(PREFIX + key)),
+  set: (key: string, value: unknown): boolean => !isClosed && writeLocal(PREFIX + key, JSON.stringify(value)),
+  remove(key: string): void {
+    writeLocal(PREFIX + key, null);
+  },
+  keys(): string[] {
+    try {
+      return Object.keys(localStorage)
+        .filter((key) => key.startsWith(PREFIX))
+        .map((key) => key.slice(PREFIX.length));
+    } catch {
+      return [];
+    }
+  },
+};
+
+const cleanups: (() => void | Promise<void>)[] = [];
+
+/** Registers the removal of something else that the browser stores for the account. */
+export function onLogout(cleanup: () => void | Promise<void>): void {
+  cleanups.push(cleanup);
+}
+
+/** Removes all that is stored for the account. Later writes, such as those of a closing page, are refused. */
+export async function clearStorage(): Promise<void> {
+  isClosed = true;
+  for (const key of stored.keys()) stored.remove(key);
+  await Promise.allSettled(cleanups.map(async (cleanup) => cleanup()));
+}

@@ -1,0 +1,29 @@
+// Keeps the document's title, language and colours, and the installed app's badge, up to date.
+
+import { effect } from "@preact/signals";
+import { formatNumber, isDark, language, setLanguage, setScheme, start, viewTitle } from "../core";
+import { LANGUAGE_KEY, languageOf, SCHEME_KEY, schemeOf } from "../core/appearance";
+import { inboxUnread } from "../mail";
+import { currentSection } from "./sections";
+
+export function followState(): void {
+  const root = document.documentElement;
+  const themeColor = document.querySelector<HTMLMetaElement>("meta[name=theme-color]") ?? document.createElement("meta");
+  themeColor.name = "theme-color";
+  document.head.append(themeColor);
+  effect(() => {
+    root.lang = language.value;
+    root.dataset.scheme = isDark.value ? "dark" : "light";
+    themeColor.content = getComputedStyle(root).getPropertyValue("--page");
+  });
+  effect(() => {
+    const unread = inboxUnread.value ? `(${formatNumber(inboxUnread.value)}) ` : "";
+    document.title = `${unread}${viewTitle.value ?? currentSection.value.title()} · ${start.brand.name}`;
+  });
+  if ("setAppBadge" in navigator) effect(() => void navigator.setAppBadge(inboxUnread.value).catch(() => undefined));
+  // Another tab, or the console, has changed a choice.
+  addEventListener("storage", ({ key, newValue }) => {
+    if (key === LANGUAGE_KEY && newValue) setLanguage(languageOf(newValue));
+    if (key === SCHEME_KEY) setScheme(schemeOf(newValue));
+  });
+}

@@ -1,0 +1,19 @@
+// The design system. Its style sheets come first in the bundle, so that those of other folders override them.
+
+import "./base.css";
+import "./controls.css";
+import "./display.css";
+import "./layers.css";
+import "./layout.css";
+
+export * from "./button";
+export * from "./dialog";
+export * from "./display";
+export * from "./fields";
+export * from "./icon";
+export * from "./layout";
+export * from "./menu";
+export { placeToastHost } from "./modal";
+export * from "./popover";
+export * from "./questions";
+export * from "./toast";

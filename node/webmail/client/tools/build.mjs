@@ -1,0 +1,54 @@
+// @ts-check
+// Builds the files that the server includes. Usage: build.mjs [--out FOLDER]; the default is node/webmail/served.
+// The output depends only on the sources and the lock file, not on where they are.
+
+import { build } from "esbuild";
+import { cpSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join, resolve } from "node:path";
+import { parseArgs } from "node:util";
+import { client, shared } from "./bundle.mjs";
+
+/** The licences under which a library may be bundled. Of `A OR B`, one is enough. */
+const LICENCES = ["MIT", "ISC", "Apache-2.0", "BSD-2-Clause", "BSD-3-Clause", "0BSD"];
+
+/**
+ * Returns the name, version and licence text of a package.
+ * @param {string} folder
+ */
+function licenceOf(folder) {
+  const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+  const chosen = String(license).replace(/[()]/g, "").split(" OR ").find((one) => LICENCES.includes(one));
+  if (!chosen) throw new Error(`${name} has the licence ${license}, which is not allowed`);
+  const file = readdirSync(folder).sort().find((one) => /^licen[cs]e/i.test(one));
+  if (!file) throw new Error(`${name} has no licence file`);
+  const text = readFileSync(join(folder, file), "utf8").replaceAll("\r", "").trim();
+  return `${name} ${version} (${chosen})\n\n${text}\n`;
+}
+
+const { values } = parseArgs({ options: { out: { type: "string" } } });
+const outdir = resolve(values.out ?? join(client, "../served"));
+mkdirSync(outdir, { recursive: true });
+
+/** @satisfies {import("esbuild").BuildOptions} */
+const options = {
+  ...shared,
+  outdir,
+  minify: true,
+  metafile: true,
+  legalComments: "none",
+  target: ["chrome114", "firefox125", "safari17"],
+};
+const results = await Promise.all([
+  build({ ...options, format: "esm", entryPoints: { app: "src/main.tsx" } }),
+  build({ ...options, format: "iife", entryPoints: { boot: "src/boot.ts", worker: "src/worker/worker.ts" } }),
+]);
+
+const packages = results
+  .flatMap((result) => Object.values(result.metafile.outputs))
+  .flatMap((output) => Object.entries(output.inputs))
+  .filter(([, input]) => input.bytesInOutput > 0)
+  .flatMap(([path]) => /^.*node_modules\/(@[^/]+\/)?[^/]+/.exec(path)?.[0] ?? []);
+const licences = [...new Set(packages)].map((folder) => licenceOf(resolve(client, folder))).sort();
+const heading = "Sterna's webmail contains these libraries.\n";
+writeFileSync(join(outdir, "licenses.txt"), [heading, ...licences].join(`\n${"-".repeat(80)}\n\n`));
+cpSync(join(client, "icons"), outdir, { recursive: true });

@@ -1,0 +1,65 @@
+// @ts-check
+// The options of esbuild that the build and the unit tests share.
+
+import { existsSync, readdirSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { fileURLToPath } from "node:url";
+
+export const client = dirname(dirname(fileURLToPath(import.meta.url)));
+
+/**
+ * Returns the files below `src` whose paths match, sorted and relative to the client's folder.
+ * @param {RegExp} pattern
+ */
+export function sources(pattern) {
+  /** @type {(folder: string) => string[]} */
+  const below = (folder) =>
+    readdirSync(join(client, folder), { withFileTypes: true }).flatMap((entry) =>
+      entry.isDirectory() ? below(`${folder}/${entry.name}`) : [`${folder}/${entry.name}`],
+    );
+  return below("src").filter((path) => pattern.test(path)).sort();
+}
+
+/**
+ * Provides the module `sterna:chinese`, which joins the `zh.ts` of all folders.
+ * @type {import("esbuild").Plugin}
+ */
+const chinese = {
+  name: "chinese",
+  setup(build) {
+    build.onResolve({ filter: /^sterna:chinese$/ }, () => ({ path: "chinese", namespace: "sterna" }));
+    build.onLoad({ filter: /^chinese$/, namespace: "sterna" }, () => {
+      const files = sources(/\/zh\.ts$/);
+      const imports = files.map((file, index) => `import { zh as zh${index} } from "./${file}";`);
+      const all = files.map((_, index) => `...zh${index}`);
+      return { contents: `${imports.join("\n")}\nexport const chinese = { ${all.join(", ")} };`, resolveDir: client };
+    });
+  },
+};
+
+/**
+ * Stands in for folders that do not exist yet.
+ * @type {import("esbuild").Plugin}
+ */
+const pending = {
+  name: "pending",
+  setup(build) {
+    build.onResolve({ filter: /^\.\.?\/(mail|reader|safe|compose|calendar|contacts)(\/\w+)?$/ }, ({ path, resolveDir }) => {
+      if (["/index.ts", "/index.tsx", ".ts", ".tsx"].some((ending) => existsSync(join(resolveDir, path) + ending))) return undefined;
+      return { path: "pending", namespace: "sterna" };
+    });
+    build.onLoad({ filter: /^pending$/, namespace: "sterna" }, () => ({
+      contents: `const nothing = Object.assign(() => null, { value: 0 });
+        module.exports = Object.create(new Proxy({}, { get: () => nothing }));`,
+    }));
+  },
+};
+
+/** @satisfies {import("esbuild").BuildOptions} */
+export const shared = {
+  absWorkingDir: client,
+  bundle: true,
+  charset: "utf8",
+  logLevel: "warning",
+  plugins: [chinese, pending],
+};
