@@ -11,6 +11,9 @@ const LAYOUT_SCALE = 0.8;
 /** What is still too wide at this scale scrolls sideways. */
 const SMALLEST_SCALE = 0.6;
 
+/** Stands for a missing image that has no text, for which a browser would draw a box that cannot shrink. */
+const BLANK = "data:image/gif;base64,R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7";
+
 /** The defaults, which a message may override. */
 export const BASE_CSS = `
 body{margin:0;color:#16201f;overflow-wrap:break-word;
@@ -19,15 +22,21 @@ body{margin:0;color:#16201f;overflow-wrap:break-word;
 a:where([href]){color:#0b62c4}
 img{max-width:100%}
 img:where(:not([src])){display:inline-block;overflow:hidden;font-size:12px;line-height:1.2}
+img:not([src],[alt]:not([alt=""])){content:url(${BLANK})}
+img:where(:not([src],[alt]:not([alt=""]),[height])){height:1px}
 pre{white-space:pre-wrap}
 blockquote:where([type=cite]){margin:.5em 0;padding-inline-start:12px;border-inline-start:2px solid #8a959b}
 body[data-reflow] *{max-width:100%!important;min-width:0!important;box-sizing:border-box;text-wrap-mode:wrap!important}
 body[data-reflow] :is(table,td,th,col,div):not([width$="%"],[style*="width: 100%"]){width:auto!important}
+body[data-reflow] img:not([src]){max-height:32px;aspect-ratio:auto!important}
+body[data-reflow] img[alt]:not([src],[alt=""]){width:auto!important;max-height:none;height:auto!important}
+body[data-reflow] img[hspace]{margin-inline:0}
 body[data-reflow] table{table-layout:auto!important}
 body[data-reflow] :is(blockquote,dd){margin-inline:10px 0!important}
 body[data-reflow] [data-long]{overflow-wrap:anywhere!important}
 body[data-reflow=stack] :is(table,tbody,tr,td):is([data-stack],[data-stack]>*){display:block!important;
   width:auto!important;height:auto!important;float:none!important}
+@media (max-width:480px){table:is([align=left],[align=right]){float:none}}
 [data-folded]{display:none!important}
 `;
 

@@ -1,0 +1,29 @@
+// Steps that the tests of the reading pane share.
+
+import { settled } from './harness.mjs';
+
+export const PIXEL = Buffer.from('iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==', 'base64');
+
+/** Opens the conversation of a message by its URL, and returns the message's element. */
+export async function read(user, id, folder = 'inbox') {
+  const { list } = await user.call('Email/get', { ids: [id], properties: ['threadId'] });
+  await user.open(`#/mail/${folder}/${list[0].threadId}`);
+  const message = user.page.locator(`.message.open[data-email="${id}"]`);
+  await message.locator('.message-body').waitFor();
+  await settled(user.page);
+  return message;
+}
+
+export const button = (within, name) => within.getByRole('button', { name, exact: true });
+
+/** Chooses an item in the menu of a message. */
+export async function choose(user, message, name) {
+  await user.press(button(message, 'Message actions'));
+  await user.press(user.page.getByRole('menuitem', { name, exact: true }));
+}
+
+/** Closes the topmost dialog. */
+export async function closeDialog({ page }) {
+  await page.keyboard.press('Escape');
+  await page.locator('dialog[open]').waitFor({ state: 'detached' });
+}

@@ -1,0 +1,84 @@
+// Tests what the reader concludes from header fields, and how it reads winmail.dat.
+
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { waysToLeave } from "./listFields";
+import { readTnef } from "./tnef";
+import { readVerdict, type Field } from "./verdict";
+import { warningFor } from "./warning";
+
+const FROM = "From: a@bank.example";
+const PASS = "Authentication-Results: mx; dkim=pass header.d=bank.example header.s=one; dmarc=none";
+const CLEAN = "X-Spam-Status: No, score=0.0 tests=none";
+
+function parse(lines: string[]): Field[] {
+  return lines.map((line) => ({ name: line.split(":")[0] ?? "", value: line.slice(line.indexOf(":") + 1) }));
+}
+
+function delivered(own: string[], senders: string[] = []): Field[] {
+  return parse(["Return-Path: <>", "Delivered-To: b@b.example", ...own, "Received: from a by mx", ...senders, FROM]);
+}
+
+const verdictOf = (fields: Field[]) => readVerdict(fields, ["a@bank.example"]);
+
+void test("fields of the sender confirm nothing", () => {
+  assert.ok(verdictOf(delivered([PASS])).isAuthenticated);
+  const forged = [
+    delivered([], [PASS, "Received: by mx with HTTP id 1"]),
+    delivered(['Authentication-Results: mx; spf=none smtp.helo="x;dmarc=pass header.from=bank.example "']),
+    delivered([PASS.replace("=bank", "=evilbank")]),
+    parse([PASS, "Received: from a by mx", FROM]),
+    parse(["Return-Path: <>", "Delivered-To: b@b.example", FROM, PASS, "Received: from a by mx"]),
+  ];
+  for (const fields of forged) assert.ok(!verdictOf(fields).isAuthenticated, JSON.stringify(fields));
+});
+
+void test("weightiest reason of the server is named", () => {
+  const status = "X-Spam-Status: Yes, score=6.0\r\n\ttests=no-reverse-dns=1.0,\r\n\tclassifier=5.0";
+  const verdict = verdictOf(delivered([status], [CLEAN]));
+  const marks = { isInJunk: true, isPhishing: false, isExternal: false };
+  assert.deepEqual(warningFor(verdict, marks), { kind: "junk", text: "The content resembles that of junk mail." });
+  assert.equal(warningFor(verdict, { ...marks, isInJunk: false }), undefined);
+  const failed = verdictOf(delivered(["X-Spam-Status: No, tests=dmarc-fail-unenforced=1.0"], [PASS, CLEAN]));
+  assert.equal(warningFor(failed, { ...marks, isInJunk: false })?.kind, "forged");
+});
+
+void test("one click needs a signature over both fields", () => {
+  const list = ["List-Unsubscribe: <mailto:u@a.example>, <https://a.example/u>", "List-Unsubscribe-Post: List-Unsubscribe=One-Click"];
+  const signature = (names: string) => `DKIM-Signature: v=1; d=bank.example; s=one; h=from:${names}`;
+  const covering = signature("List-Unsubscribe : List-Unsubscribe-Post");
+  const oneClick = (own: string[], senders: string[]) => {
+    const fields = delivered(own, senders);
+    return waysToLeave(fields, verdictOf(fields))?.oneClick;
+  };
+  assert.equal(oneClick([PASS], [covering, ...list]), "https://a.example/u");
+  assert.equal(oneClick(list, []), "https://a.example/u");
+  assert.equal(oneClick([], [PASS, covering, ...list]), undefined);
+  assert.equal(oneClick([PASS], [covering, signature("to"), ...list]), undefined);
+  assert.equal(oneClick([PASS], ["List-Unsubscribe: <https://evil.example/>", covering, ...list]), undefined);
+});
+
+void test("request by mail goes to one address", () => {
+  const mailto = (url: string) => {
+    const fields = delivered([], [`List-Unsubscribe: <${url}>`]);
+    return waysToLeave(fields, verdictOf(fields))?.mailto;
+  };
+  assert.equal(mailto("mailto:u@a.example?subject=leave"), "mailto:u@a.example?subject=leave");
+  for (const url of ["mailto:u@a.example,v@a.example", "mailto:u@a.example?bcc=v@a.example"]) assert.equal(mailto(url), undefined);
+});
+
+const number = (value: number) => [...new Uint8Array(Uint32Array.of(value).buffer)];
+const attribute = (id: number, value: number[]) => [2, ...number(id), ...number(value.length), ...value, 0, 0];
+
+void test("winmail.dat yields its files, however it is cut", () => {
+  const name = [...Buffer.from("报告.pdf", "utf16le")];
+  const octets = Uint8Array.from([
+    ...[...number(0x223e9f78), 0, 0],
+    ...attribute(0x9002, []),
+    ...attribute(0x8010, [...Buffer.from("REPORT~1.PDF\0")]),
+    ...attribute(0x800f, [1, 2, 3]),
+    ...attribute(0x9005, [...[2, 0x0e200003, 7, 0x3707001f, 1, name.length].flatMap(number), ...name]),
+  ]);
+  assert.deepEqual(readTnef(octets), [{ name: "报告.pdf", type: "", content: Uint8Array.of(1, 2, 3) }]);
+  for (let length = 0; length < octets.length; length += 1) assert.ok(readTnef(octets.slice(0, length)).length <= 1);
+});
