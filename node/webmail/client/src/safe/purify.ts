@@ -132,6 +132,7 @@ export function takeBody(root: Element): HTMLElement {
   return box;
 }
 
-function legacyColor(text: string | null): string {
+/** Returns the colour of an HTML attribute as CSS. */
+export function legacyColor(text: string | null): string {
   return (text ?? "").trim().replace(/^[0-9a-f]{6}$/i, "#$&");
 }

@@ -1,7 +1,7 @@
 // Prepares the HTML of a message for the frame.
 
 import { filterRules, parseSheet } from "./css";
-import { parseInert, purify, takeBody, takeSheets } from "./purify";
+import { legacyColor, parseInert, purify, takeBody, takeSheets } from "./purify";
 import { isLocalImage } from "./raster";
 import { imageSource } from "./urls";
 
@@ -28,7 +28,9 @@ export function sanitizeMail(html: string): SafeMail {
     if (!numbers.has(source)) numbers.set(source, numbers.size);
     return `var(--image-${String(numbers.get(source))}, none)`;
   };
-  const css = filterRules(takeSheets(root).flatMap(parseSheet), background);
+  const linkColor = legacyColor(root.querySelector("body")?.getAttribute("link") ?? null);
+  const sheets = [`a:where([href]){color:${linkColor}}`, ...takeSheets(root)];
+  const css = filterRules(sheets.flatMap(parseSheet), background);
   const holder = root.ownerDocument.createDocumentFragment();
   holder.append(takeBody(root));
   modernize(holder);
