@@ -75,6 +75,7 @@ export function MailFrame({ mail, loadImage, foldsHistory, keepsColors, onAdapte
 
   const onLoad = () => {
     const loaded = frame.current?.contentDocument;
+    if (loaded && loaded === target) return;
     setTarget(loaded?.contentType === "text/html" && !loaded.body.textContent.trim() ? loaded : null);
   };
   return (
@@ -91,16 +92,15 @@ function fold(elements: HTMLElement[], isFolded: boolean): void {
 
 /** Keeps the message within the frame's width, and the frame as high as the message. Returns how to stop. */
 function followSize(frame: HTMLIFrameElement, target: Document): () => void {
-  const root = target.documentElement;
+  const { body, documentElement: root } = target;
   let width = -1;
   let pending = 0;
   const measure = () => {
     if (frame.clientWidth !== width || root.scrollWidth > root.clientWidth) fitWidth(target);
     width = frame.clientWidth;
     const scrollbar = root.scrollWidth > root.clientWidth ? 18 : 0;
-    const content = Math.ceil(root.getBoundingClientRect().height);
     // Content may overflow a box of fixed height, which only `scrollHeight` includes.
-    const height = root.scrollHeight > Math.max(root.clientHeight, content) ? root.scrollHeight : content;
+    const height = Math.ceil(Math.max(root.getBoundingClientRect().height, body.scrollHeight * Number(body.style.zoom || 1)));
     frame.style.height = `${String(Math.min(height + scrollbar, FRAME_PIXELS))}px`;
     if (height > FRAME_PIXELS) force(root, { overflow: "auto" });
   };
@@ -111,6 +111,7 @@ function followSize(frame: HTMLIFrameElement, target: Document): () => void {
   measure();
   const ofContent = new ResizeObserver(schedule);
   ofContent.observe(root);
+  body.addEventListener("load", schedule, true);
   // Only the frame's width matters: `measure` itself sets its height.
   const ofFrame = new ResizeObserver(() => {
     if (frame.clientWidth !== width) schedule();

@@ -54,12 +54,13 @@ export function purify(nodes: Node, destination: Destination): DocumentFragment 
     if (element instanceof HTMLElement) restrict(element, destination, styles);
   });
   try {
-    return DOMPurify.sanitize(nodes, {
+    const clean = DOMPurify.sanitize(nodes, {
       ...SHARED,
       ALLOWED_TAGS: TAGS,
       ALLOWED_ATTR: destination.place === "frame" ? [...ATTRIBUTES, "id"] : ATTRIBUTES,
       RETURN_DOM_FRAGMENT: true,
     });
+    return clean ?? document.createDocumentFragment();
   } finally {
     DOMPurify.removeHook("afterSanitizeAttributes");
   }
