@@ -1,0 +1,110 @@
+// The bars above the list and above the open conversation.
+
+import { ArrowLeft, ChevronDown, ChevronUp, ListFilter, X } from "lucide";
+import { formatNumber, isNarrow, isPhone, navigate, plural, t } from "../core";
+import { Checkbox, IconButton, Menu, type MenuItem, toastError } from "../ui";
+import { type Command, type Subject, commandsFor } from "./commands";
+import { folderMenu } from "./folder_actions";
+import { mailAccounts } from "./mailboxes";
+import { type QuickFilter, SEARCH, listHref } from "./routes";
+import { type View, close, open, openKey, openMailbox, place, showsConversations } from "./views";
+
+function CommandButton({ command: { label, icon, shortcut, disabled, run } }: { command: Command }) {
+  return <IconButton icon={icon} label={label} shortcut={shortcut} disabled={disabled} onClick={run} />;
+}
+
+function SelectAll({ view: { list, selection } }: { view: View }) {
+  const isActive = selection.isActive.value;
+  const picked = selection.rows.value.length;
+  const total = list.rows.value?.total ?? 0;
+  const isAll = selection.everything.value ? picked === 0 : isActive && picked >= total;
+  const toggle = () => (isAll ? selection.clear() : void selection.selectAll().catch(toastError));
+  return <Checkbox class="mail-select-all" label={t("Select all")} hideLabel checked={isAll} indeterminate={isActive && !isAll} disabled={total === 0} onValue={toggle} />;
+}
+
+export function selectionText({ selection }: View): string {
+  const everything = selection.everything.value;
+  const count = formatNumber(selection.rows.value.length);
+  if (everything === undefined) return t("{count} selected", { count });
+  if (selection.rows.value.length > 0) return t("All selected except {count}", { count });
+  return plural(everything.count, "{count} message selected", "All {count} messages selected");
+}
+
+function SelectionActions({ view, subject }: { view: View; subject: Subject }) {
+  const all = commandsFor(view, subject);
+  const more = [all.read, all.unread, all.flag, subject.rows.length === 0 && all.unflag, all.junk];
+  return (
+    <>
+      <span class="mail-selected truncate">{view.selection.everything.value ? t("All") : formatNumber(view.selection.rows.value.length)}</span>
+      <span class="push" />
+      {[all.archive, all.remove, all.move].map((command) => <CommandButton key={command.shortcut} command={command} />)}
+      {!isPhone.value && <CommandButton command={all.hasUnread ? all.read : all.unread} />}
+      <Menu label={t("More actions for the selection")} items={more} />
+      <IconButton icon={X} label={t("Clear selection")} shortcut="Escape" onClick={() => view.selection.clear()} />
+    </>
+  );
+}
+
+function viewItems(): MenuItem[] {
+  const here = place.value;
+  const filter = (label: string, wanted?: QuickFilter) => ({ label, checked: here.filter === wanted, run: () => navigate(listHref({ ...here, filter: wanted })) });
+  const accounts = here.folder === SEARCH ? mailAccounts() : [];
+  return [
+    filter(t("All mail")),
+    filter(t("Unread"), "unread"),
+    filter(t("Flagged"), "flagged"),
+    "separator",
+    { label: t("Group into conversations"), checked: showsConversations.value, run: () => (showsConversations.value = !showsConversations.value) },
+    ...(accounts.length > 1
+      ? [{ heading: t("Search in") }, ...accounts.map(({ id, name }) => ({ label: name, checked: id === here.accountId, run: () => navigate(listHref({ ...here, accountId: id })) }))]
+      : []),
+  ];
+}
+
+function countText({ list }: View): string {
+  const total = list.rows.value?.total ?? 0;
+  if (total === 0) return "";
+  return list.results.value?.isTotalKnown ? formatNumber(total) : `${formatNumber(total - 1)}+`;
+}
+
+export function ListBar({ view, title, selected }: { view: View; title: string; selected: Subject | undefined }) {
+  const { accountId, filter } = place.value;
+  const mailbox = openMailbox.value;
+  const filterName = filter && (filter === "unread" ? t("Unread") : t("Flagged"));
+  return (
+    <div class="mail-bar" data-selecting={selected !== undefined || undefined}>
+      <SelectAll view={view} />
+      {selected ? (
+        <SelectionActions view={view} subject={selected} />
+      ) : (
+        <>
+          <bdi class="mail-title truncate">{title}</bdi>
+          <span class="mail-total">{countText(view)}</span>
+          <span class="push" />
+          <Menu label={filterName ? t("Filter: {name}", { name: filterName }) : t("Filter")} icon={ListFilter} text={filterName} small={filterName !== undefined} items={viewItems} />
+          {mailbox && <Menu label={t("Folder actions")} items={() => folderMenu(accountId, mailbox)} />}
+        </>
+      )}
+    </div>
+  );
+}
+
+export function ReadingBar({ view, subject }: { view: View; subject: Subject }) {
+  const all = commandsFor(view, subject);
+  const index = view.list.find(openKey(view))?.index ?? NaN;
+  const neighbour = (step: number) => {
+    const message = view.list.at(index + step);
+    return { disabled: message === undefined, run: () => message && open(view, message) };
+  };
+  const newer = { label: t("Newer conversation"), icon: ChevronUp, shortcut: "k", ...neighbour(-1) };
+  const older = { label: t("Older conversation"), icon: ChevronDown, shortcut: "j", ...neighbour(1) };
+  return (
+    <div class="mail-bar no-print">
+      <IconButton icon={isNarrow.value ? ArrowLeft : X} label={t("Back")} shortcut="u" onClick={close} />
+      {isPhone.value && <span class="push" />}
+      {[all.archive, all.remove, all.junk, all.move, all.unread, all.flag].map((command) => <CommandButton key={command.shortcut} command={command} />)}
+      {!isPhone.value && <span class="push" />}
+      {!isPhone.value && [newer, older].map((command) => <CommandButton key={command.shortcut} command={command} />)}
+    </div>
+  );
+}

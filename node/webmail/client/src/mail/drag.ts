@@ -1,0 +1,25 @@
+// What the user drags to a folder. It stays in the page: other windows see only that something is dragged.
+
+import { signal } from "@preact/signals";
+import type { Mailbox } from "../core";
+import type { Target } from "./targets";
+
+export type Dragged = { target: Target } | { accountId: string; folder: Mailbox };
+
+export const dragged = signal<Dragged | undefined>(undefined);
+
+/** Begins a drag, and shows `label` beside the pointer. */
+export function beginDrag(event: DragEvent, what: Dragged, label: string): void {
+  if (event.dataTransfer === null) return;
+  const image = document.createElement("div");
+  image.className = "mail-drag-label";
+  image.textContent = label;
+  document.body.append(image);
+  event.dataTransfer.clearData();
+  event.dataTransfer.setData("application/x-sterna-mail", "1");
+  event.dataTransfer.effectAllowed = "move";
+  event.dataTransfer.setDragImage(image, 0, 0);
+  requestAnimationFrame(() => image.remove());
+  dragged.value = what;
+  event.currentTarget?.addEventListener("dragend", () => (dragged.value = undefined), { once: true });
+}

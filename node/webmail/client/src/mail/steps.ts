@@ -1,0 +1,131 @@
+// The writes of an action. Each step changes a batch of messages, and returns the step that takes that back.
+
+import { type SetError, SetFailure, call, setAll } from "../core";
+import { type Edit, type Message, edited, effective, exists, flagsOf, foldersOf, isIn, patchOf, reversal } from "./message";
+import type { MailStore } from "./store";
+
+export interface Outcome {
+  /** The number of messages that have changed. */
+  count: number;
+  undo?: Step;
+  /** Why some messages have not changed. */
+  error?: unknown;
+}
+
+export interface Step {
+  size: number;
+  run(): Promise<Outcome>;
+}
+
+type Plan = (message: Message) => Edit | undefined;
+
+interface Done {
+  before: Message;
+  edit: Edit;
+}
+
+/** Returns the first refusal. A message that no longer exists needs no change. */
+function failureOf(refusals: Record<string, SetError>): SetFailure | undefined {
+  const refusal = Object.values(refusals).find(({ type }) => type !== "notFound");
+  return refusal && new SetFailure(refusal.type, refusal.description);
+}
+
+/** Leaves out the keywords that the user may not change, for which the server would refuse the whole edit. */
+function permitted(store: MailStore, message: Message, edit: Edit): Edit {
+  const folders = [...foldersOf(message), ...foldersOf(edited(message, edit))];
+  const rights = folders.flatMap((id) => store.mailboxesById.peek().get(id)?.myRights ?? []);
+  const mayChange = (keyword: string) => rights.every((one) => (keyword === "$seen" ? one.maySetSeen : one.maySetKeywords));
+  return { ...edit, keywords: Object.fromEntries(Object.entries(edit.keywords ?? {}).filter(([keyword]) => mayChange(keyword))) };
+}
+
+/** Shows the edits at once, and sends them. Those that the server refuses vanish again. */
+async function apply(store: MailStore, messages: readonly Message[], plan: Plan): Promise<{ done: Done[]; error: unknown }> {
+  const planned = messages.filter(exists).flatMap((before) => {
+    const wanted = plan(before);
+    const edit = wanted && effective(before, permitted(store, before, wanted));
+    return edit ? [{ before, edit, stays: exists(edited(before, edit)) }] : [];
+  });
+  if (planned.length === 0) return { done: [], error: undefined };
+  const update = Object.fromEntries(planned.filter(({ stays }) => stays).map(({ before, edit }) => [before.id, patchOf(edit)]));
+  const destroy = planned.filter(({ stays }) => !stays).map(({ before }) => before.id);
+  const edits = new Map(planned.map(({ before, edit }) => [before.id, edit]));
+  const withdraw = store.assume(edits);
+  try {
+    const result = await store.write(() => setAll("Email/set", { accountId: store.accountId, update, destroy }, { idempotent: true }));
+    const refusals = { ...result.notUpdated, ...result.notDestroyed };
+    for (const id of Object.keys(refusals)) edits.delete(id);
+    store.changed();
+    return { done: planned.filter(({ before }) => edits.has(before.id)), error: failureOf(refusals) };
+  } catch (error) {
+    withdraw();
+    throw error;
+  } finally {
+    void store.sync().then(withdraw);
+  }
+}
+
+/** Returns the step that edits messages. With `isFresh`, the plan sees what the server has now. */
+export function editStep(store: MailStore, ids: readonly string[], plan: Plan, isFresh = false): Step {
+  const run = async (): Promise<Outcome> => {
+    const { done, error } = await apply(store, await store.read(ids, isFresh), plan);
+    const byId = new Map(done.map((one) => [one.before.id, one]));
+    const back: Plan = (now) => {
+      const one = byId.get(now.id);
+      return one && reversal(one.before, one.edit, now);
+    };
+    return { count: done.length, error, undo: editStep(store, [...byId.keys()], back, true) };
+  };
+  return { size: ids.length, run };
+}
+
+/** The folders that a message enters in another account, and those that it leaves in its own. */
+interface Passage {
+  enters: readonly string[];
+  leaves: readonly string[];
+}
+
+/** What a message has become in the other account, and the folders that it has gained there. */
+interface Arrival {
+  id: string;
+  gained: readonly string[];
+}
+
+/** Copies messages to another account. One that the account has already only enters the folders. */
+async function copy(from: MailStore, to: MailStore, entering: ReadonlyMap<string, readonly string[]>) {
+  const create = Object.fromEntries([...entering].map(([id, enters]) => [id, { id, mailboxIds: flagsOf(enters, true) }]));
+  // The server answers a repeated copy with `alreadyExists`.
+  const result = await to.write(() => call("Email/copy", { fromAccountId: from.accountId, accountId: to.accountId, create }, { idempotent: true }));
+  const arrivals = new Map<string, Arrival>();
+  for (const [id, created] of Object.entries(result.created ?? {})) arrivals.set(id, { id: created.id, gained: entering.get(id) ?? [] });
+  const refusals = Object.entries(result.notCreated ?? {});
+  const originals = new Map(refusals.flatMap(([id, { existingId }]) => (existingId === undefined ? [] : [[existingId, id]])));
+  const entersOf = ({ id }: Message) => entering.get(originals.get(id) ?? "") ?? [];
+  const existing = await to.read([...originals.keys()], true);
+  const { done, error } = await apply(to, existing, (message) => ({ mailboxIds: flagsOf(entersOf(message), true) }));
+  const changed = new Set(done.map(({ before }) => before.id));
+  for (const message of existing) {
+    const gained = entersOf(message).filter((id) => !isIn(message, id));
+    if (gained.length === 0 || changed.has(message.id)) arrivals.set(originals.get(message.id) ?? "", { id: message.id, gained });
+  }
+  void to.sync();
+  return { arrivals, error: failureOf(Object.fromEntries(refusals.filter(([, one]) => one.existingId === undefined))) ?? error };
+}
+
+/** Returns the step that moves messages to another account. A message leaves its folders only after it has arrived. */
+export function transferStep(from: MailStore, to: MailStore, ids: readonly string[], plan: (message: Message) => Passage | undefined): Step {
+  const run = async (): Promise<Outcome> => {
+    const passages = new Map((await from.read(ids, true)).flatMap((message) => {
+      const passage = plan(message);
+      return passage ? [[message.id, { ...passage, message }]] : [];
+    }));
+    // Taking back a copy needs no copy in return.
+    const entering = new Map([...passages].flatMap(([id, { enters }]) => (enters.length > 0 ? [[id, enters]] : [])));
+    const copied = entering.size > 0 ? await copy(from, to, entering) : undefined;
+    const arrived = [...passages.values()].map(({ message }) => message).filter(({ id }) => !entering.has(id) || copied?.arrivals.has(id));
+    const { error } = await apply(from, arrived, ({ id }) => ({ mailboxIds: flagsOf(passages.get(id)?.leaves ?? [], false) }));
+    const returns = new Map([...(copied?.arrivals ?? [])].map(([original, { id, gained }]) => [id, { enters: passages.get(original)?.leaves ?? [], leaves: gained }]));
+    const undo = transferStep(to, from, [...returns.keys()], ({ id }) => returns.get(id));
+    return { count: arrived.length, error: copied?.error ?? error, undo };
+  };
+  return { size: ids.length, run };
+}

@@ -1,0 +1,63 @@
+// What a row says about its conversation, as plain data.
+
+import { type EmailAddress, t } from "../core";
+import { type Message, has, isIn, isUnread } from "./message";
+import { type Origin, shownMembers } from "./plans";
+
+/** Maximum names in a row. */
+const NAMES = 3;
+
+export interface Summary {
+  people: string[];
+  /** Whether `people` are the recipients, because the user has written all of it. */
+  isToPeople: boolean;
+  count: number;
+  isUnread: boolean;
+  isFlagged: boolean;
+  isAnswered: boolean;
+  hasAttachment: boolean;
+  hasDraft: boolean;
+}
+
+/** Returns names for a row: whole if there is one, else the first names of the first person and the last ones. */
+function namesOf(addresses: readonly EmailAddress[], ownAddress: string): string[] {
+  const people = new Map<string, EmailAddress>();
+  for (const address of addresses) {
+    const key = address.email.toLowerCase();
+    // The people who have written last come last, but the first stays first.
+    if (people.keys().next().value !== key) people.delete(key);
+    people.set(key, address);
+  }
+  const names = [...people].map(([key, { name, email }]) => {
+    const whole = name?.trim() || email;
+    if (key === ownAddress.toLowerCase()) return t("me");
+    return people.size === 1 ? whole : (whole.replace(/^[^,]+,\s*(?=\S)/u, "").split(/[\s@]/u)[0] ?? whole);
+  });
+  return names.length > NAMES ? [...names.slice(0, 1), "…", ...names.slice(1 - NAMES)] : names;
+}
+
+/** Sums up the row of `message`. `members` are the loaded messages of its conversation, and `unloaded` counts the others. */
+export function summarize(message: Message, thread: { members: readonly Message[]; unloaded: number }, origin: Origin, ownAddress: string): Summary {
+  const shown = thread.members.length > 0 ? shownMembers(thread.members, origin, message.id) : [message];
+  const here = origin.mailboxId === undefined ? shown : shown.filter((one) => isIn(one, origin.mailboxId));
+  const senders = shown.filter((one) => shown.length === 1 || !has(one, "$draft")).flatMap((one) => one.from ?? []);
+  const isOutgoing = ["sent", "drafts"].includes(origin.roleOf(origin.mailboxId ?? "") ?? "");
+  const isAllOwn = senders.length > 0 && senders.every(({ email }) => email.toLowerCase() === ownAddress.toLowerCase());
+  const recipients = message.to ?? [];
+  const isToPeople = isOutgoing || (isAllOwn && recipients.length > 0);
+  return {
+    people: namesOf(isToPeople ? recipients : senders.length > 0 ? senders : (message.from ?? []), ownAddress),
+    isToPeople,
+    count: shown.length + thread.unloaded,
+    isUnread: here.some(isUnread),
+    isFlagged: shown.some((one) => has(one, "$flagged")),
+    isAnswered: has(message, "$answered"),
+    hasAttachment: shown.some((one) => one.hasAttachment),
+    hasDraft: shown.some((one) => has(one, "$draft")),
+  };
+}
+
+/** Splits a snippet (RFC 8621 §5) into plain texts, of which every second one is a match. */
+export function snippetParts(snippet: string): string[] {
+  return snippet.split(/<\/?mark>/u).map((part) => part.replaceAll("&lt;", "<").replaceAll("&gt;", ">").replaceAll("&amp;", "&"));
+}
