@@ -1,0 +1,60 @@
+// Shows the open drafts above every page, and saves them when the page is left.
+
+import { useEffect } from "preact/hooks";
+import { connection, isPhone, navigate, route } from "../core";
+import { compose, composeMailto } from "./begin";
+import { Composer } from "./Composer";
+import { followIdentities, loadIdentities } from "./identities";
+import { clearAtLogout } from "./local";
+import { followScheduled } from "./scheduled";
+import { drafts, recoverDrafts, saveAll } from "./windows";
+import "./compose.css";
+
+/** Asks before the page closes while that would stop a message or an upload, or lose a change. */
+function warnOfLoss(event: BeforeUnloadEvent): void {
+  const isAtRisk = drafts.peek().some((draft) => draft.isSending.peek() || draft.files.isUploading || (draft.isChanged.peek() && draft.lacksCopy.peek()));
+  if (isAtRisk) event.preventDefault();
+}
+
+function recover(): void {
+  void recoverDrafts().then(() => (drafts.peek().length > 0 ? loadIdentities().catch(() => undefined) : undefined));
+}
+
+function start(): () => void {
+  const abort = new AbortController();
+  const { signal } = abort;
+  addEventListener("beforeunload", warnOfLoss, { signal });
+  document.addEventListener("visibilitychange", () => (document.hidden ? void saveAll() : recover()), { signal });
+  const ends = [followIdentities(), followScheduled(), connection.subscribe((state) => state === "online" && void saveAll())];
+  clearAtLogout();
+  recover();
+  return () => {
+    abort.abort();
+    for (const end of ends) end();
+  };
+}
+
+function followRoute(): void {
+  const { path, query } = route.peek();
+  // A window that fills the screen would hide the page to which the user has gone.
+  for (const { view } of drafts.peek()) {
+    if (view.peek() === "large" || (view.peek() === "docked" && isPhone.peek())) view.value = "minimised";
+  }
+  if (path[0] !== "compose") return;
+  const mailto = query.get("mailto");
+  navigate("#/", { replace: true });
+  if (mailto) composeMailto(mailto);
+  else compose();
+}
+
+export function ComposeHost() {
+  useEffect(start, []);
+  useEffect(() => route.subscribe(followRoute), []);
+  return (
+    <div class="composers no-print">
+      {drafts.value.filter((draft) => draft.view.value !== "hidden").map((draft) => (
+        <Composer key={draft.history.key} draft={draft} />
+      ))}
+    </div>
+  );
+}

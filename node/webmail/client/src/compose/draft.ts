@@ -1,0 +1,226 @@
+// A draft that is being written. Each change goes to the local copy at once, and to the server after a pause.
+
+import { signal } from "@preact/signals";
+import { parseRecipients } from "../contacts";
+import { start, t } from "../core";
+import { type Content, type Part, RECIPIENT_ROLES, type RecipientRole, distinct, partsOctets, usedParts } from "./content";
+import { Files, isUploaded } from "./files";
+import { removeCopy, writeCopy } from "./local";
+import { problemText } from "./problems";
+import { isTemporary } from "./submission";
+import { type History, MissingFiles, createVersion, destroyReplaced, findInFamily } from "./versions";
+
+/** A hidden draft was closed or discarded, and the server has not confirmed that yet. */
+export type View = "docked" | "large" | "minimised" | "hidden";
+
+/** The pause in typing after which a draft is saved. */
+const PAUSE_MS = 2_000;
+/** Each version stores all files again, so a large draft waits longer. */
+const PAUSE_MS_PER_MIB = 2_000;
+/** Without such a pause, it is saved after this many times its length. */
+const LONGEST_WAIT_PAUSES = 10;
+const LONGEST_RETRY_MS = 30_000;
+
+export class Draft {
+  readonly content;
+  readonly files;
+  readonly view = signal<View>("docked");
+  /** Counts how often the window was asked for. It takes the focus each time. */
+  readonly showings = signal(0);
+  /** Whether the server lacks a change. */
+  readonly isChanged = signal(false);
+  /** Why the last saving has failed. */
+  readonly saveFailure = signal<{ text: string; isTemporary: boolean } | null>(null);
+  /** Whether the browser has refused the local copy. */
+  readonly lacksCopy = signal(false);
+  /** Why it was not sent. */
+  readonly sendProblem = signal<string | null>(null);
+  readonly isSending = signal(false);
+  /** Counts the changes of the body that do not come from the editor. */
+  readonly revision = signal(0);
+  /** Every Email that this draft has been. */
+  readonly emailIds = new Set<string>();
+  /** Is called after each attempt to save. */
+  onSaved: (() => void) | undefined;
+  /** False for a message that the user has not written. */
+  needsCopy = true;
+
+  /** Text in the recipients' fields that is no recipient yet. */
+  private readonly typed = { to: "", cc: "", bcc: "" };
+  private changes = 0;
+  private firstChangeTime: number | undefined;
+  private failures = 0;
+  private isStopped = false;
+  private timer: ReturnType<typeof setTimeout> | undefined;
+  private queue: Promise<unknown> = Promise.resolve();
+
+  constructor(
+    content: Content,
+    readonly history: History,
+  ) {
+    this.content = signal(content);
+    this.files = new Files(history.key, (key, blobId) => {
+      this.setBlobs(new Map([[key, blobId]]));
+      this.touch();
+    });
+    if (history.emailId) this.emailIds.add(history.emailId);
+  }
+
+  /** Returns the content with the recipients that are still being typed. */
+  snapshot(): Content {
+    const content = { ...this.content.peek() };
+    for (const role of RECIPIENT_ROLES) content[role] = distinct([...content[role], ...parseRecipients(this.typed[role])]);
+    return content;
+  }
+
+  /** Changes the content without making the draft worth saving. */
+  amend(changes: Partial<Content>): void {
+    this.content.value = { ...this.content.peek(), ...changes };
+  }
+
+  change(changes: Partial<Content>): void {
+    this.amend(changes);
+    this.touch();
+  }
+
+  /** Like `change`, and makes the editor show the new body. */
+  rewrite(changes: Partial<Content>): void {
+    this.change(changes);
+    this.revision.value += 1;
+  }
+
+  type(role: RecipientRole, text: string): void {
+    if (this.typed[role] === text) return;
+    this.typed[role] = text;
+    this.touch();
+  }
+
+  /** Adds parts. They are uploaded at the next change. */
+  addParts(parts: Part[]): void {
+    this.amend({ parts: [...this.content.peek().parts, ...parts] });
+  }
+
+  removePart(key: string): void {
+    this.files.cancel(key);
+    this.change({ parts: this.content.peek().parts.filter((part) => part.key !== key) });
+  }
+
+  /** Notes a change. */
+  touch(): void {
+    if (this.isStopped) return;
+    this.changes += 1;
+    this.isChanged.value = true;
+    this.keep();
+    this.files.uploadMissing(usedParts(this.content.peek()));
+    const pause = PAUSE_MS + (partsOctets(this.content.peek()) / 2 ** 20) * PAUSE_MS_PER_MIB;
+    this.firstChangeTime ??= Date.now();
+    this.saveIn(Math.min(pause, this.firstChangeTime + pause * LONGEST_WAIT_PAUSES - Date.now()));
+  }
+
+  /** Writes the local copy. */
+  keep(): void {
+    if (!this.needsCopy) return;
+    const content = this.snapshot();
+    void writeCopy(content, this.history).then((isStored) => (this.lacksCopy.value = !isStored));
+    this.files.keep(content.parts);
+  }
+
+  async dropCopy(): Promise<void> {
+    this.isChanged.value = false;
+    this.files.forgetStored();
+    await removeCopy(this.history.key);
+  }
+
+  /** Ends the saving by itself, while the draft is sent or after it is discarded. */
+  stop(): void {
+    this.isStopped = true;
+    clearTimeout(this.timer);
+  }
+
+  resume(): void {
+    this.isStopped = false;
+    this.touch();
+  }
+
+  /** Runs a task after the earlier ones, so that one request at a time changes the draft's Emails. */
+  enqueue<T>(task: () => Promise<T>): Promise<T> {
+    const result = this.queue.then(task);
+    this.queue = result.catch(() => undefined);
+    return result;
+  }
+
+  private saveIn(delayMs: number): void {
+    clearTimeout(this.timer);
+    if (!this.isStopped) this.timer = setTimeout(() => void this.save(), delayMs);
+  }
+
+  /** Saves the changes. After a failure it tries again later. Never rejects. */
+  save(): Promise<void> {
+    clearTimeout(this.timer);
+    return this.enqueue(async () => {
+      if (this.isStopped || !this.isChanged.peek()) return;
+      this.firstChangeTime = undefined;
+      try {
+        const changes = this.changes;
+        const isWhole = await this.store(false);
+        this.failures = 0;
+        this.saveFailure.value = null;
+        if (isWhole && changes === this.changes && !this.isStopped) await this.dropCopy();
+      } catch (error) {
+        this.failures += 1;
+        this.saveFailure.value = { text: problemText(error), isTemporary: isTemporary(error) };
+        this.saveIn(Math.min(LONGEST_RETRY_MS, 500 * 2 ** this.failures));
+      }
+      this.onSaved?.();
+    });
+  }
+
+  /** Saves the version that is sent, with all parts. Call it within `enqueue`. */
+  async saveFinal(): Promise<void> {
+    const parts = () => usedParts(this.content.peek());
+    // The second round has the files that the first has found to be missing.
+    for (let round = 0; round < 2; round += 1) {
+      this.files.uploadMissing(parts());
+      await this.files.settled();
+      if (parts().every(isUploaded) && (await this.store(true))) return;
+    }
+    throw new Error(t("An attachment could not be uploaded. Try it again, or remove it."));
+  }
+
+  /** Replaces the draft's Email. Returns whether the new one has all parts. */
+  private async store(isFinal: boolean, mayRepair = true): Promise<boolean> {
+    const content = this.snapshot();
+    const parts = usedParts(content);
+    this.history.version += 1;
+    this.keep();
+    try {
+      this.setBlobs(await createVersion(this.history, content, { parts: parts.filter(isUploaded), isFinal }));
+    } catch (error) {
+      if (!(error instanceof MissingFiles && mayRepair)) throw error;
+      await this.repair(parts.filter((part) => error.blobIds.includes(part.blob?.blobId ?? "")));
+      return this.store(isFinal, false);
+    }
+    if (this.history.emailId) this.emailIds.add(this.history.emailId);
+    // The local copy must name the new blobs before the old ones end.
+    this.keep();
+    await destroyReplaced(this.history);
+    return parts.every(isUploaded);
+  }
+
+  /** Finds or uploads again the files that the server no longer has under their blob ids. */
+  private async repair(missing: Part[]): Promise<void> {
+    for (const part of missing) {
+      const blobId = (await this.files.local(part)) ? undefined : await findInFamily(this.history, part);
+      this.setBlobs(new Map([[part.key, blobId ?? null]]));
+    }
+    this.files.uploadMissing(usedParts(this.content.peek()));
+  }
+
+  private setBlobs(blobIds: ReadonlyMap<string, string | null>): void {
+    const parts = this.content.peek().parts.map((part) => {
+      const blobId = blobIds.get(part.key);
+      return blobId === undefined ? part : { ...part, blob: blobId ? { accountId: start.accountId, blobId } : null };
+    });
+    this.amend({ parts });
+  }
+}

@@ -1,0 +1,89 @@
+// Keeps a copy of each draft in the browser until the server has it. Texts are in localStorage, which is written
+// before a tab can close. Files, and texts that are too large for it, are in IndexedDB.
+
+import { onLogout, start, stored } from "../core";
+import type { Content } from "./content";
+import type { History } from "./versions";
+
+export interface LocalCopy {
+  format: 1;
+  /** When it was written, in milliseconds. */
+  time: number;
+  content: Content;
+  history: History;
+}
+
+const PREFIX = "draft.";
+const STORE = "drafts";
+/** In the place of a part's key, names the text. */
+const TEXT = "text";
+
+let database: Promise<IDBDatabase> | undefined;
+
+function openDatabase(): Promise<IDBDatabase> {
+  return new Promise((resolve, reject) => {
+    const request = indexedDB.open(`sterna-drafts-${start.accountId}/${start.address}`);
+    request.onupgradeneeded = () => request.result.createObjectStore(STORE);
+    request.onsuccess = () => resolve(request.result);
+    request.onerror = () => reject(new Error("cannot open IndexedDB"));
+  });
+}
+
+/** Runs a request in a transaction. Returns undefined if the browser refuses it, as it may in a private window. */
+async function run<T>(mode: IDBTransactionMode, make: (store: IDBObjectStore) => IDBRequest<T>): Promise<T | undefined> {
+  try {
+    const transaction = (await (database ??= openDatabase())).transaction(STORE, mode);
+    const request = make(transaction.objectStore(STORE));
+    return await new Promise((resolve) => {
+      transaction.oncomplete = () => resolve(request.result);
+      transaction.onabort = () => resolve(undefined);
+    });
+  } catch {
+    database = undefined;
+    return undefined;
+  }
+}
+
+function isCopy(value: unknown): value is LocalCopy {
+  return typeof value === "object" && value !== null && "format" in value && value.format === 1;
+}
+
+/** Resolves to whether the browser has stored it. */
+export async function writeCopy(content: Content, history: History): Promise<boolean> {
+  const copy: LocalCopy = { format: 1, time: Date.now(), content, history };
+  if (stored.set(PREFIX + history.key, copy)) return true;
+  return (await run("readwrite", (store) => store.put(copy, [history.key, TEXT]))) !== undefined;
+}
+
+export async function readCopy(key: string): Promise<LocalCopy | undefined> {
+  const large = await run<unknown>("readonly", (store) => store.get([key, TEXT]));
+  return [stored.get(PREFIX + key), large].filter(isCopy).sort((one, other) => other.time - one.time)[0];
+}
+
+export async function removeCopy(key: string): Promise<void> {
+  stored.remove(PREFIX + key);
+  await run("readwrite", (store) => store.delete(IDBKeyRange.bound([key], [key, []])));
+}
+
+/** Returns the keys of the drafts of which anything is stored. */
+export async function copyKeys(): Promise<string[]> {
+  const small = stored.keys().filter((name) => name.startsWith(PREFIX));
+  const large = (await run("readonly", (store) => store.getAllKeys())) ?? [];
+  const ofLarge = large.flatMap((key) => (Array.isArray(key) && typeof key[0] === "string" ? [key[0]] : []));
+  return [...new Set([...small.map((name) => name.slice(PREFIX.length)), ...ofLarge])];
+}
+
+export async function writeFile(key: string, partKey: string, file: Blob): Promise<void> {
+  await run("readwrite", (store) => store.put(file, [key, partKey]));
+}
+
+export async function readFile(key: string, partKey: string): Promise<Blob | undefined> {
+  const file = await run<unknown>("readonly", (store) => store.get([key, partKey]));
+  return file instanceof Blob ? file : undefined;
+}
+
+export function clearAtLogout(): void {
+  onLogout(async () => {
+    await run("readwrite", (store) => store.clear());
+  });
+}

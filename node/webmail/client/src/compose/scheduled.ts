@@ -1,0 +1,44 @@
+// The messages that wait on the server to be sent later.
+
+import { computed, signal } from "@preact/signals";
+import { Batch, type EmailSubmission, onPush, start } from "../core";
+
+export type Scheduled = Pick<EmailSubmission, "id" | "emailId" | "sendAt" | "envelope">;
+
+/** A message that is held no longer than this only waits for an undo. */
+const UNDO_HOLD_SECONDS = 60;
+
+/** In the order of sending. Undefined until it is loaded. */
+export const scheduled = signal<Scheduled[] | undefined>(undefined);
+
+export const scheduledCount = computed(() => scheduled.value?.length ?? 0);
+
+export function scheduledAt(emailId: string): Date | undefined {
+  const found = scheduled.value?.find((one) => one.emailId === emailId);
+  return found && new Date(found.sendAt);
+}
+
+/** The state of an account that has never sent anything. */
+let state = "0";
+let loads = 0;
+
+export async function loadScheduled(): Promise<void> {
+  const { accountId } = start;
+  const load = ++loads;
+  const batch = new Batch();
+  const query = batch.add("EmailSubmission/query", { accountId, filter: { undoStatus: "pending" } });
+  const got = batch.add("EmailSubmission/get", { accountId, ids: query.ref("/ids"), properties: ["emailId", "sendAt", "envelope"] });
+  await batch.send();
+  if (load !== loads) return;
+  state = query.result.queryState;
+  const isScheduled = ({ envelope }: Scheduled) => !(Number(envelope?.mailFrom.parameters?.HOLDFOR ?? Infinity) <= UNDO_HOLD_SECONDS);
+  scheduled.value = got.result.list.filter(isScheduled).sort((one, other) => one.sendAt.localeCompare(other.sendAt));
+}
+
+/** The first push names the current state, so the start of the page needs no request for this. */
+export function followScheduled(): () => void {
+  return onPush("EmailSubmission", (change) => {
+    // After a failure, the next push or the view loads it again.
+    if (change.accountId === start.accountId && change.state !== state) loadScheduled().catch(() => undefined);
+  });
+}

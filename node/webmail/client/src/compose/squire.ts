@@ -1,0 +1,34 @@
+// Squire, adapted to a page that enforces Trusted Types.
+
+import Squire from "squire-rte";
+import { sanitizeForEditor } from "../safe";
+
+/** Squire marks the selection in its undo history with input elements, which the sanitizer removes. */
+const BOOKMARK = /<input id="(squire-selection-(?:start|end))" type="hidden">/g;
+const BOOKMARK_CLASS = "sterna-bookmark";
+const RESIZER = ".squire-image-resize-container";
+
+export class RichText extends Squire {
+  /** Leaves out the handles of a selected image. */
+  override _getRawHTML(): string {
+    const resizer = this.getRoot().querySelector(RESIZER);
+    return resizer ? super._getRawHTML().replace(resizer.outerHTML, "") : super._getRawHTML();
+  }
+
+  /** Restores a step of the undo history. Squire would assign it to `innerHTML`. */
+  override _setRawHTML(html: string): Squire {
+    const fragment = sanitizeForEditor(html.replace(BOOKMARK, `<span class="${BOOKMARK_CLASS}">$1</span>`));
+    for (const mark of fragment.querySelectorAll(`.${BOOKMARK_CLASS}`)) {
+      const id = mark.textContent === this.startSelectionId ? this.startSelectionId : this.endSelectionId;
+      mark.replaceWith(Object.assign(document.createElement("input"), { id, type: "hidden" }));
+    }
+    this.getRoot().replaceChildren(fragment.hasChildNodes() ? fragment : this.createDefaultBlock());
+    this._ignoreChange = true;
+    return this;
+  }
+
+  /** Returns the HTML without changing the document, which would end the composition of an input method. */
+  currentHtml(): string {
+    return this._getRawHTML().replace(BOOKMARK, "").replaceAll("\u200B", "");
+  }
+}

@@ -1,0 +1,155 @@
+// Saves a draft on the server. An Email cannot be changed, so each version is a new Email, and the earlier ones are
+// destroyed once it exists. A version's Message-ID names its draft, so that one whose response was lost is found too.
+
+import { Batch, type EmailBodyPart, MethodError, call, checkSet, randomId, start } from "../core";
+import { ensureMailbox } from "../mail/mailboxes";
+import type { Content, Part } from "./content";
+import { emailOf } from "./email";
+
+/** What the server has, or may have, of a draft. */
+export interface History {
+  /** Names the draft in one browser. If two tabs or devices change a draft, each keeps its own. */
+  key: string;
+  /** Is the same for all that were opened from one draft. */
+  family: string;
+  /** The number of the last version whose saving has begun. */
+  version: number;
+  /** The latest Email that is known to exist. */
+  emailId: string | null;
+  /** Earlier Emails that may still exist. */
+  replaced: string[];
+  /** The Emails that may have been sent. */
+  submitted: string[];
+}
+
+/** How many of the newest drafts are searched for versions. */
+const SEARCHED_DRAFTS = 50;
+const FAMILY_LENGTH = 12;
+const KEY_LENGTH = 16;
+
+export function newHistory(draft?: { id: string; messageId: string[] | null }): History {
+  const inherited = /^([a-z0-9]+)\.[a-z0-9]+\.\d+@/i.exec(draft?.messageId?.[0] ?? "")?.[1];
+  return {
+    key: randomId().slice(0, KEY_LENGTH),
+    family: inherited ?? (draft?.id ?? randomId()).replace(/[^a-z0-9]/gi, "").slice(-FAMILY_LENGTH),
+    version: 0,
+    emailId: draft?.id ?? null,
+    replaced: [],
+    // A tab may have sent it, and have closed before the Email was moved.
+    submitted: draft ? [draft.id] : [],
+  };
+}
+
+function asciiDomain(email: string): string {
+  try {
+    return new URL(`http://${email.slice(email.lastIndexOf("@") + 1)}`).hostname;
+  } catch {
+    return "localhost";
+  }
+}
+
+export function leaves(part: EmailBodyPart): EmailBodyPart[] {
+  return part.subParts?.length ? part.subParts.flatMap((inner) => leaves(inner)) : [part];
+}
+
+function newestDrafts(batch: Batch, mailboxId: string) {
+  return batch.add("Email/query", {
+    accountId: start.accountId,
+    filter: { inMailbox: mailboxId, hasKeyword: "$draft" },
+    sort: [{ property: "receivedAt", isAscending: false }],
+    limit: SEARCHED_DRAFTS,
+  });
+}
+
+/** Adds the calls that find a draft's versions. The returned function gives their ids after the response. */
+function findVersions(batch: Batch, history: History, mailboxId: string): () => string[] {
+  const { accountId } = start;
+  const ids = newestDrafts(batch, mailboxId).ref("/ids");
+  const recent = batch.add("Email/get", { accountId, ids, properties: ["messageId"] });
+  const knownIds = [...history.replaced, ...(history.emailId ? [history.emailId] : [])];
+  const known = batch.add("Email/get", { accountId, ids: knownIds, properties: ["keywords"] });
+  const prefix = `${history.family}.${history.key}.`;
+  return () => {
+    const own = recent.result.list.filter((email) => email.messageId?.[0]?.startsWith(prefix));
+    // Another program may have sent one of them, and then it is no draft any more.
+    const drafts = known.result.list.filter((email) => email.keywords.$draft);
+    return [...new Set([...own, ...drafts].map((email) => email.id))];
+  };
+}
+
+/**
+ * Creates a version with those of the parts that are uploaded, and notes it in `history`. Returns the new blob id of
+ * each part by its key, because the old ones end with the Email that has them.
+ */
+export async function createVersion(
+  history: History,
+  content: Content,
+  options: { parts: Part[]; isFinal: boolean },
+): Promise<Map<string, string>> {
+  const { accountId } = start;
+  const mailboxId = await ensureMailbox(accountId, "drafts");
+  const messageId = `${history.family}.${history.key}.${history.version}@${asciiDomain(content.from.email)}`;
+  // The server puts images of the text in front of attachments.
+  const parts = [...options.parts].sort((one, other) => Number(one.cid === null) - Number(other.cid === null));
+  const batch = new Batch();
+  const draft = emailOf(content, { mailboxId, messageId, parts, isFinal: options.isFinal });
+  const set = batch.add("Email/set", { accountId, create: { draft } });
+  const created = batch.add("Email/get", {
+    accountId,
+    ids: ["#draft"],
+    properties: ["bodyStructure"],
+    bodyProperties: ["blobId", "disposition", "subParts"],
+  });
+  const versions = findVersions(batch, history, mailboxId);
+  await batch.send();
+  const missing = set.result.notCreated?.draft;
+  if (missing?.type === "blobNotFound") throw new MissingFiles(missing.notFound ?? []);
+  checkSet(set.result);
+  const [email] = created.result.list;
+  if (!email) throw new MethodError("serverUnavailable");
+  const files = leaves(email.bodyStructure).filter((part) => part.disposition);
+  history.replaced = versions().filter((id) => id !== email.id);
+  history.emailId = email.id;
+  return new Map(parts.flatMap((part, at) => (files[at]?.blobId ? [[part.key, files[at].blobId]] : [])));
+}
+
+/** Uploads have expired, or the Email that had the files is gone. */
+export class MissingFiles extends Error {
+  constructor(readonly blobIds: string[]) {
+    super("an attached file does not exist");
+  }
+}
+
+export async function destroyReplaced(history: History): Promise<void> {
+  if (history.replaced.length === 0) return;
+  const args = { accountId: start.accountId, destroy: history.replaced };
+  const result = await call("Email/set", args, { idempotent: true });
+  history.replaced = Object.entries(result.notDestroyed ?? {}).flatMap(([id, error]) => (error.type === "notFound" ? [] : [id]));
+}
+
+/** Moves the latest version to Trash, where its files stay for an undo, and destroys all others. */
+export async function trashVersions(history: History): Promise<void> {
+  if (history.version === 0 && history.emailId === null) return;
+  const { accountId } = start;
+  const batch = new Batch();
+  const versions = findVersions(batch, history, await ensureMailbox(accountId, "drafts"));
+  await batch.send();
+  const latest = versions().find((id) => id === history.emailId);
+  history.replaced = versions().filter((id) => id !== latest);
+  await destroyReplaced(history);
+  if (latest === undefined) return;
+  const update = { [latest]: { mailboxIds: { [await ensureMailbox(accountId, "trash")]: true } } };
+  checkSet(await call("Email/set", { accountId, update }, { idempotent: true }));
+}
+
+/** Returns the blob id that a part has in a version which another tab or device has saved. */
+export async function findInFamily(history: History, part: Part): Promise<string | undefined> {
+  const { accountId } = start;
+  const batch = new Batch();
+  const ids = newestDrafts(batch, await ensureMailbox(accountId, "drafts")).ref("/ids");
+  const drafts = batch.add("Email/get", { accountId, ids, properties: ["messageId", "attachments"] });
+  await batch.send();
+  const family = drafts.result.list.filter((email) => email.messageId?.[0]?.startsWith(`${history.family}.`));
+  const files = family.flatMap((email) => email.attachments);
+  return files.find((file) => file.name === part.name && file.size === part.size)?.blobId ?? undefined;
+}
