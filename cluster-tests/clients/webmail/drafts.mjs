@@ -1,0 +1,142 @@
+// A draft is never lost, and never sent twice: a closed tab, a second tab, an ended session, a full mailbox, and
+// requests whose response is lost or that arrive late.
+
+import assert from 'node:assert/strict';
+
+import {
+  PNG, SAVING, SUBMITTING, assertSentOnce, attach, begin, composerOf, contentOf, loseResponse, messages, onNextRequest, received,
+  setUndo, submissions, transferTo,
+} from './composer.mjs';
+import { submitLogin } from './browser.mjs';
+import { api, asBoth, carol, inspect, settled, url, waitFor } from './harness.mjs';
+
+/* global localStorage */
+
+const localCopies = (page) => page.evaluate(() => Object.keys(localStorage).filter((key) => key.includes('/draft.')));
+
+/** Returns the user in a further tab. */
+async function newTab(user, fragment = '') {
+  const page = await user.page.context().newPage();
+  await page.goto(`${url}mail/${fragment}`);
+  await settled(page);
+  return { ...user, page };
+}
+
+async function add(user, text) {
+  const composer = composerOf(user);
+  await composer.body.focus();
+  await user.page.keyboard.insertText(text);
+  await user.page.keyboard.press('Control+s');
+}
+
+/** Checks that Drafts has the message once, with this text and its files. */
+async function assertDraft(user, subject, text) {
+  const drafts = await messages(user, 'drafts', subject);
+  assert.equal(drafts.length, 1);
+  assert.match(drafts[0].text, text);
+  assert.deepEqual(await Promise.all(drafts[0].attachments.map((part) => contentOf(user, part))), [PNG, Buffer.from('figures')]);
+}
+
+async function closeTab(user, subject) {
+  const tab = await newTab(user);
+  await tab.page.route(/jmap\/(upload|api)/, (route) => (/upload/.test(route.request().url()) || SAVING.test(route.request().postData()) ? route.abort() : route.fallback()));
+  const composer = await begin(tab, { to: carol, subject, text: 'First words.' });
+  await transferTo(composer.body, 'paste', { image: PNG });
+  await attach(tab, 'figures.bin', 'figures');
+  await composer.root.getByText('Saved on this device').waitFor();
+  await tab.page.close();
+
+  // The tab's lock ends a moment after it, and each start looks for drafts.
+  await waitFor('the end of the lock', () => user.page.evaluate(async () => (await navigator.locks.query()).held.every(({ name }) => !name.includes('draft'))));
+  await user.page.reload();
+  await user.press(user.page.getByRole('button', { name: 'Show draft' }));
+  await composerOf(user).saved();
+  await assertDraft(user, subject, /First words/);
+  assert.deepEqual(await localCopies(user.page), []);
+}
+
+async function loseSaving(user, subject) {
+  const { handled } = await onNextRequest(user.page, SAVING, loseResponse);
+  await add(user, 'Lost response. ');
+  await handled;
+  await composerOf(user).saved();
+  await assertDraft(user, subject, /Lost response/);
+}
+
+async function endSession(user, subject) {
+  await user.page.context().clearCookies();
+  await add(user, 'Without session. ');
+  await waitFor('the local copy', async () => (await localCopies(user.page)).length === 1);
+  await user.page.reload();
+  await submitLogin(user.page, user.address);
+  await user.press(user.page.getByRole('button', { name: 'Show draft' }));
+  await composerOf(user).saved();
+  await assertDraft(user, subject, /Without session/);
+}
+
+async function fillMailbox(user, subject) {
+  const composer = composerOf(user);
+  await api('PATCH', `/accounts/${user.address}`, { quota_octets: 1 });
+  await waitFor('the quota', async () => (await user.call('Quota/get')).list.some(({ hardLimit }) => hardLimit === 1));
+  await add(user, 'Over quota. ');
+  await composer.root.getByText(/Your mailbox is full/).waitFor();
+  await inspect(user, 'compose-full');
+  await assertDraft(user, subject, /Without session/);
+  await api('PATCH', `/accounts/${user.address}`, { quota_octets: 1 << 30 });
+  await composer.saved();
+  await assertDraft(user, subject, /Over quota/);
+}
+
+/** The second tab replaces the Email whose files the first one uses. Each keeps its text. */
+async function useTwoTabs(user, subject) {
+  const tab = await newTab(user, '#/mail/drafts');
+  await tab.press(tab.page.locator('.mail-row', { hasText: subject }));
+  await add(tab, 'Second tab. ');
+  await composerOf(tab).saved();
+  await add(user, 'First tab. ');
+  await composerOf(user).saved();
+  const drafts = await messages(user, 'drafts', subject);
+  assert.deepEqual(drafts.map(({ text, attachments }) => [/\w+ tab/.exec(text)[0], attachments.length]).sort(), [['First tab', 2], ['Second tab', 2]]);
+  await composerOf(tab).press('Discard draft');
+  await waitFor('the discarded draft', async () => (await messages(user, 'trash', subject)).length === 1);
+  await tab.page.close();
+}
+
+async function undoDiscard(user, subject) {
+  const composer = composerOf(user);
+  await composer.press('Discard draft');
+  await waitFor('an empty Drafts', async () => (await messages(user, 'drafts', subject)).length === 0);
+  await user.page.keyboard.press('z');
+  await composer.saved();
+  await assertDraft(user, subject, /First tab/);
+}
+
+async function loseSending(user, subject) {
+  const before = (await submissions(user)).length;
+  const { handled } = await onNextRequest(user.page, SUBMITTING, loseResponse);
+  await composerOf(user).press('Send');
+  await handled;
+  await composerOf(user).closed();
+  await assertSentOnce(user, subject, before);
+  assert.equal((await received(carol, subject)).attachments.length, 2);
+}
+
+/** The first request reaches the server only after its repetition. */
+async function delaySending(user) {
+  const subject = `Late, from ${user.name}`;
+  const before = (await submissions(user)).length;
+  const composer = await begin(user, { to: carol, subject, text: 'Once.' });
+  const { handled } = await onNextRequest(user.page, SUBMITTING, (route) => route.abort('timedout').then(() => route.request().postDataJSON()));
+  await composer.press('Send');
+  const { methodCalls } = await handled;
+  await composer.closed();
+  assert.equal((await user.request(methodCalls))[0][1].type, 'stateMismatch');
+  await assertSentOnce(user, subject, before);
+}
+
+await asBoth(async (user) => {
+  const subject = `Draft of ${user.name}`;
+  await setUndo(user, 'Off');
+  for (const step of [closeTab, loseSaving, endSession, fillMailbox, useTwoTabs, undoDiscard, loseSending, delaySending]) await step(user, subject);
+  assert.deepEqual(await localCopies(user.page), []);
+});

@@ -1,0 +1,94 @@
+// Mail that the server holds: the undo of sending, and sending later.
+
+import assert from 'node:assert/strict';
+
+import { SUBMITTING, attach, begin, composerOf, messages, onNextRequest, received, submissions } from './composer.mjs';
+import { asBoth, carol, inspect, waitFor } from './harness.mjs';
+
+/* global window */
+
+/** Runs in the page. Toasts then stay, however slow the test is. */
+function stopLongTimers() {
+  const original = window.setTimeout;
+  window.setTimeout = (task, ms, ...values) => original(task, ms >= 5000 && ms <= 15_000 ? 3_600_000 : ms, ...values);
+}
+
+/** Holds the message for an hour, so that it cannot leave during the test. Returns the time that was asked for. */
+async function holdLonger(route) {
+  const request = route.request().postDataJSON();
+  const { parameters } = request.methodCalls[0][1].create.message.envelope.mailFrom;
+  const asked = parameters.HOLDFOR;
+  parameters.HOLDFOR = '3600';
+  await route.continue({ postData: JSON.stringify(request) });
+  return asked;
+}
+
+const counts = (user, subject) => Promise.all(['drafts', 'sent'].map(async (role) => (await messages(user, role, subject)).length));
+
+async function undoSending(user, subject) {
+  const composer = await begin(user, { to: carol, subject, text: 'Too hasty.' });
+  await attach(user, 'notes.bin', 'notes');
+  const { handled } = await onNextRequest(user.page, SUBMITTING, holdLonger);
+  await composer.press('Send');
+  assert.equal(await handled, '13');
+  await composer.closed();
+  assert.deepEqual(await counts(user, subject), [0, 1]);
+  await user.press(user.page.locator('.toast', { hasText: 'Message sent' }).getByRole('button', { name: 'Undo' }));
+  await composer.body.getByText('Too hasty.').waitFor();
+  assert.deepEqual(await counts(user, subject), [1, 0]);
+  assert.deepEqual((await submissions(user)).map(({ undoStatus }) => undoStatus), ['canceled']);
+}
+
+async function schedule(user, subject) {
+  const { page } = user;
+  const composer = composerOf(user);
+  const time = new Date(Date.now() + 3 * 86_400_000).toISOString().slice(0, 16);
+  await composer.press('Send later');
+  await inspect(user, 'send-later');
+  await user.press(page.getByRole('menuitem', { name: 'Choose date and time' }));
+  await page.getByLabel('Date and time').fill(time);
+  await inspect(user, 'send-later-time');
+  await user.press(page.getByRole('button', { name: 'Schedule', exact: true }));
+  await composer.closed();
+  assert.deepEqual((await submissions(user, 'pending')).map(({ sendAt }) => sendAt), [`${time}:00Z`]);
+  await user.open('#/scheduled');
+  await page.locator('.scheduled-row', { hasText: subject }).waitFor();
+  await inspect(user, 'scheduled');
+}
+
+async function editAndCancel(user, subject) {
+  const { page } = user;
+  const composer = composerOf(user);
+  await user.press(page.getByRole('button', { name: 'Edit', exact: true }));
+  await composer.root.getByRole('link', { name: 'notes.bin' }).waitFor();
+  assert.deepEqual(await submissions(user, 'pending'), []);
+  await composer.press('Send later');
+  await user.press(page.getByRole('menuitem', { name: /Tomorrow afternoon/ }));
+  await composer.closed();
+  await user.press(page.getByRole('button', { name: 'Cancel sending' }));
+  await page.getByText('No scheduled messages').waitFor();
+  assert.deepEqual([await submissions(user, 'pending'), await counts(user, subject)], [[], [1, 0]]);
+}
+
+/** With as much scheduled mail as the server allows, a message still leaves. */
+async function sendBeyondLimit(user, subject) {
+  const emailId = await user.store({ from: user.address, to: carol, subject: 'Waiting' }, { mailbox: 'sent' });
+  const identityId = (await user.call('Identity/get')).list[0].id;
+  const envelope = { mailFrom: { email: user.address, parameters: { HOLDFOR: '86400' } }, rcptTo: [{ email: carol }] };
+  await user.call('EmailSubmission/set', { create: Object.fromEntries(Array.from({ length: 100 }, (_, n) => [`s${n}`, { emailId, identityId, envelope }])) });
+  await user.open('#/mail/drafts');
+  await user.press(user.page.locator('.mail-row', { hasText: subject }));
+  await composerOf(user).press('Send');
+  assert.equal((await received(carol, subject)).attachments[0].name, 'notes.bin');
+  await waitFor('the copy in Sent', async () => String(await counts(user, subject)) === '0,1');
+}
+
+await asBoth(async (user) => {
+  const subject = `Held for ${user.name}`;
+  await user.page.addInitScript(stopLongTimers);
+  await user.open('#/');
+  await undoSending(user, subject);
+  await schedule(user, subject);
+  await editAndCancel(user, subject);
+  if (user.isPhone) await sendBeyondLimit(user, subject);
+});
