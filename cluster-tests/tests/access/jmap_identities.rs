@@ -50,6 +50,11 @@ fn each_sending_address_has_identity() {
     assert_eq!(addresses(&ann), expected);
     let identities = all(&ann, KIND);
     assert_eq!(identities[4]["name"], "The Team");
+    assert_eq!(identities[0].get("isPersonal"), None);
+    let kinds = call(&ann, "Identity/get", json!({"properties": ["isPersonal"]}));
+    for position in 0..expected.len() {
+        assert_eq!(kinds["list"][position]["isPersonal"], position < 4, "{}", identities[position]);
+    }
     for (identity, address) in identities.iter().zip(expected) {
         let mut wanted = submission(&ann, &format!("From: {address}\r\nTo: bob@example.test"));
         wanted["identityId"] = identity["id"].clone();

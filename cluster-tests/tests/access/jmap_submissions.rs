@@ -189,6 +189,27 @@ fn cancelled_submission_leaves_no_trace_with_others() {
 }
 
 #[test]
+fn calls_with_same_state_send_once() {
+    const ROUNDS: usize = 5;
+    let server = TestServer::start(&["ann", "bob"]);
+    let ann = client(&server, "ann");
+    let message = held(&submission(&ann, FIELDS), 3600);
+    for _ in 0..ROUNDS {
+        let arguments = json!({"ifInState": state(&ann, KIND), "create": {"a": message, "b": message}});
+        let results: Vec<Result<Value, String>> = std::thread::scope(|scope| {
+            let send = || ann.call("EmailSubmission/set", arguments.clone());
+            let calls = [scope.spawn(send), scope.spawn(send)];
+            calls.into_iter().map(|one| one.join().expect("no panic")).collect()
+        });
+        let errors: Vec<&str> =
+            results.iter().filter_map(|one| one.as_ref().err()).map(String::as_str).collect();
+        assert_eq!(errors, ["stateMismatch"], "{results:?}");
+    }
+    let ids = call(&ann, "EmailSubmission/query", json!({}))["ids"].take();
+    assert_eq!(ids.as_array().map(Vec::len), Some(2 * ROUNDS));
+}
+
+#[test]
 fn cancellation_on_other_node_excludes_delivery() {
     const MESSAGES: usize = 12;
     let cluster = TestCluster::start(&["ann", "bob"]);

@@ -163,6 +163,7 @@ export function editAsNew(message: MessageRef): void {
 export function editDraft(message: MessageRef): void {
   const { accountId, emailId } = message;
   const known = drafts.peek().find((draft) => draft.emailIds.has(emailId) || draft.content.peek().sharedDraft?.emailId === emailId);
+  if (known?.view.peek() === "hidden") known.resume();
   if (known) return show(known);
   open(["draft", message], async () => {
     const { original, content } = await loadCopy(message);

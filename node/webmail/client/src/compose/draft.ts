@@ -95,6 +95,13 @@ export class Draft {
     this.touch();
   }
 
+  /** Removes the window. What was typed into a recipients' field becomes a recipient. */
+  hide(): void {
+    this.amend(this.snapshot());
+    for (const role of RECIPIENT_ROLES) this.typed[role] = "";
+    this.view.value = "hidden";
+  }
+
   /** Adds parts. They are uploaded at the next change. */
   addParts(parts: Part[]): void {
     this.amend({ parts: [...this.content.peek().parts, ...parts] });
@@ -121,7 +128,7 @@ export class Draft {
   keep(): void {
     if (!this.needsCopy) return;
     const content = this.snapshot();
-    void writeCopy(content, this.history).then((isStored) => (this.lacksCopy.value = !isStored));
+    void writeCopy({ content, history: this.history, isSending: this.isSending.peek() }).then((isStored) => (this.lacksCopy.value = !isStored));
     this.files.keep(content.parts);
   }
 
@@ -178,10 +185,12 @@ export class Draft {
   /** Saves the version that is sent, with all parts. Call it within `enqueue`. */
   async saveFinal(): Promise<void> {
     const parts = () => usedParts(this.content.peek());
+    const count = parts().length;
     // The second round has the files that the first has found to be missing.
     for (let round = 0; round < 2; round += 1) {
       this.files.uploadMissing(parts());
       await this.files.settled();
+      if (parts().length < count) throw new Error(t("An attachment was removed."));
       if (parts().every(isUploaded) && (await this.store(true))) return;
     }
     throw new Error(t("An attachment could not be uploaded. Try it again, or remove it."));

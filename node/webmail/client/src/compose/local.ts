@@ -9,6 +9,8 @@ export interface LocalCopy {
   format: 1;
   /** When it was written, in milliseconds. */
   time: number;
+  /** Whether the user has pressed Send, and has changed nothing since. */
+  isSending: boolean;
   content: Content;
   history: History;
 }
@@ -18,6 +20,7 @@ const STORE = "drafts";
 /** In the place of a part's key, names the text. */
 const TEXT = "text";
 
+let isLoggedOut = false;
 let database: Promise<IDBDatabase> | undefined;
 
 function openDatabase(): Promise<IDBDatabase> {
@@ -31,6 +34,7 @@ function openDatabase(): Promise<IDBDatabase> {
 
 /** Runs a request in a transaction. Returns undefined if the browser refuses it, as it may in a private window. */
 async function run<T>(mode: IDBTransactionMode, make: (store: IDBObjectStore) => IDBRequest<T>): Promise<T | undefined> {
+  if (isLoggedOut) return undefined;
   try {
     const transaction = (await (database ??= openDatabase())).transaction(STORE, mode);
     const request = make(transaction.objectStore(STORE));
@@ -49,8 +53,9 @@ function isCopy(value: unknown): value is LocalCopy {
 }
 
 /** Resolves to whether the browser has stored it. */
-export async function writeCopy(content: Content, history: History): Promise<boolean> {
-  const copy: LocalCopy = { format: 1, time: Date.now(), content, history };
+export async function writeCopy(draft: Omit<LocalCopy, "format" | "time">): Promise<boolean> {
+  const { history } = draft;
+  const copy: LocalCopy = { format: 1, time: Date.now(), ...draft };
   if (stored.set(PREFIX + history.key, copy)) return true;
   return (await run("readwrite", (store) => store.put(copy, [history.key, TEXT]))) !== undefined;
 }
@@ -84,6 +89,8 @@ export async function readFile(key: string, partKey: string): Promise<Blob | und
 
 export function clearAtLogout(): void {
   onLogout(async () => {
-    await run("readwrite", (store) => store.clear());
+    const cleared = run("readwrite", (store) => store.clear());
+    isLoggedOut = true;
+    await cleared;
   });
 }

@@ -124,5 +124,5 @@ export async function send(draft: Draft, at?: Date): Promise<void> {
   }
   draft.isSending.value = false;
   draft.resume();
-  if (draft.view.peek() === "minimised") show(draft);
+  show(draft, draft.view.peek() === "large" ? "large" : "docked");
 }

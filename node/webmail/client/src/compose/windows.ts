@@ -1,7 +1,8 @@
 // The drafts that this tab has open: opening, closing, discarding, and recovering those that a tab has left behind.
 
 import { signal } from "@preact/signals";
-import { atMost, isNarrow, plural, t } from "../core";
+import { isNarrow, plural, t } from "../core";
+import { atMost } from "../core/wait";
 import { confirm, toast, toastError } from "../ui";
 import { Draft, type View } from "./draft";
 import { copyKeys, readCopy, removeCopy } from "./local";
@@ -46,7 +47,7 @@ export function forget(draft: Draft): void {
 export function close(draft: Draft): void {
   if (draft.isSending.peek()) return show(draft, "minimised");
   if (!draft.isChanged.peek()) return forget(draft);
-  draft.view.value = "hidden";
+  draft.hide();
   let isExplained = false;
   draft.onSaved = () => {
     const failure = draft.saveFailure.peek();
@@ -69,7 +70,7 @@ export function discard(draft: Draft): void {
   if (!isWritten) return forget(draft);
   draft.stop();
   draft.files.cancelAll();
-  draft.view.value = "hidden";
+  draft.hide();
   const restore = () => {
     show(draft);
     draft.resume();
@@ -94,7 +95,7 @@ async function recover(key: string): Promise<Draft | undefined> {
   claims.set(key, claimed);
   const isOwn = (await claimed) !== undefined;
   const copy = isOwn ? await readCopy(key) : undefined;
-  const { found } = copy?.history.submitted.length ? await findSubmission(copy.history.submitted) : {};
+  const { found } = copy?.isSending ? await findSubmission(copy.history.submitted) : {};
   if (copy && found?.emailId !== copy.history.emailId) return new Draft(copy.content, copy.history);
   if (found) await fileInSent(found.emailId);
   if (isOwn) await removeCopy(key);

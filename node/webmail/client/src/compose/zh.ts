@@ -11,6 +11,7 @@ export const zh: Record<string, string> = {
   Address: "地址",
   "Always send a blind copy to": "总是密送给",
   "An attachment could not be uploaded. Try it again, or remove it.": "有附件上传失败。请重试，或将其移除。",
+  "An attachment was removed.": "有附件已被移除。",
   "An earlier version of this message has already been sent. Press Send to send this one too.":
     "这封邮件的较早版本已经发出。如仍要发送当前版本，请再按“发送”。",
   Apply: "应用",
