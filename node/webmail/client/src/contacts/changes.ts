@@ -1,0 +1,80 @@
+// Creates, changes and deletes cards and address books. A request that is repeated has no second effect.
+
+import { call, checkSet, isolate, randomId, start, t } from "../core";
+import type { Id, Patch } from "../core";
+import { confirm, prompt, toast, toastError } from "../ui";
+import { bookName, noteChange } from "./books";
+import type { Book, Group } from "./books";
+import { nameOf } from "./card";
+import type { Card, Located } from "./card";
+import { mapPatch } from "./form";
+
+/** Returns a random UUID (RFC 9562 §5.4). */
+export function newUid(): string {
+  return randomId().replace(/^(.{8})(.{4}).(.{3}).(.{3})/, "$1-$2-4$3-8$4-");
+}
+
+/** Creates a card and returns its id. If the UID exists, an earlier attempt has created it. */
+export async function createCard(accountId: Id, card: Patch & { uid: string }): Promise<Id> {
+  const result = await call("ContactCard/set", { accountId, create: { card } }, { idempotent: true }).finally(noteChange);
+  return result.notCreated?.card?.existingId ?? checkSet(result).created?.card?.id ?? "";
+}
+
+export async function updateCard(accountId: Id, id: Id, patch: Patch): Promise<void> {
+  if (Object.keys(patch).length === 0) return;
+  checkSet(await call("ContactCard/set", { accountId, update: { [id]: patch } }, { idempotent: true }).finally(noteChange));
+}
+
+/** Returns a card as it is now. Fails if it is gone. */
+export async function currentCard(accountId: Id, id: Id): Promise<Card> {
+  const [card] = (await call("ContactCard/get", { accountId, ids: [id] })).list;
+  if (!card) throw new Error(t("This contact no longer exists."));
+  return card;
+}
+
+/** Deletes a card. Undo creates it again with its UID, so that it is in its groups again. */
+export async function deleteCard({ accountId, card }: Located): Promise<void> {
+  const { id, ...content } = card;
+  try {
+    const result = await call("ContactCard/set", { accountId, destroy: [id] }, { idempotent: true }).finally(noteChange);
+    if (result.notDestroyed?.[id]?.type !== "notFound") checkSet(result);
+    toast(card.kind === "group" ? t("Group deleted") : t("Contact deleted"), { undo: () => void createCard(accountId, content).catch(toastError) });
+  } catch (error) {
+    toastError(error);
+  }
+}
+
+/** Adds members to a group (true) and removes others (null). */
+export async function changeMembers({ accountId, card: { id } }: Group, members: Record<string, true | null>, more: Patch = {}): Promise<void> {
+  await updateCard(accountId, id, { ...mapPatch("members", (await currentCard(accountId, id)).members, members), ...more });
+}
+
+/** Returns what a group calls a card, if that is a member. */
+export function memberKey(group: Group, { uid }: Pick<Card, "uid">): string | undefined {
+  const bare = uid.replace(/^urn:uuid:/, "");
+  return [bare, `urn:uuid:${bare}`].find((key) => group.card.members?.[key]);
+}
+
+export function toggleMember(group: Group, card: Card): void {
+  const key = memberKey(group, card);
+  const values = { group: isolate(nameOf(group.card)) };
+  const done = key ? t("Removed from {group}", values) : t("Added to {group}", values);
+  changeMembers(group, key ? { [key]: null } : { [card.uid]: true }).then(() => toast(done), toastError);
+}
+
+/** Asks for a name, and creates an address book or renames one. */
+export async function nameBook(book?: Book): Promise<void> {
+  const title = book ? t("Rename address book") : t("New address book");
+  const name = (await prompt({ title, label: t("Name"), value: book && bookName(book), action: book ? t("Rename") : t("Create") }))?.trim();
+  if (!name) return;
+  const change = book ? { update: { [book.id]: { name } } } : { create: { book: { name } } };
+  await call("AddressBook/set", { accountId: start.accountId, ...change }).finally(noteChange).then(checkSet).catch(toastError);
+}
+
+export async function deleteBook(book: Book): Promise<void> {
+  const title = t("Delete {name}?", { name: isolate(book.name) });
+  const text = t("Its contacts are deleted too. You can restore it in My account.");
+  if (!(await confirm({ title, text, action: t("Delete"), danger: true }))) return;
+  const change = { accountId: book.accountId, destroy: [book.id], onDestroyRemoveContents: true };
+  await call("AddressBook/set", change).finally(noteChange).then(checkSet).catch(toastError);
+}
