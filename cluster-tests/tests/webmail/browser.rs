@@ -28,3 +28,21 @@ fn draft_survives_death_of_its_node() {
     require!(needs());
     run_on_cluster("failover");
 }
+
+#[test]
+fn settings_and_shortcuts_take_effect() {
+    require!(needs());
+    run("settings");
+}
+
+#[test]
+fn page_outlasts_lost_connection_and_login() {
+    require!(needs());
+    run("connection");
+}
+
+#[test]
+fn installed_app_notifies_of_new_mail() {
+    require!(needs());
+    run("notifications");
+}

@@ -25,8 +25,9 @@ pub(super) fn run(name: &str) {
     let names = name_server();
     let mut server = TestServer::prepare(&options(&names, ""));
     // A script's HTTPS listener has the server's own certificate.
-    server
-        .reconfigure("[policy]\n", &format!("[webhooks]\nauthority = {:?}\n[policy]\n", server.authority()));
+    let authority = format!("authority = {:?}\n", server.authority());
+    let push = format!("[push]\nprivate_networks = [\"127.0.0.1\"]\n{authority}");
+    server.reconfigure("[policy]\n", &format!("[webhooks]\n{authority}{push}[policy]\n"));
     server.run();
     server.cli(&["domain", "add", DOMAIN]);
     browser_script::run(&format!("webmail/{name}"), &describe(&server));

@@ -1,0 +1,28 @@
+// The Chinese texts of this folder.
+
+export const zh: Record<string, string> = {
+  "Account": "账户",
+  "Administration": "管理",
+  "Another account has logged in to this browser. This page goes on when yours logs in again.": "此浏览器已登录另一个账户。重新登录您的账户后，本页面即可继续使用。",
+  "Calendar": "日历",
+  "Contacts": "联系人",
+  "Dark colours": "深色显示",
+  "Go to": "转到",
+  "Keyboard shortcuts": "键盘快捷键",
+  "Light colours": "浅色显示",
+  "Log in again": "重新登录",
+  "Log out": "退出",
+  "Mail": "邮件",
+  "My account": "我的账户",
+  "No connection to the server. Reconnecting…": "与服务器的连接已断开，正在重新连接…",
+  "Open menu": "打开菜单",
+  "Search events": "搜索日程",
+  "Sections": "主导航",
+  "Settings": "设置",
+  "Skip to the content": "跳到主要内容",
+  "Switch to that account": "切换到该账户",
+  "Try now": "立即重试",
+  "Use keyboard shortcuts": "启用键盘快捷键",
+  "You are still logged in.": "您尚未退出。",
+  "Your login has ended. This page keeps your work until you have logged in.": "登录已失效。本页面会保留您的内容，重新登录后即可继续。",
+};
