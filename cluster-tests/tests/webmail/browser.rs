@@ -24,6 +24,30 @@ fn inbox_needs_three_round_trips() {
 }
 
 #[test]
+fn messages_are_written_and_signed() {
+    require!(needs());
+    run("writing");
+}
+
+#[test]
+fn messages_are_answered_and_forwarded() {
+    require!(needs());
+    run("replies");
+}
+
+#[test]
+fn drafts_survive_and_are_sent_once() {
+    require!(needs());
+    run("drafts");
+}
+
+#[test]
+fn sending_is_undone_and_scheduled() {
+    require!(needs());
+    run("later");
+}
+
+#[test]
 fn draft_survives_death_of_its_node() {
     require!(needs());
     run_on_cluster("failover");

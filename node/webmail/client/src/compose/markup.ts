@@ -4,6 +4,7 @@ import { htmlToText, sanitizeForEditor, serializeForSending, textToFragment } fr
 
 export const SIGNATURE_CLASS = "sterna-signature";
 export const QUOTE_CLASS = "sterna-quote";
+export const FORWARD_CLASS = "sterna-forward";
 
 export function element(tag: string, children: (Node | string)[], className?: string): HTMLElement {
   const node = document.createElement(tag);
@@ -40,7 +41,7 @@ export function plainText(html: string): string {
 /** Returns the text of a draft's HTML without quotes and signature. */
 export function ownText(html: string): string {
   const root = parse(html);
-  for (const node of root.querySelectorAll(`blockquote, .${QUOTE_CLASS}, .${SIGNATURE_CLASS}`)) node.remove();
+  for (const node of root.querySelectorAll(`blockquote, .${QUOTE_CLASS}, .${FORWARD_CLASS}, .${SIGNATURE_CLASS}`)) node.remove();
   return htmlToText(root);
 }
 

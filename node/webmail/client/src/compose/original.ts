@@ -7,7 +7,7 @@ import type { Heading } from "./addressing";
 import { type Address, type MessageRef, type Part, partType } from "./content";
 import { ANSWERED_HEADER } from "./email";
 import { newCid } from "./files";
-import { QUOTE_CLASS, element, emptyLine, htmlOf, plainText } from "./markup";
+import { FORWARD_CLASS, QUOTE_CLASS, element, emptyLine, htmlOf, plainText } from "./markup";
 import { leaves } from "./versions";
 
 const PROPERTIES = [
@@ -159,5 +159,5 @@ export function forwarded(original: Original, text: string, isPlain: boolean): s
   ];
   if (isPlain) return `${lines.join("\n")}\n\n${text}`;
   const header = lines.map((line) => element("div", [line]));
-  return htmlOf(element("div", [...header, emptyLine(), element("div", [sanitizeForEditor(text)])], QUOTE_CLASS));
+  return htmlOf(element("div", [...header, emptyLine(), element("div", [sanitizeForEditor(text)])], FORWARD_CLASS));
 }

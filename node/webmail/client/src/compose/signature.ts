@@ -4,7 +4,7 @@ import type { Identity } from "../core";
 import { htmlToText, sanitizeForEditor, textToFragment } from "../safe";
 import { type Content, distinct } from "./content";
 import { addressOf } from "./identities";
-import { QUOTE_CLASS, SIGNATURE_CLASS, element, emptyLine, htmlOf, parse } from "./markup";
+import { FORWARD_CLASS, QUOTE_CLASS, SIGNATURE_CLASS, element, emptyLine, htmlOf, parse } from "./markup";
 
 /** Returns the signature of a formatted message, if the identity has one. */
 export function signatureNode(identity: Identity | undefined): HTMLElement | undefined {
@@ -31,7 +31,7 @@ function switchPlain(body: string, before: string, after: string): string {
 function switchFormatted(body: string, before: HTMLElement | undefined, after: HTMLElement | undefined): string {
   const root = parse(body);
   const present = root.querySelector(`:scope > .${SIGNATURE_CLASS}`);
-  const quote = root.querySelector(`:scope > .${QUOTE_CLASS}`);
+  const quote = root.querySelector(`:scope > :is(.${QUOTE_CLASS}, .${FORWARD_CLASS})`);
   const words = (node: Node | undefined) => node?.textContent?.replace(/[\s\u200B]/g, "") ?? "";
   // What the user has typed into the signature stays.
   if (present && words(present) !== words(before)) return body;
