@@ -152,6 +152,13 @@ export function RecipientField(props: RecipientFieldProps) {
     if (isComposing || !isComplete(typed)) actions.type(typed);
     else finish(typed.slice(0, -1), choice, actions);
   };
+  useLayoutEffect(() => {
+    // Preact cannot bind this event, because elements have no property for it.
+    const field = input.current;
+    const onComposed = () => field && onTyped(field.value, false);
+    field?.addEventListener("compositionend", onComposed);
+    return () => field?.removeEventListener("compositionend", onComposed);
+  });
   return (
     <div class="recipient-field" data-field={name}>
       <label for={id}>{label}</label>
@@ -166,7 +173,6 @@ export function RecipientField(props: RecipientFieldProps) {
           aria-describedby={value.length > 0 ? `${id}-count` : undefined}
           onFocus={prepareSuggestions}
           onInput={(event) => onTyped(event.currentTarget.value, event.isComposing)}
-          onCompositionEnd={(event) => onTyped(event.currentTarget.value, false)}
           onKeyDown={(event) => onKey(event, choice, actions)}
           onPaste={(event) => onPaste(event, actions)}
           // The input keeps the focus while the user looks something up in another window.
