@@ -1,6 +1,6 @@
 // Reads mailto: URLs (RFC 6068).
 
-import { parseRecipients } from "../contacts";
+import { parseRecipients } from "../contacts/recipients";
 import type { Address } from "./content";
 
 export interface Mailto {

@@ -6,13 +6,12 @@ import { sanitizeForEditor } from "../safe";
 /** Squire marks the selection in its undo history with input elements, which the sanitizer removes. */
 const BOOKMARK = /<input id="(squire-selection-(?:start|end))" type="hidden">/g;
 const BOOKMARK_CLASS = "sterna-bookmark";
-const RESIZER = ".squire-image-resize-container";
+/** The handles of a selected image. */
+const RESIZER = /<div class="squire-image-resize-container"[^>]*>(?:<div class="squire-resize-handle[^>]*><\/div>)*<\/div>/;
 
 export class RichText extends Squire {
-  /** Leaves out the handles of a selected image. */
   override _getRawHTML(): string {
-    const resizer = this.getRoot().querySelector(RESIZER);
-    return resizer ? super._getRawHTML().replace(resizer.outerHTML, "") : super._getRawHTML();
+    return super._getRawHTML().replace(RESIZER, "");
   }
 
   /** Restores a step of the undo history. Squire would assign it to `innerHTML`. */
