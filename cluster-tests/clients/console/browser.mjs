@@ -31,13 +31,18 @@ function answerConfirmations(secret) {
   }).observe(document, { childList: true, subtree: true });
 }
 
+/** Returns the options of a Chromium that reaches only loopback. It is the first of `programs` that is installed. */
+export function launchOptions(programs) {
+  const folders = process.env.PATH.split(delimiter);
+  const executablePath = programs.flatMap((name) => folders.map((folder) => join(folder, name))).find(existsSync);
+  const args = ['--disable-gpu', '--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost'];
+  return { executablePath, args };
+}
+
 /** Starts a Chromium that reaches only loopback. */
 export function launch() {
   // The headless shell has no user interface of its own, and takes a third less processor time.
-  const folders = process.env.PATH.split(delimiter);
-  const executablePath = ['chromium-headless-shell', 'chromium'].flatMap((name) => folders.map((folder) => join(folder, name))).find(existsSync);
-  const args = ['--disable-gpu', '--no-proxy-server', '--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.0.0.1, EXCLUDE localhost'];
-  return chromium.launch({ executablePath, args });
+  return chromium.launch(launchOptions(['chromium-headless-shell', 'chromium']));
 }
 
 /** Runs `work` with a Playwright page. Fails if a script has thrown, or was stopped by the content security policy. */

@@ -8,7 +8,7 @@ import https from 'node:https';
 import net from 'node:net';
 import { extname, join } from 'node:path';
 import { pipeline } from 'node:stream';
-import { text } from 'node:stream/consumers';
+import { buffer, text } from 'node:stream/consumers';
 
 import { api, ports, server, waitFor } from '../console/server.mjs';
 
@@ -41,7 +41,8 @@ export async function listener(respond = sendImage, { isSecure = false } = {}) {
   service.on('connection', () => seen.connections++);
   service.on('request', async (request, response) => {
     const { method, url, headers } = request;
-    seen.requests.push({ method, url, headers, body: await text(request).catch(() => '') });
+    request.octets = await buffer(request).catch(() => Buffer.alloc(0));
+    seen.requests.push({ method, url, headers, body: request.octets.toString() });
     respond(request, response);
   });
   return Object.assign(seen, { url: `${isSecure ? 'https' : 'http'}://127.0.0.1:${await listen(service)}` });

@@ -20,7 +20,7 @@ function notificationHint(): string {
   if (!canNotify()) return t("This browser shows no notifications. On an iPhone or iPad, add the app to the Home Screen first.");
   if (Notification.permission === "denied") return t("Notifications are blocked in the browser's settings for this site.");
   if (!areNotificationsOn.value) return t("Shows the sender and the subject of new mail in the inbox.");
-  return hasWebPush.value ? t("They also arrive while the app is closed.") : t("They arrive while the app is open in a tab.");
+  return hasWebPush.value ? t("You are notified of new mail even while the app is closed.") : t("You are notified while the app is open in a tab.");
 }
 
 export function NotificationSettings() {

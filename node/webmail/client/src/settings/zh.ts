@@ -49,9 +49,9 @@ export const zh: Record<string, string> = {
   "Sort new mail into folders": "将新邮件自动归入文件夹",
   "Storage and all other settings": "存储空间及其他设置",
   "The setting was not saved.": "设置未保存。",
-  "They also arrive while the app is closed.": "应用关闭时也能收到通知。",
-  "They arrive while the app is open in a tab.": "应用在标签页中打开时才能收到通知。",
   "They can tell the sender that you have opened a message.": "发件人可借此得知您已打开邮件。",
   "This browser shows no notifications. On an iPhone or iPad, add the app to the Home Screen first.": "此浏览器不支持通知。在 iPhone 或 iPad 上，请先将应用添加到主屏幕。",
   "To install the app, choose Install or Add to Home Screen in the browser's menu.": "如需安装应用，请在浏览器菜单中选择“安装”或“添加到主屏幕”。",
+  "You are notified of new mail even while the app is closed.": "应用关闭时也能收到新邮件通知。",
+  "You are notified while the app is open in a tab.": "应用在标签页中打开时才能收到通知。",
 };

@@ -1,7 +1,7 @@
 // Logging out, in all tabs of the account.
 
 import { saveDrafts } from "../compose";
-import { checkConnection, RequestError, route, start, t } from "../core";
+import { checkConnection, connection, RequestError, route, start, t } from "../core";
 import { exchange } from "../core/http";
 import { clearStorage } from "../core/storage";
 import { atMost } from "../core/wait";
@@ -26,13 +26,11 @@ async function leave(): Promise<void> {
 /** Ends the session and removes what the browser stores. If the session cannot be ended, it says so and removes nothing. */
 export async function logOut(): Promise<void> {
   try {
-    const state = await checkConnection();
-    if (state === "offline") throw new RequestError(0);
-    if (state === "online") {
-      if (!(await saveDrafts())) return;
-      // The server ends the session's push subscriptions with it.
-      await exchange("/mail/session", { method: "DELETE" }, (response) => response.text());
-    }
+    if ((await checkConnection()) === "offline") throw new RequestError(0);
+    if (!(await saveDrafts())) return;
+    // The server ends the session's push subscriptions with it.
+    if (connection.value === "online") await exchange("/mail/session", { method: "DELETE" }, (response) => response.text());
+    else if (connection.value === "offline") throw new RequestError(0);
   } catch (error) {
     return toastError(error, t("You are still logged in."));
   }

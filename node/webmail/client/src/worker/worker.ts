@@ -83,7 +83,9 @@ function check(isQuiet: boolean): Promise<void> {
 
 async function receive(message: PushMessage | undefined, watch: Watch): Promise<void> {
   if (message?.["@type"] === "PushVerification") {
-    const isVerified = await verify(await connect(watch.accountId), message.pushSubscriptionId, message.verificationCode);
+    const send = await connect(watch.accountId);
+    // The code can arrive before the response to the subscription's creation.
+    const isVerified = await withSubscription(() => verify(send, message.pushSubscriptionId, message.verificationCode));
     if (isVerified) await tellPages({ type: "subscription", isVerified });
   } else if (!(await pages()).some((page) => page.focused)) {
     // The page that has the focus asks for a check itself.

@@ -1,0 +1,86 @@
+// The page while the network or the login is gone, several tabs, and logging out.
+
+import assert from 'node:assert/strict';
+
+import { submitLogin } from './browser.mjs';
+import { api, asBoth, asOne, carol, deliver, inspect, settled, url, waitFor } from './harness.mjs';
+
+/* global document, localStorage */
+
+const row = (page, subject) => page.locator('.mail-row', { hasText: subject });
+const storedKeys = (page) => page.evaluate(() => Object.keys(localStorage).filter((key) => key.startsWith('sterna-mail/')));
+
+/** Follows the bar's link into another tab, and logs in there. */
+async function logInAgain(user, address) {
+  const opened = user.page.context().waitForEvent('page');
+  await user.press(user.page.getByRole('link', { name: 'Log in again' }));
+  const tab = await opened;
+  await submitLogin(tab, address);
+  await tab.waitForURL(`${url}mail/**`);
+  await settled(tab);
+  // Returning to a tab makes it ask at once.
+  await user.page.evaluate(() => globalThis.dispatchEvent(new Event('focus')));
+  return tab;
+}
+
+async function endLogin({ page, address }) {
+  await api('DELETE', `/accounts/${address}/sessions`);
+  // An idle page would notice at the event stream's next ping. A request notices at once.
+  await page.getByRole('switch', { name: 'Group messages into conversations' }).click();
+  await page.getByText('Your login has ended').waitFor();
+}
+
+const preferences = async (page) => (await (await page.request.get(`${url}mail/session`)).json()).preferences;
+
+await asBoth(async (user) => {
+  const { page, address } = user;
+  const context = page.context();
+  await user.open('#/');
+
+  await context.setOffline(true);
+  const offline = page.getByText('No connection to the server');
+  await offline.waitFor();
+  await deliver({ to: address, subject: 'Sent meanwhile' });
+  await inspect(user, 'offline');
+  await context.setOffline(false);
+  await row(page, 'Sent meanwhile').waitFor();
+  await offline.waitFor({ state: 'detached' });
+
+  await user.open('#/settings');
+  await page.getByLabel('Search mail').fill('kept');
+  await endLogin(user);
+  await inspect(user, 'login-ended');
+  const tab = await logInAgain(user, address);
+  await waitFor('the change that has waited', async () => (await preferences(page)).conversations === false);
+  assert.equal(await page.getByLabel('Search mail').inputValue(), 'kept');
+
+  // Both tabs get new mail, though only one of them reads the event stream.
+  await user.open('#/mail');
+  await tab.evaluate(() => { document.location.hash = '#/mail'; });
+  await deliver({ to: address, subject: 'For both tabs' });
+  await Promise.all([page, tab].map((one) => row(one, 'For both tabs').waitFor()));
+  const { held, pending } = await page.evaluate(() => navigator.locks.query());
+  assert.deepEqual([held, pending].map((locks) => locks.filter(({ name }) => name.startsWith('sterna-push/')).length), [1, 1]);
+  await tab.close();
+  await deliver({ to: address, subject: 'For the remaining tab' });
+  await row(page, 'For the remaining tab').waitFor();
+
+  const second = await context.newPage();
+  await second.goto(`${url}mail/`);
+  await settled(second);
+  await page.evaluate((key) => localStorage.setItem(key, '1'), `sterna-mail/${user.accountId}/${address}/note`);
+  await user.press(page.getByRole('button', { name: 'Account', exact: true }));
+  await user.press(page.getByRole('menuitem', { name: 'Log out' }));
+  await Promise.all([page, second].map((one) => one.locator('[name=login]').waitFor()));
+  assert.deepEqual(await storedKeys(page), []);
+  assert.equal((await page.request.get(`${url}mail/session`)).status(), 401);
+});
+
+// What waits for one account's login does not run with another's.
+await asOne(async (user) => {
+  await user.open('#/settings');
+  await endLogin(user);
+  const tab = await logInAgain(user, carol);
+  await user.page.getByText('Another account has logged in').waitFor();
+  assert.equal((await preferences(tab)).conversations, undefined);
+});

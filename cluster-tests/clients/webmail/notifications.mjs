@@ -1,0 +1,108 @@
+// Installation and notifications. Chromium's push service is out of reach, so this script takes its place: it gives the
+// service worker a subscription at a listener, decrypts what the server posts there, and delivers that by DevTools.
+
+import assert from 'node:assert/strict';
+import { createDecipheriv, createECDH, hkdfSync, randomBytes } from 'node:crypto';
+import { mkdtempSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+
+import { launchOptions } from '../console/browser.mjs';
+import { PATIENCE } from '../console/server.mjs';
+import { settled, submitLogin } from './browser.mjs';
+import { ann, deliver, listener, require, url, waitFor } from './harness.mjs';
+
+/* global NotificationEvent, PushManager, registration */
+
+const receiver = createECDH('prime256v1');
+const keys = { p256dh: receiver.generateKeys(), auth: randomBytes(16) };
+
+/** Decrypts a push message (RFC 8291). */
+function decrypt(body) {
+  const derive = (secret, salt, info, octets) => Buffer.from(hkdfSync('sha256', secret, salt, info, octets));
+  const salt = body.subarray(0, 16);
+  const sender = body.subarray(21, 86);
+  const secret = derive(receiver.computeSecret(sender), keys.auth, Buffer.concat([Buffer.from('WebPush: info\0'), keys.p256dh, sender]), 32);
+  const key = derive(secret, salt, 'Content-Encoding: aes128gcm\0', 16);
+  const decipher = createDecipheriv('aes-128-gcm', key, derive(secret, salt, 'Content-Encoding: nonce\0', 12)).setAuthTag(body.subarray(-16));
+  const padded = Buffer.concat([decipher.update(body.subarray(86, -16)), decipher.final()]);
+  return padded.subarray(0, padded.lastIndexOf(2)).toString();
+}
+
+/** Replaces the push service in the worker. Without an endpoint it refuses, as in a browser that has none. */
+function replacePushService({ endpoint, keys }) {
+  const state = (globalThis.pushService = { attempts: 0, subscription: null });
+  PushManager.prototype.getSubscription = async () => state.subscription;
+  PushManager.prototype.subscribe = async ({ applicationServerKey }) => {
+    state.attempts++;
+    if (!endpoint) throw new Error('no push service');
+    const octets = Uint8Array.from(atob(applicationServerKey.replace(/-/g, '+').replace(/_/g, '/')), (one) => one.charCodeAt(0));
+    const unsubscribe = async () => { state.subscription = null; };
+    state.subscription = { endpoint, options: { applicationServerKey: octets.buffer }, toJSON: () => ({ endpoint, keys }), unsubscribe };
+    return state.subscription;
+  };
+}
+
+// Neither the headless shell nor a private window installs apps or shows notifications.
+const profile = mkdtempSync(join(tmpdir(), 'sterna-profile-'));
+const options = { ...launchOptions(['chromium']), locale: 'en-US', permissions: ['notifications'] };
+const context = await require('playwright-core').chromium.launchPersistentContext(profile, options);
+context.setDefaultTimeout(PATIENCE);
+try {
+  const [page] = context.pages();
+  const devTools = await context.newCDPSession(page);
+  let registrationId;
+  devTools.on('ServiceWorker.workerRegistrationUpdated', ({ registrations }) => { registrationId ??= registrations[0]?.registrationId; });
+  await devTools.send('ServiceWorker.enable');
+  const service = await listener((request, response) => {
+    response.writeHead(201).end();
+    devTools.send('ServiceWorker.deliverPushMessage', { origin: new URL(url).origin, registrationId, data: decrypt(request.octets) }).catch(console.error);
+  }, { isSecure: true });
+
+  await page.goto(`${url}mail/#/settings`);
+  await submitLogin(page, ann);
+  const toggle = page.getByRole('switch', { name: /^Notify me/ });
+  await toggle.waitFor();
+  const worker = await waitFor('the service worker', () => registrationId && context.serviceWorkers()[0]);
+  assert.deepEqual((await devTools.send('Page.getInstallabilityErrors')).installabilityErrors, []);
+
+  const shown = () => worker.evaluate(async () => (await registration.getNotifications()).map(({ title, body }) => `${title}: ${body}`));
+  const notified = (text) => waitFor(text, async () => (await shown()).includes(text));
+  const from = 'Pat Partner <orders@partner.test>';
+
+  // Without Web Push, the open tab notifies.
+  await worker.evaluate(replacePushService, {});
+  await toggle.click();
+  await waitFor('the attempt to subscribe', () => worker.evaluate(() => globalThis.pushService.attempts));
+  await deliver({ from, to: ann, subject: 'While open' });
+  await notified('Pat Partner: While open');
+
+  // With Web Push, a closed app does.
+  const encoded = { p256dh: keys.p256dh.toString('base64url'), auth: keys.auth.toString('base64url') };
+  await worker.evaluate(replacePushService, { endpoint: `${service.url}/push`, keys: encoded });
+  await page.reload();
+  await page.getByText('even while the app is closed').waitFor();
+  assert.match(service.requests[0].headers.authorization, /^vapid t=/);
+  await page.goto('about:blank');
+  await deliver({ from, to: ann, subject: 'While closed' });
+  await notified('Pat Partner: While closed');
+
+  await page.goto(`${url}mail/#/settings`);
+  await settled(page);
+  await page.getByText('even while the app is closed').waitFor();
+  await worker.evaluate(async () => {
+    const notification = (await registration.getNotifications()).find(({ body }) => body === 'While closed');
+    // Only a real click may keep the worker running and focus a window.
+    globalThis.dispatchEvent(Object.assign(new NotificationEvent('notificationclick', { notification }), { waitUntil: (work) => work.catch(() => {}) }));
+  });
+  await page.locator('.conversation h2', { hasText: 'While closed' }).waitFor();
+  assert.deepEqual(await worker.evaluate(() => globalThis.caches.keys()), []);
+
+  await page.getByRole('button', { name: 'Account', exact: true }).click();
+  await page.getByRole('menuitem', { name: 'Log out' }).click();
+  await waitFor('the end of the subscription', () => worker.evaluate(() => !globalThis.pushService.subscription));
+  await waitFor('the removal of the notifications', async () => (await shown()).length === 0);
+} finally {
+  await context.close();
+  rmSync(profile, { recursive: true, force: true, maxRetries: 5 });
+}
