@@ -18,6 +18,18 @@ fn contacts_are_kept_and_found() {
 }
 
 #[test]
+fn events_and_series_are_edited() {
+    require!(needs());
+    run("calendar");
+}
+
+#[test]
+fn meetings_are_planned_and_answered() {
+    require!(needs());
+    run("meetings");
+}
+
+#[test]
 fn inbox_needs_three_round_trips() {
     require!(needs());
     run("round_trips");

@@ -4,6 +4,7 @@
 import { existsSync, readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
+import { eventCalendar } from "./event_calendar.mjs";
 
 export const client = dirname(dirname(fileURLToPath(import.meta.url)));
 
@@ -61,5 +62,5 @@ export const shared = {
   bundle: true,
   charset: "utf8",
   logLevel: "warning",
-  plugins: [chinese, pending],
+  plugins: [eventCalendar, chinese, pending],
 };

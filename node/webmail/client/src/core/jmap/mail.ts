@@ -232,6 +232,7 @@ export interface Principal {
 }
 
 export interface PrincipalCondition {
+  calendarAddress?: string;
   accountIds?: Id[];
   email?: string;
   name?: string;

@@ -1,0 +1,100 @@
+// The popover that shows an event, with the answers of its guests and what the user can do with it.
+
+import { Bell, CalendarDays, CircleDashed, Pencil, Text, Trash2, Users, X } from "lucide";
+import { useState } from "preact/hooks";
+import { isolate, plural, t } from "../core";
+import { PlainText } from "../safe";
+import { Banner, Failure, Icon, IconButton, Popover, Segmented } from "../ui";
+import { deleteEntry } from "./actions";
+import { draftOf } from "./draft";
+import { descriptionOf, editEntry } from "./Editor";
+import { type Entry, type Opened, answerOf, isOccurrence, mayWrite, openEntry } from "./entries";
+import { ANSWER_ICONS, AnswerButtons, Fact, Facts } from "./Facts";
+import { answerText, reminderText, titleOf } from "./format";
+import { inviteesOf, isRoom, nameOf, personOf } from "./people";
+import type { EventData, Participant } from "./types";
+import { useLoaded } from "./use-loaded";
+import { writeAnswer } from "./writes";
+
+function Guest({ guest }: { guest: Participant }) {
+  const status = guest.participationStatus ?? "needs-action";
+  const icon = status === "needs-action" || status === "delegated" ? CircleDashed : ANSWER_ICONS[status];
+  const person = personOf(guest);
+  return (
+    <li class={`event-guest is-${status}`}>
+      <Icon icon={icon} size={14} />
+      <bdi class="truncate" title={person.email}>{nameOf(person)}</bdi>
+      <span class="muted small">{answerText(status)}</span>
+    </li>
+  );
+}
+
+function Notices({ event }: { event: EventData }) {
+  const refusing = inviteesOf(event).filter((one) => isRoom(one) && one.participationStatus === "declined");
+  if (event.status === "cancelled") return <Banner tone="bad">{t("This event was cancelled.")}</Banner>;
+  return (
+    <>
+      {refusing.map(personOf).map((room) => (
+        <Banner key={room.email} tone="warn">{t("{room} declined: it is not free at that time.", { room: isolate(nameOf(room)) })}</Banner>
+      ))}
+    </>
+  );
+}
+
+function Answering({ opened }: { opened: Opened }) {
+  const [scope, setScope] = useState("all");
+  const event = scope === "all" ? opened.series : opened.event;
+  const options = [{ value: "all", label: t("All events") }, { value: "this", label: t("This event") }];
+  const differs = answerOf(opened) !== answerOf({ ...opened, event: opened.series });
+  return (
+    <div class="event-answering">
+      {isOccurrence(opened) && <Segmented label={t("Answer for")} value={scope} options={options} onValue={setScope} />}
+      <AnswerButtons answer={answerOf({ ...opened, event })} onAnswer={(answer) => writeAnswer(opened.calendar.owner, event, answer)} />
+      {differs && <p class="muted small">{t("For this event: {answer}", { answer: answerText(answerOf(opened)) })}</p>}
+    </div>
+  );
+}
+
+export function Details({ entry, anchor, onClose }: { entry: Entry; anchor: Element; onClose: () => void }) {
+  const { value: opened, error, isCurrent, reload } = useLoaded(entry.key, () => openEntry(entry));
+  const { event, series } = opened ?? { event: entry.event, series: entry.event };
+  const { calendar } = entry;
+  const title = titleOf({ event, calendar });
+  const guests = opened ? inviteesOf(event) : [];
+  const description = descriptionOf(event);
+  const { reminder, isAllDay, isPrivate } = draftOf(event);
+  const closingFor = (action: (entry: Entry) => Promise<void>) => () => {
+    onClose();
+    void action(entry);
+  };
+  return (
+    <Popover anchor={anchor} label={title} onClose={onClose} class="event-details">
+      <div class="event-body">
+        <div class="event-heading" aria-busy={!isCurrent}>
+          <span class="calendar-dot" style={{ "--color": calendar.color }} />
+          <h2><bdi>{title}</bdi></h2>
+          {mayWrite(entry) && <IconButton icon={Pencil} label={t("Edit")} onClick={closingFor(editEntry)} />}
+          {mayWrite(entry) && <IconButton icon={Trash2} label={t("Delete")} onClick={closingFor(deleteEntry)} />}
+          <IconButton icon={X} label={t("Close")} onClick={onClose} />
+        </div>
+        {error !== undefined && <Failure error={error} onRetry={reload} />}
+        <Notices event={event} />
+        <Facts event={event} series={series}>
+          {guests.length > 0 && (
+            <Fact icon={Users} label={plural(guests.length, "{count} guest", "{count} guests")}>
+              <ul>{guests.map((guest) => <Guest key={guest.calendarAddress} guest={guest} />)}</ul>
+            </Fact>
+          )}
+          {description && <Fact icon={Text} label={t("Description")}><PlainText text={description} /></Fact>}
+          {reminder !== null && <Fact icon={Bell} label={t("Reminder")}>{reminderText(reminder, isAllDay)}</Fact>}
+          <Fact icon={CalendarDays} label={t("Calendar")}>
+            <bdi>{calendar.name}</bdi>
+            {!calendar.owner.isUser && <span class="muted"> · <bdi>{nameOf(calendar.owner)}</bdi></span>}
+            {isPrivate && <span class="muted"> · {t("Private")}</span>}
+          </Fact>
+        </Facts>
+        {opened && answerOf(opened) && mayWrite(opened) && event.status !== "cancelled" && <Answering opened={opened} />}
+      </div>
+    </Popover>
+  );
+}

@@ -1,0 +1,185 @@
+// The views of a day, a week and a month, which EventCalendar draws. It is given local times without a zone.
+
+import { type Calendar, DayGrid, Interaction, TimeGrid, createCalendar, destroyCalendar } from "@event-calendar/core";
+import { useLayoutEffect, useRef } from "preact/hooks";
+import { formatTime, isPhone, locale, navigate, t } from "../core";
+import { moveEntry } from "./actions";
+import { type OnOpen, classOf, labelOf } from "./Agenda";
+import { type DraftTimes, placeOf, spanOfDraft, timesOf, withStart } from "./draft";
+import { editNew, usualTimes } from "./Editor";
+import { type Entry, mayEdit } from "./entries";
+import { dayText, firstWeekday, titleOf } from "./format";
+import { type View, placeHref } from "./place";
+import { DAY, MINUTE, addDays, at, dayOf, fromWall, toInstant, toLocal, userZone, wall } from "./time";
+
+interface Props {
+  view: Exclude<View, "agenda">;
+  day: string;
+  entries: readonly Entry[];
+  onOpen: OnOpen;
+}
+
+const VIEW_NAMES = { day: "timeGridDay", week: "timeGridWeek", month: "dayGridMonth" };
+
+/** Returns the times with the start and the end moved on the user's clock, by milliseconds. */
+export function shifted(times: DraftTimes, start: number, end: number): DraftTimes {
+  const span = spanOfDraft(times);
+  const move = (instant: number, ms: number) => toLocal(toInstant(fromWall(wall(toLocal(instant)) + ms)), times.zone);
+  if (times.isAllDay && (start % DAY !== 0 || end % DAY !== 0)) return times;
+  if (start !== 0) return withStart(times, times.isAllDay ? at(addDays(times.start, start / DAY)) : move(span.start, start));
+  const resized = times.isAllDay ? at(addDays(times.end, end / DAY)) : move(span.end, end);
+  return resized > times.start ? { ...times, end: resized } : times;
+}
+
+function element(tag: string, className: string, ...children: (Node | string)[]): HTMLElement {
+  const node = Object.assign(document.createElement(tag), { className });
+  node.append(...children);
+  return node;
+}
+
+function contentOf(entry: Entry, view: View): HTMLElement[] {
+  const [, place] = placeOf(entry.event);
+  const isBar = view === "month" || isInDayRow(entry);
+  const time = entry.event.showWithoutTime ? [] : [element("span", "grid-time", formatTime(entry.start))];
+  const title = element("bdi", "grid-title", titleOf(entry));
+  const parts = isBar ? [...time, title] : [title, ...time, ...(place ? [element("bdi", "grid-place", place)] : [])];
+  const shown = element("span", !isBar && entry.end - entry.start <= 40 * MINUTE ? "grid-entry is-short" : "grid-entry", ...parts);
+  shown.ariaHidden = "true";
+  shown.dataset.entry = entry.key;
+  return [element("span", "visually-hidden", labelOf(entry)), shown];
+}
+
+/** An event of a day or more would fill the columns. */
+const isInDayRow = (entry: Entry): boolean => entry.event.showWithoutTime === true || entry.end - entry.start >= DAY;
+
+function inputOf(entry: Entry, view: View): Calendar.EventInput {
+  const allDay = isInDayRow(entry);
+  // A shorter event has no room for its title.
+  const end = view === "month" || allDay ? entry.end : Math.max(entry.end, entry.start + 25 * MINUTE);
+  return {
+    id: entry.key,
+    allDay,
+    start: toLocal(entry.start),
+    end: toLocal(end),
+    startEditable: mayEdit(entry),
+    durationEditable: mayEdit(entry) && allDay === (entry.event.showWithoutTime === true),
+    classNames: [classOf(entry), allDay ? "is-long" : "is-timed"],
+    styles: [`--color: ${entry.calendar.color}`],
+  };
+}
+
+/** Whether the last press has closed an event's details. It then creates no event. */
+let isDismissing = false;
+
+function notePress(): void {
+  isDismissing = document.querySelector(".event-details") !== null;
+}
+
+/** Returns the options that create events by a click or a drag. */
+function creating(view: View, unselect: () => void): Calendar.Options {
+  const create = (times: DraftTimes) => void editNew(times).finally(unselect);
+  const onDays = (start: string, end: string) => ({ isAllDay: true, zone: null, start: at(start), end: at(end) });
+  return {
+    selectable: true,
+    unselectAuto: false,
+    select: ({ startStr, endStr, allDay }) =>
+      create(allDay ? onDays(startStr, endStr) : { isAllDay: false, zone: userZone(), start: startStr, end: endStr }),
+    dateClick: ({ dateStr, allDay }) => {
+      if (isDismissing) return;
+      const day = dayOf(dateStr);
+      if (view === "month" && isPhone.value) navigate(placeHref("day", day));
+      else if (view === "month") create(usualTimes(day));
+      else create(allDay ? onDays(day, addDays(day, 1)) : timesOf({ start: dateStr, duration: "PT1H", timeZone: userZone() }));
+    },
+  };
+}
+
+const localOf = (date: Date): string => toLocal(date.getTime());
+
+function dayHeader(date: Date): Calendar.Content {
+  const day = dayOf(localOf(date));
+  const parts = [element("span", "", dayText(day, { weekday: "short" })), " ", element("b", "", String(date.getDate()))];
+  return { domNodes: [Object.assign(element("a", "grid-day", ...parts), { href: placeHref("day", day) })] };
+}
+
+function optionsOf(latest: { current: Props }, unselect: () => void): Calendar.Options {
+  const { view, day } = latest.current;
+  const entryOf = ({ id }: Calendar.Event) => latest.current.entries.find(({ key }) => key === id);
+  const onChange = ({ event, oldEvent, revert }: Calendar.EventDropInfo | Calendar.EventResizeInfo) => {
+    const entry = entryOf(oldEvent);
+    if (!entry) return;
+    const start = wall(localOf(event.start)) - wall(localOf(oldEvent.start));
+    const end = wall(localOf(event.end)) - wall(toLocal(entry.end));
+    const hasChanged = start !== 0 || event.end.getTime() !== oldEvent.end.getTime();
+    if (hasChanged) void moveEntry(entry, (times) => shifted(times, start, start || end)).then((isMoved) => isMoved || revert());
+  };
+  return {
+    ...creating(view, unselect),
+    view: VIEW_NAMES[view],
+    date: day,
+    locale: locale(),
+    firstDay: ([0, 1, 2, 3, 4, 5, 6] as const)[firstWeekday()],
+    height: "100%",
+    headerToolbar: { start: "", center: "", end: "" },
+    nowIndicator: true,
+    scrollTime: "07:30:00",
+    snapDuration: "00:15:00",
+    slotEventOverlap: false,
+    slotLabelFormat: { hour: "numeric" },
+    longPressDelay: 400,
+    dayMaxEvents: true,
+    dayHeaderFormat: view === "month" ? { weekday: "short" } : dayHeader,
+    dayCellFormat: (date) => String(date.getDate()),
+    allDayContent: t("All day"),
+    buttonText: (texts) => ({ ...texts, close: t("Close") }),
+    moreLinkContent: ({ num }) => t("{count} more", { count: num }),
+    editable: true,
+    eventContent: ({ event, timeText }) => {
+      const entry = event.display === "preview" ? undefined : entryOf(event);
+      return { domNodes: entry ? contentOf(entry, view) : [element("span", "grid-time", event.allDay ? "" : timeText)] };
+    },
+    eventClick: ({ event, el, jsEvent }) => {
+      const entry = entryOf(event);
+      // The key would also press the button that takes the focus.
+      jsEvent.preventDefault();
+      if (entry) latest.current.onOpen(entry, el);
+    },
+    eventDrop: onChange,
+    eventResize: onChange,
+  };
+}
+
+export function Grid(props: Props) {
+  const { view, day, entries } = props;
+  const box = useRef<HTMLDivElement>(null);
+  const grid = useRef<Calendar>();
+  const latest = useRef(props);
+  latest.current = props;
+  const language = locale();
+  useLayoutEffect(() => {
+    if (!box.current) return undefined;
+    const options = optionsOf(latest, () => grid.current?.unselect());
+    // The hours scroll, also by keyboard.
+    const viewDidMount = () => box.current?.querySelector(".ec-time-grid .ec-main")?.setAttribute("tabindex", "0");
+    const created = createCalendar(box.current, [TimeGrid, DayGrid, Interaction], { ...options, viewDidMount });
+    grid.current = created;
+    addEventListener("pointerdown", notePress, true);
+    return () => {
+      removeEventListener("pointerdown", notePress, true);
+      grid.current = undefined;
+      void destroyCalendar(created);
+    };
+  }, [view, language]);
+  useLayoutEffect(() => void grid.current?.setOption("date", day), [day]);
+  useLayoutEffect(() => {
+    const focused = document.activeElement?.closest(".ec-event")?.querySelector<HTMLElement>("[data-entry]")?.dataset.entry;
+    grid.current?.setOption("events", entries.map((entry) => inputOf(entry, view)));
+    if (!focused) return;
+    // A moved event can get a new element.
+    requestAnimationFrame(() => {
+      const marked = box.current?.querySelector(`[data-entry="${CSS.escape(focused)}"]`);
+      if (document.activeElement === document.body) marked?.closest<HTMLElement>(".ec-event")?.focus();
+    });
+  }, [entries, view, language]);
+  return <div ref={box} class={`calendar-grid is-${view}`} />;
+}

@@ -1,0 +1,119 @@
+// What the user does to an event: asks what must be asked, writes, and reports the result.
+
+import { call, isolate, onPush, t } from "../core";
+import { choose, confirm, toast, toastError } from "../ui";
+import { type OwnedCalendar, type Owner, updateCalendar } from "./calendars";
+import { type Draft, type DraftTimes, draftOf, eventOf, hasNewTimes, isSame } from "./draft";
+import { type Entry, type Opened, isOccurrence, openEntry } from "./entries";
+import { titleOf } from "./format";
+import { inviteesOf, isRoom, nameOf, personOf } from "./people";
+import { type Scope, deleteScopes, editScopes, keyOf } from "./series";
+import { MINUTE } from "./time";
+import { type Written, createEvent, writeDeletion, writeEdit } from "./writes";
+
+/** How long the answer of a room is awaited. */
+const ROOM_WAIT = MINUTE;
+
+/** The parts of a draft whose change is sent to the guests. */
+const SHARED = ["title", "place", "description", "repeat", "guests", "room"] as const;
+
+const hasGuests = (draft: Draft): boolean => draft.guests.length > 0 || draft.room !== null;
+
+function report(text: string, written: Written, hasSent: boolean): void {
+  const undo = () => void written.undo().catch((error: unknown) => toastError(error));
+  toast(text, hasSent ? {} : { undo });
+}
+
+/** Tells the user if a room declines. It answers a moment after the meeting is stored. */
+function watchRoom({ accountId }: Owner, id: string): void {
+  let isDone = false;
+  const check = async () => {
+    const { list } = await call("CalendarEvent/get", { accountId, ids: [id] });
+    const room = list.flatMap(inviteesOf).find(isRoom);
+    if (isDone || room?.participationStatus === "needs-action") return;
+    isDone = true;
+    if (room?.participationStatus !== "declined") return;
+    const text = t("{room} declined: it is not free at that time.", { room: isolate(nameOf(personOf(room))) });
+    toast(text, { tone: "bad", durationMs: Infinity });
+  };
+  // The event's details show the answer too.
+  const checkQuietly = () => void (isDone || check().catch(() => undefined));
+  setTimeout(onPush("CalendarEvent", checkQuietly), ROOM_WAIT);
+  checkQuietly();
+}
+
+function chooseScope(title: string, text: string | undefined, scopes: Scope[]): Promise<Scope | undefined> {
+  const labels = { this: t("This event"), following: t("This and following"), all: t("All events") };
+  return choose({ title, text, choices: scopes.map((value) => ({ value, label: labels[value] })) });
+}
+
+export async function saveNew(calendar: OwnedCalendar, draft: Draft, uid: string): Promise<void> {
+  const written = await createEvent(calendar.owner, eventOf(uid, draft, calendar.owner));
+  report(hasGuests(draft) ? t("Invitations sent") : t("Event saved"), written, hasGuests(draft));
+  if (draft.room) watchRoom(calendar.owner, written.id);
+  if (!calendar.isVisible) await updateCalendar(calendar, { isVisible: true }).catch(toastError);
+}
+
+/** Stores an edit. Returns false if the user has gone back. With `confirms`, it asks before it sends anything. */
+export async function saveEdit(opened: Opened, before: Draft, after: Draft, confirms = false): Promise<boolean> {
+  if (isSame(before, after)) return true;
+  const { event, series, calendar } = opened;
+  const edit = { key: keyOf(event, series), before, after };
+  const isMeeting = series.isOrigin !== false && (hasGuests(before) || hasGuests(after));
+  const isShared = hasNewTimes(before, after) || SHARED.some((name) => !isSame(before[name], after[name]));
+  const notice = isMeeting && isShared ? t("The guests will be told.") : undefined;
+  let scope: Scope | undefined = series.recurrenceRule ? "all" : "this";
+  if (isOccurrence(opened)) {
+    // Only the organizer can split a meeting, and does so only for a change that concerns the guests.
+    const maySplit = !series.organizerCalendarAddress || notice !== undefined;
+    const scopes = editScopes(series, edit).filter((one) => one !== "following" || maySplit);
+    if (scopes.length === 0) throw new Error(t("Save the new date and the other changes one after the other."));
+    scope = await chooseScope(t("Change a repeating event"), notice, scopes);
+  } else if (confirms && notice && !(await confirm({ title: t("Move the meeting?"), text: notice, action: t("Move") }))) {
+    return false;
+  }
+  if (!scope) return false;
+  const written = await writeEdit(opened, edit, scope);
+  report(notice ? t("Saved, and sent to the guests") : t("Event saved"), written, notice !== undefined);
+  if (after.room && notice) watchRoom(calendar.owner, written.id);
+  return true;
+}
+
+let moves: Promise<unknown> = Promise.resolve();
+
+/** Gives an entry other times, after the moves that were asked for before. Returns whether it has. */
+export function moveEntry(entry: Entry, move: (times: DraftTimes) => DraftTimes): Promise<boolean> {
+  const run = async () => {
+    const opened = await openEntry(entry);
+    const before = draftOf(opened.event, opened.series);
+    return saveEdit(opened, before, { ...before, ...move(before) }, true);
+  };
+  const moved = moves.then(run).catch((error: unknown) => {
+    toastError(error, t("The event was not moved"));
+    return false;
+  });
+  moves = moved;
+  return moved;
+}
+
+async function deleteOpened(opened: Opened): Promise<void> {
+  const { event, series } = opened;
+  const isOrganizer = series.isOrigin !== false;
+  const isMeeting = inviteesOf(event).length > 0 && event.status !== "cancelled";
+  const told = isOrganizer ? t("The guests will be told that it is cancelled.") : t("Deleting an invitation declines it.");
+  const text = isMeeting ? told : undefined;
+  let scope: Scope | undefined = "all";
+  if (isOccurrence(opened)) {
+    const scopes = deleteScopes(series, keyOf(event, series)).filter((one) => one !== "following" || isOrganizer);
+    scope = await chooseScope(t("Delete a repeating event"), text, scopes);
+  } else if (isMeeting) {
+    const title = t("Delete “{title}”?", { title: isolate(titleOf(opened)) });
+    if (!(await confirm({ title, text, action: t("Delete"), danger: true }))) return;
+  }
+  if (scope) report(t("Event deleted"), await writeDeletion(opened, scope), Boolean(series.organizerCalendarAddress));
+}
+
+export const deleteEntry = (entry: Pick<Entry, "event" | "calendar">): Promise<void> =>
+  openEntry(entry)
+    .then(deleteOpened)
+    .catch((error: unknown) => toastError(error, t("The event was not deleted")));

@@ -1,0 +1,84 @@
+// Finds and reads the calendar part of a message, and what the user's calendar has to do with it.
+
+import { type Id, call, download, start, upload } from "../core";
+import { type OwnedCalendar, knownCalendars } from "./calendars";
+import { type Entry, type Opened, isAttended, openEntry, readEntries, yearFrom } from "./entries";
+import { type Standing, standingOf, subjectOf } from "./itip";
+import { keyOf } from "./series";
+import { DAY, dayOf, spanOf, spanOfDays, toLocal } from "./time";
+import type { EventData } from "./types";
+
+interface Part {
+  type: string;
+  name?: string | null;
+  blobId?: string | null;
+}
+
+/** Returns the part of a message that `Invitation` is to show. */
+export function invitationPart<P extends Part>(parts: readonly P[]): P | undefined {
+  const readable = parts.filter((part) => part.blobId);
+  return (
+    readable.find(({ type }) => type.toLowerCase() === "text/calendar") ??
+    readable.find(({ type, name }) => type.toLowerCase() === "application/ics" || /\.ics$/i.test(name ?? ""))
+  );
+}
+
+/** Returns the events in a part of a message. */
+export async function parseEvents(accountId: Id, partId: Id, signal: AbortSignal): Promise<EventData[]> {
+  // An account that shares only its mail has no methods for calendars.
+  const copy = async () => upload(start.accountId, await download(accountId, partId, { signal }), { signal });
+  const blobId = accountId === start.accountId ? partId : (await copy()).blobId;
+  const { parsed } = await call("CalendarEvent/parse", { accountId: start.accountId, blobIds: [blobId] }, { signal });
+  return parsed?.[blobId] ?? [];
+}
+
+export interface Comparison {
+  own: OwnedCalendar[];
+  standing: Standing;
+  /** What the calendar has. Its `event` is an occurrence if the message is about one. */
+  stored?: Opened;
+  /** The calendar's version if it has one, and of a series its next occurrence. */
+  shown: EventData;
+  day: string;
+  /** The user's other events on that day. */
+  others: Entry[];
+}
+
+/** Returns the occurrence that `sent` names, or undefined if the series does not have it. */
+async function occurrenceOf({ series, calendar }: Opened, sent: EventData, signal: AbortSignal) {
+  const key = keyOf(sent, series);
+  const moved = series.recurrenceOverrides?.[key]?.start;
+  const around = spanOf({ ...series, start: typeof moved === "string" ? moved : key }).start;
+  const span = { start: around - DAY, end: around + DAY };
+  const { list } = await readEntries([calendar], { uid: sent.uid, span }, signal);
+  const entry = list.find(({ event }) => keyOf(event, series) === key);
+  return entry && openEntry(entry);
+}
+
+async function storedOf(own: OwnedCalendar[], sent: EventData, signal: AbortSignal) {
+  const [entry] = (await readEntries(own, { uid: sent.uid }, signal)).list;
+  const whole = entry && (await openEntry(entry));
+  if (!whole || !sent.recurrenceId) return { stored: whole, standing: standingOf(sent, whole?.event) };
+  const stored = await occurrenceOf(whole, sent, signal);
+  if (stored) return { stored, standing: standingOf(sent, stored.event) };
+  const standing = standingOf(sent, undefined);
+  // An occurrence that the stored series lacks cannot be added beside it.
+  const lacking: Standing = standingOf(sent, whole.event) === "outdated" ? "outdated" : "unapplied";
+  return { stored: undefined, standing: standing === "absent" ? lacking : standing };
+}
+
+export async function compareWithCalendar(message: EventData, signal: AbortSignal): Promise<Comparison> {
+  const sent = subjectOf(message);
+  const own = (await knownCalendars()).filter(({ owner }) => owner.isUser);
+  const found = await storedOf(own, sent, signal);
+  const stored = found.standing === "foreign" && sent.method !== "reply" ? undefined : found.stored;
+  let shown = stored?.event ?? sent;
+  if (stored?.event.recurrenceRule && spanOf(shown).end < Date.now()) {
+    const [next] = (await readEntries(own, { uid: sent.uid, span: yearFrom(Date.now()), limit: 1 }, signal)).list;
+    if (next) shown = { ...shown, start: next.event.start, duration: next.event.duration };
+  }
+  const day = dayOf(toLocal(spanOf(shown).start));
+  const { list } = await readEntries(own, { span: spanOfDays(day) }, signal);
+  const others = list.filter((entry) => (!stored || entry.event.uid !== sent.uid) && isAttended(entry));
+  return { own, standing: found.standing, stored, shown, day, others };
+}

@@ -1,0 +1,60 @@
+// Compares the calendar part of a message with the event that the calendar has under its UID (RFC 5546).
+// Anybody can write such a part, so only the server, which checks the sender, lets it change a stored event.
+
+import { randomId } from "../core";
+import { isSame } from "./draft";
+import { type Person, emailOf, inviteeOf } from "./people";
+import { copyOf } from "./series";
+import { spanOf } from "./time";
+import type { Answer, EventData } from "./types";
+
+export type Standing =
+  /** The calendar does not have the event. */
+  | "absent"
+  | "current"
+  /** The calendar has a later version. */
+  | "outdated"
+  /** The calendar has an earlier version, and the server has not applied the message. */
+  | "unapplied"
+  | "cancelled"
+  /** The calendar has an event of another organizer under this UID. */
+  | "foreign";
+
+/** Returns the event that a message is about: of several occurrences without their series, the first. */
+export function subjectOf(sent: EventData): EventData {
+  const first = sent.recurrenceRule ? undefined : sent.recurrenceOverrides?.[sent.start];
+  if (!first) return sent;
+  const start = typeof first.start === "string" ? first.start : sent.start;
+  return { ...sent, start, recurrenceId: sent.start, recurrenceIdTimeZone: sent.timeZone };
+}
+
+/** `stored` is the event, or the occurrence that `sent` names. */
+export function standingOf(sent: EventData, stored: EventData | undefined): Standing {
+  const isCancellation = sent.method === "cancel" || sent.status === "cancelled";
+  if (!stored) return isCancellation ? "cancelled" : "absent";
+  if (emailOf(stored.organizerCalendarAddress) !== emailOf(sent.organizerCalendarAddress)) return "foreign";
+  if (stored.status === "cancelled") return "cancelled";
+  const lead = (sent.sequence ?? 0) - (stored.sequence ?? 0);
+  if (lead < 0) return "outdated";
+  return isCancellation || lead > 0 || !isSame(spanOf(sent), spanOf(stored)) ? "unapplied" : "current";
+}
+
+/** Returns what to store for an event in a message, with the user's answer if there is one. */
+export function ownCopy(sent: EventData, user: Person & { emails: string[] }, answer?: Answer): EventData {
+  const copy = { ...copyOf(sent), alerts: sent.method === "request" ? null : sent.alerts };
+  const withOverrides = (drops: (path: string) => boolean): EventData => {
+    const kept = Object.entries(sent.recurrenceOverrides ?? {}).map(([key, override]) => {
+      return [key, Object.fromEntries(Object.entries(override).filter(([path]) => !drops(path)))] as const;
+    });
+    return { ...copy, recurrenceOverrides: kept.length > 0 ? Object.fromEntries(kept) : null };
+  };
+  if (!sent.organizerCalendarAddress || user.emails.includes(emailOf(sent.organizerCalendarAddress))) {
+    // Otherwise the next edit would invite, in the user's name, the people that the file lists.
+    const plain = withOverrides((path) => path.startsWith("participants"));
+    return { ...plain, participants: null, organizerCalendarAddress: null };
+  }
+  if (!answer) return copy;
+  const [id, invitee] = inviteeOf(sent, user.emails) ?? [randomId(), { calendarAddress: `mailto:${user.email}` }];
+  const answered = withOverrides((path) => path === "participants" || path.startsWith(`participants/${id}`));
+  return { ...answered, participants: { ...sent.participants, [id]: { ...invitee, participationStatus: answer } } };
+}

@@ -1,0 +1,113 @@
+// The objects of JMAP for Calendars and JSCalendar 2.0, as far as the webmail uses them, and their methods.
+
+import type { Id } from "../core";
+import type { Get, Put, Query } from "../core/jmap/standard";
+
+export interface Calendar {
+  id: Id;
+  name: string;
+  color: string | null;
+  sortOrder: number;
+  isDefault: boolean;
+  isSubscribed: boolean;
+  isVisible: boolean;
+  myRights: { mayReadItems: boolean; mayWriteAll: boolean; mayDelete: boolean; mayActAsOwner: boolean };
+}
+
+export type Weekday = "su" | "mo" | "tu" | "we" | "th" | "fr" | "sa";
+
+export interface Rule {
+  frequency: string;
+  interval?: number;
+  count?: number;
+  until?: string;
+  byDay?: { day: Weekday; nthOfPeriod?: number }[];
+  byMonthDay?: number[];
+  byMonth?: string[];
+  bySetPosition?: number[];
+  byHour?: number[];
+  byMinute?: number[];
+  firstDayOfWeek?: Weekday;
+}
+
+export type Answer = "accepted" | "tentative" | "declined";
+
+export interface Participant {
+  calendarAddress: string;
+  name?: string;
+  kind?: string;
+  roles?: Record<string, boolean>;
+  participationStatus?: Answer | "needs-action" | "delegated";
+  expectReply?: boolean;
+}
+
+export interface Alert {
+  action?: string;
+  trigger: { "@type"?: string; offset?: string; relativeTo?: string; when?: string };
+}
+
+/** What an occurrence changes in its series, by JSON pointer. */
+export type Override = Record<string, unknown>;
+
+/** An event without its id. In a change, null removes a property. */
+export interface EventData {
+  uid: string;
+  start: string;
+  calendarIds?: Record<Id, boolean>;
+  baseEventId?: Id | null;
+  isOrigin?: boolean | null;
+  method?: string | null;
+  sequence?: number | null;
+  title?: string | null;
+  description?: string | null;
+  descriptionContentType?: string | null;
+  duration?: string | null;
+  timeZone?: string | null;
+  endTimeZone?: string | null;
+  showWithoutTime?: boolean | null;
+  recurrenceId?: string | null;
+  recurrenceIdTimeZone?: string | null;
+  recurrenceRule?: Rule | null;
+  recurrenceOverrides?: Record<string, Override> | null;
+  locations?: Record<string, { name?: string }> | null;
+  mainLocationId?: string | null;
+  virtualLocations?: Record<string, { uri: string }> | null;
+  participants?: Record<string, Participant> | null;
+  organizerCalendarAddress?: string | null;
+  alerts?: Record<string, Alert> | null;
+  status?: string | null;
+  freeBusyStatus?: string | null;
+  privacy?: string | null;
+}
+
+export interface CalendarEvent extends EventData {
+  id: Id;
+}
+
+export type Changes = Partial<EventData>;
+
+interface Condition {
+  after?: string;
+  before?: string;
+  text?: string;
+  uid?: string;
+}
+
+declare module "../core/jmap/methods" {
+  interface Methods {
+    "Calendar/get": Get<Calendar>;
+    "Calendar/set": Put<Calendar, Partial<Calendar>, { onDestroyRemoveEvents?: boolean }>;
+    "CalendarEvent/get": Get<CalendarEvent, { reduceParticipants?: boolean }>;
+    "CalendarEvent/set": Put<CalendarEvent, EventData, { sendSchedulingMessages?: boolean }>;
+    "CalendarEvent/query": Query<Condition, { expandRecurrences?: boolean; timeZone?: string }>;
+    "CalendarEvent/parse": {
+      args: { accountId: Id; blobIds: Id[] };
+      result: { parsed: Record<Id, EventData[]> | null };
+    };
+    "ParticipantIdentity/get": Get<{ id: Id; name: string; calendarAddress: string }>;
+    "Principal/getAvailability": {
+      args: { accountId: Id; id: Id; utcStart: string; utcEnd: string };
+      result: { list: { utcStart: string; utcEnd: string; busyStatus: string }[] };
+    };
+  }
+}
