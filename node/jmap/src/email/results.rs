@@ -30,6 +30,9 @@ const SHORT_LIST_EMAILS: u32 = 1_000;
 const PROBED_LIST_EMAILS: u64 = if cfg!(test) { 100 } else { 2_000 };
 /// Maximum reads of a list in a [`Probe`].
 const PROBE_READS: usize = 4;
+/// Maximum entries in one read of a list whose Emails all match. Reads grow with the results so far, so that a far
+/// position takes few round trips to the store.
+const LIST_READS: usize = 4_096;
 /// Memory for one result: its key and its Thread, in a list and a set that have room to grow.
 const RESULT_OCTETS: usize = 96;
 
@@ -193,9 +196,9 @@ impl Results {
             Source::List(list @ Some(EmailList::Mailbox(_)), rest)
                 if keyword.is_none() && matcher.filter.is_plain() =>
             {
+                let limit = self.found.len().clamp(INDEX_READS, LIST_READS);
                 let page;
-                (page, *rest) =
-                    matcher.index.page(*list, rest.clone(), self.is_newest_first, INDEX_READS).await?;
+                (page, *rest) = matcher.index.page(*list, rest.clone(), self.is_newest_first, limit).await?;
                 Some(page).filter(|page| !page.is_empty())
             }
             source => match source.next_keys(matcher.index, self.is_newest_first).await? {
