@@ -62,7 +62,7 @@ export function openSubject(view: View): Subject | undefined {
   return { target: () => (isSingle ? { ...origin, emailIds: [emailId] } : { ...origin, threadIds: [threadId] }), rows, isOpen: true };
 }
 
-export function commandsFor({ list }: View, { target, rows, isOpen }: Subject) {
+export function commandsFor({ list, selection }: View, { target, rows, isOpen }: Subject) {
   const { accountId } = list.store;
   const ids = list.query.mailboxId === undefined ? [...new Set(rows.flatMap(foldersOf))] : [list.query.mailboxId];
   const folders = ids.flatMap((id) => mailboxById(accountId, id) ?? []);
@@ -78,10 +78,14 @@ export function commandsFor({ list }: View, { target, rows, isOpen }: Subject) {
     disabled: isFixed,
     run: () => void action(target()),
   });
-  const marking = (keyword: string, isSet: boolean) => (marked: Target) => setKeyword(marked, keyword, isSet);
+  const marking = (keyword: string, isSet: boolean) => (marked: Target) => {
+    // The rows may no longer match the list, and must not stay selected out of sight.
+    if (!list.query.isCounted && (rows.length === 0 || rows.some((row) => selection.has(row)))) selection.clear();
+    return setKeyword(marked, keyword, isSet);
+  };
   const markUnread = (marked: Target) => {
     if (isOpen) close();
-    return setKeyword(marked, "$seen", false);
+    return marking("$seen", false)(marked);
   };
   const unflag = { ...command(t("Remove flag"), FlagOff, "s", marking("$flagged", false)), disabled: lacks("maySetKeywords") };
   return {

@@ -75,7 +75,7 @@ export async function runJob({ steps, done, failed, isFinal }: Job): Promise<voi
   const early = done && steps.length === 1 && !isFinal ? toast(done(sizeOf(steps)), offer) : undefined;
   const { count, error, isCut } = await running;
   if (error === undefined && !isCut) {
-    if (done && count === 0 && !isFinal) {
+    if (done && count === 0) {
       early?.close();
       toast(t("There was nothing to change."));
     } else if (done && !early) toast(done(count), offer);

@@ -111,21 +111,31 @@ async function copy(from: MailStore, to: MailStore, entering: ReadonlyMap<string
   return { arrivals, error: failureOf(Object.fromEntries(refusals.filter(([, one]) => one.existingId === undefined))) ?? error };
 }
 
-/** Returns the step that moves messages to another account. A message leaves its folders only after it has arrived. */
+/** Moves messages to another account. Each leaves its folders only after it has arrived. */
+async function transfer(from: MailStore, to: MailStore, messages: readonly Message[], passages: ReadonlyMap<string, Passage>): Promise<Outcome> {
+  const leaving = (id: string): Edit => ({ mailboxIds: flagsOf(passages.get(id)?.leaves ?? [], false) });
+  const withdraw = from.assume(new Map([...passages.keys()].map((id) => [id, leaving(id)])));
+  // Taking back a copy needs no copy in return.
+  const entering = new Map([...passages].flatMap(([id, { enters }]) => (enters.length > 0 ? [[id, enters]] : [])));
+  const copied = entering.size > 0 ? await copy(from, to, entering).finally(withdraw) : void withdraw();
+  const arrived = messages.filter(({ id }) => passages.has(id) && (!entering.has(id) || copied?.arrivals.has(id)));
+  const { error } = await apply(from, arrived, ({ id }) => leaving(id));
+  const returns = new Map<string, Passage>();
+  for (const [original, { id, gained }] of copied?.arrivals ?? []) returns.set(id, { enters: passages.get(original)?.leaves ?? [], leaves: gained });
+  const undo = transferStep(to, from, [...returns.keys()], ({ id }) => returns.get(id));
+  return { count: arrived.length, error: copied?.error ?? error, undo };
+}
+
+/** Returns the step that moves messages to another account. */
 export function transferStep(from: MailStore, to: MailStore, ids: readonly string[], plan: (message: Message) => Passage | undefined): Step {
   const run = async (): Promise<Outcome> => {
-    const passages = new Map((await from.read(ids, true)).flatMap((message) => {
+    const messages = await from.read(ids, true);
+    const passages = new Map<string, Passage>();
+    for (const message of messages) {
       const passage = plan(message);
-      return passage ? [[message.id, { ...passage, message }]] : [];
-    }));
-    // Taking back a copy needs no copy in return.
-    const entering = new Map([...passages].flatMap(([id, { enters }]) => (enters.length > 0 ? [[id, enters]] : [])));
-    const copied = entering.size > 0 ? await copy(from, to, entering) : undefined;
-    const arrived = [...passages.values()].map(({ message }) => message).filter(({ id }) => !entering.has(id) || copied?.arrivals.has(id));
-    const { error } = await apply(from, arrived, ({ id }) => ({ mailboxIds: flagsOf(passages.get(id)?.leaves ?? [], false) }));
-    const returns = new Map([...(copied?.arrivals ?? [])].map(([original, { id, gained }]) => [id, { enters: passages.get(original)?.leaves ?? [], leaves: gained }]));
-    const undo = transferStep(to, from, [...returns.keys()], ({ id }) => returns.get(id));
-    return { count: arrived.length, error: copied?.error ?? error, undo };
+      if (passage) passages.set(message.id, passage);
+    }
+    return transfer(from, to, messages, passages);
   };
   return { size: ids.length, run };
 }
