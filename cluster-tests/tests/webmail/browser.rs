@@ -82,3 +82,21 @@ fn installed_app_notifies_of_new_mail() {
     require!(needs());
     run("notifications");
 }
+
+#[test]
+fn mail_is_listed_filed_and_found() {
+    require!(needs());
+    run("mail_list");
+}
+
+#[test]
+fn folders_are_changed_and_shared() {
+    require!(needs());
+    run("mail_folders");
+}
+
+#[test]
+fn long_list_scrolls_and_changes_in_batches() {
+    require!(needs());
+    run("mail_long");
+}
