@@ -2,7 +2,7 @@
 
 import { CloudOff, Menu as MenuIcon } from "lucide";
 import type { ComponentChildren } from "preact";
-import { useErrorBoundary, useLayoutEffect } from "preact/hooks";
+import { useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
 import { ComposeHost } from "../compose";
 import { checkConnection, connection, isPhone, navigate, route, t, useShortcuts } from "../core";
 import { inboxUnread } from "../mail";
@@ -72,10 +72,21 @@ function Boundary({ children, isPage }: { children: ComponentChildren; isPage?: 
   return isPage ? <main class="fault"><Failure error={undefined} onRetry={reset} /></main> : null;
 }
 
+/** Moves the focus to the page of another section, unless that page or a field has it. */
+function useFocusOnChange(name: string): void {
+  const shown = useRef(name);
+  useLayoutEffect(() => {
+    const isLeftBehind = document.activeElement?.matches("body, .sections a, .brand");
+    if (shown.current !== name && isLeftBehind) document.querySelector("main")?.focus({ preventScroll: true });
+    shown.current = name;
+  }, [name]);
+}
+
 export function App() {
   const { name, Page, Search } = currentSection.value;
   useShortcuts(t("General"), [{ keys: "?", label: t("Keyboard shortcuts"), run: showHelp }]);
   useLayoutEffect(() => route.subscribe(({ hash }) => lastPlaces.set(currentSection.peek().name, hash)), []);
+  useFocusOnChange(name);
   return (
     <div class={classes("shell", isFullScreen.value && "full-screen")}>
       <header class="top-bar no-print">
