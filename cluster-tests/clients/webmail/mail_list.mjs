@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 
 import { MARKUP, asBoth, deliver, inspect } from './harness.mjs';
 import {
-  becomes, button, choose, createFolder, dated, filed, keepToasts, listBar, listed, marked, readingBar, row, toast, touch, undo,
+  becomes, button, choose, createFolder, dated, filed, holdChanges, keepToasts, listBar, listed, marked, readingBar, row, toast, touch, undo,
 } from './mail_page.mjs';
 
 const INBOX = ['Re: Budget', 'Lunch', '季度报告', MARKUP];
@@ -67,9 +67,9 @@ async function archivesAndUndoes(user, mail) {
 async function movesSelection(user, mail) {
   const { page } = user;
   if (user.isPhone) {
-    const finger = await touch(user, row(user, 'Lunch'));
+    const lift = await touch(user, row(user, 'Lunch'));
     await page.locator('.mail-row.selected').waitFor();
-    await finger.lift();
+    await lift();
     await user.press(row(user, '季度报告'));
   } else {
     await row(user, 'Lunch').click({ modifiers: ['Control'] });
@@ -95,17 +95,12 @@ async function movesSelection(user, mail) {
 }
 
 async function rollsBack(user, mail) {
-  const held = Promise.withResolvers();
-  await user.page.route('**/jmap/api', async (route) => {
-    if (!route.request().postData().includes('Email/set')) return route.fallback();
-    await held.promise;
-    // The server refuses a request that it cannot parse.
-    return route.continue({ postData: '{' });
-  });
+  const release = await holdChanges(user);
   await user.press(row(user, 'Lunch').getByRole('checkbox'));
   await user.press(button(listBar(user), 'Delete'));
   await listed(user, INBOX.filter((subject) => subject !== 'Lunch'));
-  held.resolve();
+  // The server refuses a request that it cannot parse.
+  release({ postData: '{' });
   await user.press(button(toast(user, 'The mail could not be moved.'), 'Dismiss'));
   await listed(user, INBOX);
   await filed(user, [mail.lunch], ['inbox']);

@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { account, accountIdOf, ann, asBoth, inspect, mime, settled, support } from './harness.mjs';
-import { becomes, button, choose, keepToasts, listBar, listed, toast, undo } from './mail_page.mjs';
+import { becomes, button, choose, holdChanges, keepToasts, listBar, listed, toast, undo } from './mail_page.mjs';
 
 /** `maxObjectsInGet` is 1,000. */
 const COUNT = 1020;
@@ -49,14 +49,10 @@ async function scrolls(user) {
 /** Archives everything, cancels while the first batch is under way, and takes that batch back. */
 async function cancelsAndUndoes(user) {
   const { page } = user;
-  const held = Promise.withResolvers();
-  await page.route('**/jmap/api', async (route) => {
-    if (route.request().postData().includes('Email/set')) await held.promise;
-    await route.fallback();
-  });
+  const release = await holdChanges(user);
   await button(listBar(user), 'Archive').click();
   await user.press(button(toast(user, '0 of 1,020 messages done'), 'Cancel'));
-  held.resolve();
+  release();
   await toast(user, 'Stopped after 500 messages.').waitFor();
   assert.equal(await inInbox(), COUNT - 500);
   await becomes(() => page.getByRole('grid').getAttribute('aria-rowcount'), String(COUNT - 500));

@@ -62,16 +62,24 @@ export async function choose(user, opener, item) {
 export function keepToasts({ page }) {
   return page.addInitScript(() => {
     const { setTimeout: start } = globalThis;
-    globalThis.setTimeout = (run, ms, ...rest) => start(run, [5000, 10_000].includes(ms) ? 3_600_000 : ms, ...rest);
+    globalThis.setTimeout = (run, ms, ...rest) => start(run, ms >= 5000 ? 3_600_000 : ms, ...rest);
   });
 }
 
-/** Puts a finger on an element. Returns functions that move it sideways and that lift it. */
+/** Holds back the page's `Email/set` requests. Returns the function that sends them on, with Playwright's `overrides`. */
+export async function holdChanges({ page }) {
+  let release;
+  const released = new Promise((resolve) => { release = resolve; });
+  await page.route('**/jmap/api', async (route) => route.continue(route.request().postData().includes('Email/set') ? await released : undefined));
+  return release;
+}
+
+/** Puts a finger on an element. Returns the function that lifts it. */
 export async function touch({ page }, locator) {
   const box = await locator.boundingBox();
   const point = { x: box.x + box.width / 2, y: box.y + box.height / 2 };
   const session = await page.context().newCDPSession(page);
   const send = (type, touchPoints) => session.send('Input.dispatchTouchEvent', { type, touchPoints });
   await send('touchStart', [point]);
-  return { move: (by) => send('touchMove', [{ ...point, x: point.x + by }]), lift: () => send('touchEnd', []) };
+  return () => send('touchEnd', []);
 }
