@@ -17,11 +17,11 @@ import { useLoaded } from "./use-loaded";
 import { writeAnswer } from "./writes";
 
 function Guest({ guest }: { guest: Participant }) {
-  const status = guest.participationStatus ?? "needs-action";
-  const icon = status === "needs-action" || status === "delegated" ? CircleDashed : ANSWER_ICONS[status];
+  const status = guest.participationStatus;
+  const [answer = "open", icon = CircleDashed] = Object.entries(ANSWER_ICONS).find(([name]) => name === status) ?? [];
   const person = personOf(guest);
   return (
-    <li class={`event-guest is-${status}`}>
+    <li class={`event-guest is-${answer}`}>
       <Icon icon={icon} size={14} />
       <bdi class="truncate" title={person.email}>{nameOf(person)}</bdi>
       <span class="muted small">{answerText(status)}</span>

@@ -35,7 +35,7 @@ export function Facts({ event, series, children }: { event: EventData; series: E
       </Fact>
       {rule && <Fact icon={Repeat} label={t("Repeat")}>{rule}</Fact>}
       {place && <Fact icon={MapPin} label={t("Place")}><PlainText text={place} /></Fact>}
-      {call && <Fact icon={Video} label={t("Online meeting")}><PlainText text={call.uri} /></Fact>}
+      {call?.uri && <Fact icon={Video} label={t("Online meeting")}><PlainText text={call.uri} /></Fact>}
       {organizer && (
         <Fact icon={User} label={t("Organizer")}>
           {organizer.name && <><bdi>{organizer.name}</bdi>{" "}</>}

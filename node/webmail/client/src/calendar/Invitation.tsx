@@ -125,17 +125,18 @@ function Actions({ sent, comparison: { own, standing, stored } }: Props) {
 
 function Card({ sent, from }: Omit<Props, "comparison">) {
   const { value: comparison, error, reload } = useLoaded(sent.uid, (signal) => compareWithCalendar(sent, signal));
+  if (comparison === null) return null;
   if (!comparison) return error === undefined ? <Skeleton rows={2} /> : <Failure error={error} onRetry={reload} />;
   const props = { sent, from, comparison };
   const [tone, text] = noticeOf(props) ?? [];
-  const shown = sent.method === "counter" ? sent : comparison.shown;
+  const shown = sent.method === "counter" && sent.start ? sent : comparison.shown;
   const isLive = isFromOrganizer(sent) && !["cancelled", "foreign"].includes(comparison.standing);
   return (
     <div class="invitation-card">
       <div class="invitation-event">
         <h3><Icon icon={CalendarDays} /><bdi>{shown.title || t("(No title)")}</bdi></h3>
         {text && <Banner tone={tone}>{text}</Banner>}
-        <Facts event={shown} series={comparison.stored?.event ?? sent} />
+        <Facts event={shown} series={comparison.stored?.event ?? shown} />
         {isFromOrganizer(sent) && <div class="row event-wrap"><Actions {...props} /></div>}
       </div>
       {isLive && <DayBeside {...props} />}

@@ -6,7 +6,7 @@ import { t } from "../core";
 import { Button, Checkbox, Select, TextField } from "../ui";
 import { type DraftTimes, spanOfDraft, withStart } from "./draft";
 import { spanText, zoneText } from "./format";
-import { addDays, at, dayOf, isDay, timeOf, toInstant, userZone } from "./time";
+import { MIDNIGHT, addDays, at, dayOf, isDay, timeOf, toInstant, userZone } from "./time";
 
 interface DayFieldProps {
   label: string;
@@ -35,6 +35,8 @@ function ClockField({ label, local, onLocal }: { label: string; local: string; o
   return <TextField type="time" label={label} value={isEmpty ? "" : local.slice(11, 16)} onValue={onValue} required />;
 }
 
+const focusSelect = (element: HTMLElement | null) => element?.querySelector("select")?.focus();
+
 function ZoneField({ zone, onZone }: { zone: string | null; onZone: (zone: string | null) => void }) {
   const [isOpen, setOpen] = useState(false);
   const floating = t("Local time everywhere");
@@ -49,7 +51,7 @@ function ZoneField({ zone, onZone }: { zone: string | null; onZone: (zone: strin
   const names = new Set([userZone(), zone ?? userZone(), "Etc/UTC", ...Intl.supportedValuesOf("timeZone")]);
   const options = [...[...names].map((value) => ({ value, label: zoneText(value) })), { value: "", label: floating }];
   return (
-    <span ref={(element) => void (document.activeElement === document.body && element?.querySelector("select")?.focus())}>
+    <span ref={focusSelect}>
       <Select label={t("Time zone")} hideLabel value={zone ?? ""} options={options} onValue={(value) => onZone(value || null)} />
     </span>
   );
@@ -66,10 +68,11 @@ export function TimeFields({ times, onTimes }: { times: DraftTimes; onTimes: (ti
   const setAllDay = (wanted: boolean) => {
     if (wanted) setTimed({ start, end, zone: zone ?? userZone() });
     const last = end > start && end === at(end) ? addDays(end, -1) : lastDay;
+    const timedEnd = at(timeOf(timed.end) === MIDNIGHT ? end : lastDay, timeOf(timed.end));
     onTimes(
       wanted
         ? { isAllDay: true, zone: null, start: at(start), end: at(addDays(last, 1)) }
-        : { isAllDay: false, zone: timed.zone, start: at(start, timeOf(timed.start)), end: at(lastDay, timeOf(timed.end)) },
+        : { isAllDay: false, zone: timed.zone, start: at(start, timeOf(timed.start)), end: timedEnd },
     );
   };
   const isElsewhere = zone !== null && toInstant(start, zone) !== toInstant(start);

@@ -43,7 +43,7 @@ export function placeOf(event: EventData): [id: string | undefined, name: string
 /** Returns the alert that the editor shows. */
 const reminderOf = (event: EventData): [string, Alert] | undefined =>
   Object.entries(event.alerts ?? {}).find(
-    ([, { action, trigger }]) => trigger.offset && trigger.relativeTo !== "end" && action !== "email",
+    ([, { action, trigger }]) => trigger?.offset && trigger.relativeTo !== "end" && action !== "email",
   );
 
 export function timesOf(event: Times): DraftTimes {
@@ -63,7 +63,7 @@ export function draftOf(event: EventData, series: EventData = event): Draft {
   const invitees = inviteesOf(event);
   const room = invitees.find(isRoom);
   const [, alert] = reminderOf(event) ?? [];
-  const offset = parseDuration(alert?.trigger.offset);
+  const offset = parseDuration(alert?.trigger?.offset);
   return {
     ...timesOf(event),
     title: event.title ?? "",

@@ -149,7 +149,8 @@ export const mayEdit = (placed: Placed): boolean => mayWrite(placed) && placed.e
 /** Returns the answer of the calendar's owner, if it is invited. */
 export function answerOf({ event, calendar }: Placed): string | undefined {
   const [, invitee] = inviteeOf(event, calendar.owner.emails) ?? [];
-  return invitee && (invitee.participationStatus ?? "needs-action");
+  const known = ["accepted", "tentative", "declined", "delegated"].find((one) => one === invitee?.participationStatus);
+  return invitee && (known ?? "needs-action");
 }
 
 /** Returns whether the calendar's owner is expected at an event. */

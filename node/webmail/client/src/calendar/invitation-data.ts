@@ -55,9 +55,7 @@ async function occurrenceOf({ series, calendar }: Opened, sent: EventData, signa
   return entry && openEntry(entry);
 }
 
-async function storedOf(own: OwnedCalendar[], sent: EventData, signal: AbortSignal) {
-  const [entry] = (await readEntries(own, { uid: sent.uid }, signal)).list;
-  const whole = entry && (await openEntry(entry));
+async function storedOf(whole: Opened | undefined, sent: EventData, signal: AbortSignal) {
   if (!whole || !sent.recurrenceId) return { stored: whole, standing: standingOf(sent, whole?.event) };
   const stored = await occurrenceOf(whole, sent, signal);
   if (stored) return { stored, standing: standingOf(sent, stored.event) };
@@ -67,10 +65,14 @@ async function storedOf(own: OwnedCalendar[], sent: EventData, signal: AbortSign
   return { stored: undefined, standing: standing === "absent" ? lacking : standing };
 }
 
-export async function compareWithCalendar(message: EventData, signal: AbortSignal): Promise<Comparison> {
-  const sent = subjectOf(message);
+/** Returns null if neither the message nor the calendar has a time for the event. An answer need not have one. */
+export async function compareWithCalendar(message: EventData, signal: AbortSignal): Promise<Comparison | null> {
   const own = (await knownCalendars()).filter(({ owner }) => owner.isUser);
-  const found = await storedOf(own, sent, signal);
+  const [entry] = (await readEntries(own, { uid: message.uid }, signal)).list;
+  const whole = entry && (await openEntry(entry));
+  const sent = subjectOf({ ...message, start: message.start || (whole?.event.start ?? "") });
+  if (!sent.start) return null;
+  const found = await storedOf(whole, sent, signal);
   const stored = found.standing === "foreign" && sent.method !== "reply" ? undefined : found.stored;
   let shown = stored?.event ?? sent;
   if (stored?.event.recurrenceRule && spanOf(shown).end < Date.now()) {

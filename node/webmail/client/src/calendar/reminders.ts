@@ -19,6 +19,7 @@ const SHOWN_KEY = "reminders";
 const REMEMBERED = 100;
 
 function dueAt(entry: Entry, { trigger }: Alert): number {
+  if (!trigger) return Infinity;
   const { days, ms } = parseDuration(trigger.offset);
   const from = trigger.relativeTo === "end" ? entry.end : entry.start;
   return trigger.when ? Date.parse(trigger.when) : from + days * DAY + ms;

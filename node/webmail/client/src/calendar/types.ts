@@ -37,13 +37,13 @@ export interface Participant {
   name?: string;
   kind?: string;
   roles?: Record<string, boolean>;
-  participationStatus?: Answer | "needs-action" | "delegated";
+  participationStatus?: string;
   expectReply?: boolean;
 }
 
 export interface Alert {
   action?: string;
-  trigger: { "@type"?: string; offset?: string; relativeTo?: string; when?: string };
+  trigger?: { "@type"?: string; offset?: string; relativeTo?: string; when?: string };
 }
 
 /** What an occurrence changes in its series, by JSON pointer. */
@@ -71,7 +71,7 @@ export interface EventData {
   recurrenceOverrides?: Record<string, Override> | null;
   locations?: Record<string, { name?: string }> | null;
   mainLocationId?: string | null;
-  virtualLocations?: Record<string, { uri: string }> | null;
+  virtualLocations?: Record<string, { uri?: string }> | null;
   participants?: Record<string, Participant> | null;
   organizerCalendarAddress?: string | null;
   alerts?: Record<string, Alert> | null;
