@@ -73,7 +73,7 @@ pub struct ClientSetupView {
     pub profile_url: Option<String>,
     /// URL for programs that use CalDAV or CardDAV; `null` if they are led to no server.
     pub calendars_url: Option<String>,
-    /// URL of the webmail; `null` if `public.webmail_url` is not set.
+    /// URL of the webmail; `null` if there is none.
     pub webmail_url: Option<String>,
     /// The URL of the profile as a QR code: an SVG image.
     pub profile_image: Option<String>,

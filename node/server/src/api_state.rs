@@ -7,6 +7,9 @@ use anyhow::Context as _;
 use sterna_gateway_delivery::backup_mx::BackupMx;
 use sterna_gateway_delivery::scripts::Notices;
 use sterna_gateway_login::Authenticator;
+use sterna_gateway_net::client_tls;
+use sterna_gateway_net::dns::Resolver;
+use sterna_gateway_net::guarded_http::GuardedClient;
 use sterna_node_admin::http::{
     AccessSettings, ApiServices, ApiState, Logs, Maintenance, PublicEndpoints, Recovery, RegionState,
     SpamState, auth,
@@ -23,6 +26,7 @@ use sterna_node_operations::dkim::KeyManager;
 use sterna_node_operations::doctor::{CheckSettings, Doctor};
 use sterna_node_operations::host_records::HostRecords;
 use sterna_node_provision::administration::Administration;
+use sterna_node_webmail::{Webmail, WebmailServices};
 use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_auxiliary::doctor::DoctorStore;
 use sterna_storage_auxiliary::reports::ReportStore;
@@ -49,6 +53,22 @@ fn dav(config: &Config, context: &NodeContext) -> Arc<DavContext> {
     Arc::new(DavContext::new(services, settings))
 }
 
+/// Builds the state of the webmail.
+fn webmail(config: &Config, context: &NodeContext) -> anyhow::Result<Arc<Webmail>> {
+    let tls =
+        client_tls::verified(config.webhooks.authority.as_deref()).context("reading webhooks.authority")?;
+    let dns = Resolver::new(&config.dns.dns_config(&config.outbound))?;
+    let client = GuardedClient::new(dns, &tls, config.public.webmail_private_networks.clone())?;
+    Ok(Arc::new(Webmail::new(WebmailServices {
+        directory: context.stores.directory.clone(),
+        mail: context.stores.mail.clone(),
+        sessions: context.browser_sessions(config),
+        budget: context.budget.clone(),
+        client: (!config.is_trial).then_some(client),
+        has_public_console: config.public.console,
+    })))
+}
+
 /// Builds the state of the admin API. On a node in a backup region, `backup` is the MX that accepts mail for
 /// the primary region.
 pub(super) fn api_state(
@@ -67,6 +87,7 @@ pub(super) fn api_state(
         authenticator: context.authenticator.clone(),
         jmap: Some(jmap),
         dav: Some(dav(config, context)),
+        webmail: config.public.webmail.then(|| webmail(config, context)).transpose()?,
         groupware: context.groupware.clone(),
         mail: stores.mail.clone(),
         queue: stores.queue.clone(),

@@ -54,7 +54,7 @@ pub use api::installation::checks::CheckedInstallation;
 pub use metering::ADMIN_REQUEST_OCTETS;
 pub use provisioning::provisioner;
 pub use recovery::Recovery;
-pub use router::{dav_routes, jmap_routes, password_routes, public_routes, scim_routes};
+pub use router::{dav_routes, jmap_routes, password_routes, public_routes, scim_routes, webmail_routes};
 pub use server::serve_routes;
 pub use server::{EarlyApi, handler, monitoring_handler};
 pub use state::{ApiServices, ApiState, RegionState};

@@ -154,7 +154,8 @@ fn next_steps(state: &ApiState, listener: ListenerKind, account: &Account) -> St
     let public = &state.public;
     let anchor = |url: &str, text: &str| format!("<a href=\"{}\">{text}</a>", escaped(url));
     let mut steps = String::new();
-    if let Some(url) = &public.webmail_url {
+    let own = public.has_webmail.then_some("../mail/");
+    if let Some(url) = public.webmail_url.as_deref().or(own) {
         steps += &format!("<h2>Read your mail</h2><p>{}</p>", anchor(url, "Open the webmail"));
     }
     let servers = &public.client_setup.servers;
@@ -179,7 +180,7 @@ fn next_steps(state: &ApiState, listener: ListenerKind, account: &Account) -> St
             qr_code::image(&url).unwrap_or_default()
         );
     }
-    if public.has_console || listener == ListenerKind::Private {
+    if public.has_console || public.has_webmail || listener == ListenerKind::Private {
         let mine = anchor("../#/mine", "My account");
         steps += &format!(
             "<h2>Your settings</h2><p>{mine} has your rules, automatic reply and second factor.</p>"

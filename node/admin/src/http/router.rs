@@ -34,6 +34,7 @@ pub(super) fn router(state: Arc<ApiState>) -> Router {
     Router::new()
         .merge(api(&state, ListenerKind::Private))
         .merge(sterna_node_console::routes())
+        .merge(webmail(&state, ListenerKind::Private))
         .merge(password_page::routes(&state, ListenerKind::Private))
         .merge(health::routes(state.readiness.clone()))
         .fallback(async || ApiError::not_found("this path"))
@@ -47,11 +48,32 @@ pub(super) fn router(state: Arc<ApiState>) -> Router {
 /// Returns the routes for the public HTTPS port. That port accepts sessions and API tokens of accounts, but
 /// not the admin token.
 pub fn public_routes(state: &Arc<ApiState>) -> Router {
+    public_pages(state).merge(jmap(state, ListenerKind::Public))
+}
+
+fn public_pages(state: &Arc<ApiState>) -> Router {
     api(state, ListenerKind::Public)
         .merge(sterna_node_console::routes())
         .layer(middleware::from_fn(request_timeout))
         .layer(middleware::from_fn(problem::negotiate))
-        .merge(jmap(state, ListenerKind::Public))
+}
+
+/// Returns the webmail for the public HTTPS port, with what it needs and the port does not serve anyway: the login
+/// and My account, where nobody then has a role, and JMAP for its cookie.
+pub fn webmail_routes(state: &Arc<ApiState>, has_jmap: bool) -> Router {
+    let mut routes = webmail(state, ListenerKind::Public).layer(middleware::from_fn(request_timeout));
+    if !state.public.has_console {
+        routes = routes.merge(public_pages(state));
+    }
+    match state.jmap.clone().filter(|_| !has_jmap) {
+        Some(context) => routes.merge(jmap::webmail_routes(context)),
+        None => routes,
+    }
+}
+
+fn webmail(state: &ApiState, listener: ListenerKind) -> Router {
+    let routes = |webmail| sterna_node_webmail::routes(webmail, listener == ListenerKind::Public);
+    state.webmail.clone().map_or_else(Router::new, routes)
 }
 
 /// Returns only JMAP, for a public HTTPS port without the console and the admin API.

@@ -19,6 +19,7 @@ use sterna_node_operations::dkim::KeyManager;
 use sterna_node_operations::doctor::Doctor;
 use sterna_node_provision::SyncService;
 use sterna_node_provision::administration::Administration;
+use sterna_node_webmail::Webmail;
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_directory::Directory;
 use sterna_storage_mail::mailstore::MailStore;
@@ -45,6 +46,8 @@ pub struct ApiServices {
     pub jmap: Option<Arc<JmapContext>>,
     /// Serves CalDAV and CardDAV; `None` in tests of the API.
     pub dav: Option<Arc<DavContext>>,
+    /// Serves the webmail; `None` if it is off.
+    pub webmail: Option<Arc<Webmail>>,
     /// Calendars and contacts.
     pub groupware: Groupware,
     /// Mailboxes, which are created together with accounts.

@@ -75,7 +75,7 @@ pub struct PublicEndpoints {
     pub has_client_setup: bool,
     /// The settings that mail programs can request.
     pub client_setup: ClientSetup,
-    /// URL of the webmail (`public.webmail_url`).
+    /// URL of the webmail: `public.webmail_url`, or else the own one on the public port.
     pub webmail_url: Option<String>,
     /// Whether the node serves its own webmail (`public.webmail`).
     pub has_webmail: bool,

@@ -52,6 +52,9 @@ pub(super) fn bind_public(
     } else if public.jmap {
         secure_routes = secure_routes.merge(http::jmap_routes(state));
     }
+    if public.serves_webmail() {
+        secure_routes = secure_routes.merge(http::webmail_routes(state, public.serves_jmap()));
+    }
     if public.serves_dav() {
         secure_routes = secure_routes.merge(http::dav_routes(state));
     }

@@ -174,6 +174,7 @@ impl Server {
             authenticator: administration.authenticator.clone(),
             jmap: None,
             dav: None,
+            webmail: None,
             groupware: sterna_node_groupware::testing::service(&mail, &directory),
             mail,
             logs: logs(&database),
