@@ -13,6 +13,7 @@ import { pageGroups } from './navigation.js';
 import { currentSession } from './session.js';
 import { finishLogin, logins } from './single_sign_on.js';
 import { attempt, button, notice } from './ui.js';
+import { isForWebmail, lacksMailSession, leaveForWebmail } from './webmail.js';
 
 /** A page that loads faster than this, in milliseconds, replaces the previous one without a text in between. */
 const LOADING_DELAY = 300;
@@ -22,6 +23,8 @@ const app = document.getElementById('app');
 let current;
 let visits = 0;
 let lastPath = '';
+/** Whether the login page is shown to a mail session that has asked to administer. */
+let asksForRole = false;
 
 /**
  * Shows content without the frame.
@@ -40,15 +43,18 @@ function failure(error, retry) {
   return [h('p', { class: 'message bad', role: 'alert' }, messageOf(error)), h('div', {}, button(t('Try again'), retry))];
 }
 
-/** @param {unknown} [refusal] */
-async function showLogin(refusal) {
+/**
+ * @param {unknown} [refusal]
+ * @param {string} [administrator] the address of a mail session that has asked to administer
+ */
+async function showLogin(refusal, administrator) {
   current = undefined;
+  asksForRole = Boolean(administrator);
   // A different person may log in next at this browser.
   fill(document.getElementById('notices'));
   for (const dialog of document.querySelectorAll('dialog')) dialog.close();
-  showAlone(await loginPage(start, refusal));
-  document.title = `${t('Log in')} – Sterna`;
-  /** @type {HTMLElement | null | undefined} */ (app?.querySelector('button, input'))?.focus();
+  showAlone(await loginPage(start, { refusal, administrator }));
+  /** @type {HTMLElement | null | undefined} */ (app?.querySelector('button, input:not([data-filled])'))?.focus();
 }
 
 async function logOut() {
@@ -63,7 +69,8 @@ async function showPage() {
   const pages = pageGroups().flatMap((group) => group.pages);
   const page = pages.find((one) => one.name === name);
   if (!page || !(page.isFor(session) || (parts.length && page.isOpenTo?.(session)))) {
-    location.replace(`#/${pages.find((one) => one.isFor(session))?.name}`);
+    if (session.may_administer) await showLogin(undefined, session.address);
+    else location.replace(`#/${pages.find((one) => one.isFor(session))?.name}`);
     return;
   }
   const visit = visits += 1;
@@ -88,17 +95,18 @@ async function showPage() {
 }
 
 async function start() {
+  asksForRole = false;
   try {
     const refusal = await finishLogin().catch((error) => error);
     const session = await currentSession();
     if (session && refusal) notice(messageOf(refusal));
-    if (!session) {
+    if (!session || await lacksMailSession(session)) {
       await showLogin(refusal);
     } else if (session.second_factor_needed) {
       const { secondFactor } = await import('./second_factor.js');
       const factor = await secondFactor(session.address, true, start);
       showAlone(head('Sterna', { below: t('Your domain requires a second factor.') }), factor, button(t('Log out'), logOut, 'plain'));
-    } else {
+    } else if (!leaveForWebmail(session)) {
       current = { session, ...frame(session, { restart: start, logOut }) };
       fill(app, current.element);
       await showPage();
@@ -111,6 +119,9 @@ async function start() {
 whenUnconfirmed(confirmSession);
 whenLoggedOut(() => current && showLogin());
 // Another tab has replaced the session, and with it the CSRF token.
-logins.addEventListener('message', async () => (await currentSession())?.address === current?.session.address || start());
-addEventListener('hashchange', () => (place().name === 'login' ? start() : showPage()));
+logins.addEventListener('message', async () => {
+  const session = await currentSession();
+  if (session?.address !== current?.session.address || session?.mail_only !== current?.session.mail_only) await start();
+});
+addEventListener('hashchange', () => (place().name === 'login' || isForWebmail() || asksForRole ? start() : showPage()));
 start();

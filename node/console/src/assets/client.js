@@ -105,7 +105,8 @@ export function urlOf(route, { path = {}, query = {} }) {
 async function sendOnce(route, { path, query, body, unchanged, signal }) {
   const [method, template] = route.split(' ');
   const url = urlOf(route, { path, query });
-  const headers = new Headers({ 'X-CSRF-Token': csrfToken });
+  // With the token of a session that has ended, the server would not tell of the browser's mail session.
+  const headers = new Headers({ 'X-CSRF-Token': route === 'GET /session' ? '' : csrfToken });
   const isJson = body !== undefined && !(body instanceof Blob);
   if (body !== undefined) headers.set('Content-Type', isJson ? 'application/json' : 'application/octet-stream');
   const tag = unchanged && tags.get(unchanged);

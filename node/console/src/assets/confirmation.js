@@ -13,14 +13,17 @@ import { button, field } from './ui.js';
 /** A confirmation that ends sooner than this, in milliseconds, leaves too little time to fill in a form. */
 const LEAST_TIME = 60_000;
 
-/** @param {string} provider */
-function providerConfirmation(provider) {
+/**
+ * @param {string} provider
+ * @param {boolean} isMailOnly
+ */
+function providerConfirmation(provider, isMailOnly) {
   const status = h('p', { class: 'muted', role: 'status' }, t('To confirm that it is you, log in again first.'));
   const again = button(t('Log in again'), async () => {
     const popup = window.open('', '_blank', 'popup,width=520,height=680');
     try {
       if (!popup) throw new Error(t('Allow pop-up windows for this site, or log out and in again.'));
-      await beginConfirmation(provider, popup);
+      await beginConfirmation(provider, popup, isMailOnly);
     } catch (error) {
       fill(status, messageOf(error));
     }
@@ -44,7 +47,7 @@ function providerConfirmation(provider) {
 export async function confirmationFields(address, { code = true } = {}) {
   const session = await currentSession();
   if ((session?.confirmed_until ?? 0) > Date.now() + LEAST_TIME) return [];
-  if (session?.provider) return providerConfirmation(session.provider);
+  if (session?.provider) return providerConfirmation(session.provider, Boolean(session.mail_only));
   const needsCode = code && (await call('GET /accounts/{address}/second-factor', { path: { address } })).active;
   const codeInput = h('input', { name: 'code', required: true, autocomplete: 'one-time-code' });
   return [

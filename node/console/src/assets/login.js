@@ -7,17 +7,19 @@ import { dialog, form } from './forms.js';
 import { languages } from './frame.js';
 import { t } from './i18n.js';
 import { beginLogin } from './single_sign_on.js';
-import { button, field } from './ui.js';
+import { button, checkbox, field } from './ui.js';
+import { isForWebmail } from './webmail.js';
 
 /**
  * @param {() => void} restart
- * @param {string} kind the style of the button
+ * @param {{kind: string, hasWebmail: boolean, administrator?: string}} options `kind` is the style of the button
  */
-function passwordForm(restart, kind) {
+function passwordForm(restart, { kind, hasWebmail, administrator }) {
   const codeField = h('div');
-  const submit = async (/** @type {FormValues} */ { login, password, code }) => {
+  const submit = async (/** @type {FormValues} */ { login, password, code, stay }) => {
     try {
-      await call('POST /session', { body: { login, password, code } });
+      // A node of an earlier release refuses fields that it does not know.
+      await call('POST /session', { body: { login, password, code, stay: stay || undefined, mail_only: (hasWebmail && isForWebmail()) || undefined } });
     } catch (error) {
       if (!(error instanceof ApiError) || error.kind !== 'code_needed' || code) throw error;
       const input = h('input', { name: 'code', autocomplete: 'one-time-code', required: true });
@@ -29,9 +31,10 @@ function passwordForm(restart, kind) {
   };
   const address = { name: 'login', type: 'text', autocomplete: 'username', inputmode: 'email', autocapitalize: 'none', required: true };
   const content = [
-    field(t('Address'), h('input', address)),
+    field(t('Address'), h('input', { ...address, value: administrator, 'data-filled': administrator })),
     field(t('Password'), h('input', { name: 'password', type: 'password', autocomplete: 'current-password', required: true })),
     codeField,
+    hasWebmail && !administrator && checkbox(t('Stay logged in to mail for 30 days'), 'stay', false),
   ];
   return form({ content, submit, label: t('Log in'), kind });
 }
@@ -54,24 +57,28 @@ function askForReset() {
 /**
  * Returns the content of the login page.
  * @param {() => void} restart called after the login, and after a change of language
- * @param {unknown} [refusal] why a login at a provider or by a link has just failed
+ * @param {{refusal?: unknown, administrator?: string}} reason why a login at a provider or by a link has just failed; the
+ *   address of a mail session that has asked to administer
  * @returns {Promise<Child>}
  */
-export async function loginPage(restart, refusal) {
+export async function loginPage(restart, { refusal, administrator }) {
   // During an upgrade, a node of an earlier release may answer.
-  const { passwords, providers, password_reset: mayReset } = await call('GET /login')
-    .catch(() => ({ passwords: true, providers: [], password_reset: false }));
+  const { passwords, providers, password_reset: mayReset, webmail: hasWebmail, name, logo } = await call('GET /login')
+    .catch(() => ({ passwords: true, providers: [], password_reset: false, webmail: false, name: null, logo: null }));
+  document.title = `${t('Log in')} – ${name ?? 'Sterna'}`;
   const problem = h('div', { role: 'alert' });
   const show = (/** @type {unknown} */ error) => fill(problem, h('p', { class: 'message bad break' }, messageOf(error)));
   if (refusal) show(refusal);
-  const logo = h('img', { src: 'console/icon.svg', alt: '', width: 28, height: 28 });
+  const begin = (/** @type {Schema<'LoginProviderView'>} */ provider) => beginLogin(provider, { isMailOnly: hasWebmail && isForWebmail(), again: Boolean(administrator) }).catch(show);
   const card = h('div', { class: 'card ways' },
-    h('div', { class: 'brand' }, h('h1', { class: 'row' }, logo, 'Sterna')),
+    h('div', { class: 'brand' }, h('h1', { class: 'row' }, h('img', { src: logo ?? 'console/icon.svg', alt: '' }), h('bdi', {}, name ?? 'Sterna'))),
+    administrator && h('p', {}, t('To administer, log in again.')),
     problem,
-    providers.map((one) => button(t('Log in with {name}', { name: one.name }), () => beginLogin(one).catch(show), 'primary')),
+    providers.map((one) => button(t('Log in with {name}', { name: one.name }), () => begin(one), 'primary')),
     passwords && providers.length > 0 && h('p', { class: 'or muted small' }, t('or')),
-    passwords && passwordForm(restart, providers.length ? '' : 'primary'),
-    passwords && mayReset && button(t('Forgot your password?'), askForReset, 'plain'));
+    passwords && passwordForm(restart, { kind: providers.length ? '' : 'primary', hasWebmail, administrator }),
+    passwords && mayReset && button(t('Forgot your password?'), askForReset, 'plain'),
+    administrator && h('a', { class: 'button plain', href: 'mail/' }, t('Open the webmail')));
   return [card, languages(restart)];
 }
 

@@ -7,6 +7,7 @@ import { place } from './location.js';
 
 const RETURN_KEY = 'sterna.return';
 const POPUP_KEY = 'sterna.popup';
+const MAIL_ONLY_KEY = 'sterna.mail-only';
 
 /** Announces to the other tabs that the browser has a new session. */
 export const logins = new BroadcastChannel('sterna.logins');
@@ -14,14 +15,16 @@ export const logins = new BroadcastChannel('sterna.logins');
 /**
  * Sends the browser to a provider. From another origin it first goes to the one that the provider returns to.
  * @param {Schema<'LoginProviderView'>} provider
+ * @param {{isMailOnly: boolean, again: boolean}} options with `again` the provider must authenticate the user anew
  */
-export async function beginLogin(provider) {
+export async function beginLogin(provider, { isMailOnly, again }) {
   if (new URL(provider.console_url).origin !== location.origin) {
     location.assign(provider.console_url + location.hash);
     return;
   }
-  const { url } = await call('POST /login/start', { body: { provider: provider.id, again: false } });
+  const { url } = await call('POST /login/start', { body: { provider: provider.id, again } });
   sessionStorage.setItem(RETURN_KEY, location.hash);
+  sessionStorage.setItem(MAIL_ONLY_KEY, isMailOnly ? 'yes' : '');
   location.assign(url);
 }
 
@@ -29,11 +32,13 @@ export async function beginLogin(provider) {
  * Lets the provider authenticate the user again in `popup`, so that this page keeps its state.
  * @param {string} provider
  * @param {Window} popup
+ * @param {boolean} isMailOnly whether it confirms a mail session, which must not gain a role by that
  */
-export async function beginConfirmation(provider, popup) {
+export async function beginConfirmation(provider, popup, isMailOnly) {
   try {
     const { url } = await call('POST /login/start', { body: { provider, again: true } });
     popup.sessionStorage.setItem(POPUP_KEY, 'yes');
+    popup.sessionStorage.setItem(MAIL_ONLY_KEY, isMailOnly ? 'yes' : '');
     popup.location.assign(url);
   } catch (error) {
     popup.close();
@@ -61,7 +66,7 @@ export async function finishLogin() {
     const isPopup = take(POPUP_KEY);
     history.replaceState(null, '', `${location.pathname}#${take(RETURN_KEY)?.slice(1) ?? ''}`);
     const error = [query.get('error'), query.get('error_description')].filter(Boolean).join(': ') || null;
-    await call('POST /login/finish', { body: { state, code: query.get('code'), iss: query.get('iss'), error } });
+    await call('POST /login/finish', { body: { state, code: query.get('code'), iss: query.get('iss'), error, mail_only: take(MAIL_ONLY_KEY) ? true : undefined } });
     logins.postMessage('provider');
     if (isPopup) window.close();
   }
