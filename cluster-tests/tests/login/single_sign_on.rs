@@ -44,6 +44,17 @@ fn chromium_logs_in_through_oidc_provider() {
 }
 
 #[test]
+fn provider_login_to_webmail_has_no_role() {
+    require!(script::needs(), needs::node_package("oidc-provider"));
+    let provider = HttpsService::prepare();
+    let mut server = TestServer::start_with(&[], &options(&provider, "[public]\nwebmail = true"));
+    let url = format!("http://127.0.0.1:{}/", server.port(Service::Http));
+    server.restart_with(CONSOLE_URL, &url);
+    provider.describe(std::slice::from_ref(&server));
+    script::run(&server, "single_sign_on_mail");
+}
+
+#[test]
 fn sign_on_spans_nodes_and_checks_tokens() {
     require!(needs::node_package("oidc-provider"));
     let provider = HttpsService::prepare();

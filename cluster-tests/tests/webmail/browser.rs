@@ -100,3 +100,21 @@ fn long_list_scrolls_and_changes_in_batches() {
     require!(needs());
     run("mail_long");
 }
+
+#[test]
+fn login_leads_to_webmail_and_administration() {
+    require!(needs());
+    run("login");
+}
+
+#[test]
+fn webmail_script_cannot_use_console_session() {
+    require!(needs());
+    run("isolation");
+}
+
+#[test]
+fn images_and_unsubscribing_pass_address_guard() {
+    require!(needs());
+    run("remote");
+}

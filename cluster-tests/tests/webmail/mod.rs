@@ -1,4 +1,7 @@
-//! The webmail in Chromium.
+//! The webmail: its server, and its pages in Chromium.
 
 mod browser;
+mod client;
 mod script;
+mod serving;
+mod sessions;

@@ -43,6 +43,11 @@ fn services(config: &Config, usual: &Config) -> Vec<Rule> {
                 ("scim.public", config.scim.public),
             ],
         ),
+        (
+            "public.webmail is false",
+            !public.webmail,
+            vec![("public.webmail_private_networks", !public.webmail_private_networks.is_empty())],
+        ),
         ("acme.enabled is false", !acme.enabled, vec![("[acme]", has_acme)]),
         (
             "push.enabled is false",

@@ -1,0 +1,132 @@
+//! What the ports serve for the webmail: the page, its files and the preferences.
+
+use base64::prelude::{BASE64_STANDARD, Engine as _};
+use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::host::free_port;
+use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
+
+use super::client::{Client, Reply, at, options};
+
+#[test]
+fn webmail_is_off_by_default() {
+    let https = free_port();
+    let settings = format!("[public]\nhttps = [\"127.0.0.1:{https}\"]\nconsole = true\n");
+    let server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
+    for mut client in [Client::new(&server), Client::public(&server, https)] {
+        assert_eq!(client.get("/mail/").status, 404);
+        assert_eq!(client.log_in("ann", json!({ "mail_only": true })).status, 404);
+        assert_eq!(client.log_in("ann", json!({ "stay": true })).json()["webmail"], false);
+        assert_eq!(client.cookies.keys().collect::<Vec<_>>(), ["sterna_session"]);
+        assert_eq!(client.get("/jmap/session").status, 401);
+    }
+}
+
+#[test]
+fn public_webmail_gives_nobody_a_role() {
+    let https = free_port();
+    let mut server =
+        TestServer::start_with(&["ann"], &options(&format!("https = [\"127.0.0.1:{https}\"]\n")));
+    let admin = ApiCaller::token(&server);
+    admin.ok("PUT", &at("ann", "/role"), &json!({ "server": true }));
+    let token = admin.ok("POST", &at("ann", "/tokens"), &json!({ "name": "Tool" }))["token"].take();
+    let bearer = format!("Authorization: Bearer {}\r\n", token.as_str().expect("a token"));
+    let basic = format!(
+        "Authorization: Basic {}\r\n",
+        BASE64_STANDARD.encode(format!("{}:{PASSWORD}", address("ann")))
+    );
+    let mut private = Client::new(&server);
+    private.log_in("ann", json!({}));
+    let statuses = |server: &TestServer| {
+        let anyone = Client::public(server, https);
+        let mut ann = anyone.clone();
+        ann.log_in("ann", json!({}));
+        assert!(ann.opens_mail() && ann.cookies.contains_key("__Host-sterna_mail"));
+        assert_eq!([ann.get("/").status, ann.get(&format!("/v1{}", at("ann", ""))).status], [200; 2]);
+        let statuses = [
+            ann.get("/v1/domains").status,
+            anyone
+                .with_cookie("sterna_session", &private.cookies["sterna_session"])
+                .get("/v1/domains")
+                .status,
+            anyone.send("GET /v1/domains", &bearer, "").status,
+            anyone.send("GET /jmap/session", &basic, "").status,
+        ];
+        (statuses, ann.get("/mail/session").json()["mayAdminister"].take())
+    };
+    assert_eq!(statuses(&server), ([403, 401, 401, 404], json!(false)));
+    server.restart_with("webmail = true\n", "webmail = true\nconsole = true\n");
+    assert_eq!(statuses(&server), ([200; 4], json!(true)));
+}
+
+#[test]
+fn office_shares_one_address_after_login() {
+    let https = free_port();
+    let settings = format!("https = [\"127.0.0.1:{https}\"]\nconnections_per_source = 4\n");
+    let server = TestServer::start_with(&["ann"], &options(&settings));
+    let mut ann = Client::public(&server, https);
+    ann.log_in("ann", json!({}));
+    let mut streams = Vec::new();
+    for _ in 0..10 {
+        let mut wire = ann.begin("GET /jmap/eventsource", "", "");
+        assert_eq!(Reply::read(&mut wire).status, 200);
+        streams.push(wire);
+    }
+    assert!(ann.opens_mail(), "beside {} streams", streams.len());
+}
+
+#[test]
+fn page_escapes_names_and_versions_its_files() {
+    let server = TestServer::start_with(&["ann"], &options(""));
+    let admin = ApiCaller::token(&server);
+    let name = "</script><!--<script>\"Ann\"";
+    admin.ok("PATCH", &at("ann", ""), &json!({ "name": name }));
+    admin.ok("PATCH", &format!("/domains/{DOMAIN}"), &json!({ "display_name": "A & <B>" }));
+    let mut ann = Client::for_mail(&server, "ann");
+    let page = ann.get("/mail/");
+    assert_eq!(page.field("cache-control"), "no-store");
+    let text = page.text();
+    let between = |before: &str, after: &str| {
+        text.split(before).nth(1).and_then(|rest| rest.split(after).next()).expect("in the page").to_owned()
+    };
+    let start: Value = serde_json::from_str(&between("id=\"start\">", "<")).expect("JSON");
+    assert_eq!([&start["name"], &start["brand"]["name"]], [name, "A & <B>"]);
+    assert_eq!(ann.get("/mail/manifest.webmanifest").json()["name"], "A & <B>");
+
+    let script = between("<script type=\"module\" src=\"", "\"");
+    let plain = ann.get(&script);
+    let compressed = ann.send(&format!("GET {script}"), "Accept-Encoding: br, gzip\r\n", "");
+    assert_eq!([plain.field("content-encoding"), compressed.field("content-encoding")], ["", "gzip"]);
+    assert!(compressed.body.len() < plain.body.len() && plain.field("cache-control").contains("immutable"));
+    assert_eq!(ann.get("/mail/app.js?v=0").field("cache-control"), "no-cache");
+    let known = format!("If-None-Match: {}\r\n", plain.field("etag"));
+    assert_eq!(ann.send("GET /mail/app.js", &known, "").status, 304);
+
+    // Without TLS, a browser would not keep the windows of the webmail and of the console apart.
+    ann.host = "mail.example.test";
+    assert_eq!(ann.get("/mail/").status, 403);
+    assert_eq!(ann.get("/v1/login").json()["webmail"], false);
+    let options = ann.send("GET /v1/login", "X-Forwarded-Proto: https\r\n", "").json();
+    assert_eq!((&options["webmail"], &options["name"]), (&json!(true), &json!("A & <B>")));
+}
+
+#[test]
+fn preferences_are_merged_and_limited() {
+    let server = TestServer::start_with(&["ann", "bob"], &options(""));
+    let ann = Client::for_mail(&server, "ann");
+    let change = |body: Value| ann.send("PATCH /mail/preferences", "", &body.to_string()).status;
+    let stored = |name| Client::for_mail(&server, name).get("/mail/session").json()["preferences"].take();
+    assert_eq!(change(json!({ "afterAction": "list", "senders": ["a@b.test"] })), 204);
+    assert_eq!(change(json!({ "conversations": false, "senders": null })), 204);
+    let many: Value = (0..49).map(|number| (format!("key{number}"), true)).collect();
+    let refused = [json!({ "a/b": 1 }), json!([]), json!({ "long": "x".repeat(17_000) }), many];
+    assert_eq!(refused.map(change), [400, 422, 413, 413]);
+    assert_eq!(
+        [stored("ann"), stored("bob")],
+        [json!({ "afterAction": "list", "conversations": false }), json!({})]
+    );
+    assert_eq!(
+        ["a", "b", "c", "d", "e"].map(|key| change(json!({ key: "x".repeat(16_000) }))),
+        [204, 204, 204, 204, 413]
+    );
+}
