@@ -65,7 +65,7 @@ async function employeeOnPhone(page) {
   await page.setViewportSize(PHONE);
   assert.equal(await page.locator('.top .brand').innerText(), 'Example & Sons');
   assert.equal(await page.locator('.top .brand img').getAttribute('src'), `data:image/png;base64,${readFileSync(LOGO, 'base64')}`);
-  assert.deepEqual(await page.locator('.task h2').allInnerTexts(), ['Read mail', 'Set up a phone', 'Go away']);
+  assert.deepEqual(await page.locator('.task h2').allInnerTexts(), ['Read mail', 'Set up a phone', 'Take time off']);
   const link = (name) => page.getByRole('link', { name, exact: true });
   for (const [name, target] of [['Mail', 'mail/'], ['Open the webmail', 'mail/'], ['Calendar', 'mail/#/calendar']]) {
     assert.equal(await link(name).getAttribute('href'), target);

@@ -60,7 +60,7 @@ export function frame(session, { restart, logOut }) {
   const element = h('div', { class: 'frame' },
     h('header', { class: 'top' },
       h('a', { class: 'skip', href: '#content', onclick: skip }, t('Skip to the content')),
-      brand.name, brand.link, menu, search,
+      brand.name, menu, search, brand.link,
       h('div', { class: 'who' }, session.may_administer && h('a', { class: 'button plain', href: '#/administer' }, t('Administration')),
         h('a', { href: '#/mine' }, readable(session.address)), languages(restart), button(t('Log out'), logOut, 'plain'))),
     navigation, content);

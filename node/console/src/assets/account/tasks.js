@@ -39,7 +39,7 @@ export async function tasks(isAway) {
     reading(await currentBrand()),
     task('M7 3h10v18H7zM11 18h2', t('Set up a phone'), t('Get your mail on your phone or in a mail program.'),
       link(t('Show how'), href(['mine'], { tab: 'programs' }))),
-    task('M12 8a4 4 0 100 8 4 4 0 000-8zM12 2v2M12 20v2M2 12h2M20 12h2M5 5l1.5 1.5M17.5 17.5L19 19M5 19l1.5-1.5M17.5 6.5L19 5', t('Go away'),
+    task('M12 8a4 4 0 100 8 4 4 0 000-8zM12 2v2M12 20v2M2 12h2M20 12h2M5 5l1.5 1.5M17.5 17.5L19 19M5 19l1.5-1.5M17.5 6.5L19 5', t('Take time off'),
       t('Tell people who write to you when you are back.'),
       link(isAway ? t('Change the reply') : t('Write a reply'), href(['mine'], { tab: 'absence' }))));
 }
