@@ -74,6 +74,7 @@ export function forward(request, response, port, answer) {
 
 /** Returns the page with another inline script, and makes the policy in `headers` allow that one. */
 function withBootScript(page, script, headers) {
+  if (!page.includes('id="start"')) return page;
   const hash = (source) => createHash('sha256').update(source).digest('base64');
   return page.replace(/<script>(.*?)<\/script>/s, (_, original) => {
     headers['content-security-policy'] = headers['content-security-policy'].replace(hash(original), hash(script));
