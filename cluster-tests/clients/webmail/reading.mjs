@@ -3,12 +3,15 @@
 import assert from 'node:assert/strict';
 import { text as textOf } from 'node:stream/consumers';
 
-import { DOMAIN, account, api, asBoth, carol, deliver, inspect, listener, mime, waitFor } from './harness.mjs';
+import { DOMAIN, account, ann, api, asBoth, bob, carol, deliver, inspect, listener, mime, waitFor } from './harness.mjs';
 import { PIXEL, button, choose, closeDialog, read } from './reading_steps.mjs';
 
 /* global document, getComputedStyle, opener */
 
 await api('PATCH', `/domains/${DOMAIN}`, { phishing_checks: true, mark_external: true });
+const BLOCKED = 'offers@partner.test';
+// The server caches these lists from an account's first delivery on.
+for (const address of [ann, bob]) await api('PATCH', `/accounts/${address}/senders`, { block: [BLOCKED] });
 const isShown = (image) => waitFor('the image', () => image.evaluate((element) => element.naturalWidth > 0));
 
 async function readConversation(user) {
@@ -65,12 +68,12 @@ async function readConversation(user) {
 async function readNewsletter(user) {
   const { page } = user;
   const site = await listener();
-  const from = `news-${user.isPhone}@partner.test`;
+  const from = `news-${user.address[0]}@partner.test`;
   const html = `<table width="900" bgcolor="#eef"><tr><td style="background:url(${site.url}/back)"><h1>Autumn offers</h1>
     <img id="own" src="cid:logo" width="60" height="60"><img id="remote" src="${site.url}/banner" alt="Banner" width="800" height="80">
     <p><a href="${site.url}/shop">Shop</a> <a href="mailto:help@partner.test?subject=Help">Write to us</a></p></table>`;
   const newsletter = (more) => ({ to: user.address, from, html, attachments: [{ type: 'image/png', content: PIXEL, cid: 'logo' }], ...more });
-  const headers = [`List-Unsubscribe: <mailto:${carol}?subject=leave-${user.isPhone}>`];
+  const headers = [`List-Unsubscribe: <mailto:${carol}?subject=leave-${user.address[0]}>`];
   const message = await read(user, await deliver(newsletter({ subject: 'Offers', headers })));
   const frame = page.frameLocator('.mail-frame');
   await isShown(frame.locator('#own'));
@@ -133,9 +136,7 @@ async function readWarnings(user) {
   await user.press(button(phishing, 'I trust this message'));
   await phishing.getByText('This may be phishing.').waitFor({ state: 'detached' });
 
-  const from = `offers-${user.isPhone}@partner.test`;
-  await api('PATCH', `/accounts/${user.address}/senders`, { block: [from] });
-  const junk = await read(user, await deliver({ to: user.address, from, subject: 'Cheap', headers }), 'junk');
+  const junk = await read(user, await deliver({ to: user.address, from: BLOCKED, subject: 'Cheap', headers }), 'junk');
   await junk.locator('.notice', { hasText: 'You have blocked this sender.' }).waitFor();
   await inspect(user, 'reader-junk');
 }
@@ -182,5 +183,5 @@ await asBoth(async (user) => {
   await readWarnings(user);
   await openFiles(user);
   const { call } = await account(carol);
-  await waitFor('the request to leave', async () => (await call('Email/query', { filter: { subject: `leave-${user.isPhone}` } })).ids.length);
+  await waitFor('the request to leave', async () => (await call('Email/query', { filter: { subject: `leave-${user.address[0]}` } })).ids.length);
 });

@@ -27,7 +27,8 @@ img:where(:not([src],[alt]:not([alt=""]),[height])){height:1px}
 pre{white-space:pre-wrap}
 blockquote:where([type=cite]){margin:.5em 0;padding-inline-start:12px;border-inline-start:2px solid #8a959b}
 body[data-reflow] *{max-width:100%!important;min-width:0!important;box-sizing:border-box;text-wrap-mode:wrap!important}
-body[data-reflow] :is(table,td,th,col,div):not([width$="%"],[style*="width: 100%"]){width:auto!important}
+body[data-reflow] :is(table,td,th,col,div):not([width$="%"],[style*="width: 100%"],[data-wide]){width:auto!important}
+body[data-reflow] [data-wide]{width:100%!important}
 body[data-reflow] img:not([src]){max-height:32px;aspect-ratio:auto!important}
 body[data-reflow] img[alt]:not([src],[alt=""]){width:auto!important;max-height:none;height:auto!important}
 body[data-reflow] img[hspace]{margin-inline:0}
@@ -76,6 +77,8 @@ export function fitWidth({ body, documentElement: root }: Document): void {
   delete body.dataset.reflow;
   if (root.clientWidth === 0) return;
   if (scale() < LAYOUT_SCALE) {
+    const wide = Array.from(body.querySelectorAll("table")).filter((table) => table.offsetWidth >= root.clientWidth);
+    for (const table of wide) table.dataset.wide = "";
     markLongWords(body);
     body.dataset.reflow = "narrow";
     if (markColumns(body, scale() < LAYOUT_SCALE)) body.dataset.reflow = "stack";
