@@ -59,8 +59,7 @@ async function employeeOnPhone(page) {
   await sterna(['domain', 'set-logo', DOMAIN, LOGO]);
   await sterna(['domain', 'set', DOMAIN, '--display-name', 'Example & Sons']);
   await sterna(['domain', 'set', OTHER_DOMAIN, '--display-name', 'Another firm']);
-  await logIn(page, bob);
-  await visit(page, '#/mine');
+  await logIn(page, bob, '#/mine');
   await inspect(page, 'mine-tasks');
   await page.setViewportSize(PHONE);
   assert.equal(await page.locator('.top .brand').innerText(), 'Example & Sons');

@@ -69,11 +69,11 @@ export async function withBrowser(work, options = {}) {
   }
 }
 
-/** Logs in, after ending the present session of this browser. */
-export async function logIn(page, address) {
+/** Logs in, after ending the present session of this browser. `fragment` is the page to open. */
+export async function logIn(page, address, fragment = '') {
   await page.context().clearCookies();
   await page.goto('about:blank');
-  await page.goto(url);
+  await page.goto(url + fragment);
   await page.locator('[name=login]').fill(address);
   await page.locator('[name=password]').fill(password);
   await page.keyboard.press('Enter');

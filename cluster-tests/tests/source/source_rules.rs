@@ -166,6 +166,7 @@ fn todo_comments_name_their_issue() {
 const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/types/src/time.rs", "defines `Timestamp::now`"),
     ("node/src/cli/dispatch.rs", "the deadline of `--not-after`"),
+    ("node/src/demo/company/fill.rs", "dates of the demo's mail and events, for display"),
     ("storage/types/src/ids.rs", "queue ids, which contain the time"),
     ("storage/kv/src/clock_sync.rs", "starts the store's clock"),
     ("storage/directory/src/domains/domain.rs", "when a domain was created, for display"),
