@@ -76,7 +76,7 @@ export function forward(request, response, port, answer) {
 function withBootScript(page, script, headers) {
   if (!page.includes('id="start"')) return page;
   const hash = (source) => createHash('sha256').update(source).digest('base64');
-  return page.replace(/(?<=<\/script>)<script>(.*?)<\/script>/s, (_, original) => {
+  return page.replace(/<script>(.*?)<\/script>/s, (_, original) => {
     headers['content-security-policy'] = headers['content-security-policy'].replace(hash(original), hash(script));
     return `<script>${script}</script>`;
   });
