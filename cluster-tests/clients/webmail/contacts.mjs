@@ -100,6 +100,7 @@ async function keepGroup(user) {
 async function deleteAndUndo(user) {
   const { page } = user;
   await choose(user, 'More actions', 'Delete');
+  await row(page, /Yuri Berg/).waitFor({ state: 'detached' });
   await waitFor('the deletion', async () => !await cardNamed(user, 'Yuri'));
   // Unlike the button, the key does not go away after some seconds.
   await waitFor('the undo', () => page.keyboard.press('z').then(() => cardNamed(user, 'Yuri')));

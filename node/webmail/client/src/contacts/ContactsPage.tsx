@@ -1,13 +1,13 @@
 // The page Contacts: the address books, the list of one view, and the open card.
 
 import { ArrowDownUp, BookUser, Building2, Contact, Pencil, Plus, SearchX, Trash2, UserPlus, Users } from "lucide";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 
 import { CAPABILITY, formatNumber, hasCapability, isNarrow, isPhone, navigate, t, useShortcuts, useTitle } from "../core";
 import { Button, Empty, Fab, Failure, Menu, NavLink, SearchField, Skeleton, Workspace, closeDrawer, useFullScreen } from "../ui";
 import { bookName, loadShelf, noteChange, placeOf } from "./books";
 import type { Book, Shelf } from "./books";
-import { deleteBook, nameBook } from "./changes";
+import { deleteBook, deletedCards, nameBook } from "./changes";
 import { ContactList } from "./ContactList";
 import { Details } from "./Details";
 import { addCard } from "./editors";
@@ -72,7 +72,9 @@ function Nothing({ position, book }: Props) {
 function ListPane(props: Props) {
   const { shelf, position, book } = props;
   const key = `${position.view} ${position.text}`;
-  const { value: rows, error } = useLoaded(key, (signal) => loadRows(position, signal));
+  const { value: loaded, error } = useLoaded(key, (signal) => loadRows(position, signal));
+  const deleted = deletedCards.value;
+  const rows = useMemo(() => loaded?.filter(({ accountId, id }) => !deleted.includes(placeOf(accountId, id))), [loaded, deleted]);
   const isOwn = book && !book.owner && !book.isCompany;
   return (
     <section class="contact-list" aria-label={t("List of contacts")}>

@@ -1,13 +1,18 @@
 // Creates, changes and deletes cards and address books. A request that is repeated has no second effect.
 
+import { signal } from "@preact/signals";
+
 import { call, checkSet, isolate, randomId, start, t } from "../core";
 import type { Id, Patch } from "../core";
 import { confirm, prompt, toast, toastError } from "../ui";
-import { bookName, noteChange } from "./books";
+import { bookName, noteChange, placeOf } from "./books";
 import type { Book, Group } from "./books";
 import { nameOf } from "./card";
 import type { Card, Located } from "./card";
 import { mapPatch } from "./form";
+
+/** The places of the cards that this page has deleted, or is deleting. Undo gives a card a new id. */
+export const deletedCards = signal<string[]>([]);
 
 /** Returns a random UUID (RFC 9562 §5.4). */
 export function newUid(): string {
@@ -35,11 +40,14 @@ export async function currentCard(accountId: Id, id: Id): Promise<Card> {
 /** Deletes a card. Undo creates it again with its UID, so that it is in its groups again. */
 export async function deleteCard({ accountId, card }: Located): Promise<void> {
   const { id, ...content } = card;
+  const place = placeOf(accountId, id);
+  deletedCards.value = [...deletedCards.value, place];
   try {
     const result = await call("ContactCard/set", { accountId, destroy: [id] }, { idempotent: true }).finally(noteChange);
     if (result.notDestroyed?.[id]?.type !== "notFound") checkSet(result);
     toast(card.kind === "group" ? t("Group deleted") : t("Contact deleted"), { undo: () => void createCard(accountId, content).catch(toastError) });
   } catch (error) {
+    deletedCards.value = deletedCards.value.filter((other) => other !== place);
     toastError(error);
   }
 }
