@@ -15,8 +15,8 @@ const markup = `<img src=${site.url}/text onerror=top.hasRun=true>`;
 const event = ['BEGIN:VCALENDAR', 'VERSION:2.0', 'PRODID:x', 'METHOD:REQUEST', 'BEGIN:VEVENT', 'UID:hostile', 'DTSTAMP:20200101T000000Z', 'DTSTART:20200101T100000Z',
   `SUMMARY:${markup}`, `LOCATION:${markup}`, `DESCRIPTION:${markup}`, `ORGANIZER;CN="${markup}":mailto:x@partner.test`, 'END:VEVENT', 'END:VCALENDAR', ''];
 const drawing = { name: 'drawing.svg', type: 'image/svg+xml', cid: 'drawing', content: `<svg xmlns="http://www.w3.org/2000/svg"><image href="${site.url}/part"/></svg>` };
-/** DOMPurify parses under the page's policy, which reports a `base` element although it has no effect there. */
-const allow = /base-uri/;
+/** The page's policy reports these while DOMPurify parses. The run without a policy shows that they have no effect. */
+const allow = /base-uri|inline event handler|Loading media from .*\/track/;
 
 /** Checks that nothing has happened. A request of the test itself comes last, so the message's would have arrived. */
 async function assertQuiet({ page }, what, { mayConnect = false } = {}) {
@@ -110,7 +110,6 @@ await asOne(async (user) => {
 // The sanitizer alone: neither the page nor the frame has a policy, and the frame has no sandbox.
 await asOne(async (user) => {
   const { page } = user;
-  await page.route('**/mail/frame', (route) => route.fulfill({ contentType: 'text/html', body: '<!doctype html><body>' }));
   await page.addInitScript(() => {
     const { setAttribute } = Element.prototype;
     Object.defineProperty(HTMLIFrameElement.prototype, 'sandbox', { set() {} });

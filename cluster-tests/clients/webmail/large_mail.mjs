@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { asOne, inspect, waitFor } from './harness.mjs';
-import { button, choose, closeDialog, read } from './reading_steps.mjs';
+import { button, choose, closeDialog, openWithOneRequest, read } from './reading_steps.mjs';
 
 const THREAD_MESSAGES = 5000;
 const CREATED_AT_ONCE = 500;
@@ -29,9 +29,7 @@ async function createThread(user) {
 async function readLongThread(user) {
   const { page } = user;
   await createThread(user);
-  await user.open('#/');
-  await user.press(page.locator('.mail-row', { hasText: 'Nightly report' }));
-  await page.locator('.plain-text', { hasText: `Report ${THREAD_MESSAGES}.` }).waitFor();
+  await openWithOneRequest(user, 'Nightly report', page.locator('.plain-text', { hasText: `Report ${THREAD_MESSAGES}.` }));
   await user.press(button(page, '4,997 earlier messages'));
   await user.press(button(page, '4,899 earlier messages'));
   await waitFor('two pages', async () => await page.locator('.message').count() === 201);

@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 import { text as textOf } from 'node:stream/consumers';
 
 import { DOMAIN, account, ann, api, asBoth, bob, carol, deliver, inspect, listener, mime, waitFor } from './harness.mjs';
-import { PIXEL, button, choose, closeDialog, read } from './reading_steps.mjs';
+import { PIXEL, button, choose, closeDialog, openWithOneRequest, read } from './reading_steps.mjs';
 
 /* global document, getComputedStyle, opener */
 
@@ -32,11 +32,9 @@ async function readConversation(user) {
     note(5, { text: 'Stand 12 is free.\n\nPat wrote:\n> Which stand?' }),
     note(6, { html: '<p style="color:#000">We take it.</p><div>Carol wrote:</div><blockquote type="cite">Is it free?</blockquote>' }),
   ]);
-  await user.open('#/');
-  await user.press(page.locator('.mail-row', { hasText: subject }));
+  await openWithOneRequest(user, subject, page.locator('.plain-text', { hasText: 'Stand 12 is free.' }));
   const frame = page.frameLocator('.mail-frame');
   await frame.getByText('We take it.').waitFor();
-  await page.locator('.plain-text', { hasText: 'Stand 12 is free.' }).waitFor();
   assert.equal(await page.locator('.message.open').count(), 2);
   await waitFor('the marks', async () => (await user.call('Email/get', { ids: unread })).list.every((one) => one.keywords.$seen));
   await user.press(page.getByTitle('Details').last());

@@ -1,5 +1,7 @@
 // Steps that the tests of the reading pane share.
 
+import assert from 'node:assert/strict';
+
 import { settled } from './harness.mjs';
 
 export const PIXEL = Buffer.from('iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==', 'base64');
@@ -12,6 +14,17 @@ export async function read(user, id, folder = 'inbox') {
   await message.locator('.message-body').waitFor();
   await settled(user.page);
   return message;
+}
+
+/** Opens a conversation in the inbox, and checks that the request for its Thread also brings the text in `shown`. */
+export async function openWithOneRequest(user, subject, shown) {
+  const { page } = user;
+  await user.open('#/');
+  const requests = [];
+  page.on('request', (request) => request.postData()?.includes('"bodyValues"') && requests.push(request.postData()));
+  await user.press(page.locator('.mail-row', { hasText: subject }));
+  await shown.waitFor();
+  assert.deepEqual(requests.map((body) => body.includes('"Thread/get"')), [true]);
 }
 
 export const button = (within, name) => within.getByRole('button', { name, exact: true });
