@@ -50,7 +50,7 @@ async function moveByKeys(user) {
   await entry(page, 'Tokyo call').focus();
   await page.keyboard.press('Shift+ArrowDown');
   await entry(page, 'Tokyo call').getByText(/^10:15/).waitFor();
-  await entry(page, 'Tokyo call').press('+');
+  await page.keyboard.press('+');
   await becomes('the longer event', times, [`${day(1)}T18:15:00`, 'PT1H15M', 'Asia/Tokyo']);
 }
 
@@ -141,7 +141,7 @@ async function keepCalendars(user) {
   const details = await openDetails(user, 'Private event');
   assert.equal(await button(details, 'Edit').count(), 0);
   await user.press(button(details, 'Close'));
-  await inSidebar(() => page.getByRole('checkbox', { name: /Carol Clark · Read only/ }).uncheck());
+  await inSidebar(() => page.getByRole('checkbox', { name: /Carol Clark.*Read only/ }).uncheck());
   await entry(page, 'Private event').waitFor({ state: 'detached' });
 }
 

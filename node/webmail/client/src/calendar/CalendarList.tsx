@@ -4,8 +4,7 @@ import { Pencil, Plus, Share2, Trash2 } from "lucide";
 import { useState } from "preact/hooks";
 import { errorText, isolate, start, t } from "../core";
 import { Button, Dialog, IconButton, Menu, TextField, confirm, showDialog, toastError } from "../ui";
-import { COLORS, type OwnedCalendar, calendarKey, createCalendar, destroyCalendar, updateCalendar } from "./calendars";
-import { nameOf } from "./people";
+import { COLORS, type OwnedCalendar, calendarKey, createCalendar, destroyCalendar, ownerNote, updateCalendar } from "./calendars";
 
 const SHARING_HREF = "/#/mine/calendars";
 
@@ -58,6 +57,7 @@ function Row({ calendar }: { calendar: OwnedCalendar }) {
     owner.isUser && { label: t("Share, import or download"), icon: Share2, href: SHARING_HREF },
     myRights.mayDelete && { label: t("Delete"), icon: Trash2, danger: true, run: () => void remove(calendar) },
   ];
+  const notes = [ownerNote(calendar) ?? [], myRights.mayWriteAll ? [] : t("Read only")].flat();
   const toggle = () => void updateCalendar(calendar, { isVisible: !isVisible }).catch(toastError);
   return (
     <li class="calendar-row">
@@ -65,9 +65,7 @@ function Row({ calendar }: { calendar: OwnedCalendar }) {
         <input type="checkbox" style={{ "--color": color }} checked={isVisible} onChange={toggle} />
         <span class="calendar-name">
           <bdi class="truncate">{name}</bdi>
-          {!owner.isUser && (
-            <span class="muted small truncate"> <bdi>{nameOf(owner)}</bdi>{!myRights.mayWriteAll && ` · ${t("Read only")}`}</span>
-          )}
+          {notes.length > 0 && <span class="muted small truncate"> {notes.map(isolate).join(" · ")}</span>}
         </span>
       </label>
       <Menu small label={t("Options for {name}", { name })} items={items} />

@@ -14,6 +14,7 @@ import { type OwnedCalendar, calendars, loadCalendars } from "./calendars";
 import { Details } from "./Details";
 import { editNew, usualTimes } from "./Editor";
 import { type Entries, type Entry, readEntries, searchEntries } from "./entries";
+import { focusEntry } from "./focus";
 import { dayText, daysText, firstWeekday } from "./format";
 import { Grid } from "./Grid";
 import { MiniMonth } from "./MiniMonth";
@@ -97,8 +98,12 @@ function Events({ place, all }: { place: Place; all: OwnedCalendar[] }) {
   });
   const { value, error, isCurrent, reload } = useLoaded(period + JSON.stringify(shown), load);
   const entries = value?.list ?? NO_ENTRIES;
-  const [open, setOpen] = useState<{ entry: Entry; anchor: Element }>();
-  const onOpen: OnOpen = (entry, anchor) => setOpen({ entry, anchor });
+  const [open, setOpen] = useState<{ entry: Entry; anchor: DOMRect }>();
+  const onOpen: OnOpen = (entry, element) => setOpen({ entry, anchor: element.getBoundingClientRect() });
+  const close = () => {
+    setOpen(undefined);
+    if (open) queueMicrotask(() => focusEntry(open.entry.key));
+  };
   useEffect(() => setOpen(undefined), [period, view]);
   useCalendarShortcuts(view, day, entries);
   if (isCurrent && error !== undefined) return <Failure error={error} onRetry={reload} />;
@@ -107,7 +112,7 @@ function Events({ place, all }: { place: Place; all: OwnedCalendar[] }) {
     <div class="calendar-events" aria-busy={!isCurrent}>
       {value?.isComplete === false && <Banner tone="warn">{t("There are too many events to show all of them.")}</Banner>}
       {view === "agenda" || search !== undefined ? list : <Grid view={view} day={day} entries={entries} onOpen={onOpen} />}
-      {open && <Details key={open.entry.key} {...open} onClose={() => setOpen(undefined)} />}
+      {open && <Details key={open.entry.key} {...open} onClose={close} />}
     </div>
   );
 }

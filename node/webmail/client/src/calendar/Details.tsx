@@ -6,6 +6,7 @@ import { isolate, plural, t } from "../core";
 import { PlainText } from "../safe";
 import { Banner, Failure, Icon, IconButton, Popover, Segmented } from "../ui";
 import { deleteEntry } from "./actions";
+import { ownerNote } from "./calendars";
 import { draftOf } from "./draft";
 import { descriptionOf, editEntry } from "./Editor";
 import { type Entry, type Opened, answerOf, isOccurrence, mayWrite, openEntry } from "./entries";
@@ -50,12 +51,12 @@ function Answering({ opened }: { opened: Opened }) {
     <div class="event-answering">
       {isOccurrence(opened) && <Segmented label={t("Answer for")} value={scope} options={options} onValue={setScope} />}
       <AnswerButtons answer={answerOf({ ...opened, event })} onAnswer={(answer) => writeAnswer(opened.calendar.owner, event, answer)} />
-      {differs && <p class="muted small">{t("For this event: {answer}", { answer: answerText(answerOf(opened)) })}</p>}
+      {differs && scope === "all" && <p class="muted small">{t("For this event: {answer}", { answer: answerText(answerOf(opened)) })}</p>}
     </div>
   );
 }
 
-export function Details({ entry, anchor, onClose }: { entry: Entry; anchor: Element; onClose: () => void }) {
+export function Details({ entry, anchor, onClose }: { entry: Entry; anchor: DOMRect; onClose: () => void }) {
   const { value: opened, error, isCurrent, reload } = useLoaded(entry.key, () => openEntry(entry));
   const { event, series } = opened ?? { event: entry.event, series: entry.event };
   const { calendar } = entry;
@@ -89,7 +90,7 @@ export function Details({ entry, anchor, onClose }: { entry: Entry; anchor: Elem
           {reminder !== null && <Fact icon={Bell} label={t("Reminder")}>{reminderText(reminder, isAllDay)}</Fact>}
           <Fact icon={CalendarDays} label={t("Calendar")}>
             <bdi>{calendar.name}</bdi>
-            {!calendar.owner.isUser && <span class="muted"> · <bdi>{nameOf(calendar.owner)}</bdi></span>}
+            {ownerNote(calendar) && <span class="muted"> · <bdi>{ownerNote(calendar)}</bdi></span>}
             {isPrivate && <span class="muted"> · {t("Private")}</span>}
           </Fact>
         </Facts>

@@ -7,12 +7,12 @@ import { errorText, isolate, randomId, t } from "../core";
 import { htmlToText } from "../safe";
 import { Banner, Button, Checkbox, Dialog, Select, TextArea, TextField, confirm, showDialog, toastError } from "../ui";
 import { saveEdit, saveNew } from "./actions";
-import { type OwnedCalendar, actsAsOwner, calendarKey, defaultCalendar, knownCalendars } from "./calendars";
+import { type OwnedCalendar, actsAsOwner, calendarKey, defaultCalendar, knownCalendars, ownerNote } from "./calendars";
 import { type Draft, type DraftTimes, draftOf, isSame, timesOf } from "./draft";
 import { type Entry, type Opened, mayEdit, openEntry } from "./entries";
 import { reminderText, titleOf, whenText } from "./format";
 import { MeetingFields } from "./MeetingFields";
-import { type Person, nameOf } from "./people";
+import type { Person } from "./people";
 import { RepeatFields } from "./RepeatFields";
 import { HOUR, at, dayOf, today, toLocal, userZone } from "./time";
 import { TimeFields, endsBeforeStart } from "./TimeFields";
@@ -58,7 +58,7 @@ function CalendarField(props: { choices: OwnedCalendar[]; calendar: OwnedCalenda
   const { choices, calendar, onChoice } = props;
   const options = choices.map((one) => ({
     value: calendarKey(one),
-    label: one.owner.isUser ? one.name : `${isolate(one.name)} (${isolate(nameOf(one.owner))})`,
+    label: [one.name, ownerNote(one) ?? []].flat().map(isolate).join(" · "),
   }));
   const choose = (key: string) => onChoice(choices.find((one) => calendarKey(one) === key) ?? calendar);
   return <Select label={t("Calendar")} value={calendarKey(calendar)} options={options} onValue={choose} />;

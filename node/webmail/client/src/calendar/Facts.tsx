@@ -39,7 +39,7 @@ export function Facts({ event, series, children }: { event: EventData; series: E
       {organizer && (
         <Fact icon={User} label={t("Organizer")}>
           {organizer.name && <><bdi>{organizer.name}</bdi>{" "}</>}
-          <bdi class="muted">{organizer.email}</bdi>
+          <bdi class={organizer.name ? "muted" : undefined}>{organizer.email}</bdi>
         </Fact>
       )}
       {children}

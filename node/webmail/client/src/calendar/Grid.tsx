@@ -1,13 +1,14 @@
 // The views of a day, a week and a month, which EventCalendar draws. It is given local times without a zone.
 
 import { type Calendar, DayGrid, Interaction, TimeGrid, createCalendar, destroyCalendar } from "@event-calendar/core";
-import { useLayoutEffect, useRef } from "preact/hooks";
+import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { formatTime, isPhone, locale, navigate, t } from "../core";
 import { moveEntry } from "./actions";
 import { type OnOpen, classOf, labelOf } from "./Agenda";
 import { type DraftTimes, placeOf, spanOfDraft, timesOf, withStart } from "./draft";
 import { editNew, usualTimes } from "./Editor";
 import { type Entry, mayEdit } from "./entries";
+import { focusEntry, focusedKey } from "./focus";
 import { dayText, firstWeekday, titleOf } from "./format";
 import { type View, placeHref } from "./place";
 import { DAY, MINUTE, addDays, at, dayOf, fromWall, toInstant, toLocal, userZone, wall } from "./time";
@@ -130,7 +131,8 @@ function optionsOf(latest: { current: Props }, unselect: () => void): Calendar.O
     dayMaxEvents: true,
     dayHeaderFormat: view === "month" ? { weekday: "short" } : dayHeader,
     dayCellFormat: (date) => String(date.getDate()),
-    allDayContent: t("All day"),
+    // A string would be taken as markup.
+    allDayContent: () => ({ domNodes: [element("span", "", t("All day"))] }),
     buttonText: (texts) => ({ ...texts, close: t("Close") }),
     moreLinkContent: ({ num }) => t("{count} more", { count: num }),
     editable: true,
@@ -171,15 +173,13 @@ export function Grid(props: Props) {
     };
   }, [view, language]);
   useLayoutEffect(() => void grid.current?.setOption("date", day), [day]);
+  // Each event gets a new element, which ends a drag and loses the focus. Most reloads bring no change.
+  const content = useMemo(() => JSON.stringify(entries), [entries]);
   useLayoutEffect(() => {
-    const focused = document.activeElement?.closest(".ec-event")?.querySelector<HTMLElement>("[data-entry]")?.dataset.entry;
+    const focused = focusedKey();
     grid.current?.setOption("events", entries.map((entry) => inputOf(entry, view)));
-    if (!focused) return;
-    // A moved event can get a new element.
-    requestAnimationFrame(() => {
-      const marked = box.current?.querySelector(`[data-entry="${CSS.escape(focused)}"]`);
-      if (document.activeElement === document.body) marked?.closest<HTMLElement>(".ec-event")?.focus();
-    });
-  }, [entries, view, language]);
+    // The grid is drawn in a microtask that is queued by now.
+    if (focused) queueMicrotask(() => focusEntry(focused));
+  }, [content, view, language]);
   return <div ref={box} class={`calendar-grid is-${view}`} />;
 }

@@ -2,7 +2,7 @@
 
 import { signal } from "@preact/signals";
 import { Batch, CAPABILITY, type Id, type Patch, accountsWith, call, checkSet, limits } from "../core";
-import { type Person, emailOf } from "./people";
+import { type Person, emailOf, nameOf } from "./people";
 import type { Calendar } from "./types";
 
 /** An account with calendars. */
@@ -70,6 +70,11 @@ export async function loadCalendars(): Promise<OwnedCalendar[]> {
 export const knownCalendars = async (): Promise<OwnedCalendar[]> => calendars.peek() ?? loadCalendars();
 
 export const calendarKey = (calendar: OwnedCalendar): string => `${calendar.owner.accountId}/${calendar.id}`;
+
+/** Returns whose a calendar is, unless it is the user's, or its name says so, as that of a shared one does at first. */
+export function ownerNote({ name, owner }: OwnedCalendar): string | undefined {
+  return owner.isUser || name.includes(nameOf(owner)) ? undefined : nameOf(owner);
+}
 
 /** Returns the calendar for a new event. */
 export function defaultCalendar(all: readonly OwnedCalendar[]): OwnedCalendar | undefined {

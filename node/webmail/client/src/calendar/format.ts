@@ -39,8 +39,16 @@ export const spanText = ({ start, end }: Span): string =>
     ? `${formatDate(start, FULL_DAY)} · ${clockText({ start, end })}`
     : [start, end].map((instant) => formatDate(instant, { ...FULL_DAY, ...CLOCK })).join(" – ");
 
-const clockText = ({ start, end }: Span): string =>
-  end > start ? `${formatTime(start)} – ${formatTime(end)}` : formatTime(start);
+const clockFormats = new Map<string, Intl.DateTimeFormat>();
+
+/** Returns the times of a period within one day. */
+function clockText({ start, end }: Span): string {
+  const format = clockFormats.get(locale()) ?? new Intl.DateTimeFormat(locale(), CLOCK);
+  clockFormats.set(locale(), format);
+  // For an end at midnight, a range would name the dates.
+  const isSameDay = dayOf(toLocal(start)) === dayOf(toLocal(end));
+  return isSameDay ? format.formatRange(start, end) : `${formatTime(start)} – ${formatTime(end)}`;
+}
 
 /** Returns when an event takes place, in the user's zone. */
 export function whenText(event: EventData): string {

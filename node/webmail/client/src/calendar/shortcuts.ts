@@ -4,6 +4,7 @@ import { navigate, t, useShortcuts } from "../core";
 import { deleteEntry, moveEntry } from "./actions";
 import { editEntry, editNew, usualTimes } from "./Editor";
 import { type Entry, mayEdit, mayWrite } from "./entries";
+import { focusedKey } from "./focus";
 import { shifted } from "./Grid";
 import { type View, placeHref, turned } from "./place";
 import { DAY, MINUTE, today } from "./time";
@@ -11,11 +12,7 @@ import { DAY, MINUTE, today } from "./time";
 const STEP = 15 * MINUTE;
 
 export function useCalendarShortcuts(view: View, day: string, entries: readonly Entry[]): void {
-  const focused = () => {
-    const active = document.activeElement;
-    const marked = active?.matches(".ec-event") ? active.querySelector("[data-entry]") : active;
-    return entries.find(({ key }) => key === marked?.getAttribute("data-entry"));
-  };
+  const focused = () => entries.find(({ key }) => key === focusedKey());
   const onEntry = (may: (entry: Entry) => boolean, action: (entry: Entry) => Promise<unknown>) => ({
     when: () => [focused()].some((entry) => entry && may(entry)),
     run: () => [focused()].forEach((entry) => void (entry && action(entry))),
