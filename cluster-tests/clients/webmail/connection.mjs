@@ -59,8 +59,10 @@ await asBoth(async (user) => {
   await tab.evaluate(() => { document.location.hash = '#/mail'; });
   await deliver({ to: address, subject: 'For both tabs' });
   await Promise.all([page, tab].map((one) => row(one, 'For both tabs').waitFor()));
-  const { held, pending } = await page.evaluate(() => navigator.locks.query());
-  assert.deepEqual([held, pending].map((locks) => locks.filter(({ name }) => name.startsWith('sterna-push/')).length), [1, 1]);
+  await waitFor('one tab that reads and one that waits', async () => {
+    const { held, pending } = await page.evaluate(() => navigator.locks.query());
+    return [held, pending].every((locks) => locks.filter(({ name }) => name.startsWith('sterna-push/')).length === 1);
+  });
   await tab.close();
   await deliver({ to: address, subject: 'For the remaining tab' });
   await row(page, 'For the remaining tab').waitFor();

@@ -12,7 +12,7 @@ import { PATIENCE } from '../console/server.mjs';
 import { settled, submitLogin } from './browser.mjs';
 import { ann, deliver, listener, require, url, waitFor } from './harness.mjs';
 
-/* global NotificationEvent, PushManager, registration */
+/* global PushManager, registration */
 
 const receiver = createECDH('prime256v1');
 const keys = { p256dh: receiver.generateKeys(), auth: randomBytes(16) };
@@ -43,6 +43,13 @@ function replacePushService({ endpoint, keys }) {
   };
 }
 
+/** Notes each notification that the browser has shown, because the browser removes it after a while. */
+function noteNotifications() {
+  const show = registration.showNotification.bind(registration);
+  globalThis.shown = [];
+  registration.showNotification = (title, options) => show(title, options).then(() => globalThis.shown.push({ title, ...options }));
+}
+
 // Neither the headless shell nor a private window installs apps or shows notifications.
 const profile = mkdtempSync(join(tmpdir(), 'sterna-profile-'));
 const options = { ...launchOptions(['chromium']), locale: 'en-US', permissions: ['notifications'] };
@@ -66,7 +73,8 @@ try {
   const worker = await waitFor('the service worker', () => registrationId && context.serviceWorkers()[0]);
   assert.deepEqual((await devTools.send('Page.getInstallabilityErrors')).installabilityErrors, []);
 
-  const shown = () => worker.evaluate(async () => (await registration.getNotifications()).map(({ title, body }) => `${title}: ${body}`));
+  await worker.evaluate(noteNotifications);
+  const shown = () => worker.evaluate(() => globalThis.shown.filter(({ silent }) => !silent).map(({ title, body }) => `${title}: ${body}`));
   const notified = (text) => waitFor(text, async () => (await shown()).includes(text));
   const from = 'Pat Partner <orders@partner.test>';
 
@@ -90,10 +98,10 @@ try {
   await page.goto(`${url}mail/#/settings`);
   await settled(page);
   await page.getByText('even while the app is closed').waitFor();
-  await worker.evaluate(async () => {
-    const notification = (await registration.getNotifications()).find(({ body }) => body === 'While closed');
+  await worker.evaluate(() => {
+    const notification = { ...globalThis.shown.find(({ body }) => body === 'While closed'), close() {} };
     // Only a real click may keep the worker running and focus a window.
-    globalThis.dispatchEvent(Object.assign(new NotificationEvent('notificationclick', { notification }), { waitUntil: (work) => work.catch(() => {}) }));
+    globalThis.dispatchEvent(Object.assign(new Event('notificationclick'), { notification, waitUntil: (work) => work.catch(() => {}) }));
   });
   await page.locator('.conversation h2', { hasText: 'While closed' }).waitFor();
   assert.deepEqual(await worker.evaluate(() => globalThis.caches.keys()), []);
@@ -101,7 +109,8 @@ try {
   await page.getByRole('button', { name: 'Account', exact: true }).click();
   await page.getByRole('menuitem', { name: 'Log out' }).click();
   await waitFor('the end of the subscription', () => worker.evaluate(() => !globalThis.pushService.subscription));
-  await waitFor('the removal of the notifications', async () => (await shown()).length === 0);
+  await waitFor('the removal of the database', () => worker.evaluate(async () => (await globalThis.indexedDB.databases()).every(({ name }) => name !== 'sterna-notifications')));
+  assert.deepEqual(await shown(), ['Pat Partner: While open', 'Pat Partner: While closed']);
 } finally {
   await context.close();
   rmSync(profile, { recursive: true, force: true, maxRetries: 5 });

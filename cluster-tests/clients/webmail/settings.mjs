@@ -4,7 +4,7 @@ import assert from 'node:assert/strict';
 
 import { asBoth, inspect, settled, url, waitFor } from './harness.mjs';
 
-/* global document */
+/* global document, MutationObserver */
 
 async function chooseInAccountMenu(user, name) {
   await user.press(user.page.getByRole('button', { name: /^(Account|账户)$/ }));
@@ -57,8 +57,12 @@ await asBoth(async (user) => {
 
   // A change that the server does not get is taken back.
   await page.route('**/mail/preferences', (route) => route.fulfill({ status: 500 }), { times: 1 });
+  // A toast goes by itself, so the page notes its text.
+  await page.locator('.toasts').evaluate((toasts) => {
+    new MutationObserver(() => { globalThis.toasted ||= toasts.textContent; }).observe(toasts, { childList: true });
+  });
   await page.getByLabel('Remote images').selectOption('always');
-  await page.locator('.toast', { hasText: 'The setting was not saved.' }).waitFor();
+  assert.match(await waitFor('a toast', () => page.evaluate(() => globalThis.toasted)), /^The setting was not saved/);
   assert.equal(await page.getByLabel('Remote images').inputValue(), 'ask');
 
   if (!isPhone) await useKeyboard(user);

@@ -38,7 +38,7 @@ const options = {
   minify: true,
   metafile: true,
   legalComments: "none",
-  target: ["chrome114", "firefox125", "safari17"],
+  target: ["chrome114", "firefox126", "safari17"],
 };
 const results = await Promise.all([
   build({ ...options, format: "esm", entryPoints: { app: "src/main.tsx" } }),

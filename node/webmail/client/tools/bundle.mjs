@@ -1,7 +1,7 @@
 // @ts-check
 // The options of esbuild that the build and the unit tests share.
 
-import { existsSync, readdirSync } from "node:fs";
+import { readdirSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { eventCalendar } from "./event_calendar.mjs";
@@ -38,29 +38,11 @@ const chinese = {
   },
 };
 
-/**
- * Stands in for folders that do not exist yet.
- * @type {import("esbuild").Plugin}
- */
-const pending = {
-  name: "pending",
-  setup(build) {
-    build.onResolve({ filter: /^\.\.?\/(mail|reader|safe|compose|calendar|contacts)(\/\w+)?$/ }, ({ path, resolveDir }) => {
-      if (["/index.ts", "/index.tsx", ".ts", ".tsx"].some((ending) => existsSync(join(resolveDir, path) + ending))) return undefined;
-      return { path: "pending", namespace: "sterna" };
-    });
-    build.onLoad({ filter: /^pending$/, namespace: "sterna" }, () => ({
-      contents: `const nothing = Object.assign(() => null, { value: 0 });
-        module.exports = Object.create(new Proxy({}, { get: () => nothing }));`,
-    }));
-  },
-};
-
 /** @satisfies {import("esbuild").BuildOptions} */
 export const shared = {
   absWorkingDir: client,
   bundle: true,
   charset: "utf8",
   logLevel: "warning",
-  plugins: [eventCalendar, chinese, pending],
+  plugins: [eventCalendar, chinese],
 };

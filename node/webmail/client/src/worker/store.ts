@@ -33,6 +33,8 @@ async function use<T>(operation: (store: IDBObjectStore) => IDBRequest<T>): Prom
 }
 
 export async function readWatch(): Promise<Watch | undefined> {
+  // Opening would create the database again after a logout.
+  if (!(await indexedDB.databases()).some(({ name }) => name === DATABASE)) return undefined;
   return specified<Watch | undefined>(await use<unknown>((store) => store.get(0)));
 }
 
