@@ -1,9 +1,10 @@
 // The ways through the console's login page to the webmail, and from there to administration.
 
 import assert from 'node:assert/strict';
+import { createHmac } from 'node:crypto';
 
 import { submitLogin } from './browser.mjs';
-import { ann, api, asOne, bob, inspect, listener, settled, url } from './harness.mjs';
+import { DOMAIN, ann, api, asOne, bob, carol, inspect, listener, password, settled, url } from './harness.mjs';
 
 const DAY = 24 * 60 * 60 * 1000;
 
@@ -54,3 +55,27 @@ await asOne(async (user) => {
   await page.locator('#start').waitFor({ state: 'attached' });
   await arrives(page, 'mail/#/contacts');
 }, { address: bob, isPhone: true });
+
+/** Returns the code of an authenticator app (RFC 6238). */
+function codeOf(secret) {
+  const bits = [...secret].map((letter) => 'ABCDEFGHIJKLMNOPQRSTUVWXYZ234567'.indexOf(letter).toString(2).padStart(5, '0')).join('');
+  const step = Buffer.alloc(8);
+  step.writeUInt32BE(Math.floor(Date.now() / 30_000), 4);
+  const tag = createHmac('sha1', Buffer.from(bits.match(/.{8}/g).map((octet) => parseInt(octet, 2)))).update(step).digest();
+  return String((tag.readUInt32BE(tag.at(-1) & 15) & 0x7fffffff) % 1e6).padStart(6, '0');
+}
+
+await asOne(async ({ page }) => {
+  await api('PATCH', `/domains/${DOMAIN}`, { needs_second_factor: true });
+  await page.goto(`${url}mail/#/contacts`, { waitUntil: 'commit' });
+  await submitLogin(page, carol);
+  await page.getByRole('button', { name: 'Set up' }).click();
+  await page.getByLabel('Your password').fill(password);
+  await page.keyboard.press('Enter');
+  await page.locator('dialog [name=code]').fill(codeOf(await page.locator('dialog .code').innerText()));
+  await page.keyboard.press('Enter');
+  await page.locator('dialog .secret').waitFor();
+  await page.locator('dialog:has([name=code])').waitFor({ state: 'detached' });
+  await page.keyboard.down('Escape');
+  await arrives(page, 'mail/#/contacts');
+}, { address: carol });

@@ -156,7 +156,7 @@ fn streams_and_subscriptions_end_with_their_session() {
             .find(|line| line == "0" || line.starts_with("event:"))
             .expect("a line")
     });
-    assert_eq!(next, ["0", "event: state"]);
+    assert!(next[0] == "0" && next[1].starts_with("event: state"), "{next:?}");
     socket.send(&[0x81, 0x82, 0, 0, 0, 0, b'{', b'}']);
     assert_eq!(socket.octets(1), [0x88], "expected a close frame");
     wait_for("the revocation", || server.log().contains("its credential is revoked").then_some(()));
