@@ -10,10 +10,10 @@ import { api, asBoth, asOne, carol, deliver, inspect, settled, url, waitFor } fr
 const row = (page, subject) => page.locator('.mail-row', { hasText: subject });
 const storedKeys = (page) => page.evaluate(() => Object.keys(localStorage).filter((key) => key.startsWith('sterna-mail/')));
 
-/** Follows the bar's link into another tab, and logs in there. */
-async function logInAgain(user, address) {
+/** Follows the bar's link or a toast's button into another tab, and logs in there. */
+async function logInAgain(user, address, role = 'link') {
   const opened = user.page.context().waitForEvent('page');
-  await user.press(user.page.getByRole('link', { name: 'Log in again' }));
+  await user.press(user.page.getByRole(role, { name: 'Log in again' }));
   const tab = await opened;
   await submitLogin(tab, address);
   await tab.waitForURL(`${url}mail/**`);
@@ -23,10 +23,10 @@ async function logInAgain(user, address) {
   return tab;
 }
 
-async function endLogin({ page, address }) {
+async function endLogin({ page, address }, setting) {
   await api('DELETE', `/accounts/${address}/sessions`);
   // An idle page would notice at the event stream's next ping. A request notices at once.
-  await page.getByRole('switch', { name: 'Group messages into conversations' }).click();
+  await setting.click();
   await page.getByText('Your login has ended').waitFor();
 }
 
@@ -48,7 +48,7 @@ await asBoth(async (user) => {
 
   await user.open('#/settings');
   await page.getByLabel('Search mail').fill('kept');
-  await endLogin(user);
+  await endLogin(user, page.getByRole('switch', { name: 'Group messages into conversations' }));
   await inspect(user, 'login-ended');
   const tab = await logInAgain(user, address);
   await waitFor('the change that has waited', async () => (await preferences(page)).conversations === false);
@@ -78,11 +78,12 @@ await asBoth(async (user) => {
   assert.equal((await page.request.get(`${url}mail/session`)).status(), 401);
 });
 
-// What waits for one account's login does not run with another's.
+// A dialog does not hide that the login has ended. What waits for one account's login does not run with another's.
 await asOne(async (user) => {
   await user.open('#/settings');
-  await endLogin(user);
-  const tab = await logInAgain(user, carol);
+  await user.page.keyboard.press('?');
+  await endLogin(user, user.page.getByRole('dialog').getByRole('switch'));
+  const tab = await logInAgain(user, carol, 'button');
   await user.page.getByText('Another account has logged in').waitFor();
-  assert.equal((await preferences(tab)).conversations, undefined);
+  assert.equal((await preferences(tab)).shortcuts, undefined);
 });

@@ -16,14 +16,13 @@ const LICENCES = ["MIT", "ISC", "Apache-2.0", "BSD-2-Clause", "BSD-3-Clause", "0
  * @param {string} folder
  */
 function licenceOf(folder) {
-  const { name, version, license, repository } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+  const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
   const chosen = String(license).replace(/[()]/g, "").split(" OR ").find((one) => LICENCES.includes(one));
   if (!chosen) throw new Error(`${name} has the licence ${license}, which is not allowed`);
   const file = readdirSync(folder).sort().find((one) => /^licen[cs]e/i.test(one));
-  // EventCalendar's package has no licence file.
-  if (!file && repository?.url) return `${name} ${version} (${chosen})\n\nCopyright and licence: ${repository.url}\n`;
-  if (!file) throw new Error(`${name} has no licence file`);
-  const text = readFileSync(join(folder, file), "utf8").replaceAll("\r", "").trim();
+  // The folder `licenses` has the texts of packages that come without one.
+  const path = file ? join(folder, file) : join(client, "licenses", `${name.replace("/", "-")}.txt`);
+  const text = readFileSync(path, "utf8").replaceAll("\r", "").trim();
   return `${name} ${version} (${chosen})\n\n${text}\n`;
 }
 

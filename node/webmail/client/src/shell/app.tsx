@@ -6,7 +6,7 @@ import { useErrorBoundary, useLayoutEffect, useRef } from "preact/hooks";
 import { ComposeHost } from "../compose";
 import { checkConnection, connection, isPhone, navigate, route, t, useShortcuts } from "../core";
 import { inboxUnread } from "../mail";
-import { Banner, Brand, Button, classes, DialogHost, Failure, Icon, IconButton, isFullScreen, openDrawer } from "../ui";
+import { Banner, Brand, Button, classes, DialogHost, Failure, Icon, IconButton, isFullScreen, openDrawer, toast } from "../ui";
 import { AccountMenu } from "./account_menu";
 import { showHelp } from "./help";
 import { loginUrl } from "./logout";
@@ -41,6 +41,13 @@ function Tabs() {
 
 function ConnectionBar() {
   const state = connection.value;
+  useLayoutEffect(() => {
+    // A dialog or a phone's composer covers the bar, and what it saves would wait without a sign.
+    const isCovered = document.querySelector(isPhone.value ? "dialog:modal, .composer" : "dialog:modal");
+    if (state !== "loggedOut" || !isCovered) return;
+    const action = { label: t("Log in again"), run: () => open(loginUrl(), "_blank", "noopener") };
+    return toast(t("You are logged out."), { action, durationMs: Infinity }).close;
+  }, [state]);
   // The login opens in another tab, so that this one keeps what the user was doing.
   const logIn = <Button small variant="primary" href={loginUrl()} target="_blank">{t("Log in again")}</Button>;
   return (

@@ -23,6 +23,7 @@ export const zh: Record<string, string> = {
   "Switch to that account": "切换到该账户",
   "Try now": "立即重试",
   "Use keyboard shortcuts": "启用键盘快捷键",
+  "You are logged out.": "登录已失效。",
   "You are still logged in.": "您尚未退出。",
   "Your login has ended. This page keeps your work until you have logged in.": "登录已失效。本页面会保留您的内容，重新登录后即可继续。",
 };
