@@ -8,7 +8,7 @@ import { languages } from './frame.js';
 import { t } from './i18n.js';
 import { beginLogin } from './single_sign_on.js';
 import { button, checkbox, field } from './ui.js';
-import { isForWebmail } from './webmail.js';
+import { isForWebmail, leaveForWebmail } from './webmail.js';
 
 /**
  * @param {() => void} restart
@@ -19,7 +19,9 @@ function passwordForm(restart, { kind, hasWebmail, administrator }) {
   const submit = async (/** @type {FormValues} */ { login, password, code, stay }) => {
     try {
       // A node of an earlier release refuses fields that it does not know.
-      await call('POST /session', { body: { login, password, code, stay: stay || undefined, mail_only: (hasWebmail && isForWebmail()) || undefined } });
+      const session = await call('POST /session', { body: { login, password, code, stay: stay || undefined, mail_only: (hasWebmail && isForWebmail()) || undefined } });
+      // Reading the session again would cost a round trip on the way to the inbox.
+      if (session.webmail && !session.second_factor_needed && leaveForWebmail(session)) return;
     } catch (error) {
       if (!(error instanceof ApiError) || error.kind !== 'code_needed' || code) throw error;
       const input = h('input', { name: 'code', autocomplete: 'one-time-code', required: true });
