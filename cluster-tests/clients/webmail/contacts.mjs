@@ -120,11 +120,11 @@ async function findColleague(user) {
   await user.press(page.getByRole('link', { name: 'Find mail' }));
   await page.locator('.mail-row', { hasText: 'Minutes' }).waitFor();
   await page.goBack();
-  for (const action of ['Invite', 'Write']) {
-    await user.press(button(page, action));
-    await page.getByRole('dialog').getByText('Carol Clark').first().waitFor();
-    if (action === 'Invite') await page.goBack();
-  }
+  await user.press(button(page, 'Write'));
+  await page.locator('[data-field=to]').getByTitle(carol).waitFor();
+  await user.press(button(page, 'Save and close'));
+  await user.press(button(page, 'Invite'));
+  await page.locator('[data-field=guests]').getByTitle(carol).waitFor();
 }
 
 await asBoth(async (user) => {

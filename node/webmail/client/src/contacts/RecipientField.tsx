@@ -28,7 +28,7 @@ export interface RecipientFieldProps {
 }
 
 /** From this number of recipients on, some may be scrolled out of sight, and the field counts them. */
-const COUNTED_RECIPIENTS = 10;
+const COUNTED_RECIPIENTS = 5;
 
 /** Holds the typed text, and changes the list. The actions stay the same, so that a keystroke renders no chip. */
 function useEditing(props: RecipientFieldProps) {
