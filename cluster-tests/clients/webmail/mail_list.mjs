@@ -13,7 +13,7 @@ async function fill(user) {
   const messageId = `budget-${user.accountId}@partner.test`;
   const [answer, lunch, report, markup, question] = await user.store(dated([
     { from: 'Eve Evans <eve@partner.test>', subject: 'Re: Budget', inReplyTo: messageId, text: 'The figures are final.' },
-    { from: 'Fay Fox <fay@partner.test>', subject: 'Lunch', text: 'Noodles <b>at</b> noon?' },
+    { from: 'Fay Fox <fay@partner.test>', subject: 'Lunch', text: 'Noodles <b>at noon &amp; later?' },
     { from: '张三 <zhang@partner.test>', subject: '季度报告', text: '请查收本季度的销售数据。', attachments: [{ name: 'a.pdf', content: 'x' }] },
     { from: `"${MARKUP.replaceAll('"', '')}" <mal@partner.test>`, subject: MARKUP, text: MARKUP },
     { from: 'Dan Doe <dan@partner.test>', subject: 'Budget', messageId },
@@ -133,9 +133,9 @@ async function usesKeys(user, mail) {
   await page.getByRole('grid').focus();
   await press('Home', 'j', 'j', 'k');
   await becomes(active, 'Lunch');
-  await press('s', 'U');
+  await press('s', 'Shift+U');
   await marked(user, mail.lunch, []);
-  await press('I');
+  await press('Shift+I');
   await marked(user, mail.lunch, ['$seen']);
   await press('e');
   await filed(user, [mail.lunch], ['archive']);
@@ -180,7 +180,7 @@ async function searches(user) {
   await listed(user, ['Recipe', 'Lunch']);
   assert.deepEqual(await page.locator('.mail-folder').allTextContents(), ['Projects', 'Inbox']);
   assert.deepEqual(await page.locator('.mail-row mark').allTextContents(), ['noodles', 'Noodles']);
-  assert.equal(await row(user, 'Lunch').locator('.mail-preview').textContent(), 'Noodles <b>at</b> noon?');
+  assert.equal(await row(user, 'Lunch').locator('.mail-preview').textContent(), 'Noodles <b>at noon &amp; later?');
   await user.store({ subject: 'More noodles', date: Date.now() + 60_000 });
   await listed(user, ['More noodles', 'Recipe', 'Lunch']);
   assert.equal(await field.inputValue(), 'noodles');
