@@ -18,6 +18,7 @@ async function writeFormatted(user) {
   await composer.press('Bold');
   await page.keyboard.type('Read');
   await page.keyboard.press('Control+b');
+  await page.keyboard.type(' it:');
   await page.keyboard.press('Enter');
   await composer.press('Bulleted list');
   const input = await page.context().newCDPSession(page);
@@ -57,7 +58,7 @@ async function writeFormatted(user) {
 
   const mail = await received(user.other, subject);
   assert.match(mail.html, /<b>Read<\/b>.*<ul><li>(<div>)?你好.*<a href="https:\/\/partner.test\/plan"/s);
-  assert.match(mail.text, /^The file is attached. Read\n- 你好\n.*partner.test\/plan/);
+  assert.match(mail.text, /^The file is attached. Read it:\n- 你好\n.*partner.test\/plan/);
   const [image, file] = mail.attachments;
   assert.ok(mail.html.includes(`src="cid:${image.cid}"`), mail.html);
   assert.deepEqual([await contentOf(mail.owner, image), file.name, String(await contentOf(mail.owner, file))], [PNG, '计划.bin', 'the plan']);
@@ -135,9 +136,10 @@ async function writePlain(user) {
   assert.deepEqual([mail.htmlBody[0].type, mail.text.trimEnd()], ['text/plain', 'Just text\n\n-- \nYours, myself']);
 }
 
+// Chromium reports a handler already when the sanitizer parses it.
 await asBoth(async (user) => {
   await setUndo(user, 'Off');
   await writeFormatted(user);
   await writeAsTeam(user);
   await writePlain(user);
-});
+}, { allow: /inline event handler/ });
