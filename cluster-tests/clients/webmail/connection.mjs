@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { submitLogin } from './browser.mjs';
 import { api, asBoth, asOne, carol, deliver, inspect, settled, url, waitFor } from './harness.mjs';
 
-/* global document, localStorage */
+/* global document */
 
 const row = (page, subject) => page.locator('.mail-row', { hasText: subject });
 const storedKeys = (page) => page.evaluate(() => Object.keys(localStorage).filter((key) => key.startsWith('sterna-mail/')));

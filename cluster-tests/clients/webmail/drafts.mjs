@@ -10,8 +10,6 @@ import {
 import { submitLogin } from './browser.mjs';
 import { api, asBoth, carol, inspect, settled, url, waitFor } from './harness.mjs';
 
-/* global localStorage */
-
 const localCopies = (page) => page.evaluate(() => Object.keys(localStorage).filter((key) => key.includes('/draft.')));
 
 /** Returns the user in a further tab. */
