@@ -5,8 +5,9 @@ import assert from 'node:assert/strict';
 import { asOne, inspect, waitFor } from './harness.mjs';
 import { button, choose, closeDialog, openWithOneRequest, read } from './reading_steps.mjs';
 
-const THREAD_MESSAGES = 5000;
-const CREATED_AT_ONCE = 500;
+/** More than one Email/get may name. A longer thread takes the same way, and only longer to create. */
+const THREAD_MESSAGES = Number(process.env.STERNA_THREAD_MESSAGES ?? 1100);
+const CREATED_AT_ONCE = 100;
 
 async function createThread(user) {
   const mailboxIds = { [await user.mailbox('inbox')]: true };
@@ -30,8 +31,7 @@ async function readLongThread(user) {
   const { page } = user;
   await createThread(user);
   await openWithOneRequest(user, 'Nightly report', page.locator('.plain-text', { hasText: `Report ${THREAD_MESSAGES}.` }));
-  await user.press(button(page, '4,997 earlier messages'));
-  await user.press(button(page, '4,899 earlier messages'));
+  for (const shown of [3, 101]) await user.press(button(page, `${(THREAD_MESSAGES - shown).toLocaleString('en')} earlier messages`));
   await waitFor('two pages', async () => await page.locator('.message').count() === 201);
 }
 

@@ -32,9 +32,9 @@ async function readConversation(user) {
     note(5, { text: 'Stand 12 is free.\n\nPat wrote:\n> Which stand?' }),
     note(6, { html: '<p style="color:#000">We take it.</p><div>Carol wrote:</div><blockquote type="cite">Is it free?</blockquote>' }),
   ]);
-  await openWithOneRequest(user, subject, page.locator('.plain-text', { hasText: 'Stand 12 is free.' }));
+  await openWithOneRequest(user, subject, page.frameLocator('.mail-frame').getByText('We take it.'));
+  await page.locator('.plain-text', { hasText: 'Stand 12 is free.' }).waitFor();
   const frame = page.frameLocator('.mail-frame');
-  await frame.getByText('We take it.').waitFor();
   assert.equal(await page.locator('.message.open').count(), 2);
   await waitFor('the marks', async () => (await user.call('Email/get', { ids: unread })).list.every((one) => one.keywords.$seen));
   await user.press(page.getByTitle('Details').last());

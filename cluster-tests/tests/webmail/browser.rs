@@ -90,6 +90,24 @@ fn mail_is_listed_filed_and_found() {
 }
 
 #[test]
+fn conversations_show_notices_images_and_files() {
+    require!(needs());
+    run("reading");
+}
+
+#[test]
+fn hostile_mail_runs_and_requests_nothing() {
+    require!(needs());
+    run("hostile_mail");
+}
+
+#[test]
+fn very_large_mail_opens_or_says_why() {
+    require!(needs());
+    run("large_mail");
+}
+
+#[test]
 fn folders_are_changed_and_shared() {
     require!(needs());
     run("mail_folders");

@@ -12,7 +12,7 @@ import { emptyingLabel } from "./folder_actions";
 import { Grid } from "./Grid";
 import { folderIcon } from "./icons";
 import { accountName, mailboxName, roleName } from "./mailboxes";
-import { exists, has } from "./message";
+import { has } from "./message";
 import { SEARCH, listHref } from "./routes";
 import { useMailShortcuts } from "./shortcuts";
 import { storeOf } from "./store";
@@ -101,10 +101,10 @@ function Reading({ view, threadId }: { view: View | undefined; threadId: string 
   const store = storeOf(accountId);
   store.track();
   const single = view?.list.query.isCollapsed === false && emailId !== undefined;
-  const members = store.members(threadId);
-  const isKnown = !single && members.length === store.thread(threadId)?.length;
-  const present = members.filter(exists);
-  const known = isKnown ? { emailIds: present.map(({ id }) => id), unreadIds: present.filter((one) => !has(one, "$seen")).map(({ id }) => id) } : undefined;
+  const emailIds = single ? undefined : store.thread(threadId);
+  // A message that is not loaded yet may be unread.
+  const read = new Set(store.members(threadId).filter((one) => has(one, "$seen")).map(({ id }) => id));
+  const known = emailIds && { emailIds: [...emailIds], unreadIds: emailIds.filter((id) => !read.has(id)) };
   const subject = view && openSubject(view);
   const onGone = () => place.peek().threadId === threadId && place.peek().emailId === emailId && close();
   return (
