@@ -41,6 +41,8 @@ export async function begin(user, { to, subject, text }) {
   return composer;
 }
 
+export const localCopies = (page) => page.evaluate(() => Object.keys(localStorage).filter((key) => key.includes('/draft.')));
+
 export async function setUndo(user, label) {
   await user.open('#/settings');
   const stored = user.page.waitForResponse('**/mail/preferences');

@@ -4,13 +4,21 @@
 import assert from 'node:assert/strict';
 
 import {
-  PNG, SAVING, SUBMITTING, assertSentOnce, attach, begin, composerOf, contentOf, loseResponse, messages, onNextRequest, received,
-  setUndo, submissions, transferTo,
+  PNG, SAVING, SUBMITTING, assertSentOnce, attach, begin, composerOf, contentOf, localCopies, loseResponse, messages,
+  onNextRequest, received, setUndo, submissions, transferTo,
 } from './composer.mjs';
 import { submitLogin } from './browser.mjs';
 import { api, asBoth, carol, inspect, settled, url, waitFor } from './harness.mjs';
 
-const localCopies = (page) => page.evaluate(() => Object.keys(localStorage).filter((key) => key.includes('/draft.')));
+/* global indexedDB */
+
+/** Runs in the page. Counts the files of the local copies. */
+async function storedFiles() {
+  const result = (request) => new Promise((resolve) => request.addEventListener('success', () => resolve(request.result)));
+  const { name } = (await indexedDB.databases()).find((one) => one.name.startsWith('sterna-drafts'));
+  const database = await result(indexedDB.open(name));
+  return result(database.transaction('drafts').objectStore('drafts').count());
+}
 
 /** Returns the user in a further tab. */
 async function newTab(user, fragment = '') {
@@ -42,6 +50,7 @@ async function closeTab(user, subject) {
   await transferTo(composer.body, 'paste', { image: PNG });
   await attach(tab, 'figures.bin', 'figures');
   await composer.root.getByText('Saved on this device').waitFor();
+  await waitFor('the stored files', async () => await tab.page.evaluate(storedFiles) === 2);
   await tab.page.close();
 
   // The tab's lock ends a moment after it, and each start looks for drafts.

@@ -2,7 +2,7 @@
 
 import assert from 'node:assert/strict';
 
-import { PNG, begin, composerOf, contentOf, messages, received, setUndo } from './composer.mjs';
+import { PNG, begin, composerOf, contentOf, localCopies, messages, received, setUndo } from './composer.mjs';
 import { account, accountIdOf, asBoth, carol, deliver, inspect, listener, sterna, support, waitFor } from './harness.mjs';
 
 const web = await listener();
@@ -17,7 +17,7 @@ async function openMessage(user, folder, subject) {
 }
 
 async function choose(user, action) {
-  await user.press(user.page.getByRole('button', { name: 'More actions' }).last());
+  await user.press(user.page.getByRole('button', { name: 'Message actions' }).last());
   await user.press(user.page.getByRole('menuitem', { name: action, exact: true }));
 }
 
@@ -47,7 +47,7 @@ async function replyToAll(user) {
 
   // The reply is finished later, from Drafts.
   await composer.press('Save and close');
-  await user.page.getByText('Draft saved').waitFor();
+  await waitFor('the saving', async () => (await localCopies(user.page)).length === 0);
   await user.open('#/mail/drafts');
   await user.press(user.page.locator('.mail-row', { hasText: subject }));
   await send(user);
@@ -88,7 +88,7 @@ async function reuseSent(user) {
 
   await user.store({ from: user.address, to: carol, subject: `Again ${user.name}`, text: 'Old words' }, { mailbox: 'sent' });
   await openMessage(user, 'sent', `Again ${user.name}`);
-  await choose(user, 'Edit as new');
+  await choose(user, 'Edit as new message');
   await send(user);
   assert.equal((await received(carol, `Again ${user.name}`)).text.trim(), 'Old words');
   assert.equal((await messages(user, 'sent', `Again ${user.name}`)).length, 2);

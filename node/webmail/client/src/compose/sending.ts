@@ -8,7 +8,7 @@ import { Draft } from "./draft";
 import { ownText } from "./markup";
 import { mentionsAttachment, ownWords } from "./mentions";
 import { listed, problemText } from "./problems";
-import { type Hold, Refusal, type Submitted, cancelSubmission, fileInSent, isTemporary, submit, withRetries } from "./submission";
+import { type Hold, Refusal, type Submitted, cancelSubmission, fileInSent, findSubmission, isTemporary, submit, withRetries } from "./submission";
 import { newHistory } from "./versions";
 import { forget, show } from "./windows";
 
@@ -70,8 +70,10 @@ async function mark({ accountId, emailId, keyword }: Answered, isSet: boolean): 
   }
 }
 
-async function undo(content: Content, sent: Submitted, marked: Promise<boolean>): Promise<void> {
+async function undo(content: Content, sent: Submitted, marked: Promise<boolean>, isScheduled: boolean): Promise<void> {
   try {
+    // It may have been cancelled in the list of scheduled mail since.
+    if (isScheduled && !(await findSubmission([sent.emailId])).found) return;
     if (!(await cancelSubmission(sent))) return void toast(t("Too late: the message has been sent."), { tone: "bad" });
     const draft = new Draft(content, newHistory({ id: sent.emailId, messageId: null }));
     show(draft);
@@ -94,7 +96,7 @@ function finish(draft: Draft, sent: Submitted, at: Date | undefined): void {
     const args = { accountId: sharedDraft.accountId, destroy: [sharedDraft.emailId] };
     call("Email/set", args, { idempotent: true }).catch((error: unknown) => toastError(error));
   }
-  const run = () => void undo(content, sent, marked);
+  const run = () => void undo(content, sent, marked, at !== undefined);
   if (at) toast(t("The message will be sent on {time}", { time: formatDateTime(at) }), { undo: run });
   else if (sent.isPending) toast(t("Message sent"), { undo: run, durationMs: undoSeconds().peek() * 1000, expires: true });
   else toast(t("Message sent"));
