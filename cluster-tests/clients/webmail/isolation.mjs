@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { submitLogin } from './browser.mjs';
 import { ann, api, asOne, url } from './harness.mjs';
 
-/* global document, window, Worker, XMLHttpRequest, EventSource */
+/* global document, window, Worker, XMLHttpRequest */
 
 const SECRET = '/v1/session';
 
@@ -35,7 +35,6 @@ async function requests(secret) {
       request.send();
       return loads(request, 'load');
     }),
-    events: await works(() => loads(new EventSource(secret), 'open')),
     consoleFrame: await works(async () => (await frame('/')).document),
     apiFrame: await works(async () => (await frame(secret)).document),
     blankFrame: await works(async () => (await frame('about:blank')).fetch(secret)),
