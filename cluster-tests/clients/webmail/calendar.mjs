@@ -36,7 +36,7 @@ async function createAndEdit(user) {
 
   await user.press(button(await openDetails(user, 'Dentist'), 'Delete'));
   await entry(page, 'Dentist').first().waitFor({ state: 'detached' });
-  await page.getByText('Event deleted').waitFor();
+  await settled(page);
   await page.keyboard.press('z');
   await entry(page, 'Dentist').first().waitFor();
 }
@@ -70,6 +70,7 @@ async function drag(page, from, to) {
 async function moveByMouse(user) {
   const { page } = user;
   const times = async () => eventNamed(user, 'Workshop').then(({ start, duration }) => [start, duration]);
+  await settled(page);
   await drag(page, await pointAt(page, 3, 11.1), await pointAt(page, 3, 12.9));
   await field(editor(page), 'Title').fill('Workshop');
   await page.keyboard.press('Enter');
@@ -80,7 +81,7 @@ async function moveByMouse(user) {
   await entry(page, 'Workshop').getByText(/^1:00/).waitFor();
   await drag(page, await pointAt(page, 4, 14.93), await pointAt(page, 4, 15.93));
   await becomes('the resized event', times, [`${day(4)}T13:00:00`, 'PT3H']);
-  await entry(page, /Workshop.*4:00/).waitFor();
+  await settled(page);
   await page.keyboard.press('z');
   await becomes('the undo', times, [`${day(4)}T13:00:00`, 'PT2H']);
 }
@@ -89,7 +90,7 @@ async function editSeries(user) {
   const listed = async () => (await steps.occurrences(user, 'Standup')).map(({ start, title }) => `${start.slice(0, 16)} ${title}`);
   const form = await beginEvent(user, 'Standup');
   await field(form, 'Repeat').selectOption('Weekly');
-  await field(form, 'Ends').selectOption('After a number of times');
+  await field(form, 'Ends').selectOption('After … times');
   await field(form, 'Times').fill('5');
   await inspect(user, 'event-repeat');
   await save(user);

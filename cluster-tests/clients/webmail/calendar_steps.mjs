@@ -72,4 +72,5 @@ export async function save(user, scope) {
   await user.press(editor(user.page).getByRole('button', { name: /^Save/ }));
   if (scope) await user.press(button(user.page, scope));
   await editor(user.page).waitFor({ state: 'detached' });
+  await settled(user.page);
 }

@@ -61,6 +61,7 @@ async function answerColleague(user, date) {
   await addEvent(user, { title: 'Training', start: `${date}T14:30:00` });
   const recurrenceRule = { frequency: 'weekly', count: 2 };
   await addEvent(colleague, { title, start: `${date}T14:00:00`, recurrenceRule, participants: inviting(user.address) });
+  await waitFor('the copy', () => eventNamed(user, title));
   const invitation = await openMessage(user, title);
   await invitation.getByText('1 conflict').waitFor();
   assert.deepEqual(await invitation.locator('.invitation-day li bdi').allInnerTexts(), ['Lunch', title, 'Training']);
@@ -77,6 +78,16 @@ async function answerColleague(user, date) {
   await waitFor('the answer to one occurrence', async () => (await answers()) === 'declined,accepted');
   await inspect(user, 'event-answer');
   await user.press(button(details, 'Close'));
+
+  const [, second] = await steps.occurrences(colleague, title);
+  const update = { [second.id]: { start: second.start.replace('T14', 'T16') } };
+  await colleague.call('CalendarEvent/set', { update, sendSchedulingMessages: true });
+  await waitFor('the moved copy', async () => (await steps.occurrences(user, title))[1].start.includes('T16'));
+  const moved = await openMessage(user, `Updated ${title}`);
+  await moved.getByText('This event was updated').waitFor();
+  await moved.getByText(/· 4:00/).waitFor();
+  await user.press(button(moved, 'Maybe'));
+  await waitFor('the answer to the moved occurrence', async () => (await answers()) === 'declined,tentative');
 }
 
 /** Returns a message with a calendar part. */

@@ -8,6 +8,7 @@ import { CalendarDays, ChevronLeft, ChevronRight, Plus, Search } from "lucide";
 import { useEffect, useState } from "preact/hooks";
 import { CAPABILITY, accountsWith, choicePreference, isPhone, isolate, navigate, route, t, usePush, useTitle } from "../core";
 import { Banner, Button, Empty, Fab, Failure, IconButton, Segmented, Skeleton, Workspace, closeDrawer } from "../ui";
+import { pendingChanges } from "./actions";
 import { Agenda, type OnOpen, byEachDay, byFirstDay } from "./Agenda";
 import { CalendarList } from "./CalendarList";
 import { type OwnedCalendar, calendars, loadCalendars } from "./calendars";
@@ -96,7 +97,7 @@ function Events({ place, all }: { place: Place; all: OwnedCalendar[] }) {
     ...(await (search === undefined ? readEntries(shown, { span }, signal) : searchEntries(shown, search, signal))),
     period,
   });
-  const { value, error, isCurrent, reload } = useLoaded(period + JSON.stringify(shown), load);
+  const { value, error, isCurrent, isFresh, reload } = useLoaded(period + JSON.stringify(shown), load);
   const entries = value?.list ?? NO_ENTRIES;
   const [open, setOpen] = useState<{ entry: Entry; anchor: DOMRect }>();
   const onOpen: OnOpen = (entry, element) => setOpen({ entry, anchor: element.getBoundingClientRect() });
@@ -109,7 +110,7 @@ function Events({ place, all }: { place: Place; all: OwnedCalendar[] }) {
   if (isCurrent && error !== undefined) return <Failure error={error} onRetry={reload} />;
   const list = value?.period === period ? <Listing place={place} entries={entries} onOpen={onOpen} /> : <Skeleton />;
   return (
-    <div class="calendar-events" aria-busy={!isCurrent}>
+    <div class="calendar-events" aria-busy={!isFresh || pendingChanges.value > 0}>
       {value?.isComplete === false && <Banner tone="warn">{t("There are too many events to show all of them.")}</Banner>}
       {view === "agenda" || search !== undefined ? list : <Grid view={view} day={day} entries={entries} onOpen={onOpen} />}
       {open && <Details key={open.entry.key} {...open} onClose={close} />}

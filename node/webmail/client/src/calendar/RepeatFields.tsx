@@ -56,7 +56,7 @@ function RuleFields({ repeat, start, onRepeat }: Props) {
   const ends = [
     { value: "never", label: t("Never") },
     { value: "until", label: t("On a date") },
-    { value: "count", label: t("After a number of times") },
+    { value: "count", label: t("After … times") },
   ];
   const setEnd = (end: string) =>
     change({ count: end === "count" ? 10 : null, until: end === "until" ? addDays(start, 90) : null });

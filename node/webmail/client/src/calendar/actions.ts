@@ -1,5 +1,6 @@
 // What the user does to an event: asks what must be asked, writes, and reports the result.
 
+import { signal } from "@preact/signals";
 import { call, isolate, onPush, t } from "../core";
 import { choose, confirm, toast, toastError } from "../ui";
 import { type OwnedCalendar, type Owner, updateCalendar } from "./calendars";
@@ -8,37 +9,53 @@ import { type Entry, type Opened, isOccurrence, openEntry } from "./entries";
 import { titleOf } from "./format";
 import { inviteesOf, isRoom, nameOf, personOf } from "./people";
 import { type Scope, deleteScopes, editScopes, keyOf } from "./series";
-import { MINUTE } from "./time";
 import { type Written, createEvent, writeDeletion, writeEdit } from "./writes";
-
-/** How long the answer of a room is awaited. */
-const ROOM_WAIT = MINUTE;
 
 /** The parts of a draft whose change is sent to the guests. */
 const SHARED = ["title", "place", "description", "repeat", "guests", "room"] as const;
 
 const hasGuests = (draft: Draft): boolean => draft.guests.length > 0 || draft.room !== null;
 
-function report(text: string, written: Written, hasSent: boolean): void {
-  const undo = () => void written.undo().catch((error: unknown) => toastError(error));
-  toast(text, hasSent ? {} : { undo });
+/** The changes that are being stored. */
+export const pendingChanges = signal(0);
+
+let lastReport: ReturnType<typeof toast> | undefined;
+
+/** Waits for a write, and says that it is done. Only the last change can be undone, unless it has sent mail. */
+async function report(text: string, writing: Promise<Written>, hasSent: boolean): Promise<Written> {
+  lastReport?.close();
+  pendingChanges.value++;
+  try {
+    const written = await writing;
+    const undo = () => void written.undo().catch((error: unknown) => toastError(error));
+    lastReport = toast(text, hasSent ? {} : { undo });
+    return written;
+  } finally {
+    pendingChanges.value--;
+  }
 }
+
+/** For each meeting whose room has not answered, what ends the wait. */
+const roomWatches = new Map<string, () => void>();
 
 /** Tells the user if a room declines. It answers a moment after the meeting is stored. */
 function watchRoom({ accountId }: Owner, id: string): void {
-  let isDone = false;
+  const key = `${accountId}/${id}`;
   const check = async () => {
     const { list } = await call("CalendarEvent/get", { accountId, ids: [id] });
     const room = list.flatMap(inviteesOf).find(isRoom);
-    if (isDone || room?.participationStatus === "needs-action") return;
-    isDone = true;
+    if (roomWatches.get(key) !== stop || room?.participationStatus === "needs-action") return;
+    stop();
+    roomWatches.delete(key);
     if (room?.participationStatus !== "declined") return;
     const text = t("{room} declined: it is not free at that time.", { room: isolate(nameOf(personOf(room))) });
     toast(text, { tone: "bad", durationMs: Infinity });
   };
   // The event's details show the answer too.
-  const checkQuietly = () => void (isDone || check().catch(() => undefined));
-  setTimeout(onPush("CalendarEvent", checkQuietly), ROOM_WAIT);
+  const checkQuietly = () => void check().catch(() => undefined);
+  const stop = onPush("CalendarEvent", checkQuietly);
+  roomWatches.get(key)?.();
+  roomWatches.set(key, stop);
   checkQuietly();
 }
 
@@ -48,8 +65,8 @@ function chooseScope(title: string, text: string | undefined, scopes: Scope[]): 
 }
 
 export async function saveNew(calendar: OwnedCalendar, draft: Draft, uid: string): Promise<void> {
-  const written = await createEvent(calendar.owner, eventOf(uid, draft, calendar.owner));
-  report(hasGuests(draft) ? t("Invitations sent") : t("Event saved"), written, hasGuests(draft));
+  const writing = createEvent(calendar.owner, eventOf(uid, draft, calendar.owner));
+  const written = await report(hasGuests(draft) ? t("Invitations sent") : t("Event saved"), writing, hasGuests(draft));
   if (draft.room) watchRoom(calendar.owner, written.id);
   if (!calendar.isVisible) await updateCalendar(calendar, { isVisible: true }).catch(toastError);
 }
@@ -73,8 +90,8 @@ export async function saveEdit(opened: Opened, before: Draft, after: Draft, conf
     return false;
   }
   if (!scope) return false;
-  const written = await writeEdit(opened, edit, scope);
-  report(notice ? t("Saved, and sent to the guests") : t("Event saved"), written, notice !== undefined);
+  const text = notice ? t("Saved, and sent to the guests") : t("Event saved");
+  const written = await report(text, writeEdit(opened, edit, scope), notice !== undefined);
   if (after.room && notice) watchRoom(calendar.owner, written.id);
   return true;
 }
@@ -110,7 +127,7 @@ async function deleteOpened(opened: Opened): Promise<void> {
     const title = t("Delete “{title}”?", { title: isolate(titleOf(opened)) });
     if (!(await confirm({ title, text, action: t("Delete"), danger: true }))) return;
   }
-  if (scope) report(t("Event deleted"), await writeDeletion(opened, scope), Boolean(series.organizerCalendarAddress));
+  if (scope) await report(t("Event deleted"), writeDeletion(opened, scope), Boolean(series.organizerCalendarAddress));
 }
 
 export const deleteEntry = (entry: Pick<Entry, "event" | "calendar">): Promise<void> =>

@@ -153,6 +153,15 @@ test("a split shares out the count and the exceptions", () => {
   assert.deepEqual(rest.recurrenceOverrides, { "2027-04-13T11:00:00": { start: "2027-04-13T15:00:00" } });
 });
 
+test("the guests answer the rest of a split series anew", () => {
+  const participants = { zoe: { calendarAddress: "mailto:zoe@partner.test", participationStatus: "accepted" } };
+  const recurrenceOverrides = { "2027-04-05T09:00:00": { "participants/zoe/participationStatus": "declined" } };
+  const series = seriesOf({ frequency: "weekly" }, { participants, recurrenceOverrides });
+  const rest = editedRest(series, editOf(series, "2027-03-29T09:00:00", () => ({ title: "New" })), OWNER);
+  assert.equal(rest.participants?.zoe?.participationStatus, "needs-action");
+  assert.deepEqual(rest.recurrenceOverrides, { "2027-04-05T09:00:00": {} });
+});
+
 test("only the scopes that can be applied are offered", () => {
   const series = seriesOf({ frequency: "weekly", byDay: [{ day: "mo" }, { day: "we" }] });
   const scopes = (key: string, change: Change) => editScopes(series, editOf(series, key, change));

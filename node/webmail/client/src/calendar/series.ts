@@ -3,10 +3,10 @@
 
 import { randomId } from "../core";
 import { type Draft, detailChanges, hasNewTimes, isSame, lengthOf, timesOf } from "./draft";
-import type { Person } from "./people";
+import { type Person, isOrganizer } from "./people";
 import { type Repeat, daysOf, daysUpTo, endOfDay, firstDayOf, lastDayOf, repeatOf, ruleOf } from "./repeat";
 import { addDays, at, dayOf, daysBetween, fromWall, timeOf, toInstant, toLocal, wall } from "./time";
-import type { Changes, EventData, Override, Rule } from "./types";
+import type { Changes, EventData, Override, Participant, Rule } from "./types";
 
 export type Scope = "this" | "following" | "all";
 
@@ -75,13 +75,23 @@ export function copyOf(event: EventData & { id?: string | null }): EventData {
   return copy;
 }
 
+/** Returns the participants for another meeting, which the guests have not answered yet. */
+function unanswered(series: EventData): EventData["participants"] {
+  const reset = (one: Participant) => (isOrganizer(series, one) ? one : { ...one, participationStatus: "needs-action" });
+  return series.participants && Object.fromEntries(Object.entries(series.participants).map(([id, one]) => [id, reset(one)]));
+}
+
 /** Returns a new series with an occurrence and all that follow it. */
-export function restFrom(series: EventData, key: string): EventData {
+function restFrom(series: EventData, key: string): EventData {
   const repeat = readRepeat(series);
   const rule: Rule = { frequency: "daily", ...series.recurrenceRule };
   if (rule.count && repeat) rule.count -= daysUpTo(repeat, series.start, key).length - 1;
-  const overrides = mapOf(overridesOf(series).filter(([other]) => other >= key));
-  return { ...copyOf(series), uid: randomId(), sequence: 0, start: key, recurrenceRule: rule, recurrenceOverrides: overrides };
+  const isKept = ([path]: [string, unknown]) => path !== "sequence" && !path.endsWith("/participationStatus");
+  const overrides: Overrides = overridesOf(series)
+    .filter(([other]) => other >= key)
+    .map(([other, override]) => [other, Object.fromEntries(Object.entries(override).filter(isKept))]);
+  const own = { uid: randomId(), sequence: 0, start: key, participants: unanswered(series) };
+  return { ...copyOf(series), ...own, recurrenceRule: rule, recurrenceOverrides: mapOf(overrides) };
 }
 
 /** The days of a series after an edit. */

@@ -5,7 +5,7 @@ export const zh: Record<string, string> = {
   "Accept": "接受",
   "Accepted": "已接受",
   "Add to the calendar": "添加到日历",
-  "After a number of times": "重复一定次数后",
+  "After … times": "重复一定次数后",
   "Agenda": "列表",
   "All day": "全天",
   "All events": "所有日程",
