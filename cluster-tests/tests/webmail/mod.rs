@@ -5,3 +5,4 @@ mod client;
 mod script;
 mod serving;
 mod sessions;
+mod shared_port;
