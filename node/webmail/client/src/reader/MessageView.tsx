@@ -38,9 +38,9 @@ export function Message(props: Props) {
         <Avatar name={from?.name ?? undefined} email={from?.email ?? ""} size={isOpen ? 36 : 28} />
         <button type="button" class="message-toggle" aria-expanded={isDraft ? undefined : isOpen} onClick={toggle}>
           {isDraft && <Badge tone="warn">{t("Draft")}</Badge>}
-          <bdi class="message-from">{name}</bdi>
+          <bdi class="message-from">{from?.email === name ? <Address email={name} /> : name}</bdi>
           <bdi class="message-aside">
-            {!isOpen ? summary.preview : from && from.email !== name && withoutControls(from.email)}
+            {!isOpen ? summary.preview : from && from.email !== name && <Address email={from.email} />}
           </bdi>
           {!isOpen && summary.hasAttachment && <Icon icon={Paperclip} size={15} label={t("Has attachments")} />}
           {keywords.$flagged && <Icon class="message-flag" icon={Flag} size={15} label={t("Flagged")} />}
@@ -59,6 +59,20 @@ export function Message(props: Props) {
       {isOpen && error !== undefined && <Failure error={error} onRetry={() => void view.loadContents([id])} />}
       {isOpen && error === undefined && !content && <Skeleton rows={2} />}
     </article>
+  );
+}
+
+/** Shows an address so that the end of its domain, which tells who has sent a message, is never cut off. */
+function Address({ email }: { email: string }) {
+  const text = withoutControls(email);
+  const at = Math.max(0, text.lastIndexOf("@"));
+  return (
+    <span class="message-address" dir="ltr" title={text}>
+      <span>{text.slice(0, at)}</span>
+      <span dir="rtl">
+        <bdi dir="ltr">{text.slice(at)}</bdi>
+      </span>
+    </span>
   );
 }
 

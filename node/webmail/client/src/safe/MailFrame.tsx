@@ -46,7 +46,8 @@ export function MailFrame({ mail, loadImage, foldsHistory, keepsColors, onAdapte
     // A frame is transparent only if it has the scheme of the page.
     force(target.documentElement, { "color-scheme": isAdapted ? "dark" : "light" });
     element.classList.toggle("is-paper", dark && !isAdapted);
-    if (dark && !isAdapted) force(target.body, { padding: "8px" });
+    const isColoured = !/^rgba|255, 255, 255/.test(getComputedStyle(target.body).backgroundColor);
+    if (isColoured || (dark && !isAdapted)) force(target.body, { padding: "8px" });
     onAdapted(isAdapted);
     const found = foldsHistory ? findHistory(target.body) : [];
     fold(found, true);

@@ -50,6 +50,9 @@ function modernize(nodes: DocumentFragment): void {
   }
   for (const anchor of nodes.querySelectorAll("a[name]")) anchor.id ||= anchor.getAttribute("name") ?? "";
   for (const image of nodes.querySelectorAll("img")) {
+    // Old layouts expect a cell to be exactly as high as its images, as it is in quirks mode.
+    const cell = image.closest("td");
+    if (cell && cell.childElementCount < 4 && /^[ \t\n]*$/.test(cell.textContent)) cell.style.lineHeight ||= "0";
     const width = pixels(image.style.width || image.getAttribute("width"));
     const height = pixels(image.style.height || image.getAttribute("height"));
     if (width > 40 && height > 0) {
