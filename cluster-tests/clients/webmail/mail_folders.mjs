@@ -22,7 +22,7 @@ async function openFolder(user, name, owner) {
 const folderAction = (user, item) => choose(user, button(listBar(user), 'Folder actions'), item);
 
 async function enterName(user, name) {
-  await dialog(user).getByLabel('Name').fill(name);
+  await dialog(user).getByRole('textbox', { name: 'Name' }).fill(name);
   await user.page.keyboard.press('Enter');
 }
 
@@ -50,7 +50,10 @@ async function changesFolders(user) {
   await link(user, 'Acme').locator('.folder-count', { hasText: '1' }).waitFor();
   await link(user, 'Inbox', carol).waitFor();
   await user.page.getByText(/ of .* used/).waitFor();
-  assert.deepEqual((await user.page.locator('.folder-name').allTextContents()).slice(0, 3), ['Inbox', 'Drafts', 'Sent']);
+  for (const owner of [user.address, carol]) {
+    const names = await user.page.locator(`[data-account="${owner}"] .folder-name`).allTextContents();
+    assert.deepEqual(names.slice(0, 5), ['Inbox', 'Drafts', 'Sent', 'Archive', 'Junk']);
+  }
   await inspect(user, 'mail-folders');
   await user.press(link(user, 'Acme'));
   await listed(user, ['Order']);

@@ -90,7 +90,7 @@ function NoList({ problem }: { problem: string | undefined }) {
   if (accountId === start.accountId && roleName(folder) !== undefined) return <NoRows />;
   const isSearch = folder === SEARCH;
   return (
-    <div role="alert">
+    <div class="mail-alert" role="alert">
       <Empty class="mail-problem" icon={isSearch ? SearchX : FolderX} title={isSearch ? t("Check the search") : t("This folder cannot be shown")} text={problem} />
     </div>
   );

@@ -35,7 +35,7 @@ function SelectionActions({ view, subject }: { view: View; subject: Subject }) {
   const more = [all.read, all.unread, all.flag, subject.rows.length === 0 && all.unflag, all.junk];
   return (
     <>
-      <span class="mail-selected truncate">{view.selection.everything.value ? t("All") : formatNumber(view.selection.rows.value.length)}</span>
+      <span class="mail-selected truncate">{view.selection.everything.value ? t("All") : selectionText(view)}</span>
       <span class="push" />
       {[all.archive, all.remove, all.move].map((command) => <CommandButton key={command.shortcut} command={command} />)}
       {!isPhone.value && <CommandButton command={all.hasUnread ? all.read : all.unread} />}

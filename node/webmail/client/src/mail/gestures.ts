@@ -23,18 +23,19 @@ export function useGestures({ onLongPress, swipeTo }: Gestures) {
     touch.isDown = false;
     setDistance(0);
   };
+  const hold = () => {
+    if (!touch.isDown || touch.isSwipe) return;
+    end();
+    touch.isUsed = true;
+    onLongPress();
+  };
   const actionFor = (moved: number) => swipeTo(moved < 0 ? "left" : "right");
   const handlers = {
     onPointerDown: (event: PointerEvent) => {
       const isTouch = event.pointerType === "touch";
       end();
       Object.assign(touch, { x: event.clientX, y: event.clientY, isTouch, isDown: isTouch, isSwipe: false, isUsed: false });
-      if (!isTouch) return;
-      touch.timer = window.setTimeout(() => {
-        end();
-        touch.isUsed = true;
-        onLongPress();
-      }, LONG_PRESS_MS);
+      if (isTouch) touch.timer = window.setTimeout(hold, LONG_PRESS_MS);
     },
     onPointerMove: (event: PointerEvent) => {
       if (!touch.isDown) return;
@@ -52,6 +53,8 @@ export function useGestures({ onLongPress, swipeTo }: Gestures) {
       if (isComplete) actionFor(moved)?.();
     },
     onPointerCancel: end,
+    // Android reports a long press in this way, and may be earlier than the timer.
+    onContextMenuCapture: hold,
   };
   /** `touch.isUsed` says that the click that follows belongs to a gesture. */
   return { distance, handlers, touch };

@@ -109,7 +109,7 @@ export function findMailbox(accountId: string, name: string): Mailbox | undefine
   return mailboxByRole(accountId, wanted) ?? named?.mailbox ?? (wanted === "spam" ? mailboxByRole(accountId, "junk") : undefined);
 }
 
-/** Returns the mailbox with a role, or else the one with the usual name. Only an owner can assign roles. */
+/** Returns the mailbox with a role, or else the one with the usual name. */
 export function mailboxFor(accountId: string, role: CreatedRole): Mailbox | undefined {
   const hasName = (one: Mailbox) => one.parentId === null && one.name.toLowerCase() === role;
   return mailboxByRole(accountId, role) ?? mailboxesOf(accountId).find((one) => one.role === null && hasName(one));
@@ -141,7 +141,7 @@ async function createMailbox(accountId: string, role: CreatedRole): Promise<stri
   await store.sync();
   const isOwn = accountId === start.accountId;
   const present = mailboxFor(accountId, role);
-  if (present && (present.role === role || !isOwn)) return present.id;
+  if (present?.role === role) return present.id;
   const create = { made: { name: NEW_NAMES[role], role: isOwn ? role : null, isSubscribed: true } };
   let failure: unknown;
   try {

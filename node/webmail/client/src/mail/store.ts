@@ -2,7 +2,7 @@
 // over it that the server has not confirmed yet.
 
 import { computed, signal } from "@preact/signals";
-import { Batch, type Mailbox, call, getAll } from "../core";
+import { Batch, type Mailbox, call, getAll, start } from "../core";
 import { type Edit, type Message, ROW_PROPERTIES, STATE_PROPERTIES, destroyed, edited, foldersOf, isUnread } from "./message";
 
 /** Maximum changes that are read one by one. After more, the store starts again with the rows on the screen. */
@@ -25,6 +25,16 @@ function queue(): <T>(task: () => Promise<T>) => Promise<T> {
     last = result.catch(() => undefined);
     return result;
   };
+}
+
+/** Gives roles to the folders that have the usual names. The server does not tell the roles of a colleague's folders. */
+function withUsualRoles(mailboxes: readonly Mailbox[]): Mailbox[] {
+  const missing = new Set(["drafts", "sent", "archive", "junk", "trash"]);
+  for (const { role } of mailboxes) missing.delete(role ?? "");
+  return mailboxes.map((mailbox) => {
+    const role = mailbox.name.toLowerCase();
+    return mailbox.role === null && mailbox.parentId === null && missing.delete(role) ? { ...mailbox, role } : mailbox;
+  });
 }
 
 export class MailStore {
@@ -53,7 +63,10 @@ export class MailStore {
   }
 
   readonly isLoaded = computed(() => this.confirmed.value !== undefined);
-  readonly mailboxes = computed(() => this.confirmed.value ?? []);
+  readonly mailboxes = computed(() => {
+    const all = this.confirmed.value ?? [];
+    return this.accountId === start.accountId ? all : withUsualRoles(all);
+  });
   readonly mailboxesById = computed(() => new Map(this.mailboxes.value.map((mailbox) => [mailbox.id, mailbox])));
 
   /** For each mailbox, what the unconfirmed edits add to its unread messages. */
@@ -205,7 +218,7 @@ export class MailStore {
     return () => {
       if (gets.some((get) => get.error) || changes.result.hasMoreChanges) return false;
       if (changes.result.newState === mailboxState) return true;
-      const byId = new Map(this.mailboxesById.peek());
+      const byId = new Map(this.confirmed.peek()?.map((mailbox) => [mailbox.id, mailbox]));
       for (const id of changes.result.destroyed) byId.delete(id);
       for (const mailbox of gets.flatMap((get) => get.result.list)) byId.set(mailbox.id, mailbox);
       this.putMailboxes({ list: [...byId.values()], state: changes.result.newState });

@@ -88,7 +88,9 @@ export function open(view: View, message: Message): void {
   const { list, selection } = view;
   const here = place.peek();
   selection.moveTo(list.keyOf(message));
-  if (openMailbox.peek()?.role === "drafts" && has(message, "$draft")) return editDraft({ accountId: here.accountId, emailId: message.id });
+  const mailbox = openMailbox.peek();
+  const isEditable = mailbox?.role === "drafts" && here.accountId === start.accountId && has(message, "$draft");
+  if (isEditable) return editDraft({ accountId: here.accountId, emailId: message.id });
   list.keep(message.id);
   const namesEmail = !list.query.isCollapsed || here.folder === SEARCH;
   const opened = { ...here, threadId: message.threadId, emailId: namesEmail ? message.id : undefined };
