@@ -8,6 +8,15 @@ import { MARKUP, OUTSIDER, account, asBoth, carol, deliver, inspect, room, waitF
 
 const colleague = await account(carol);
 
+/** Opens the message that has some words in its subject, or the one with an id. Returns its invitation. */
+async function openMessage(user, subject, id) {
+  const find = async () => (await user.call('Email/query', { filter: { subject } })).ids[0];
+  const [email] = (await user.call('Email/get', { ids: [id ?? await waitFor('the message', find)] })).list;
+  await user.open(`#/mail/inbox/${email.threadId}`);
+  await user.page.getByRole('heading', { name: email.subject }).first().waitFor();
+  return user.page.getByRole('group', { name: 'Invitation' }).last();
+}
+
 async function planMeeting(user, date) {
   const { page } = user;
   const title = `Budget of ${user.name}`;
@@ -43,15 +52,6 @@ async function planMeeting(user, date) {
   await user.press(button(page.getByRole('dialog', { name: /^Delete/ }), 'Delete'));
   await waitFor('the cancellation', async () => (await eventNamed(colleague, title)).status === 'cancelled');
   await (await openMessage(user, `Tentative ${title}`)).getByText(/may come/).waitFor();
-}
-
-/** Opens the message that has some words in its subject, or the one with an id. Returns its invitation. */
-async function openMessage(user, subject, id) {
-  const find = async () => (await user.call('Email/query', { filter: { subject } })).ids[0];
-  const [email] = (await user.call('Email/get', { ids: [id ?? await waitFor('the message', find)] })).list;
-  await user.open(`#/mail/inbox/${email.threadId}`);
-  await user.page.getByRole('heading', { name: email.subject }).first().waitFor();
-  return user.page.getByRole('group', { name: 'Invitation' }).last();
 }
 
 async function answerColleague(user, date) {

@@ -110,9 +110,8 @@ function optionsOf(latest: { current: Props }, unselect: () => void): Calendar.O
     const entry = entryOf(oldEvent);
     if (!entry) return;
     const start = wall(localOf(event.start)) - wall(localOf(oldEvent.start));
-    const end = wall(localOf(event.end)) - wall(toLocal(entry.end));
-    const hasChanged = start !== 0 || event.end.getTime() !== oldEvent.end.getTime();
-    if (hasChanged) void moveEntry(entry, (times) => shifted(times, start, start || end)).then((isMoved) => isMoved || revert());
+    const end = wall(localOf(event.end)) - wall(localOf(oldEvent.end));
+    if (start || end) void moveEntry(entry, (times) => shifted(times, start, start || end)).then((isMoved) => isMoved || revert());
   };
   return {
     ...creating(view, unselect),
