@@ -81,6 +81,7 @@ fn demo_message_survives_server_kill() {
     paste_the_first(&commands);
     log_in_to_console(&commands);
     look_at_company(&commands);
+    write_to_customer(&commands, &folder);
 
     demo.keys.write_all(b"k").expect("a pipe");
     demo.expect("Killed");
@@ -178,4 +179,15 @@ fn look_at_company(lines: &[String]) {
             (count(method, filter.clone()) == expected).then_some(())
         });
     }
+}
+
+/// Sends the printed message to a customer of the company. It must be delivered.
+fn write_to_customer(lines: &[String], data: &str) {
+    let customer = "tom@cycleshop.example";
+    paste_the_first(&lines.iter().map(|line| line.replace("bob@demo.test", customer)).collect::<Vec<_>>());
+    let log = std::path::Path::new(data).with_file_name("sterna.log");
+    host::wait_for("the delivery", || {
+        let log = std::fs::read_to_string(&log).ok()?;
+        log.lines().any(|line| line.contains(": delivered") && line.contains(customer)).then_some(())
+    });
 }

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 
-use super::company::{NameServer, fill};
+use super::company::{Outside, fill};
 use super::environment::{DemoServer, Folder, People, Ports};
 use super::keyboard::Keys;
 use super::s3::{self, Bucket};
@@ -28,8 +28,8 @@ pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Serve
     screen.line(format_args!("  data folders  {}/node1 to node{NODES}", folder.path.display()))?;
     let bucket = Bucket::start(&folder.path.join("bucket")).await?;
     screen.line(format_args!("  S3 service    {} (in this process)", bucket.endpoint))?;
-    let name_server = NameServer::start().await?;
-    let demo_servers = configure_nodes(folder, &bucket, &name_server)?;
+    let outside = Outside::start().await?;
+    let demo_servers = configure_nodes(folder, &bucket, &outside)?;
     form(&demo_servers, screen, servers).await?;
     create_accounts(&demo_servers[0], screen).await?;
     fill(&demo_servers[0], screen).await?;
@@ -57,11 +57,7 @@ pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Serve
 }
 
 /// Writes the configuration of each node.
-fn configure_nodes(
-    folder: &Folder,
-    bucket: &Bucket,
-    name_server: &NameServer,
-) -> anyhow::Result<Vec<DemoServer>> {
+fn configure_nodes(folder: &Folder, bucket: &Bucket, outside: &Outside) -> anyhow::Result<Vec<DemoServer>> {
     let people = People::new();
     let certificates = certificates::generate()?;
     // Keeps the ports bound until all nodes have their ports, so that no two nodes get the same port.
@@ -75,7 +71,7 @@ fn configure_nodes(
              [bodies]\nstore = \"s3\"\nbucket = \"{}\"\nendpoint = \"{}\"\nplain_http = true\n{}",
             s3::NAME,
             bucket.endpoint,
-            name_server.settings(),
+            outside.settings(),
         );
         let folder = folder.path.join(format!("node{number}"));
         let mut demo_server = DemoServer::set(&folder, ports, people.clone(), &certificates, &more)?;

@@ -6,7 +6,7 @@ use std::time::Instant;
 
 use anyhow::Context as _;
 
-use super::company::{NameServer, fill};
+use super::company::{Outside, fill};
 use super::environment::{DOMAIN, DemoServer, Folder, People, Person, Ports};
 use super::keyboard::Keys;
 use super::server::{Server, cli};
@@ -23,13 +23,13 @@ fn show_paths(demo_server: &DemoServer, screen: Screen) -> io::Result<()> {
 /// Runs the demo of a single server. Returns when the user ends the demo, or on an error.
 pub(super) async fn run(folder: &Folder, screen: Screen, servers: &mut Vec<Server>) -> anyhow::Result<()> {
     let begin = Instant::now();
-    let name_server = NameServer::start().await?;
+    let outside = Outside::start().await?;
     let demo_server = &DemoServer::set(
         &folder.path,
         Ports::free(&mut Vec::new())?,
         People::new(),
         &certificates::generate()?,
-        &name_server.settings(),
+        &outside.settings(),
     )?;
     show_paths(demo_server, screen)?;
     let (server, took) = Server::start(demo_server).await?;

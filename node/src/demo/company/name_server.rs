@@ -1,12 +1,7 @@
 //! A name server on loopback for the company's outside senders, so that their mail is checked like real mail. It
 //! refuses names outside `.example` and `.test`, for which the demo's server then asks the system's name servers.
 
-use std::net::{Ipv4Addr, SocketAddr};
-
-use anyhow::Context as _;
-use sterna_gateway_net::dns::system_name_servers;
 use tokio::net::UdpSocket;
-use tokio::task::JoinHandle;
 
 /// Length of a message's header (RFC 1035 §4.1.1).
 const HEADER_OCTETS: usize = 12;
@@ -15,40 +10,14 @@ const TXT_IN: [u8; 4] = [0, 16, 0, 1];
 /// The response code for a query that another server should answer.
 const REFUSED: u8 = 5;
 
-/// The running name server. It stops when this value is dropped.
-pub(in crate::demo) struct NameServer {
-    address: SocketAddr,
-    serving: JoinHandle<()>,
-}
-
-impl NameServer {
-    /// Starts the name server on a free port.
-    pub(in crate::demo) async fn start() -> anyhow::Result<Self> {
-        let socket = UdpSocket::bind((Ipv4Addr::LOCALHOST, 0)).await.context("no free port on loopback")?;
-        let address = socket.local_addr()?;
-        let serving = tokio::spawn(async move {
-            let mut query = [0; 512];
-            while let Ok((octets, client)) = socket.recv_from(&mut query).await {
-                if let Some(response) = respond(&query[..octets]) {
-                    // The client repeats a query that gets no answer.
-                    let _ = socket.send_to(&response, client).await;
-                }
-            }
-        });
-        Ok(Self { address, serving })
-    }
-
-    /// Returns the settings with which a server asks this name server first, and checks mail from loopback.
-    pub(in crate::demo) fn settings(&self) -> String {
-        let servers = std::iter::once(self.address).chain(system_name_servers());
-        let servers: Vec<String> = servers.map(|address| address.to_string()).collect();
-        format!("[dns]\nservers = {servers:?}\n[policy]\nunchecked_networks = []\n")
-    }
-}
-
-impl Drop for NameServer {
-    fn drop(&mut self) {
-        self.serving.abort();
+/// Answers the queries that arrive at a socket.
+pub(super) async fn serve(socket: UdpSocket) {
+    let mut query = [0; 512];
+    while let Ok((octets, client)) = socket.recv_from(&mut query).await {
+        if let Some(response) = respond(&query[..octets]) {
+            // The client repeats a query that gets no answer.
+            let _ = socket.send_to(&response, client).await;
+        }
     }
 }
 
