@@ -2,8 +2,9 @@
 
 import type { ComponentChildren } from "preact";
 import { useMemo, useState } from "preact/hooks";
+import { isPhone } from "../core";
 import { HistoryButton } from "./HistoryButton";
-import { findLinks, parseBlocks, splitHistory, type Block, type Flowed } from "./text";
+import { findLinks, parseBlocks, splitHistory, unwrap, type Block, type Flowed } from "./text";
 import "./safe.css";
 
 interface Props {
@@ -18,11 +19,13 @@ interface Props {
 export function PlainText({ text, flowed, foldsHistory = false, onMailto }: Props) {
   const [isUnfolded, setUnfolded] = useState(false);
   const deletesSpace = flowed?.deletesSpace;
+  const unwraps = isPhone.value;
   const { own, history } = useMemo(() => {
-    const blocks = parseBlocks(text.trimEnd(), deletesSpace === undefined ? undefined : { deletesSpace });
+    const parsed = parseBlocks(text.trimEnd(), deletesSpace === undefined ? undefined : { deletesSpace });
+    const blocks = unwraps ? parsed.map(unwrap) : parsed;
     const parts = foldsHistory ? splitHistory(blocks) : { own: blocks, history: [] };
     return { own: nest(parts.own, 0, onMailto), history: nest(parts.history, 0, onMailto) };
-  }, [text, deletesSpace, foldsHistory, onMailto]);
+  }, [text, deletesSpace, unwraps, foldsHistory, onMailto]);
   return (
     <div class="plain-text">
       {own}

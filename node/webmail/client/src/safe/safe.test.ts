@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { lightened } from "./colors";
 import { isAllowed } from "./css";
 import { isLocalImage, rasterType, rasterUrl } from "./raster";
-import { findLinks, parseBlocks, splitHistory } from "./text";
+import { findLinks, parseBlocks, splitHistory, unwrap } from "./text";
 import { imageSource, linkTarget } from "./urls";
 
 void test("links are absolute and of harmless schemes", () => {
@@ -50,6 +50,12 @@ void test("flowed lines join within their quote level", () => {
   ]);
   assert.deepEqual(parseBlocks("你 \n好", { deletesSpace: true }), [{ level: 0, lines: ["你好"] }]);
   assert.deepEqual(parseBlocks("> > a \n> > b"), [{ level: 2, lines: ["a ", "b"] }]);
+});
+
+void test("only lines within a sentence are joined", () => {
+  const long = "This line is as long as those that a mail program breaks by";
+  const lines = [long, "itself, too.", "short line", long, "- an item", long, "https://a.example"];
+  assert.deepEqual(unwrap({ level: 0, lines }).lines, [`${long} itself, too.`, ...lines.slice(2)]);
 });
 
 void test("only history at the end is folded", () => {

@@ -42,6 +42,17 @@ export function parseBlocks(text: string, flowed?: Flowed): Block[] {
   return blocks;
 }
 
+/** Joins lines that a mail program has broken within a sentence, which a narrow window would break once more. */
+export function unwrap({ level, lines }: Block): Block {
+  const joined: string[] = [];
+  for (const [at, line] of lines.entries()) {
+    const before = lines[at - 1] ?? "";
+    const continues = before.length >= 55 && before.length <= 90 && /[\p{L},] ?$/u.test(before) && /^ {0,4}\p{Ll}+[ ,.']/u.test(line);
+    joined.push(continues ? `${joined.pop() ?? ""}${before.endsWith(" ") ? "" : " "}${line.trimStart()}` : line);
+  }
+  return { level, lines: joined };
+}
+
 /** Splits off the quoted history at the end, with the line that introduces it. Answers between quotes stay. */
 export function splitHistory(blocks: Block[]): { own: Block[]; history: Block[] } {
   const hasText = (block: Block) => block.lines.some((line) => line.trim() !== "");
