@@ -117,9 +117,9 @@ await asOne(async (user) => {
   });
   for (const [at, id] of (await storeAll(user)).entries()) await readAndPrint(user, id, messages[at][0]);
   // This shows that the frame would have let a message do both.
-  await page.locator('.mail-frame').evaluate((frame, html) => frame.contentDocument.write(html), `<img src="${site.url}/open"><script>top.hasRun=true</script>`);
-  await waitFor('the unrestricted frame', async () => site.requests.length > 0 && page.evaluate(() => window.hasRun));
-  site.requests.splice(0);
+  const control = await listener();
+  await page.locator('.mail-frame').evaluate((frame, html) => frame.contentDocument.write(html), `<img src="${control.url}"><script>top.hasRun=true</script>`);
+  await waitFor('the unrestricted frame', async () => control.requests.length > 0 && page.evaluate(() => window.hasRun));
 }, { address: bob, isPhone: true, context: { bypassCSP: true } });
 
 // The frame alone: it gets the message as the sender wrote it.
