@@ -9,6 +9,8 @@ import { api, asBoth, asOne, carol, deliver, inspect, settled, url, waitFor } fr
 
 const row = (page, subject) => page.locator('.mail-row', { hasText: subject });
 const storedKeys = (page) => page.evaluate(() => Object.keys(localStorage).filter((key) => key.startsWith('sterna-mail/')));
+const keyOf = ({ accountId, address }, name) => `sterna-mail/${accountId}/${address}/${name}`;
+const storeKey = (user, name) => user.page.evaluate((key) => localStorage.setItem(key, '1'), keyOf(user, name));
 
 /** Follows the bar's link or a toast's button into another tab, and logs in there. */
 async function logInAgain(user, address, role = 'link') {
@@ -18,8 +20,6 @@ async function logInAgain(user, address, role = 'link') {
   await submitLogin(tab, address);
   await tab.waitForURL(`${url}mail/**`);
   await settled(tab);
-  // Returning to a tab makes it ask at once.
-  await user.page.evaluate(() => globalThis.dispatchEvent(new Event('focus')));
   return tab;
 }
 
@@ -51,6 +51,8 @@ await asBoth(async (user) => {
   await endLogin(user, page.getByRole('switch', { name: 'Group messages into conversations' }));
   await inspect(user, 'login-ended');
   const tab = await logInAgain(user, address);
+  // Returning to a tab makes it ask at once.
+  await page.evaluate(() => document.dispatchEvent(new Event('visibilitychange')));
   await waitFor('the change that has waited', async () => (await preferences(page)).conversations === false);
   assert.equal(await page.getByLabel('Search mail').inputValue(), 'kept');
 
@@ -70,20 +72,28 @@ await asBoth(async (user) => {
   const second = await context.newPage();
   await second.goto(`${url}mail/`);
   await settled(second);
-  await page.evaluate((key) => localStorage.setItem(key, '1'), `sterna-mail/${user.accountId}/${address}/note`);
+  const myAccount = await context.newPage();
+  await myAccount.goto(`${url}#/mine`);
+  await myAccount.locator('.tabs').waitFor();
+  await storeKey(user, 'note');
   await user.press(page.getByRole('button', { name: 'Account', exact: true }));
   await user.press(page.getByRole('menuitem', { name: 'Log out' }));
-  await Promise.all([page, second].map((one) => one.locator('[name=login]').waitFor()));
+  await Promise.all([page, second, myAccount].map((one) => one.locator('[name=login]').waitFor()));
   assert.deepEqual(await storedKeys(page), []);
   assert.equal((await page.request.get(`${url}mail/session`)).status(), 401);
 });
 
-// A dialog does not hide that the login has ended. What waits for one account's login does not run with another's.
+// A dialog does not hide that the login has ended. What waits for one account's login does not run with another's, and
+// only unsaved drafts remain of the former account.
 await asOne(async (user) => {
   await user.open('#/settings');
+  await storeKey(user, 'note');
   await user.page.keyboard.press('?');
   await endLogin(user, user.page.getByRole('dialog').getByRole('switch'));
+  await storeKey(user, 'draft.unsaved');
   const tab = await logInAgain(user, carol, 'button');
-  await user.page.getByText('Another account has logged in').waitFor();
+  await user.page.locator(`.account-button[title="${carol}"]`).waitFor();
+  assert.doesNotMatch(user.page.url(), /settings/);
+  await waitFor('only the draft', async () => (await storedKeys(tab)).join() === keyOf(user, 'draft.unsaved'));
   assert.equal((await preferences(tab)).shortcuts, undefined);
 });

@@ -11,7 +11,7 @@ import { startMail } from "./mail";
 import { startWorker } from "./settings/worker";
 import { App } from "./shell/app";
 import { followState } from "./shell/document";
-import { followLogout, loginUrl } from "./shell/logout";
+import { followLogins, loginUrl, switchAccount } from "./shell/logout";
 
 /** How long the work that the first view does not need waits, so that it does not compete for the six connections. */
 const BACKGROUND_DELAY_MS = 1000;
@@ -23,7 +23,7 @@ async function main(root: HTMLElement): Promise<void> {
   // The page has nothing to lose yet, so an ended login leads straight to the login page.
   const stopWatching = connection.subscribe((state) => {
     if (state === "loggedOut") location.replace(loginUrl());
-    if (state === "otherAccount") location.reload();
+    if (state === "otherAccount") switchAccount();
   });
   try {
     await loadSession();
@@ -37,7 +37,7 @@ async function main(root: HTMLElement): Promise<void> {
   render(<ToastHost />, placeToastHost());
   document.addEventListener("keydown", handleKey);
   followState();
-  followLogout();
+  followLogins();
   watchPreferences((error) => toastError(error, t("The setting was not saved.")));
   startPush();
   setTimeout(() => {

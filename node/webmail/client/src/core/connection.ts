@@ -64,10 +64,10 @@ export async function loggedIn(signal?: AbortSignal): Promise<void> {
   while (isLoggedOut()) await backOff(60_000, signal);
 }
 
-/** Retries at once when the network is back, or when the user returns, perhaps from the login page. */
+/** Asks at once when the network is back, or when the user returns, perhaps from a login or a logout in another tab. */
 export function watchConnection(): void {
   addEventListener("online", retryNow);
   addEventListener("offline", () => void checkConnection());
   addEventListener("focus", retryNow);
-  document.addEventListener("visibilitychange", () => document.hidden || retryNow());
+  document.addEventListener("visibilitychange", () => document.hidden || void checkConnection());
 }

@@ -13,10 +13,12 @@ export interface Notice {
   hash?: string;
 }
 
-/** Whether the user has turned notifications on for this account in this browser. */
-export const areNotificationsOn = signal(
-  stored.get("notifications") === true && typeof Notification !== "undefined" && Notification.permission === "granted",
-);
+/** Returns whether the user has turned notifications on for this account in this browser. */
+export function readNotificationsOn(): boolean {
+  return stored.get("notifications") === true && typeof Notification !== "undefined" && Notification.permission === "granted";
+}
+
+export const areNotificationsOn = signal(readNotificationsOn());
 
 async function show({ title, body, tag, hash }: Notice): Promise<void> {
   const options = { body, tag, icon: "/mail/icon-192.png", badge: "/mail/badge.png", data: hash };

@@ -23,8 +23,17 @@ export function writeLocal(key: string, text: string | null): boolean {
   }
 }
 
+function localKeys(prefix: string): string[] {
+  try {
+    return Object.keys(localStorage).filter((key) => key.startsWith(prefix));
+  } catch {
+    return [];
+  }
+}
+
+const ALL_ACCOUNTS = "sterna-mail/";
 // Account ids repeat when a server is set up again, so the address is part of the key.
-const PREFIX = `sterna-mail/${start.accountId}/${start.address}/`;
+const PREFIX = `${ALL_ACCOUNTS}${start.accountId}/${start.address}/`;
 
 let isClosed = false;
 
@@ -35,16 +44,13 @@ export const stored = {
   remove(key: string): void {
     writeLocal(PREFIX + key, null);
   },
-  keys(): string[] {
-    try {
-      return Object.keys(localStorage)
-        .filter((key) => key.startsWith(PREFIX))
-        .map((key) => key.slice(PREFIX.length));
-    } catch {
-      return [];
-    }
-  },
+  keys: (): string[] => localKeys(PREFIX).map((key) => key.slice(PREFIX.length)),
 };
+
+/** Removes the values of accounts that have not logged out, except their unsaved drafts, which exist nowhere else. */
+export function clearOtherAccounts(): void {
+  for (const key of localKeys(ALL_ACCOUNTS)) if (!key.startsWith(PREFIX) && !key.includes("/draft.")) writeLocal(key, null);
+}
 
 const cleanups: (() => void | Promise<void>)[] = [];
 

@@ -1,7 +1,7 @@
 // The page's side of the service worker: registers it, and tells it whether and when to notify.
 
 import { effect, signal } from "@preact/signals";
-import { areNotificationsOn, connection, isLeadingTab, navigate, onLogout, onPush, route, specified, start, stored, t } from "../core";
+import { areNotificationsOn, connection, isLeadingTab, navigate, onLogout, onPush, readNotificationsOn, route, specified, start, stored, t } from "../core";
 import type { ToPage, ToWorker } from "../worker/messages";
 
 const WORKER_URL = "/mail/worker.js";
@@ -50,8 +50,7 @@ export async function setNotifications(isWanted: boolean): Promise<void> {
 
 function configure(): void {
   const texts = { newMail: t("New mail"), noSubject: t("(no subject)") };
-  const isOn = stored.get("notifications") === true && canNotify() && Notification.permission === "granted";
-  tell(isOn ? { type: "enable", accountId: start.accountId, texts } : { type: "disable" });
+  tell(readNotificationsOn() ? { type: "enable", accountId: start.accountId, texts } : { type: "disable" });
 }
 
 export function startWorker(): void {
@@ -61,6 +60,8 @@ export function startWorker(): void {
     if (message.type === "open") navigate(message.hash);
     else hasWebPush.value = message.isVerified;
   };
+  // Only one tab asks for checks, and the user may have changed the setting in another.
+  addEventListener("storage", () => (areNotificationsOn.value = readNotificationsOn()));
   // This runs again for another language, and after a new login, which needs a new subscription.
   effect(() => {
     if (connection.value === "online") configure();

@@ -9,7 +9,7 @@ import { inboxUnread } from "../mail";
 import { Banner, Brand, Button, classes, DialogHost, Failure, Icon, IconButton, isFullScreen, openDrawer, toast } from "../ui";
 import { AccountMenu } from "./account_menu";
 import { showHelp } from "./help";
-import { loginUrl } from "./logout";
+import { loginUrl, switchAccount } from "./logout";
 import { currentSection, type Section, sections } from "./sections";
 import "./shell.css";
 
@@ -58,8 +58,9 @@ function ConnectionBar() {
         </Banner>
       )}
       {state === "loggedOut" && <Banner tone="warn" actions={logIn}>{t("Your login has ended. This page keeps your work until you have logged in.")}</Banner>}
+      {/* The page stays only if the user has answered so to the warning of an unsaved draft. */}
       {state === "otherAccount" && (
-        <Banner tone="warn" actions={<Button small onClick={() => location.reload()}>{t("Switch to that account")}</Button>}>
+        <Banner tone="warn" actions={<Button small onClick={switchAccount}>{t("Switch to that account")}</Button>}>
           {t("Another account has logged in to this browser. This page goes on when yours logs in again.")}
         </Banner>
       )}

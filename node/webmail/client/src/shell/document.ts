@@ -1,7 +1,7 @@
 // Keeps the document's title, language and colours, and the installed app's badge, up to date.
 
 import { effect } from "@preact/signals";
-import { formatNumber, isDark, language, setLanguage, setScheme, start, viewTitle } from "../core";
+import { formatNumber, isDark, language, onLogout, setLanguage, setScheme, start, viewTitle } from "../core";
 import { LANGUAGE_KEY, languageOf, SCHEME_KEY, schemeOf } from "../core/appearance";
 import { inboxUnread } from "../mail";
 import { currentSection } from "./sections";
@@ -20,7 +20,13 @@ export function followState(): void {
     const unread = inboxUnread.value ? `(${formatNumber(inboxUnread.value)}) ` : "";
     document.title = `${unread}${viewTitle.value ?? currentSection.value.title()} · ${start.brand.name}`;
   });
-  if ("setAppBadge" in navigator) effect(() => void navigator.setAppBadge(inboxUnread.value).catch(() => undefined));
+  if ("setAppBadge" in navigator) {
+    const stop = effect(() => void navigator.setAppBadge(inboxUnread.value).catch(() => undefined));
+    onLogout(() => {
+      stop();
+      return navigator.clearAppBadge();
+    });
+  }
   // Another tab, or the console, has changed a choice.
   addEventListener("storage", ({ key, newValue }) => {
     if (key === LANGUAGE_KEY && newValue) setLanguage(languageOf(newValue));

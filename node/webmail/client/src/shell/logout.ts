@@ -1,15 +1,18 @@
-// Logging out, in all tabs of the account.
+// Logging out and changing the account, in all tabs.
 
 import { saveDrafts } from "../compose";
 import { checkConnection, connection, RequestError, route, start, t } from "../core";
 import { exchange } from "../core/http";
-import { clearStorage } from "../core/storage";
+import { clearOtherAccounts, clearStorage } from "../core/storage";
 import { atMost } from "../core/wait";
 import { toastError } from "../ui";
 
 /** How long logging out waits for the browser to remove stored data. */
 const CLEAR_TIMEOUT_MS = 10_000;
 const LOGIN = "/#/webmail";
+/** The console's tabs check their session at each message on this channel. */
+const LOGINS_CHANNEL = "sterna.logins";
+const LOGGED_OUT = `logout/${start.accountId}`;
 
 let tabs: BroadcastChannel | undefined;
 
@@ -34,13 +37,26 @@ export async function logOut(): Promise<void> {
   } catch (error) {
     return toastError(error, t("You are still logged in."));
   }
-  tabs?.postMessage("loggedOut");
+  tabs?.postMessage(LOGGED_OUT);
   await leave();
 }
 
-export function followLogout(): void {
-  tabs = new BroadcastChannel(`sterna-logout/${start.accountId}`);
-  tabs.onmessage = leave;
+/** Replaces the page with that of the account that is logged in now. The place is dropped, because it can name a search. */
+export function switchAccount(): void {
+  location.replace("/mail/");
+}
+
+/** Leaves the page when the user logs out in another tab, and when another account logs in. */
+export function followLogins(): void {
+  clearOtherAccounts();
+  connection.subscribe((state) => state === "otherAccount" && switchAccount());
+  tabs = new BroadcastChannel(LOGINS_CHANNEL);
+  tabs.onmessage = ({ data }) => {
+    if (data === LOGGED_OUT) void leave();
+    // The console has not asked about unsaved drafts, so they stay in the browser.
+    else if (data === "logout") location.replace(LOGIN);
+    else void checkConnection();
+  };
   // Back must not show a page from before the logout, which the browser may have kept.
   addEventListener("pageshow", (event) => {
     if (event.persisted) void checkConnection().then((state) => state === "online" || location.reload());

@@ -44,9 +44,14 @@ function renew(send: Send): Promise<void> {
   });
 }
 
+async function closeNotifications(): Promise<void> {
+  for (const notification of await self.registration.getNotifications()) notification.close();
+}
+
 async function enable(accountId: string, texts: Texts): Promise<void> {
   const send = await withWatch(async () => {
     const send = await connect(accountId);
+    if ((await readWatch())?.accountId !== accountId) await closeNotifications();
     // What has arrived before the page was opened is shown there, and needs no notification.
     await writeWatch({ accountId, texts, ...(await beginWatch(send, accountId)) });
     return send;
@@ -60,8 +65,8 @@ async function disable(): Promise<void> {
     await removeWatch();
     return watch;
   });
+  await closeNotifications();
   if (!watch) return;
-  for (const notification of await self.registration.getNotifications()) notification.close();
   const send = await connect(watch.accountId).catch(() => undefined);
   await withSubscription(() => unsubscribe(send, self.registration.pushManager));
 }

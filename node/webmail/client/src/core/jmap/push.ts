@@ -1,7 +1,7 @@
 // Tells the program of changes on the server.
 //
 // HTTP/1.1 allows a browser six connections to a server, so the tabs of an account share one event stream. The tab that
-// holds a Web Lock reads it and broadcasts the states. Where there are no Web Locks, as in an insecure context,
+// holds a Web Lock reads it and broadcasts the states. Where there are no Web Locks, as in Safari's Lockdown Mode,
 // each tab reads its own stream.
 
 import { useLayoutEffect, useRef } from "preact/hooks";
