@@ -64,6 +64,11 @@ test("only a refusal is certain to change nothing", () => {
   assert.equal(errorText(new TypeError("x is undefined")), "Something went wrong.");
 });
 
+test("failure of another site is not blamed on the server", () => {
+  assert.match(errorText(RequestError.of(502, '{"detail":"no answer"}')), /^The other site/);
+  assert.match(errorText(RequestError.of(502, "<html>")), /^The server cannot be reached/);
+});
+
 test("backoff is limited, and can be ended", async () => {
   assert.ok(backoffMs(1) <= 250 && backoffMs(5000) >= 6000 && backoffMs(5000) <= 8000);
   const controller = new AbortController();

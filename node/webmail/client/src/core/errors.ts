@@ -85,6 +85,8 @@ function methodErrorText(error: MethodError): string {
 export function errorText(error: unknown): string {
   if (error instanceof MethodError) return methodErrorText(error);
   if (error instanceof RequestError) {
+    // A proxy's 502 has no problem document. Ours reports the failure of a site that it has asked for the user.
+    if (error.status === 502 && error.detail) return t("The other site has refused, or cannot be reached.");
     if (error.isTemporary) return t("The server cannot be reached. Try again in a moment.");
     if (error.status === 413) return t("It is too large for the server.");
     if (error.status === 429) return t("Too many requests. Try again later.");
