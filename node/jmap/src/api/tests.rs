@@ -152,17 +152,24 @@ impl Counted {
 
     /// Adds a message for each number, which is also its time of arrival. Few have the word "seldom".
     async fn add(&self, mailbox: &str, numbers: Range<i64>) {
-        let mut messages = Vec::new();
-        for number in numbers {
+        let numbered = |number: i64| {
             let word = if number % 200 == 0 { "seldom" } else { "" };
-            let text = format!("Subject: {number}\r\n\r\noften {word}\r\n");
+            (number, format!("Subject: {number}\r\n\r\noften {word}\r\n"))
+        };
+        Box::pin(self.add_texts(mailbox, numbers.map(numbered).collect())).await;
+    }
+
+    /// Adds messages, each with its time of arrival in seconds.
+    async fn add_texts(&self, mailbox: &str, texts: Vec<(i64, String)>) {
+        let mut messages = Vec::new();
+        for (seconds, text) in texts {
             let body = self.context.services.bodies.write(self.account.domain, text.as_bytes());
             messages.push(NewMessage {
                 body: body.await.expect("stages").into(),
                 local_header: Bytes::new(),
                 summary: Summary::from_message(text.as_bytes()).encode().expect("short"),
                 flags: Flags::default(),
-                internal_date: Timestamp::from_millis(number * 1_000),
+                internal_date: Timestamp::from_millis(seconds * 1_000),
             });
         }
         let name: MailboxName = mailbox.parse().expect("a name");
@@ -253,4 +260,54 @@ async fn search_for_frequent_word_stops_at_first_page() {
     let (all, _) = test.call("Email/query", all).await;
     assert_eq!(all["ids"], first["ids"]);
     assert_eq!(all["total"], 230);
+}
+
+#[tokio::test]
+async fn growing_reads_of_mailbox_return_each_email_once() {
+    // The reads end after 128, 256 and 512 entries, each between two Emails that have arrived together.
+    const EMAILS: usize = 530;
+    let test = Box::pin(Counted::new()).await;
+    let message = |number: usize| ((number / 5) as i64, format!("Subject: {number}\r\n\r\n"));
+    Box::pin(test.add_texts("INBOX", (0..EMAILS).map(message).collect())).await;
+    test.add("Archive", 50..53).await;
+    let (inbox, _) = test.call("Mailbox/query", json!({"filter": {"role": "inbox"}})).await;
+    let plain = json!({"inMailbox": inbox["ids"][0]});
+    // With this condition the server reads each Email, in pages of one size.
+    let checked = json!({"inMailbox": inbox["ids"][0], "notKeyword": "$draft"});
+    for is_ascending in [false, true] {
+        let sort = json!([{"property": "receivedAt", "isAscending": is_ascending}]);
+        let (all, _) = test.call("Email/query", json!({"filter": checked, "sort": sort})).await;
+        let all = all["ids"].as_array().expect("a list");
+        assert_eq!(all.len(), EMAILS);
+        for (position, limit) in [(0, 1_000), (126, 4), (254, 4), (510, 4), (512, 1), (528, 4), (EMAILS, 4)] {
+            let query = json!({"filter": plain, "sort": sort, "position": position, "limit": limit});
+            let (page, _) = test.call("Email/query", query).await;
+            assert_eq!(page["ids"], json!(all[position..EMAILS.min(position + limit)]), "at {position}");
+        }
+        let query =
+            json!({"filter": plain, "sort": sort, "anchor": all[513], "anchorOffset": -3, "limit": 5});
+        let (page, _) = test.call("Email/query", query).await;
+        assert_eq!(page["position"], 510);
+        assert_eq!(page["ids"], json!(all[510..515]));
+    }
+    let (_, keys) = test.call("Email/query", json!({"filter": plain, "limit": 10})).await;
+    assert!(keys < 256, "{keys} keys for the first page");
+}
+
+#[tokio::test]
+async fn snippet_takes_only_html_parts_for_html() {
+    let test = Box::pin(Counted::new()).await;
+    let cases = [
+        ("plain", "<b>word</b> &amp;", "&lt;b&gt;<mark>word</mark>&lt;/b&gt; &amp;amp;"),
+        ("html", "<p>word<br>&amp;", "<mark>word</mark> &amp;"),
+    ];
+    for (seconds, (subtype, body, expected)) in (1..).zip(cases) {
+        let text = format!("Content-Type: text/{subtype}\r\n\r\n{body}\r\n");
+        Box::pin(test.add_texts("INBOX", vec![(seconds, text)])).await;
+        let sort = json!([{"property": "receivedAt", "isAscending": false}]);
+        let (newest, _) = test.call("Email/query", json!({"sort": sort, "limit": 1})).await;
+        let arguments = json!({"filter": {"body": "word"}, "emailIds": newest["ids"]});
+        let (snippets, _) = test.call("SearchSnippet/get", arguments).await;
+        assert_eq!(snippets["list"][0]["preview"], expected, "{subtype}");
+    }
 }

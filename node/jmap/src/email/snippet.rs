@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use futures::future::try_join_all;
 use serde::Deserialize;
-use serde_json::{Map, Value, json};
+use serde_json::{Value, json};
 use sterna_gateway_message::search::{comparable_needle, displayed_text, push_simplified};
 
 use super::filter::{Filter, TextScope};
@@ -68,7 +68,8 @@ pub(crate) async fn get(request: &mut Request<'_>, given: Value) -> MethodResult
         known.iter().zip(&emails).filter(|(_, email)| email.is_none()).map(|(id, _)| id.to_string());
     not_found.extend(missing);
     let wanted = json!({
-        "properties": ["subject", "bodyValues"],
+        "properties": ["subject", "textBody", "bodyValues"],
+        "bodyProperties": ["partId", "type"],
         "fetchTextBodyValues": true,
         "maxBodyValueBytes": SEARCHED_OCTETS,
     });
@@ -121,12 +122,12 @@ async fn snippet(
     let subject = object["subject"].as_str().unwrap_or_default();
     // Each octet may become an entity between two tags, in a string that has twice the capacity it needs.
     let subject = output.build(40 * subject.len(), || marked(subject, of_subject, usize::MAX).into()).await?;
-    let none = Map::new();
     let mut found = None;
-    for value in object["bodyValues"].as_object().unwrap_or(&none).values() {
+    for part in object["textBody"].as_array().map(Vec::as_slice).unwrap_or_default() {
+        let value = &object["bodyValues"][part["partId"].as_str().unwrap_or_default()];
         let text = value["value"].as_str().unwrap_or_default();
         let _copies = request.budget.hold(16 * text.len()).await?;
-        found = preview(text, of_body);
+        found = preview(text, part["type"] == "text/html", of_body);
         if found.is_some() {
             break;
         }
@@ -136,8 +137,8 @@ async fn snippet(
 }
 
 /// Returns the text around the first match, in one line.
-fn preview(text: &str, words: &[String]) -> Option<String> {
-    let text = if text.contains("</") { displayed_text(text) } else { text.to_owned() };
+fn preview(text: &str, is_html: bool, words: &[String]) -> Option<String> {
+    let text = if is_html { displayed_text(text) } else { text.to_owned() };
     let text = text
         .split_whitespace()
         .fold(String::new(), |line, word| if line.is_empty() { line + word } else { line + " " + word });
@@ -244,8 +245,9 @@ mod tests {
         assert_eq!(marked("İ GRÜN", &words, 99).as_deref(), Some("İ <mark>GRÜN</mark>"));
         assert_eq!(marked("xyz", &words, 99), None);
         let html = "<style>b {}</style><p>x&amp;y<br>grün</p>";
-        assert_eq!(preview(html, &words).as_deref(), Some("x&amp;y <mark>grün</mark>"));
-        let long = preview(&format!("{} b {}", "x ".repeat(500), "&".repeat(500)), &words).expect("found");
+        assert_eq!(preview(html, true, &words).as_deref(), Some("x&amp;y <mark>grün</mark>"));
+        let long =
+            preview(&format!("{} b {}", "x ".repeat(500), "&".repeat(500)), false, &words).expect("found");
         assert!(long.len() <= PREVIEW_OCTETS && long.contains("<mark>b</mark>"), "{long}");
     }
 }
