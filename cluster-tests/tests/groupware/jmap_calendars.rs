@@ -172,6 +172,11 @@ fn colleague_is_invited_and_answers_over_jmap() {
         call(&ann, "Principal/getAvailability", period)["list"][0].clone()
     };
     assert_eq!([&busy()["utcStart"], &busy()["busyStatus"]], ["2037-03-23T08:00:00Z", "tentative"]);
+    let others = json!({
+        "id": bob.account, "utcStart": "2037-03-23T00:00:00Z", "utcEnd": "2037-03-24T00:00:00Z",
+        "withoutUid": created["uid"],
+    });
+    assert_eq!(call(&ann, "Principal/getAvailability", others)["list"], json!([]));
 
     let answered = set(&bob, json!({"update": {&copy: {"participants/b/participationStatus": "accepted"}}}));
     assert!(answered["notUpdated"].is_null(), "{answered}");
@@ -188,6 +193,28 @@ fn colleague_is_invited_and_answers_over_jmap() {
     assert_eq!(state(&bob, EVENT), before);
     set(&ann, json!({"destroy": [id]}));
     wait_for("the cancellation", || busy().is_null().then_some(()));
+}
+
+#[test]
+fn only_owner_undeletes_the_stored_lines() {
+    let server = start(&["ann", "bob"]);
+    let ann = client(&server, "ann");
+    let bob = client(&server, "bob");
+    let dav = DavClient::new(&server, "ann");
+    let calendar = default_calendar(&ann);
+    let share = json!({"shareWith": {&bob.account: {"mayReadItems": true, "mayWriteAll": true}}});
+    assert_eq!(update(&ann, "Calendar", &calendar, share), Ok(()));
+    for (uid, user, is_kept) in [("a", &ann, true), ("b", &visiting(&bob, &ann), false)] {
+        let lines = format!("DTSTART:20370323T090000Z\nX-KEPT:{uid}");
+        dav.put(&dav.calendars(&format!("calendar/{uid}.ics")), &event(uid, &lines)).expect(201);
+        assert_eq!(destroy(user, EVENT, &text(&found(&ann, json!({"uid": uid}))[0])), Ok(()));
+        let mut copy = monday(&calendar, "Copy");
+        copy["uid"] = uid.into();
+        let response = call(user, "CalendarEvent/set", json!({"create": {"e": copy}, "undelete": true}));
+        assert!(response["notCreated"].is_null(), "{response}");
+        let stored = dav.get(&dav.calendars("calendar/")).expect(200).body;
+        assert_eq!(stored.contains(&format!("X-KEPT:{uid}")), is_kept, "{stored}");
+    }
 }
 
 #[test]

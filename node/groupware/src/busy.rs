@@ -28,7 +28,7 @@ impl Groupware {
 
     /// Like [`Self::busy_periods`], without the event that has a UID.
     #[boxed]
-    pub(crate) async fn busy_periods_without(
+    pub async fn busy_periods_without(
         &self,
         user: AccountId,
         scope: Scope,

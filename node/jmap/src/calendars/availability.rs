@@ -25,6 +25,8 @@ struct Arguments {
     id: String,
     utc_start: String,
     utc_end: String,
+    /// Sterna's own: leaves out the meeting that is being edited.
+    without_uid: Option<String>,
 }
 
 /// Cuts the firm periods out of the tentative ones. Periods of one status are sorted, and do not overlap.
@@ -61,8 +63,8 @@ pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
         None => None,
     };
     let owner = owner.ok_or_else(|| MethodError::new(ErrorType::NotFound))?;
-    let periods =
-        request.groupware().busy_periods(user.id, Scope::Account(owner.id, KIND), Range { start, end }).await;
+    let (scope, uid) = (Scope::Account(owner.id, KIND), given.without_uid.as_deref());
+    let periods = request.groupware().busy_periods_without(user.id, scope, Range { start, end }, uid).await;
     let periods = match periods {
         Err(error) if error.is_not_found() => return Err(MethodError::new(ErrorType::Forbidden)),
         Err(Error::Storage(StorageError::TooLarge(why))) => {

@@ -5,9 +5,10 @@ use serde_json::{Value, json};
 use sterna_gateway_calendar::json::{self, Author, Json, View, zone_named};
 use sterna_gateway_calendar::time::Time;
 use sterna_gateway_calendar::zone::Zone;
-use sterna_gateway_calendar::{Context, Kind, Object, Occurrence};
+use sterna_gateway_calendar::{Context, Kind, MAX_OBJECT_OCTETS, Object, Occurrence};
 use sterna_node_groupware::{Item, ObjectId};
 
+use super::calendar::KIND;
 use crate::collections::ids;
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
@@ -94,9 +95,33 @@ pub(super) fn with_metadata(mut event: Json, id: &EventId, item: &Item, author: 
 
 /// Reads a stored object, and charges the memory for it and its JSON. Returns `None` for a task or a journal entry.
 pub(super) async fn parse_item(item: &Item, held: &mut Held) -> MethodResult<Option<Object>> {
-    let octets = item.content.as_deref().unwrap_or_default();
+    parse_event(item.content.as_deref().unwrap_or_default(), held).await
+}
+
+async fn parse_event(octets: &[u8], held: &mut Held) -> MethodResult<Option<Object>> {
     held.add(json::memory_octets(octets)).await?;
     Ok(Object::parse(octets).ok().filter(|object| object.kind() == Kind::Event))
+}
+
+/// Returns an event of the user's own account as it was before it was destroyed, if that is among the last changes.
+/// A meeting does not come back this way (invariant I13).
+pub(super) async fn destroyed(
+    request: &Request<'_>,
+    uid: &str,
+    held: &mut Held,
+) -> MethodResult<Option<Object>> {
+    let owner = request.id();
+    if owner != request.user.id {
+        return Ok(None);
+    }
+    let versions = request.groupware().versions(owner, None, usize::MAX).await?;
+    let last = versions.into_iter().find(|it| it.kind == KIND && it.object.attributes.uid == uid);
+    let Some(last) = last.filter(|it| it.is_deleted && it.object.attributes.schedule_tag.is_none()) else {
+        return Ok(None);
+    };
+    held.add(MAX_OBJECT_OCTETS).await?;
+    let (_, octets) = request.groupware().version(owner, last.number).await?;
+    parse_event(&octets, held).await
 }
 
 /// Reads the argument `timeZone`.

@@ -127,6 +127,7 @@ pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
             None => vec![&whole],
         };
         for id in ids {
+            request.budget.pause().await;
             let Some(found) = Event::find(&object, &view, id, &mut context)? else { continue };
             let mut event = with_metadata(found.json(with_overrides), id, &item, author);
             keep_overrides(&mut event, overrides, &context.floating);

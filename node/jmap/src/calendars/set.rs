@@ -11,7 +11,7 @@ use sterna_node_groupware::{
 use sterna_storage_types::{Error as StorageError, Timestamp};
 
 use super::calendar::{KIND, zone_of};
-use super::event::{CALENDAR_IDS, Event, EventId, parse_item, with_metadata};
+use super::event::{CALENDAR_IDS, Event, EventId, destroyed, parse_item, with_metadata};
 use super::get::event_octets;
 use super::identity::addresses;
 use crate::collections::changes::states;
@@ -39,10 +39,13 @@ struct Arguments {
     #[serde(flatten)]
     set: SetArguments,
     send_scheduling_messages: Option<bool>,
+    /// Sterna's own: an event that was just destroyed is created from its stored lines, which JSON has only in part.
+    undelete: Option<bool>,
 }
 
 pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
-    let Arguments { set: given, send_scheduling_messages } = arguments(given)?;
+    let Arguments { set: given, send_scheduling_messages, undelete } = arguments(given)?;
+    let undeletes = undelete == Some(true);
     let old = states(request, KIND).await?.objects;
     given.check(&old)?;
     let sending = if send_scheduling_messages == Some(true) { Sending::Scheduled } else { Sending::Nothing };
@@ -51,11 +54,12 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
     let mut held = request.budget.hold(0).await?;
     for (key, mut properties) in given.create.into_iter().flatten() {
         let properties = properties.as_object_mut().map(std::mem::take).unwrap_or_default();
-        let created = Box::pin(Writer { request, addresses, sending }.create(None, properties)).await;
+        let created =
+            Box::pin(Writer { request, addresses, sending, undeletes }.create(None, properties)).await;
         items::hold_result(&mut held, &created).await?;
         results.create(request, key, created);
     }
-    let writer = Writer { request, addresses, sending };
+    let writer = Writer { request, addresses, sending, undeletes };
     for (id, patch) in given.update.into_iter().flatten() {
         let updated = match &patch {
             Value::Object(patch) => writer.change(&id, Some(patch)).await,
@@ -65,8 +69,8 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
         results.update(request.resolve(&id).unwrap_or(&id).to_owned(), updated);
     }
     for id in given.destroy.into_iter().flatten() {
-        let destroyed = writer.change(&id, None).await.map(drop);
-        results.destroy(request.resolve(&id).unwrap_or(&id).to_owned(), destroyed);
+        let result = writer.change(&id, None).await.map(drop);
+        results.destroy(request.resolve(&id).unwrap_or(&id).to_owned(), result);
     }
     let new = states(request, KIND).await.map_or_else(|_| old.clone(), |states| states.objects);
     Ok(results.into_value(&account(request.id()), &old, &new))
@@ -78,7 +82,7 @@ pub(crate) async fn copy(request: &mut Request<'_>, given: Value) -> MethodResul
         create: |request, original, properties| {
             Box::pin(async move {
                 let addresses = &addresses(request).await?;
-                Writer { request, addresses, sending: Sending::Nothing }
+                Writer { request, addresses, sending: Sending::Nothing, undeletes: false }
                     .create(Some(original), properties)
                     .await
             })
@@ -124,6 +128,7 @@ struct Writer<'r, 'c> {
     request: &'r Request<'c>,
     addresses: &'r [String],
     sending: Sending,
+    undeletes: bool,
 }
 
 impl<'r> Writer<'r, '_> {
@@ -192,7 +197,11 @@ impl<'r> Writer<'r, '_> {
             None => {
                 let (mut new, key) = self.split(given.clone(), &given).await?;
                 new.entry("uid").or_insert_with(|| random_uuid().into());
-                (json::create(new, self.author())?, given, key)
+                let earlier = match given.get("uid").and_then(Value::as_str).filter(|_| self.undeletes) {
+                    Some(uid) => Box::pin(destroyed(request, uid, &mut held)).await?,
+                    None => None,
+                };
+                (earlier.map_or_else(|| json::create(new, self.author()), Ok)?, given, key)
             }
         };
         let same_uid = Query::of(Select::Uid(object.uid().to_owned()));
