@@ -75,6 +75,16 @@ async function typeChinese({ page }, { input, chips }) {
   await input.clear();
 }
 
+async function addToContacts(user, { chips }) {
+  const { page } = user;
+  await user.press(chips.getByRole('button', { name: /Doe, John/ }));
+  await user.press(page.getByRole('menuitem', { name: 'Add to contacts' }));
+  await page.getByLabel('Last name').press('Enter');
+  await page.locator('.contact-editor').waitFor({ state: 'detached' });
+  const { ids } = await user.call('ContactCard/query', { filter: { 'name/surname': 'Doe', 'name/given': 'John', email: 'john@far.test' } });
+  assert.equal(ids.length, 1);
+}
+
 async function writeToMany(user, { input, chips }) {
   const count = await chips.count() + 500;
   await paste(input, Array.from({ length: 500 }, (_, n) => `Guest ${n}\tguest${n}@far.test`).join('\r\n'));
@@ -92,5 +102,5 @@ await asBoth(async (user) => {
   const input = user.page.getByRole('combobox', { name: 'To', exact: true });
   const chips = user.page.locator('[data-field=to] .recipient');
   const expect = (addresses) => waitFor(addresses.join(), async () => await chips.evaluateAll((all) => all.map(({ title }) => title).join()) === addresses.join());
-  for (const step of [complete, correct, typeChinese, writeToMany]) await step(user, { input, chips, expect });
+  for (const step of [complete, correct, typeChinese, addToContacts, writeToMany]) await step(user, { input, chips, expect });
 });
