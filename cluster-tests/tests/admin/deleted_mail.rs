@@ -3,11 +3,12 @@
 
 use std::fs;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::server::{DOMAIN, TestServer, address};
 
+use crate::support::jmap_objects::{call, client};
 use crate::support::mail::{self, command};
 
 fn json(server: &TestServer, arguments: &[&str]) -> Value {
@@ -64,6 +65,36 @@ fn deleted_messages_and_folders_come_back() {
     assert!(command(&mut wire, "LSUB \"\" Work/*").iter().any(|line| line.contains("Work/2026")));
     let nothing = run(&mut server.command(&one)).failed().stderr;
     assert!(nothing.contains("INBOX has no deleted messages"), "{nothing}");
+}
+
+#[test]
+fn replaced_drafts_are_not_deleted_mail() {
+    let server = TestServer::start(&["ann"]);
+    let (ann, program) = (address("ann"), client(&server, "ann"));
+    mail::deliver(&server, "ann", "delivered");
+    mail::wait_for_messages(&server, "ann", 1);
+    let delivered = call(&program, "Email/query", json!({}))["ids"][0].take();
+    let inbox = call(&program, "Email/get", json!({"ids": [delivered]}))["list"][0]["mailboxIds"].take();
+    let save = |keywords: Value, received: Value| {
+        let email =
+            json!({"mailboxIds": inbox, "keywords": keywords, "receivedAt": received, "subject": "plan"});
+        call(&program, "Email/set", json!({"create": {"a": email}}))["created"]["a"]["id"].take()
+    };
+    let draft = || save(json!({"$draft": true}), Value::Null);
+    let restorable_after = |id: Value, is_replaced: bool| {
+        let result = call(&program, "Email/set", json!({"destroy": [id], "isReplaced": is_replaced}));
+        assert_eq!(result["destroyed"], json!([id]));
+        json(&server, &["account", "deleted", &ann])[0]["messages"].as_u64().unwrap_or(0)
+    };
+    assert_eq!(restorable_after(draft(), true), 0);
+    assert_eq!(restorable_after(draft(), false), 1);
+    assert_eq!(restorable_after(save(json!({}), Value::Null), true), 2);
+    assert_eq!(restorable_after(save(json!({"$draft": true}), json!("2001-01-01T00:00:00Z")), true), 3);
+    let id = delivered.as_str().expect("an id");
+    call(&program, "Email/set", json!({"update": {id: {"keywords/$draft": true}}}));
+    assert_eq!(restorable_after(delivered, true), 4);
+    server.cli(&["account", "hold", &ann, "--reason", "case 17"]);
+    assert_eq!(restorable_after(draft(), true), 5);
 }
 
 #[test]

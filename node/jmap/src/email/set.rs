@@ -25,6 +25,8 @@ use crate::store::folders::Folders;
 const ATTEMPTS: usize = 5;
 
 pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
+    // An argument of Sterna's own: the destroyed Emails are earlier versions of a draft.
+    let is_replaced = given["isReplaced"] == true && request.id() == request.user.id;
     let given: SetArguments = arguments(given)?;
     let mail = request.mail().await?;
     let old = mail.email_state();
@@ -52,7 +54,7 @@ pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult
             Err(error) => results.destroy(key, Err(error)),
         }
     }
-    let destructions = destroyed.into_iter().map(|id| Change { id, patches: None }).collect();
+    let destructions = destroyed.into_iter().map(|id| Change { id, patches: None, is_replaced }).collect();
     for (id, result) in Box::pin(change_all(request, &folders, destructions)).await {
         results.destroy(id.to_string(), result.map(drop));
     }
@@ -82,6 +84,8 @@ fn email_id(request: &Request<'_>, key: &str) -> Result<EmailId, SetError> {
 struct Change {
     id: EmailId,
     patches: Option<Vec<Patch>>,
+    /// See [`MessageEdit::is_replaced`].
+    is_replaced: bool,
 }
 
 type Outcomes = Vec<(EmailId, Result<Value, SetError>)>;
@@ -108,7 +112,7 @@ async fn parse_update(request: &mut Request<'_>, key: &str, patch: Value) -> Res
         }
         check_unchanged(&others, &email)?;
     }
-    Ok(Change { id, patches: Some(mutable) })
+    Ok(Change { id, patches: Some(mutable), is_replaced: false })
 }
 
 /// Applies the changes, and repeats those whose Email another client has moved meanwhile.
@@ -172,7 +176,7 @@ async fn try_changes(
                 Some(patches) => Target::patched(request, folders, email, patches)?,
                 None => Target::nowhere(email),
             };
-            let edit = target.edit(folders, email)?;
+            let edit = MessageEdit { is_replaced: change.is_replaced, ..target.edit(folders, email)? };
             Ok((target.max_octets(email), target.side_effects(&edit), target.marking(email), edit))
         });
         match plan {

@@ -118,7 +118,7 @@ impl Target {
             let own_seen = folder.has_own_seen.then(|| self.flags.contains(SystemFlag::Seen));
             new.push(NewCopy { mailbox: *id, flags: folder.rights.flags(), own_seen });
         }
-        Ok(MessageEdit { copies, new })
+        Ok(MessageEdit { copies, new, is_replaced: false })
     }
 
     fn edit_copy(&self, folder: &Folder, copy: &MessageCopy, cleared: &Flags) -> Result<CopyEdit, SetError> {

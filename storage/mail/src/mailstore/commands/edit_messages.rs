@@ -2,6 +2,7 @@
 //! contain it. Also adds a message to several mailboxes at once.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_kv::Transaction;
@@ -14,6 +15,7 @@ use super::copy_move::{SINGLE_COMMIT_OCTETS, SharedCopy, TRANSFER_STEP_MESSAGES}
 use crate::mailstore::locks::MailboxLockGuard;
 use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
 use crate::mailstore::quota::QuotaHeadroom;
+use crate::mailstore::records::hold::read_hold;
 use crate::mailstore::records::message::{
     MESSAGES, SUMMARIES, StoredMessage, decode_summary, encode_summary,
 };
@@ -24,6 +26,10 @@ use crate::mailstore::write::message_cursor::{MessageCursor, read_summaries};
 use crate::mailstore::write::own_seen_edit::OwnSeenEdit;
 use crate::mailstore::write::own_seen_transfer;
 use crate::mailstore::{BodyRef, BodySource, MailStore, MessageMetadata, NewMessage, Quota};
+
+/// Maximum age of a replaced draft that is not kept for a restore. Any message can get `\Draft`, so without this
+/// limit a stolen login could delete an account's mail beyond restore.
+const REPLACED_DRAFT_AGE: Duration = Duration::from_secs(60 * 60);
 
 /// The account whose messages change, and the user that changes them.
 #[derive(Debug, Clone, Copy)]
@@ -72,6 +78,9 @@ pub struct MessageEdit {
     pub copies: Vec<CopyEdit>,
     /// Further copies, which get the new flags of [`Self::source`].
     pub new: Vec<NewCopy>,
+    /// Whether a newer version has replaced the message. A recent draft can then not be restored, unless the account
+    /// has a legal hold.
+    pub is_replaced: bool,
 }
 
 impl MessageEdit {
@@ -254,11 +263,14 @@ impl MailStore {
         edits.reserve(tx, growth).await?;
         let uids = self.add_copies(tx, &mut edits, batch, &records).await?;
         let at = tx.now().await?;
+        let may_forget =
+            batch.iter().any(|edit| edit.is_replaced) && read_hold(tx, editor.account).await?.is_none();
         for edit in batch {
             let removed: Vec<_> = edit.copies.iter().filter(|copy| copy.is_removed).collect();
             for (position, copy) in removed.into_iter().enumerate() {
-                let gone = ExpungeInfo { at, moved: position < edit.new.len() };
                 let message = records[&(copy.mailbox, copy.uid)].0.clone();
+                let is_forgotten = may_forget && edit.is_replaced && is_recent_draft(&message, at);
+                let gone = ExpungeInfo { at, moved: position < edit.new.len() || is_forgotten };
                 let mailbox = edits.of(copy.mailbox);
                 mailbox.expunge(tx, &self.inner.bodies, copy.uid, gone.record(message));
                 schedule_purge(tx, mailbox.mailbox, at);
@@ -412,6 +424,14 @@ impl Edits {
         }
         Ok(deltas)
     }
+}
+
+/// Returns whether a message is a draft that a client has saved a short time ago. Delivered mail has a local header.
+fn is_recent_draft(message: &StoredMessage, now: Timestamp) -> bool {
+    let recent = now.minus(REPLACED_DRAFT_AGE)..now.plus(REPLACED_DRAFT_AGE);
+    message.flags.system.contains(SystemFlag::Draft)
+        && message.prefix_octets == 0
+        && recent.contains(&message.internal_date)
 }
 
 fn mailboxes_of(batch: &[MessageEdit]) -> BTreeSet<MailboxId> {

@@ -172,8 +172,8 @@ pub async fn internal_date(tx: &mut Transaction, mailbox: MailboxKey, uid: Uid) 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub(in crate::mailstore) struct ExpungedMessage {
     pub(in crate::mailstore) at: Timestamp,
-    // Set if the message was moved to another mailbox of the account, or was already restored. Then a restore
-    // should not bring it back.
+    // Set if the message was moved to another mailbox of the account, is a replaced draft, or was already
+    // restored. Then a restore should not bring it back.
     pub(in crate::mailstore) moved: bool,
     // If set, `moved` is set too, so that the user cannot restore the message.
     pub(in crate::mailstore) withheld: Option<WithheldMark>,

@@ -12,7 +12,7 @@ use crate::mailstore::records::message::{EXPUNGED_MESSAGES, ExpungedMessage, MES
 #[derive(Debug, Clone, Copy)]
 pub(in crate::mailstore) struct ExpungeInfo {
     pub(in crate::mailstore) at: Timestamp,
-    /// Whether the message was moved to another mailbox of the account.
+    /// Whether the message was moved to another mailbox of the account, or is a replaced draft.
     pub(in crate::mailstore) moved: bool,
 }
 
