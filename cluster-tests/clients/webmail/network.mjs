@@ -13,7 +13,7 @@ import { buffer, text } from 'node:stream/consumers';
 import { api, ports, server, waitFor } from '../console/server.mjs';
 
 const PIXEL = Buffer.from('iVBORw0KGgoAAAANSUhEUgAAAAEAAAABCAYAAAAfFcSJAAAADUlEQVR42mNk+M9QDwADhgGAWjR9awAAAABJRU5ErkJggg==', 'base64');
-const BUILT_TYPES = { '.js': 'text/javascript', '.css': 'text/css' };
+const BUILT_TYPES = { '.js': 'text/javascript', '.css': 'text/css', '.json': 'application/json' };
 
 /** The ports of a cluster's living nodes. The first serves the browser. */
 const nodePorts = server.nodes?.map((node) => node.ports.http);

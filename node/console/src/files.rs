@@ -12,15 +12,3 @@ pub(super) const FILES: &[File] = &include!(concat!(env!("OUT_DIR"), "/console_f
 
 /// The page that the browser loads first.
 pub(super) const INDEX: &[u8] = include_bytes!("assets/index.html");
-
-impl File {
-    /// Returns the file's media type.
-    pub(super) fn media_type(&self) -> &'static str {
-        match self.path.rsplit_once('.').map(|(_, kind)| kind) {
-            Some("js") => "text/javascript; charset=utf-8",
-            Some("css") => "text/css; charset=utf-8",
-            Some("svg") => "image/svg+xml",
-            _ => "application/octet-stream",
-        }
-    }
-}

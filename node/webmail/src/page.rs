@@ -29,7 +29,7 @@ const UNAVAILABLE: &str = "<p>The server is not responding. Reload this page in 
 pub(crate) fn links(files: &[File]) -> String {
     let url = |name: &str| {
         let file = files.iter().find(|file| file.name == name).expect("the client has this file");
-        format!("/mail/{name}?v={}", file.version)
+        format!("/mail/{name}?v={}", file.content.version())
     };
     format!(
         "<link rel=\"stylesheet\" href=\"{}\"><script type=\"module\" src=\"{}\"></script>\

@@ -4,12 +4,12 @@
 import { call, messageOf, whenLoggedOut, whenUnconfirmed } from './client.js';
 import { confirmSession } from './confirmation.js';
 import { fill, h } from './dom.js';
-import { frame } from './frame.js';
-import { t } from './i18n.js';
+import { loadLanguage, t } from './i18n.js';
 import { head } from './layout.js';
 import { place } from './location.js';
 import { groupsWarning, loginPage } from './login.js';
 import { pageGroups } from './navigation.js';
+import './scheme.js';
 import { currentSession } from './session.js';
 import { finishLogin, logins } from './single_sign_on.js';
 import { attempt, button, notice } from './ui.js';
@@ -96,6 +96,7 @@ async function showPage() {
 
 async function start() {
   asksForRole = false;
+  await loadLanguage();
   try {
     const refusal = await finishLogin().catch((error) => error);
     const session = await currentSession();
@@ -107,6 +108,7 @@ async function start() {
       const factor = await secondFactor(session.address, true, start);
       showAlone(head('Sterna', { below: t('Your domain requires a second factor.') }), factor, button(t('Log out'), logOut, 'plain'));
     } else if (!leaveForWebmail(session)) {
+      const { frame } = await import('./frame.js');
       current = { session, ...frame(session, { restart: start, logOut }) };
       fill(app, current.element);
       await showPage();

@@ -3,30 +3,15 @@
 
 import { brandElements } from './brand.js';
 import { h } from './dom.js';
-import { language, setLanguage, t } from './i18n.js';
+import { t } from './i18n.js';
+import { languages } from './languages.js';
 import { icon } from './layout.js';
 import { readable } from './names.js';
 import { pageGroups } from './navigation.js';
 import { quarantineCount, refreshCount } from './quarantine_count.js';
-import './scheme.js';
 import { searchBox } from './search_box.js';
 import { isAdmin } from './session.js';
-import { button, choice } from './ui.js';
-
-/**
- * The choice of language.
- * @param {() => void} done shows the page anew
- * @returns {HTMLElement}
- */
-export function languages(done) {
-  const select = choice('language', [['en', 'English'], ['zh', '中文']], language());
-  select.setAttribute('aria-label', 'Language / 语言');
-  select.addEventListener('change', () => {
-    setLanguage(select.value);
-    done();
-  });
-  return select;
-}
+import { button } from './ui.js';
 
 /** @param {import('./navigation.js').Page} page */
 function link({ name, title, icon: path = '' }) {

@@ -1,8 +1,6 @@
 // Languages of the console. The English text is the key under which each translation is looked up.
 
-import { chinese } from './zh.js';
-
-const TEXTS = { en: {}, zh: chinese };
+const TEXTS = { en: {}, zh: {} };
 const STORED = 'sterna-language';
 
 function chosen() {
@@ -16,6 +14,18 @@ document.documentElement.lang = current;
 
 export function language() {
   return current;
+}
+
+/** What translates the server's messages into Chinese. It is empty until `loadLanguage` has needed it. */
+export const serverChinese = { fields: new Map(), templates: {} };
+
+/** Loads the texts of the chosen language. Until then, and if that fails, they are in English. */
+export async function loadLanguage() {
+  if (current !== 'zh') return;
+  const [own, server] = await Promise.all([import('./zh.js'), import('./zh_server.js')]).catch(() => []);
+  if (!own) return;
+  TEXTS.zh = own.chinese;
+  Object.assign(serverChinese, { fields: own.chineseFields, templates: server.chineseTemplates });
 }
 
 /** Changes the language, and remembers it in this browser. */

@@ -4,8 +4,8 @@
 import { ApiError, call, messageOf } from './client.js';
 import { fill, h } from './dom.js';
 import { dialog, form } from './forms.js';
-import { languages } from './frame.js';
 import { t } from './i18n.js';
+import { languages } from './languages.js';
 import { beginLogin } from './single_sign_on.js';
 import { button, checkbox, field } from './ui.js';
 import { isForWebmail, leaveForWebmail } from './webmail.js';

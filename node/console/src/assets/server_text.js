@@ -1,20 +1,22 @@
 // @ts-check
 // Translates the English messages of the server, by finding the format string that has produced them.
 
-import { language } from './i18n.js';
-import { chineseFields } from './zh.js';
-import { chineseTemplates } from './zh_server.js';
+import { language, serverChinese } from './i18n.js';
 
 /** Number of messages that can be nested, as in `invalid: line 3: the address is missing`. */
 const DEPTH = 4;
 
-const TEMPLATES = Object.entries(chineseTemplates).map(([english, chinese]) => {
+/** @type {ReturnType<typeof parsed>[]} */
+let templates = [];
+
+/** @param {[string, string]} template */
+function parsed([english, chinese]) {
   const parts = english.split(/\{(\w*)(?::[^}]*)?\}/);
   const fixed = parts.filter((_, at) => at % 2 === 0);
   // A template of punctuation alone translates nothing by itself.
   const length = /[a-z]/i.test(fixed.join('')) ? fixed.join('').length : 0;
   return { fixed, names: parts.filter((_, at) => at % 2 === 1), chinese, length };
-});
+}
 
 /**
  * Returns what a message has between these fixed parts, or `undefined` if it lacks one of them.
@@ -46,14 +48,14 @@ function valuesIn(message, fixed) {
  */
 function bestTranslation(message, depth) {
   let best = { text: message, length: 0 };
-  for (const { fixed, names, chinese, length: own } of depth > 0 ? TEMPLATES : []) {
+  for (const { fixed, names, chinese, length: own } of depth > 0 ? templates : []) {
     const values = valuesIn(message, fixed);
     if (!values) continue;
     let length = own;
     const text = chinese.replace(/\{(\*?)(\w+)\}/g, (whole, isMessage, name) => {
       const inner = bestTranslation(values[names.includes(name) ? names.indexOf(name) : Number(name)] ?? whole, isMessage ? depth - 1 : 0);
       length += inner.length;
-      return (name === 'setting' && chineseFields.get(inner.text)) || inner.text;
+      return (name === 'setting' && serverChinese.fields.get(inner.text)) || inner.text;
     });
     if (length > best.length) best = { text, length };
   }
@@ -65,5 +67,7 @@ function bestTranslation(message, depth) {
  * @param {string} message
  */
 export function serverText(message) {
-  return language() === 'en' ? message : bestTranslation(message, DEPTH).text;
+  if (language() === 'en') return message;
+  if (!templates.length) templates = Object.entries(serverChinese.templates).map(parsed);
+  return bestTranslation(message, DEPTH).text;
 }

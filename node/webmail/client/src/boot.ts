@@ -1,7 +1,7 @@
 // The page's inline script. It sets the colours before anything is drawn, and sends the first requests while the program
 // is still loading, which saves a round trip.
 
-import { DARK_QUERY, LANGUAGE_KEY, languageOf, SCHEME_KEY, schemeOf } from "./core/appearance";
+import { CHINESE_PATH, DARK_QUERY, LANGUAGE_KEY, languageOf, SCHEME_KEY, schemeOf } from "./core/appearance";
 import { CAPABILITY } from "./core/jmap/capabilities";
 import { start } from "./core/start";
 import { readLocal } from "./core/storage";
@@ -13,15 +13,17 @@ function request(path: string, json?: unknown): Promise<unknown> {
     .catch(() => undefined);
 }
 
+const language = languageOf(readLocal(LANGUAGE_KEY));
 globalThis.sternaEarly = {
   session: request("/jmap/session"),
   mailboxes: request("/jmap/api", {
     using: [CAPABILITY.core, CAPABILITY.mail],
     methodCalls: [["Mailbox/get", { accountId: start.accountId, ids: null }, "0"]],
   }),
+  chinese: language === "zh" ? request(CHINESE_PATH) : undefined,
 };
 
 const scheme = schemeOf(readLocal(SCHEME_KEY));
 const isDark = scheme === "system" ? matchMedia(DARK_QUERY).matches : scheme === "dark";
 document.documentElement.dataset.scheme = isDark ? "dark" : "light";
-document.documentElement.lang = languageOf(readLocal(LANGUAGE_KEY));
+document.documentElement.lang = language;

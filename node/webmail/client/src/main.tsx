@@ -7,6 +7,7 @@ import { render } from "preact";
 import { startReminders } from "./calendar";
 import { CAPABILITY, connection, handleKey, hasCapability, loadSession, startPush, startRouter, t, watchPreferences } from "./core";
 import { watchConnection } from "./core/connection";
+import { loadLanguage } from "./core/language";
 import { startMail } from "./mail";
 import { startWorker } from "./settings/worker";
 import { App } from "./shell/app";
@@ -26,7 +27,7 @@ async function main(root: HTMLElement): Promise<void> {
     if (state === "otherAccount") switchAccount();
   });
   try {
-    await loadSession();
+    await Promise.all([loadSession(), loadLanguage()]);
   } catch (error) {
     return render(<main class="shell"><Failure error={error} onRetry={() => location.reload()} /></main>, root);
   }

@@ -44,6 +44,10 @@ const results = await Promise.all([
   build({ ...options, format: "iife", entryPoints: { boot: "src/boot.ts", worker: "src/worker/worker.ts" } }),
 ]);
 
+const texts = await build({ ...shared, format: "esm", write: false, stdin: { contents: 'export * from "sterna:chinese";' } });
+const { chinese } = await import(`data:text/javascript,${encodeURIComponent(texts.outputFiles[0]?.text ?? "")}`);
+writeFileSync(join(outdir, "zh.json"), JSON.stringify(chinese));
+
 const packages = results
   .flatMap((result) => Object.values(result.metafile.outputs))
   .flatMap((output) => Object.entries(output.inputs))

@@ -7,6 +7,7 @@ export type Scheme = "light" | "dark" | "system";
 export const LANGUAGE_KEY = "sterna-language";
 export const SCHEME_KEY = "sterna-scheme";
 
+export const CHINESE_PATH = "/mail/zh.json";
 export const DARK_QUERY = "(prefers-color-scheme: dark)";
 
 export function languageOf(stored: string | null): Language {

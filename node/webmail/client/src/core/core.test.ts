@@ -2,9 +2,10 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
+import { chinese } from "sterna:chinese";
 import { errorText, RequestError, SetFailure } from "./errors";
 import { formatDateTime, formatListDate, formatRelative, formatSize } from "./format";
-import { isolate, plural, setLanguage, t } from "./i18n";
+import { isolate, plural, showLanguage, t } from "./i18n";
 import { checkSet } from "./jmap/batch";
 import { downloadUrl } from "./jmap/blobs";
 import { capabilitiesFor } from "./jmap/capabilities";
@@ -93,8 +94,8 @@ test("formats follow the language", (context) => {
   assert.equal(formatRelative(new Date(2020, 5, 15, 9), now), "3 hours ago");
   assert.equal(formatDateTime("no date"), "");
   assert.deepEqual([0, 1536, 1023 * 1024].map(formatSize), ["0 B", "1.5 KB", "1 MB"]);
-  setLanguage("zh");
-  context.after(() => setLanguage("en"));
+  showLanguage("zh", chinese);
+  context.after(() => showLanguage("en"));
   assert.equal(formatListDate(new Date(2020, 2, 3), now), "3月3日");
   assert.equal(t("Undo"), "撤销");
 });

@@ -1,20 +1,19 @@
 // Texts in the user's language. The English text is the key under which its translation is looked up.
 
 import { type ReadonlySignal, signal } from "@preact/signals";
-import { chinese } from "sterna:chinese";
-import { type Language, LANGUAGE_KEY, languageOf } from "./appearance";
-import { readLocal, writeLocal } from "./storage";
+import type { Language } from "./appearance";
 
 type Values = Record<string, string | number>;
 
 const hasPage = typeof document !== "undefined";
-const current = signal<Language>(hasPage ? languageOf(readLocal(LANGUAGE_KEY)) : "en");
+const current = signal<Language>("en");
+let chinese: Record<string, string> = {};
 
 export const language: ReadonlySignal<Language> = current;
 
-/** Changes the language, and remembers it in this browser. */
-export function setLanguage(chosen: Language): void {
-  writeLocal(LANGUAGE_KEY, chosen);
+/** Shows the texts in a language. Chinese needs its translations once, which `language.ts` loads. */
+export function showLanguage(chosen: Language, translations = chinese): void {
+  chinese = translations;
   current.value = chosen;
 }
 

@@ -5,6 +5,7 @@ export * from "./errors";
 export * from "./format";
 export { http, type RequestOptions } from "./http";
 export * from "./i18n";
+export { setLanguage } from "./language";
 export * from "./ids";
 export * from "./jmap/batch";
 export * from "./jmap/blobs";
