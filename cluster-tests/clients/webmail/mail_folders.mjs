@@ -71,10 +71,37 @@ async function changesFolders(user) {
   await user.page.locator('.folder-link[title="Clients/Apex"]').waitFor();
   await user.press(link(user, 'Clients'));
   await user.page.locator('.mail-title', { hasText: 'Clients' }).waitFor();
+}
+
+async function deletesFolders(user) {
+  const remove = async (title) => {
+    await showFolders(user);
+    await user.press(user.page.locator(`[data-account="${user.address}"] .folder-link[title="${title}"]`));
+    await user.page.locator('.mail-title', { hasText: title.split('/').at(-1) }).waitFor();
+    await folderAction(user, 'Delete folder');
+  };
   await folderAction(user, 'Delete folder');
-  await dialog(user).getByText('The folder in it is deleted too. 1 message is deleted permanently.').waitFor();
+  await pathsAre(user, ['Trash/Clients', 'Trash/Clients/Apex']);
+  await user.page.locator('.mail-title', { hasText: 'Inbox' }).waitFor();
+  const second = await createFolder(user, 'Clients');
+  await remove('Clients');
+  await pathsAre(user, ['Trash/Clients', 'Trash/Clients (2)', 'Trash/Clients/Apex']);
+  await user.page.locator('.mail-title', { hasText: 'Inbox' }).waitFor();
+  await undo(user, 'Folder moved to Trash');
+  await pathsAre(user, ['Clients', 'Trash/Clients', 'Trash/Clients/Apex']);
+
+  // Mail that arrives while the question is open stays.
+  await user.call('Mailbox/set', { update: { [second]: { name: 'Late', parentId: await user.mailbox('trash') } } });
+  await remove('Trash/Late');
+  await dialog(user).getByText('It holds no mail.').waitFor();
+  const late = await user.store({ subject: 'Late' }, { mailbox: 'Late' });
   await user.press(button(dialog(user), 'Delete folder'));
-  await pathsAre(user, []);
+  await user.press(button(toast(user, 'The folder could not be deleted.'), 'Dismiss'));
+  await filed(user, [late], ['Late']);
+  await remove('Trash/Late');
+  await dialog(user).getByText('1 message is deleted permanently.').waitFor();
+  await user.press(button(dialog(user), 'Delete folder'));
+  await pathsAre(user, ['Trash/Clients', 'Trash/Clients/Apex']);
 }
 
 async function emptiesTrash(user, ids) {
@@ -89,10 +116,12 @@ async function emptiesTrash(user, ids) {
   await openFolder(user, 'Trash');
   await listed(user, ['Old', 'Kept']);
   await user.press(button(user.page, 'Empty Trash'));
-  await dialog(user).getByText('Delete 2 messages permanently?').waitFor();
+  await dialog(user).getByText('Delete 3 messages permanently?').waitFor();
+  await dialog(user).getByText('The 2 folders in it are deleted too.').waitFor();
   await inspect(user, 'mail-empty-trash');
   await user.press(button(dialog(user), 'Delete permanently'));
   await filed(user, ids, ['inbox', '', 'Other']);
+  await pathsAre(user, ['Other']);
   await user.page.locator('.mail-empty').waitFor();
   await openFolder(user, 'Inbox');
 }
@@ -127,12 +156,12 @@ async function respectsRights(user) {
   await user.press(user.page.getByRole('option', { name: `Other ${user.address}` }));
   await toast(user, 'Message copied to').waitFor();
   await openFolder(user, 'Other');
-  await listed(user, ['For Carol', 'Kept']);
+  await listed(user, ['Kept', 'For Carol']);
   await filed(colleague, [forCarol], ['inbox']);
 }
 
 const colleague = await account(carol);
-const forCarol = await colleague.store({ subject: 'For Carol' });
+const forCarol = await colleague.store({ subject: 'For Carol', date: Date.now() - 3_600_000 });
 
 await asBoth(async (user) => {
   await api('PATCH', `/accounts/${user.address}`, { quota_octets: 1e9 });
@@ -142,5 +171,5 @@ await asBoth(async (user) => {
   const ids = await user.store(dated([{ subject: 'Offer' }, { subject: 'Old' }, { subject: 'Kept' }]));
   await keepToasts(user);
   await user.open('#/');
-  for (const task of [changesFolders, emptiesTrash, movesBetweenAccounts, respectsRights]) await task(user, ids);
+  for (const task of [changesFolders, deletesFolders, emptiesTrash, movesBetweenAccounts, respectsRights]) await task(user, ids);
 });

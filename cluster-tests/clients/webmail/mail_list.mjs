@@ -13,7 +13,7 @@ async function fill(user) {
   const messageId = `budget-${user.accountId}@partner.test`;
   const [answer, lunch, report, markup, question] = await user.store(dated([
     { from: 'Eve Evans <eve@partner.test>', subject: 'Re: Budget', inReplyTo: messageId, text: 'The figures are final.' },
-    { from: 'Fay Fox <fay@partner.test>', subject: 'Lunch', text: 'Noodles <b>at noon &amp; later?' },
+    { from: 'Fay Fox <fay@partner.test>', subject: 'Lunch', text: 'Noodles <b>at noon</b> &amp; later?' },
     { from: '张三 <zhang@partner.test>', subject: '季度报告', text: '请查收本季度的销售数据。', attachments: [{ name: 'a.pdf', content: 'x' }] },
     { from: `"${MARKUP.replaceAll('"', '')}" <mal@partner.test>`, subject: MARKUP, text: MARKUP },
     { from: 'Dan Doe <dan@partner.test>', subject: 'Budget', messageId },
@@ -91,6 +91,21 @@ async function movesSelection(user, mail) {
   await filed(user, [mail.lunch, mail.report], ['Projects', 'Projects']);
   await listed(user, ['Re: Budget', MARKUP]);
   await undo(user, '2 conversations moved');
+  await filed(user, [mail.lunch, mail.report], ['inbox', 'inbox']);
+  await listed(user, INBOX);
+}
+
+/** Another client files the conversation while the user chooses a folder for it. */
+async function leavesFiledMail(user, mail) {
+  const file = async (folder) => user.call('Email/set', { update: { [mail.lunch]: { mailboxIds: { [await user.mailbox(folder)]: true } } } });
+  await user.press(row(user, 'Lunch').getByRole('checkbox'));
+  await user.press(button(listBar(user), 'Move'));
+  await file('archive');
+  await listed(user, INBOX.filter((subject) => subject !== 'Lunch'));
+  await user.press(user.page.getByRole('option', { name: 'Projects' }));
+  await user.press(button(toast(user, 'There was nothing to change.'), 'Dismiss'));
+  await filed(user, [mail.lunch], ['archive']);
+  await file('inbox');
   await listed(user, INBOX);
 }
 
@@ -144,8 +159,12 @@ async function usesKeys(user, mail) {
   await listed(user, INBOX);
   await press('o');
   await page.locator('.conversation h2', { hasText: '季度报告' }).waitFor();
-  await press('u', 'x', '#');
+  await press('u', 'x');
+  await page.keyboard.down('Delete');
   await filed(user, [mail.report], ['trash']);
+  // The key repeats, which deletes no more.
+  await page.keyboard.down('Delete');
+  await page.keyboard.up('Delete');
   await press('z');
   await filed(user, [mail.report], ['inbox']);
   await press('g', 't');
@@ -180,7 +199,7 @@ async function searches(user) {
   await listed(user, ['Recipe', 'Lunch']);
   assert.deepEqual(await page.locator('.mail-folder').allTextContents(), ['Projects', 'Inbox']);
   assert.deepEqual(await page.locator('.mail-row mark').allTextContents(), ['noodles', 'Noodles']);
-  assert.equal(await row(user, 'Lunch').locator('.mail-preview').textContent(), 'Noodles <b>at noon &amp; later?');
+  assert.equal(await row(user, 'Lunch').locator('.mail-preview').textContent(), 'Noodles <b>at noon</b> &amp; later?');
   await user.store({ subject: 'More noodles', date: Date.now() + 60_000 });
   await listed(user, ['More noodles', 'Recipe', 'Lunch']);
   assert.equal(await field.inputValue(), 'noodles');
@@ -203,7 +222,7 @@ await asBoth(async (user) => {
   const mail = await fill(user);
   await keepToasts(user);
   await user.open('#/');
-  for (const task of [showsConversations, archivesAndUndoes, movesSelection, rollsBack, reportsJunk, user.isPhone ? swipes : usesKeys, searches]) {
+  for (const task of [showsConversations, archivesAndUndoes, movesSelection, leavesFiledMail, rollsBack, reportsJunk, user.isPhone ? swipes : usesKeys, searches]) {
     await task(user, mail);
   }
 });

@@ -58,7 +58,7 @@ async function cancelsAndUndoes(user) {
   await becomes(() => page.getByRole('grid').getAttribute('aria-rowcount'), String(COUNT - 500));
   await undo(user, 'Stopped after');
   await becomes(() => page.getByRole('grid').getAttribute('aria-rowcount'), String(COUNT));
-  assert.equal(await inInbox(), COUNT);
+  await becomes(inInbox, COUNT);
 }
 
 async function marksAll(user) {

@@ -6,9 +6,8 @@ import { compose } from "../compose";
 import { MethodError, isNarrow, isolate, start, t, useTitle } from "../core";
 import { Conversation } from "../reader";
 import { Button, Empty, Fab, Failure, Skeleton, useFullScreen } from "../ui";
-import { emptyFolder } from "./actions";
 import { openSubject, selectionSubject } from "./commands";
-import { emptyingLabel } from "./folder_actions";
+import { emptyFolder, emptyingLabel, isEmpty } from "./folder_deletion";
 import { Grid } from "./Grid";
 import { folderIcon } from "./icons";
 import { accountName, mailboxName, roleName } from "./mailboxes";
@@ -43,12 +42,13 @@ function NoRows() {
 /** The line between the bar and the rows: what is selected, or the offer to empty the folder. */
 function ListNote({ view }: { view: View }) {
   const mailbox = openMailbox.value;
-  const emptying = mailbox && mailbox.totalEmails > 0 && emptyingLabel(mailbox);
+  const { accountId } = view.list.store;
+  const emptying = mailbox && !isEmpty(accountId, mailbox) && emptyingLabel(mailbox);
   if (view.selection.everything.value) return <div class="mail-note">{selectionText(view)}</div>;
   if (!mailbox || !emptying) return null;
   return (
     <div class="mail-note">
-      <Button small variant="plain" onClick={() => void emptyFolder(view.list.store.accountId, mailbox.id)}>{emptying}</Button>
+      <Button small variant="plain" onClick={() => void emptyFolder(accountId, mailbox)}>{emptying}</Button>
     </div>
   );
 }

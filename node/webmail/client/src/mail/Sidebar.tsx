@@ -7,7 +7,7 @@ import { compose, scheduledCount } from "../compose";
 import { type Mailbox, formatNumber, formatSize, isPhone, isolate, listPreference, plural, route, start, t } from "../core";
 import { Button, Icon, IconButton, NavLink, Progress, Skeleton, closeDrawer, openMenu } from "../ui";
 import { moveTo } from "./actions";
-import { beginDrag, dragged } from "./drag";
+import { beginDrag, carried, dragged } from "./drag";
 import { folderMenu, isMovable, moveFolder, newFolder, parentsFor } from "./folder_actions";
 import { folderIcon } from "./icons";
 import { type Folder, folderTree, mailAccounts, mailboxName, mayCreateAtTop } from "./mailboxes";
@@ -28,8 +28,8 @@ function toggleFold(id: string): void {
 }
 
 /** Returns what a drop on a folder does, or on the top level without one. Returns nothing if it is not allowed. */
-function dropOn(accountId: string, mailbox?: Mailbox): (() => Promise<void>) | undefined {
-  const what = dragged.peek();
+function dropOn(event: DragEvent, accountId: string, mailbox?: Mailbox): (() => Promise<void>) | undefined {
+  const what = carried(event);
   if (what === undefined) return undefined;
   if ("target" in what) {
     const isSame = what.target.accountId === accountId && what.target.mailboxId === mailbox?.id;
@@ -42,14 +42,14 @@ function dropOn(accountId: string, mailbox?: Mailbox): (() => Promise<void>) | u
 function useDrop(accountId: string, mailbox?: Mailbox) {
   const [isOver, setOver] = useState(false);
   const accept = (event: DragEvent) => {
-    if (dropOn(accountId, mailbox) === undefined) return;
+    if (dropOn(event, accountId, mailbox) === undefined) return;
     event.preventDefault();
     setOver(true);
   };
   const onDrop = (event: DragEvent) => {
     event.preventDefault();
     setOver(false);
-    void dropOn(accountId, mailbox)?.();
+    void dropOn(event, accountId, mailbox)?.();
     dragged.value = undefined;
   };
   return { "data-drop": isOver || undefined, onDragEnter: accept, onDragOver: accept, onDragLeave: () => setOver(false), onDrop };

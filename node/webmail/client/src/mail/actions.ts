@@ -37,12 +37,13 @@ async function choose(target: Target, preferred?: string): Promise<Chosen> {
   const origin = originOf(target);
   const hits = new Set("hitIds" in target ? target.hitIds : []);
   const from = { ...origin, mailboxId: origin.mailboxId ?? preferred };
-  return { target, origin, ids: await idsOf(target, (members) => movedMembers(members, from, hits)) };
+  const pick = (members: Message[]) => movedMembers(members, from, hits).filter((one) => !hasLeft({ target, origin }, one));
+  return { target, origin, ids: await idsOf(target, pick) };
 }
 
-/** Returns whether a message that a query has found has left the folder since. */
-function hasLeft({ target, origin }: Chosen, message: Message): boolean {
-  return "filter" in target && origin.mailboxId !== undefined && !isIn(message, origin.mailboxId);
+/** Returns whether a message has left the folder in whose list it was picked. */
+function hasLeft({ target, origin }: Omit<Chosen, "ids">, message: Message): boolean {
+  return target.isListed === true && origin.mailboxId !== undefined && !isIn(message, origin.mailboxId);
 }
 
 /** Ends the selection, and moves on from the rows that leave. */
@@ -78,6 +79,11 @@ function movedText({ target, origin }: Chosen, destination: Destination, count: 
 /** Moves messages. From a folder that the user may not take them out of, it copies them. */
 async function move(chosen: Chosen, destination: Destination): Promise<void> {
   const { target, origin } = chosen;
+  if (chosen.ids.length === 0) {
+    currentView()?.selection.clear();
+    toast(t("There was nothing to change."));
+    return;
+  }
   const from = storeOf(target.accountId);
   const isCopy = !mayRemove(target.accountId, origin.mailboxId);
   const enters = [destination.mailboxId];
@@ -137,7 +143,7 @@ export async function chooseFolderAndMove(target: Target): Promise<void> {
 }
 
 async function isAllIn(trash: string, { target, origin, ids }: Chosen): Promise<boolean> {
-  if ("filter" in target && origin.mailboxId !== undefined) return origin.mailboxId === trash;
+  if (target.isListed && origin.mailboxId !== undefined) return origin.mailboxId === trash;
   const isTrashed = (message: Message) => leftFolders(message, origin).every((id) => id === trash);
   for (const batch of inBatches(ids)) {
     if (!(await storeOf(target.accountId).read(batch)).every(isTrashed)) return false;
@@ -145,11 +151,16 @@ async function isAllIn(trash: string, { target, origin, ids }: Chosen): Promise<
   return true;
 }
 
-/** Asks, and then deletes messages from `trash`, or without one from their folder. Their copies in other folders stay. */
-async function deleteForGood(chosen: Chosen, trash: string | undefined): Promise<void> {
+/** Asks whether so many messages are to be deleted for good. `also` is a sentence on what else is deleted. */
+export function confirmDeletion(count: number, also = ""): Promise<boolean> {
+  const title = plural(count, "Delete this message permanently?", "Delete {count} messages permanently?");
+  return confirm({ title, text: `${also} ${t("This cannot be undone.")}`.trim(), action: t("Delete permanently"), danger: true });
+}
+
+/** Deletes messages from `trash`, or without one from their folder, if the user agrees. Their copies in other folders stay. */
+async function deleteForGood(chosen: Chosen, trash: string | undefined, ask: (count: number) => Promise<boolean> = confirmDeletion): Promise<void> {
   const { target, origin, ids } = chosen;
-  const title = plural(ids.length, "Delete this message permanently?", "Delete {count} messages permanently?");
-  if (!(await confirm({ title, text: t("This cannot be undone."), action: t("Delete permanently"), danger: true }))) return;
+  if (!(await ask(ids.length))) return;
   const only = trash ?? origin.mailboxId;
   // A message that was moved elsewhere while the question was open stays.
   const plan = (message: Message) => ({ mailboxIds: flagsOf(only === undefined ? foldersOf(message) : [only], false) });
@@ -175,11 +186,11 @@ export function remove(target: Target): Promise<void> {
   });
 }
 
-/** Deletes all that a folder has now, after asking. */
-export function emptyFolder(accountId: string, mailboxId: string): Promise<void> {
+/** Deletes all messages that a folder has now, if `ask` agrees to their number. */
+export function deleteAllIn(accountId: string, mailboxId: string, ask: (count: number) => Promise<boolean>): Promise<void> {
   return reporting(t("The mail could not be deleted."), async () => {
     const chosen = await choose({ accountId, mailboxId, filter: { inMailbox: mailboxId } });
-    if (chosen.ids.length > 0) await deleteForGood(chosen, mailboxId);
+    await deleteForGood(chosen, mailboxId, ask);
   });
 }
 

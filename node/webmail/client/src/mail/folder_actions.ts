@@ -1,14 +1,13 @@
 // What the user does to folders, and the menu that offers it.
 
 import { CheckCheck, FolderInput, FolderPlus, Pencil, Trash2 } from "lucide";
-import { type Mailbox, isolate, navigate, plural, t } from "../core";
-import { type MenuItem, confirm, prompt, toast, toastError } from "../ui";
-import { emptyFolder, markFolderRead } from "./actions";
-import { createFolder, destroyFolders, nameProblem, updateFolder } from "./folder_changes";
+import { type Mailbox, isolate, t } from "../core";
+import { type MenuItem, prompt, toast, toastError } from "../ui";
+import { markFolderRead } from "./actions";
+import { createFolder, nameProblem, updateFolder } from "./folder_changes";
+import { deleteFolder, emptyFolder, emptyingLabel, isDeletable, isEmpty } from "./folder_deletion";
 import { TOP_LEVEL, chooseFolder } from "./FolderChooser";
-import { folderTree, mailboxName, mayCreateAtTop, roleName } from "./mailboxes";
-import { placeHref } from "./routes";
-import { openMailbox, place } from "./views";
+import { mailboxName, mayCreateAtTop, roleName, subtree } from "./mailboxes";
 
 export async function newFolder(accountId: string, parent?: Mailbox): Promise<void> {
   const parentId = parent?.id ?? null;
@@ -24,11 +23,6 @@ async function rename(accountId: string, mailbox: Mailbox): Promise<void> {
   await updateFolder(accountId, mailbox.id, { name: name.trim() }).catch((error) => toastError(error, t("The folder could not be changed.")));
 }
 
-/** Returns a folder and all below it, from top to bottom. */
-function subtree(accountId: string, id: string): Mailbox[] {
-  return folderTree(accountId).flatMap(({ mailbox, ancestors }) => (mailbox.id === id || ancestors.includes(id) ? [mailbox] : []));
-}
-
 /** Returns whether a folder may be renamed and moved. Mail programs rely on those with a role. */
 export function isMovable(mailbox: Mailbox): boolean {
   return mailbox.myRights.mayRename && roleName(mailbox.role) === undefined;
@@ -36,7 +30,7 @@ export function isMovable(mailbox: Mailbox): boolean {
 
 /** Returns the test for the folders that can become the parent of a folder. */
 export function parentsFor(accountId: string, mailbox: Mailbox): (parent: Mailbox) => boolean {
-  const own = new Set(subtree(accountId, mailbox.id).map(({ id }) => id));
+  const own = new Set(subtree(accountId, mailbox).map(({ id }) => id));
   return (parent) => parent.myRights.mayCreateChild && parent.id !== mailbox.parentId && !own.has(parent.id);
 }
 
@@ -57,36 +51,17 @@ async function chooseParent(accountId: string, mailbox: Mailbox): Promise<void> 
   if (parent) await moveFolder(accountId, mailbox, parent.mailboxId === TOP_LEVEL ? null : parent.mailboxId);
 }
 
-async function deleteFolder(accountId: string, mailbox: Mailbox): Promise<void> {
-  const all = subtree(accountId, mailbox.id);
-  const count = all.reduce((sum, { totalEmails }) => sum + totalEmails, 0);
-  const below = all.length > 1 ? plural(all.length - 1, "The folder in it is deleted too.", "The {count} folders in it are deleted too.") : "";
-  const mail = count > 0 ? plural(count, "{count} message is deleted permanently.", "{count} messages are deleted permanently.") : t("It holds no mail.");
-  const title = t("Delete the folder {folder}?", { folder: isolate(mailbox.name) });
-  if (!(await confirm({ title, text: `${below} ${mail}`.trim(), action: t("Delete folder"), danger: true }))) return;
-  const isOpen = place.peek().accountId === accountId && all.some(({ id }) => id === openMailbox.peek()?.id);
-  if (isOpen) navigate(placeHref({ accountId, folder: "inbox" }), { replace: true });
-  const ids = all.map(({ id }) => id).reverse();
-  await destroyFolders(accountId, ids).catch((error) => toastError(error, t("The folder could not be deleted.")));
-}
-
-/** Returns the name of the action that deletes all mail in a folder, if the folder is one for that. */
-export function emptyingLabel({ role, myRights }: Mailbox): string | undefined {
-  if (!myRights.mayRemoveItems) return undefined;
-  return role === "trash" ? t("Empty Trash") : role === "junk" ? t("Empty Junk") : undefined;
-}
-
 export function folderMenu(accountId: string, mailbox: Mailbox): MenuItem[] {
   const { myRights, id } = mailbox;
   const emptying = emptyingLabel(mailbox);
-  const mayDelete = myRights.mayDelete && roleName(mailbox.role) === undefined;
+  const mayDelete = isDeletable(accountId, mailbox);
   return [
     { label: t("Mark all as read"), icon: CheckCheck, disabled: !myRights.maySetSeen || mailbox.unreadEmails === 0, run: () => void markFolderRead(accountId, id) },
     myRights.mayCreateChild && { label: t("New subfolder"), icon: FolderPlus, run: () => void newFolder(accountId, mailbox) },
     isMovable(mailbox) && { label: t("Rename"), icon: Pencil, run: () => void rename(accountId, mailbox) },
     isMovable(mailbox) && { label: t("Move folder"), icon: FolderInput, run: () => void chooseParent(accountId, mailbox) },
     (mayDelete || emptying !== undefined) && "separator",
-    emptying !== undefined && { label: emptying, icon: Trash2, danger: true, disabled: mailbox.totalEmails === 0, run: () => void emptyFolder(accountId, id) },
+    emptying !== undefined && { label: emptying, icon: Trash2, danger: true, disabled: isEmpty(accountId, mailbox), run: () => void emptyFolder(accountId, mailbox) },
     mayDelete && { label: t("Delete folder"), icon: Trash2, danger: true, run: () => void deleteFolder(accountId, mailbox) },
   ];
 }

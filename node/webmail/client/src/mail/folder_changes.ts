@@ -36,7 +36,7 @@ export async function updateFolder(accountId: string, id: string, patch: Patch):
   await set(accountId, { update: { [id]: patch } });
 }
 
-/** Destroys folders with their mail. Those below another must come before it. */
-export async function destroyFolders(accountId: string, ids: readonly string[]): Promise<void> {
-  await set(accountId, { destroy: ids, onDestroyRemoveEmails: true });
+/** Destroys folders. Those below another must come before it. Without `withMail`, one that holds mail stays. */
+export async function destroyFolders(accountId: string, ids: readonly string[], withMail: boolean): Promise<void> {
+  await set(accountId, { destroy: ids, onDestroyRemoveEmails: withMail });
 }

@@ -99,6 +99,14 @@ export function folderTree(accountId: string): Folder[] {
   return below();
 }
 
+/** Returns a folder and all that the server has below it, each before its children. */
+export function subtree(accountId: string, top: Mailbox): Mailbox[] {
+  const all = mailboxesOf(accountId);
+  const found = [top];
+  for (const parent of found) found.push(...all.filter(({ id, parentId }) => parentId === parent.id && id !== top.id));
+  return found;
+}
+
 /** Returns the mailbox that a search names by its role, its path or its name. */
 export function findMailbox(accountId: string, name: string): Mailbox | undefined {
   const wanted = name.toLowerCase();

@@ -103,13 +103,13 @@ export class Selection {
     const rows = targetOf(this.list, this.rows.peek());
     if (everything === undefined) return rows;
     const { accountId, mailboxId } = rows;
-    return { accountId, mailboxId, filter: { operator: "AND", conditions: [this.list.query.filter, { before: everything.before }] }, except: rows };
+    return { accountId, mailboxId, isListed: true, filter: { operator: "AND", conditions: [this.list.query.filter, { before: everything.before }] }, except: rows };
   }
 }
 
 /** Returns what an action on these rows concerns. */
 export function targetOf(list: MailList, rows: readonly Pick<Message, "id" | "threadId">[]): Target {
-  const place = { accountId: list.store.accountId, mailboxId: list.query.mailboxId };
+  const place = { accountId: list.store.accountId, mailboxId: list.query.mailboxId, isListed: true };
   const ids = rows.map(({ id }) => id);
   return list.query.isCollapsed ? { ...place, threadIds: rows.map(({ threadId }) => threadId), hitIds: ids } : { ...place, emailIds: ids };
 }

@@ -16,8 +16,10 @@ function cursorRow() {
 }
 
 /** Runs a command on the selection, or else on the open conversation, or else on the cursor's row. */
-function act(name: Exclude<keyof Commands, "hasUnread">): () => void {
-  return () => {
+function act(name: Exclude<keyof Commands, "hasUnread">): (event: KeyboardEvent) => void {
+  return (event) => {
+    // A key that is held would delete one conversation after the other, and only the last could be undone.
+    if (event.repeat) return;
     const view = currentView();
     const row = cursorRow();
     const subject = view && (selectionSubject(view) ?? openSubject(view) ?? (row && rowSubject(view, row.message)));

@@ -12,6 +12,8 @@ export type Target = {
   accountId: string;
   /** The folder from which the action starts. If the property is missing, it is the open folder. */
   mailboxId?: string | undefined;
+  /** Whether it was picked in a list. Mail that has left the list's folder since then stays where it is. */
+  isListed?: boolean;
 } & (
   | { emailIds: readonly string[] }
   | { threadIds: readonly string[]; /** The messages that the rows show. */ hitIds?: readonly string[] }

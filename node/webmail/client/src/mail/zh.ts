@@ -43,6 +43,7 @@ export const zh: Record<string, string> = {
   "Flagged": "已加旗标",
   "Folder actions": "文件夹操作",
   "Folder moved": "已移动文件夹",
+  "Folder moved to Trash": "已将文件夹移至“已删除邮件”",
   "Folders": "文件夹",
   "Folders in {folder}": "“{folder}”的子文件夹",
   "From a person": "按发件人",
