@@ -111,6 +111,9 @@ async function emptiesTrash(user, ids) {
   const other = await createFolder(user, 'Other');
   await user.call('Email/set', { update: { [ids[2]]: { [`mailboxIds/${other}`]: true } } });
   for (const subject of ['Old', 'Kept']) await user.press(row(user, subject).getByRole('checkbox'));
+  await user.press(button(listBar(user), 'Move'));
+  await becomes(() => dialog(user).getByRole('option').filter({ hasText: /Other|Clients/ }).allTextContents(), ['Other']);
+  await user.page.keyboard.press('Escape');
   await user.press(button(listBar(user), 'Delete'));
   await filed(user, ids, ['inbox', 'trash', 'Other+trash']);
   await openFolder(user, 'Trash');

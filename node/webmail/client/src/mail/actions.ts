@@ -4,7 +4,7 @@ import { type Mailbox, isolate, plural, t } from "../core";
 import { confirm, toast, toastError } from "../ui";
 import { chooseFolder } from "./FolderChooser";
 import { inBatches, runJob } from "./jobs";
-import { accountName, ensureMailbox, mailboxById, mailboxByRole, mailboxFor, mailboxName, mayHaveMailbox } from "./mailboxes";
+import { accountName, ensureMailbox, isDeleted, mailboxById, mailboxByRole, mailboxFor, mailboxName, mayHaveMailbox } from "./mailboxes";
 import { type Message, flagsOf, foldersOf, isIn } from "./message";
 import { type Origin, leftFolders, markedMembers, moveEdit, movedMembers } from "./plans";
 import { editStep, transferStep } from "./steps";
@@ -136,7 +136,7 @@ export async function chooseFolderAndMove(target: Target): Promise<void> {
   const destination = await chooseFolder({
     title: isCopy ? t("Copy to") : t("Move to"),
     accountId: target.accountId,
-    accepts: (accountId, mailbox) => mailbox.myRights.mayAddItems && (accountId !== target.accountId || mailbox.id !== mailboxId),
+    accepts: (accountId, mailbox) => mailbox.myRights.mayAddItems && !isDeleted(accountId, mailbox) && (accountId !== target.accountId || mailbox.id !== mailboxId),
     mayCreate: true,
   });
   if (destination) await moveTo({ ...target, mailboxId }, destination);

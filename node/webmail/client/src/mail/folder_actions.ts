@@ -7,7 +7,7 @@ import { markFolderRead } from "./actions";
 import { createFolder, nameProblem, updateFolder } from "./folder_changes";
 import { deleteFolder, emptyFolder, emptyingLabel, isDeletable, isEmpty } from "./folder_deletion";
 import { TOP_LEVEL, chooseFolder } from "./FolderChooser";
-import { mailboxName, mayCreateAtTop, roleName, subtree } from "./mailboxes";
+import { isDeleted, mailboxName, mayCreateAtTop, roleName, subtree } from "./mailboxes";
 
 export async function newFolder(accountId: string, parent?: Mailbox): Promise<void> {
   const parentId = parent?.id ?? null;
@@ -45,7 +45,7 @@ async function chooseParent(accountId: string, mailbox: Mailbox): Promise<void> 
   const parent = await chooseFolder({
     title: t("Move folder to"),
     accountId,
-    accepts: (account, other) => account === accountId && isParent(other),
+    accepts: (account, other) => account === accountId && isParent(other) && !isDeleted(accountId, other),
     hasTopLevel: mailbox.parentId !== null && mayCreateAtTop(accountId),
   });
   if (parent) await moveFolder(accountId, mailbox, parent.mailboxId === TOP_LEVEL ? null : parent.mailboxId);

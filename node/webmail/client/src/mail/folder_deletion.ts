@@ -4,7 +4,7 @@ import { type Mailbox, isolate, navigate, plural, t } from "../core";
 import { confirm, toast, toastError } from "../ui";
 import { confirmDeletion, deleteAllIn } from "./actions";
 import { destroyFolders, updateFolder } from "./folder_changes";
-import { ensureMailbox, mailboxById, mailboxFor, mailboxesOf, mayCreateAtTop, roleName, subtree } from "./mailboxes";
+import { ensureMailbox, isDeleted, mailboxById, mailboxFor, mailboxesOf, mayCreateAtTop, roleName, subtree } from "./mailboxes";
 import { placeHref } from "./routes";
 import { storeOf } from "./store";
 import { openMailbox, place } from "./views";
@@ -57,7 +57,7 @@ async function moveToTrash(accountId: string, mailbox: Mailbox): Promise<void> {
 /** Moves a folder into Trash. Deletes it after asking if it is there, or if the user cannot put it there. */
 export async function deleteFolder(accountId: string, mailbox: Mailbox): Promise<void> {
   const trash = mailboxFor(accountId, "trash");
-  const isTrashed = trash !== undefined && subtree(accountId, trash).some(({ id }) => id === mailbox.id);
+  const isTrashed = mailbox.id === trash?.id || isDeleted(accountId, mailbox);
   const mayTrash = mailbox.myRights.mayRename && (trash?.myRights.mayCreateChild ?? mayCreateAtTop(accountId));
   const deletion = mayTrash && !isTrashed ? moveToTrash : deleteForGood;
   await deletion(accountId, mailbox).catch((error) => toastError(error, t("The folder could not be deleted.")));

@@ -107,6 +107,12 @@ export function subtree(accountId: string, top: Mailbox): Mailbox[] {
   return found;
 }
 
+/** Returns whether a folder is somewhere below Trash, so that emptying Trash deletes it. */
+export function isDeleted(accountId: string, mailbox: Mailbox): boolean {
+  const parent = mailboxById(accountId, mailbox.parentId ?? "");
+  return parent !== undefined && (parent.role === "trash" || isDeleted(accountId, parent));
+}
+
 /** Returns the mailbox that a search names by its role, its path or its name. */
 export function findMailbox(accountId: string, name: string): Mailbox | undefined {
   const wanted = name.toLowerCase();
