@@ -25,8 +25,8 @@ fn webmail_is_off_by_default() {
 #[test]
 fn public_webmail_gives_nobody_a_role() {
     let https = free_port();
-    let mut server =
-        TestServer::start_with(&["ann"], &options(&format!("https = [\"127.0.0.1:{https}\"]\n")));
+    let settings = format!("https = [\"127.0.0.1:{https}\"]\n[scim]\npublic = true\n");
+    let mut server = TestServer::start_with(&["ann"], &options(&settings));
     let admin = ApiCaller::token(&server);
     admin.ok("PUT", &at("ann", "/role"), &json!({ "server": true }));
     let token = admin.ok("POST", &at("ann", "/tokens"), &json!({ "name": "Tool" }))["token"].take();
@@ -43,6 +43,7 @@ fn public_webmail_gives_nobody_a_role() {
         ann.log_in("ann", json!({}));
         assert!(ann.opens_mail() && ann.cookies.contains_key("__Host-sterna_mail"));
         assert_eq!([ann.get("/").status, ann.get(&format!("/v1{}", at("ann", ""))).status], [200; 2]);
+        assert_eq!(anyone.send(&format!("GET /scim/v2/{DOMAIN}/Users"), &bearer, "").status, 200);
         let statuses = [
             ann.get("/v1/domains").status,
             anyone

@@ -65,6 +65,10 @@ pub(super) async fn authorize(State(token): State<AdminToken>, request: Request,
     }
 }
 
+/// Marks a route that accepts API tokens wherever it is served, also on a port that gives nobody else a role.
+#[derive(Clone, Copy)]
+pub(super) struct ForTokens;
+
 /// Identifies the caller: a program with a token, or an account that has logged in.
 pub(super) async fn identify(
     State(state): State<Arc<ApiState>>,
@@ -76,7 +80,7 @@ pub(super) async fn identify(
         if listener == ListenerKind::Private && is_admin_token(given, &state.access.token) {
             return admit(Caller::Token, request, next).await;
         }
-        if !state.has_roles(listener) {
+        if !state.has_roles(listener) && request.extensions().get::<ForTokens>().is_none() {
             return refuse(&request, "this port does not serve administrators");
         }
         return match api_token::find(&state, given).await {

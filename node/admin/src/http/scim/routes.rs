@@ -46,6 +46,7 @@ pub(in crate::http) fn routes(state: &Arc<ApiState>, listener: ListenerKind) -> 
     // A request passes these layers in this order.
     let layers = (
         Extension(listener),
+        Extension(auth::ForTokens),
         middleware::from_fn_with_state(state.clone(), auth::identify),
         middleware::from_fn_with_state((state.clone(), Access::Domain), access::check),
         middleware::from_fn_with_state(
