@@ -6,6 +6,7 @@ use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::openldap::{BASE, OpenLdap};
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
 use sterna_cluster_tests::{needs, require};
 
@@ -207,4 +208,30 @@ fn only_mail_stays_logged_in() {
     );
     clock.set(31 * 24 * 60 * 60);
     assert!(!lasting.opens_mail());
+}
+
+#[test]
+fn ldap_password_does_not_stay_logged_in() {
+    require!(needs::program("slapd"));
+    let ldap = OpenLdap::start(&address("cid"), "ldap word");
+    let settings = format!(
+        "[[login.ldap]]\nservers = [\"{}\"]\nauthority = {:?}\nuser = \"uid={{local}},ou=people,{BASE}\"\n",
+        ldap.tls_url(),
+        ldap.authority()
+    );
+    let (server, admin) = start(&options(&settings));
+    server.cli(&["account", "add", &address("cid"), "--no-password"]);
+    let hours = [("bob", PASSWORD), ("cid", "ldap word")].map(|(name, password)| {
+        let mut client = Client::new(&server);
+        client.log_in(name, json!({ "password": password, "mail_only": true, "stay": true }));
+        assert!(client.opens_mail());
+        let sessions = admin.get(&at(name, "/sessions"));
+        let time = |field: &str| sessions["items"][0][field].as_i64().expect("a time");
+        (time("expires") - time("created")) / 3_600_000
+    });
+    assert_eq!(hours, [30 * 24, 12]);
+    let mut anyone = Client::new(&server);
+    anyone.host = "mail.example.test";
+    let offered = anyone.send("GET /v1/login", "X-Forwarded-Proto: https\r\n", "").json();
+    assert_eq!([&offered["webmail"], &offered["stay"]], [true, false]);
 }

@@ -19,7 +19,8 @@ pub struct LoginView {
     /// Whether to open only a mail session, which has no role. This needs `public.webmail`.
     #[serde(default)]
     pub mail_only: bool,
-    /// Whether the webmail stays logged in for 30 days instead of 12 hours. The role never does.
+    /// Whether the webmail stays logged in for 30 days instead of 12 hours. This needs a password that Sterna stores.
+    /// The role never lasts that long.
     #[serde(default)]
     pub stay: bool,
 }

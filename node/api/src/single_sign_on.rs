@@ -15,6 +15,8 @@ pub struct LoginOptionsView {
     pub password_reset: bool,
     /// Whether a login also opens the webmail.
     pub webmail: bool,
+    /// Whether to offer to stay logged in to it: the domain of the requested host has no passwords in LDAP or SQL.
+    pub stay: bool,
     /// The `display_name` of the domain that the requested host is in, or of the default domain; `null` if it has none.
     pub name: Option<String>,
     /// The logo of that domain as a `data:` URL; `null` if it has none.

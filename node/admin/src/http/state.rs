@@ -108,11 +108,7 @@ impl ApiState {
 
     /// Returns the sessions of browsers.
     pub(in crate::http) fn browser_sessions(&self) -> BrowserSessions {
-        BrowserSessions {
-            directory: self.directory.clone(),
-            authenticator: self.authenticator.clone(),
-            allows_passwords: self.access.console_passwords,
-        }
+        BrowserSessions { directory: self.directory.clone(), allows_passwords: self.access.console_passwords }
     }
 
     /// Returns whether callers can have a role on this port. They cannot if it serves the API only for the webmail.

@@ -12,9 +12,9 @@ import { isForWebmail, leaveForWebmail } from './webmail.js';
 
 /**
  * @param {() => void} restart
- * @param {{kind: string, hasWebmail: boolean, administrator?: string}} options `kind` is the style of the button
+ * @param {{kind: string, hasWebmail: boolean, mayStay: boolean, administrator?: string}} options `kind` is the style of the button
  */
-function passwordForm(restart, { kind, hasWebmail, administrator }) {
+function passwordForm(restart, { kind, hasWebmail, mayStay, administrator }) {
   const codeField = h('div');
   const submit = async (/** @type {FormValues} */ { login, password, code, stay }) => {
     try {
@@ -36,7 +36,7 @@ function passwordForm(restart, { kind, hasWebmail, administrator }) {
     field(t('Address'), h('input', { ...address, value: administrator, 'data-filled': administrator })),
     field(t('Password'), h('input', { name: 'password', type: 'password', autocomplete: 'current-password', required: true })),
     codeField,
-    hasWebmail && !administrator && checkbox(t('Stay logged in to mail for 30 days'), 'stay', false),
+    mayStay && !administrator && checkbox(t('Stay logged in to mail for 30 days'), 'stay', false),
   ];
   return form({ content, submit, label: t('Log in'), kind });
 }
@@ -65,8 +65,8 @@ function askForReset() {
  */
 export async function loginPage(restart, { refusal, administrator }) {
   // During an upgrade, a node of an earlier release may answer.
-  const { passwords, providers, password_reset: mayReset, webmail: hasWebmail, name, logo } = await call('GET /login')
-    .catch(() => ({ passwords: true, providers: [], password_reset: false, webmail: false, name: null, logo: null }));
+  const { passwords, providers, password_reset: mayReset, webmail: hasWebmail, stay: mayStay, name, logo } = await call('GET /login')
+    .catch(() => ({ passwords: true, providers: [], password_reset: false, webmail: false, stay: false, name: null, logo: null }));
   document.title = `${t('Log in')} – ${name ?? 'Sterna'}`;
   const problem = h('div', { role: 'alert' });
   const show = (/** @type {unknown} */ error) => fill(problem, h('p', { class: 'message bad break' }, messageOf(error)));
@@ -78,7 +78,7 @@ export async function loginPage(restart, { refusal, administrator }) {
     problem,
     providers.map((one) => button(t('Log in with {name}', { name: one.name }), () => begin(one), 'primary')),
     passwords && providers.length > 0 && h('p', { class: 'or muted small' }, t('or')),
-    passwords && passwordForm(restart, { kind: providers.length ? '' : 'primary', hasWebmail, administrator }),
+    passwords && passwordForm(restart, { kind: providers.length ? '' : 'primary', hasWebmail, mayStay, administrator }),
     passwords && mayReset && button(t('Forgot your password?'), askForReset, 'plain'),
     administrator && h('a', { class: 'button plain', href: 'mail/' }, t('Open the webmail')));
   return [card, languages(restart)];

@@ -3,9 +3,8 @@
 use std::sync::Arc;
 
 use axum::http::{HeaderMap, header};
-use sterna_gateway_login::{Authenticator, LoginError};
 use sterna_storage_directory::{Account, Directory, Domain, WebSession};
-use sterna_storage_types::{Error, Result, boxed};
+use sterna_storage_types::{Result, boxed};
 
 use super::secret::{SessionScope, SessionSecret};
 use super::validity::{is_old, is_valid, opens_mail};
@@ -15,8 +14,6 @@ use super::validity::{is_old, is_valid, opens_mail};
 pub struct BrowserSessions {
     /// Stores the sessions.
     pub directory: Directory,
-    /// Knows the users in LDAP and SQL.
-    pub authenticator: Authenticator,
     /// Whether accounts may log in with a password.
     pub allows_passwords: bool,
 }
@@ -53,18 +50,9 @@ impl BrowserSessions {
         else {
             return Ok(None);
         };
-        if is_old(&session) {
-            // Only the webmail's secret lasts longer, and like an app password it ends with a user in LDAP or SQL.
-            if secret.scope != SessionScope::Mail {
-                return Ok(None);
-            }
-            match self.authenticator.check_external_user(&account).await {
-                Ok(()) => {}
-                Err(error @ LoginError::Unavailable) => {
-                    return Err(Error::Unavailable(error.to_string().into()));
-                }
-                Err(_) => return Ok(None),
-            }
+        // Only the webmail's secret lasts longer.
+        if is_old(&session) && secret.scope != SessionScope::Mail {
+            return Ok(None);
         }
         Ok(Some(OpenSession { session, account, domain }))
     }

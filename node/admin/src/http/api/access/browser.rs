@@ -77,7 +77,9 @@ impl Browser<'_> {
         if let Some(old) = old_mail.filter(|_| !keeps_mail) {
             state.directory.delete_web_session(old.account, old.id()).await?;
         }
+        // Nothing tells Sterna of a new password in LDAP or SQL, which must end the session.
         let stays = self.stays
+            && account.password_hash.is_some()
             && scope != SessionScope::Console
             && matches!(entry, Entry::Password(Credential::Password));
         let lifetime = if stays { MAIL_SESSION_LIFETIME } else { WEB_SESSION_LIFETIME };

@@ -55,11 +55,15 @@ pub(in crate::http) async fn options(
         Some(domain) => logo_url(&state, domain).await.ok().flatten(),
         None => None,
     };
+    let webmail = has_webmail(&state, listener, &headers);
+    let is_external =
+        domain.as_ref().is_some_and(|domain| state.authenticator.has_external_passwords(&domain.name));
     Ok(Json(LoginOptionsView {
         passwords: state.access.console_passwords,
         providers,
         password_reset,
-        webmail: has_webmail(&state, listener, &headers),
+        webmail,
+        stay: webmail && !is_external,
         name: domain.and_then(|domain| domain.display_name.clone()).filter(|name| !name.trim().is_empty()),
         logo,
     }))
