@@ -77,6 +77,20 @@ fn office_shares_one_address_after_login() {
 }
 
 #[test]
+fn open_webmails_leave_private_port_to_administrators() {
+    let server = TestServer::start_with(&["ann"], &options(""));
+    let ann = Client::for_mail(&server, "ann");
+    let mut streams = Vec::new();
+    // The port allows 128 connections from one source.
+    for _ in 0..130 {
+        let mut wire = ann.begin("GET /jmap/eventsource?types=Email", "", "");
+        assert_eq!(Reply::read(&mut wire).status, 200);
+        streams.push(wire);
+    }
+    assert_eq!(Client::new(&server).get("/health/live").status, 200, "beside {} streams", streams.len());
+}
+
+#[test]
 fn page_escapes_names_and_versions_its_files() {
     let server = TestServer::start_with(&["ann"], &options(""));
     let admin = ApiCaller::token(&server);

@@ -66,8 +66,8 @@ impl Default for PublicSection {
             dav: false,
             dav_port: 443,
             jmap_url: None,
-            connections: 1_000,
-            connections_per_source: 50,
+            connections: 20_000,
+            connections_per_source: 500,
         }
     }
 }

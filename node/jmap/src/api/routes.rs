@@ -460,10 +460,15 @@ struct EventsQuery {
 
 async fn events(
     State(context): State<Arc<JmapContext>>,
+    (Extension(IsPublic(is_public)), Extension(client)): (Extension<IsPublic>, Extension<Client>),
     (Extension(account), _, Extension(mail_session)): LoggedIn,
     Query(query): Query<EventsQuery>,
     headers: HeaderMap,
 ) -> Response {
+    // The private port has few connections. Open webmails must leave room for administrators and health checks.
+    if mail_session.is_some() && !is_public {
+        client.eviction.set_protected(false);
+    }
     let seconds = query.ping.unwrap_or(0);
     let options = PushOptions {
         types: query
