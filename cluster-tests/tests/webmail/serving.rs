@@ -126,6 +126,25 @@ fn page_escapes_names_and_versions_its_files() {
 }
 
 #[test]
+fn files_are_named_in_query() {
+    let server = TestServer::start_with(&["ann", "bob"], &options(""));
+    let [ann, bob] = ["ann", "bob"].map(|name| Client::for_mail(&server, name));
+    let start = ann.get("/mail/session").json();
+    let account = start["accountId"].as_str().expect("an id");
+    let upload = format!("POST /jmap/upload?account={account}");
+    let uploaded = ann.send(&upload, "", "the plan").json();
+    let blob = uploaded["blobId"].as_str().expect("an id");
+    let path = format!("/jmap/download?account={account}&blob={blob}&name=a+b.txt&type=text%2Fplain");
+    let file = ann.get(&path);
+    assert_eq!(
+        [file.text(), file.field("content-type"), file.field("content-disposition")],
+        ["the plan", "text/plain", "attachment; filename*=UTF-8''a%20b.txt"]
+    );
+    let refused = [bob.get(&path), bob.send(&upload, "", ""), ann.get("/jmap/download")];
+    assert_eq!(refused.map(|reply| reply.status), [404; 3]);
+}
+
+#[test]
 fn preferences_are_merged_and_limited() {
     let server = TestServer::start_with(&["ann", "bob"], &options(""));
     let ann = Client::for_mail(&server, "ann");

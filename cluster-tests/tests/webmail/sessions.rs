@@ -81,6 +81,7 @@ fn mail_cookie_works_only_on_own_origin() {
         ("Sec-Fetch-Site: same-origin\r\n", 200),
         ("Origin: http://localhost\r\n", 200),
         ("Sec-Fetch-Site: same-site\r\n", 401),
+        ("Sec-Fetch-Site: same-origin\r\nSec-Fetch-Dest: script\r\n", 401),
         ("Origin: http://other.localhost\r\n", 401),
     ] {
         let statuses = ["GET /jmap/session", "GET /mail/session"].map(|one| bob.send(one, fields, "").status);

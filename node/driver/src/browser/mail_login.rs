@@ -67,7 +67,9 @@ impl BrowserSessions {
         headers: &HeaderMap,
     ) -> Result<MailLogin, MailRefusal> {
         let secret = SessionSecret::of_mail(headers, is_secure(is_public, headers));
-        let secret = secret.filter(|_| is_same_origin(is_public, headers)).ok_or(MailRefusal::NoSession)?;
+        let secret = secret
+            .filter(|_| is_same_origin(is_public, headers) && !is_for_code(headers))
+            .ok_or(MailRefusal::NoSession)?;
         let found = self.find(&secret).await.map_err(|error| {
             tracing::info!(%error, account = %secret.account, "cannot read a mail session");
             MailRefusal::Unavailable
@@ -101,6 +103,13 @@ fn is_same_origin(is_public: bool, headers: &HeaderMap) -> bool {
     let scheme = if is_secure(is_public, headers) { "https" } else { "http" };
     requested_host(is_public, headers)
         .is_some_and(|host| origin.as_bytes().eq_ignore_ascii_case(format!("{scheme}://{host}").as_bytes()))
+}
+
+/// Returns whether the browser would run the response. The console's policy trusts all scripts and style sheets of its
+/// origin, and an attachment must not be one.
+fn is_for_code(headers: &HeaderMap) -> bool {
+    field(headers, "sec-fetch-dest")
+        .is_some_and(|usage| matches!(usage, "script" | "style") || usage.ends_with("worker"))
 }
 
 /// Returns whether the webmail has sent a request, even if its cookie has expired.

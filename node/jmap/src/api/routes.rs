@@ -57,11 +57,24 @@ enum Clients {
 /// The account of a request, the credential with which the client has logged in, and the webmail's session.
 type LoggedIn = (Extension<Arc<Account>>, Extension<Credential>, Extension<Option<SessionId>>);
 
-/// What the caller of an endpoint needs: a right on the account in the path, and an allowed origin.
+/// The parameters in the path and in the query of a request.
+#[derive(Clone)]
+struct Parameters(HashMap<String, String>);
+
+impl Parameters {
+    /// Returns a parameter, which is empty if it is missing.
+    fn get(&self, name: &str) -> &str {
+        self.0.get(name).map_or("", String::as_str)
+    }
+}
+
+/// What the caller of an endpoint needs: a right on the account in the URL, and an allowed origin.
 type Access = (Right, OtherSites);
 
 /// Returns the table of endpoints. Each method call has a right of its own (`dispatch`).
-fn endpoints() -> [(&'static str, Access, MethodRouter<Arc<JmapContext>>); 8] {
+///
+/// Uploads and downloads also take their parameters in the query, so that the webmail's policy can name whole paths.
+fn endpoints() -> [(&'static str, Access, MethodRouter<Arc<JmapContext>>); 10] {
     [
         ("/.well-known/jmap", (Right::Login, OtherSites::Read), get(show_session)),
         ("/jmap/session", (Right::Login, OtherSites::Read), get(show_session)),
@@ -69,6 +82,8 @@ fn endpoints() -> [(&'static str, Access, MethodRouter<Arc<JmapContext>>); 8] {
         ("/jmap/upload/{account}/", (Right::Upload, OtherSites::PostFile), post(upload)),
         ("/jmap/upload/{account}", (Right::Upload, OtherSites::PostFile), post(upload)),
         ("/jmap/download/{account}/{blob}/{*name}", (Right::ReadMail, OtherSites::Read), get(download)),
+        ("/jmap/upload", (Right::Upload, OtherSites::PostFile), post(upload)),
+        ("/jmap/download", (Right::ReadMail, OtherSites::Read), get(download)),
         ("/jmap/eventsource", (Right::Login, OtherSites::Read), get(events)),
         ("/jmap/ws", (Right::Login, OtherSites::Nothing), get(open_socket)),
     ]
@@ -118,11 +133,14 @@ async fn check_right(
     State((context, right)): State<(Arc<JmapContext>, Right)>,
     Extension(account): Extension<Arc<Account>>,
     Path(path): Path<HashMap<String, String>>,
+    Query(query): Query<HashMap<String, String>>,
     mut request: Request,
     next: Next,
 ) -> Response {
-    match accounts::open(&context, &account, right, path.get("account").map(String::as_str)).await {
+    let parameters = Parameters(query.into_iter().chain(path).collect());
+    match accounts::open(&context, &account, right, Some(parameters.get("account"))).await {
         Ok(named) => {
+            request.extensions_mut().insert(parameters);
             request.extensions_mut().insert(Viewer::new(account.id, &named));
             next.run(request).await
         }
@@ -341,7 +359,7 @@ async fn next(pieces: &mut BodyDataStream) -> Result<Option<Bytes>, Box<Response
 async fn upload(
     State(context): State<Arc<JmapContext>>,
     Extension(account): Extension<Arc<Account>>,
-    Path(id): Path<String>,
+    Extension(parameters): Extension<Parameters>,
     headers: HeaderMap,
     body: Body,
 ) -> Response {
@@ -358,6 +376,7 @@ async fn upload(
     };
     let kind = headers.get(header::CONTENT_TYPE).and_then(|kind| kind.to_str().ok());
     let kind = kind.unwrap_or("application/octet-stream");
+    let id = parameters.get("account");
     let uploaded = json!({"accountId": id, "blobId": blob.to_string(), "type": kind, "size": size});
     // RFC 8620 §6.1 names no status, and the mail program aerc accepts only 200.
     Json(uploaded).into_response()
@@ -392,21 +411,14 @@ async fn store_body(
     }
 }
 
-#[derive(Deserialize)]
-struct DownloadQuery {
-    #[serde(rename = "type")]
-    media_type: Option<String>,
-}
-
 /// Sends a file. The headers instruct a browser to save the file and never to execute its content.
 async fn download(
     State(context): State<Arc<JmapContext>>,
     Extension(viewer): Extension<Viewer>,
-    Path((_, blob, name)): Path<(String, String, String)>,
-    Query(query): Query<DownloadQuery>,
+    Extension(parameters): Extension<Parameters>,
 ) -> Response {
     let not_found = || problem(StatusCode::NOT_FOUND, "there is no such file");
-    let Ok(blob) = blob.parse::<BlobId>() else { return not_found() };
+    let Ok(blob) = parameters.get("blob").parse::<BlobId>() else { return not_found() };
     let mailboxes = context.mailboxes();
     let blob = &blob;
     let directory = &context.services.directory;
@@ -434,8 +446,11 @@ async fn download(
         }
     };
     set(header::CONTENT_TYPE, "application/octet-stream".to_owned());
-    set(header::CONTENT_TYPE, query.media_type.unwrap_or_default());
-    set(header::CONTENT_DISPOSITION, format!("attachment; filename*=UTF-8''{}", encoded(&name)));
+    set(header::CONTENT_TYPE, parameters.get("type").to_owned());
+    set(
+        header::CONTENT_DISPOSITION,
+        format!("attachment; filename*=UTF-8''{}", encoded(parameters.get("name"))),
+    );
     set(header::CONTENT_SECURITY_POLICY, "sandbox; default-src 'none'".to_owned());
     set(header::X_CONTENT_TYPE_OPTIONS, "nosniff".to_owned());
     set(header::CACHE_CONTROL, "private, immutable, max-age=31536000".to_owned());
@@ -562,7 +577,8 @@ mod tests {
         assert_eq!(routed, 1, "only the loop over `endpoints` may add routes");
         for (path, (right, _), _) in endpoints() {
             let other = right.other_account(sterna_storage_types::AccountId(1), Some("A2"));
-            assert_eq!(other != Ok(None), path.contains('{'), "{path}");
+            let names_account = path.starts_with("/jmap/upload") || path.starts_with("/jmap/download");
+            assert_eq!(other != Ok(None), names_account, "{path}");
         }
     }
 }
