@@ -1,4 +1,4 @@
-// The page Contacts: creating, editing, groups, deleting, the company's book, and a long list.
+// The page Contacts: creating, editing, groups, deleting, and the company's book.
 
 import assert from 'node:assert/strict';
 
@@ -78,6 +78,29 @@ async function editCardOfPhone(user) {
   assert.ok(!stored.includes('yuri@'), stored);
 }
 
+/** The response to Save is lost, and the user changes the form before saving again. */
+async function saveAfterLostResponse(user) {
+  const { page } = user;
+  await user.open('#/contacts');
+  await user.press(button(page, 'New contact'));
+  await field(page, 'First name').fill('Ida');
+  let isLost = false;
+  await page.route('**/jmap/api', async (route) => {
+    if (isLost || !route.request().postData().includes('ContactCard/set')) return route.fallback();
+    isLost = true;
+    await route.fetch();
+    // After this status the page does not try again by itself.
+    return route.fulfill({ status: 400 });
+  });
+  await user.press(button(page.getByRole('dialog'), 'Save'));
+  await page.locator('.contact-problem').waitFor();
+  await field(page, 'Last name').fill('Late');
+  await save(user);
+  const { ids } = await user.call('ContactCard/query', { filter: { 'name/given': 'Ida' } });
+  assert.deepEqual((await user.call('ContactCard/get', { ids })).list.map(({ name }) => name.full), ['Ida Late']);
+  await heading(page, 'Ida Late').waitFor();
+}
+
 async function keepGroup(user) {
   const { page } = user;
   if (user.isPhone) await user.press(button(page, 'Back'));
@@ -92,8 +115,18 @@ async function keepGroup(user) {
   await inspect(user, 'contacts-group');
   const uids = await Promise.all(['Quinn', 'Carol'].map(async (name) => (await cardNamed(user, name)).uid));
   assert.deepEqual(Object.keys((await cardNamed(user, 'Chess')).members).sort(), [...uids, 'mailto:guest@far.test'].sort());
+
+  await user.press(button(page, 'Edit'));
+  await field(page, 'Name').fill('Chess club B');
+  await user.press(page.getByRole('dialog').getByTitle('guest@far.test').getByRole('button', { name: /^Remove/ }));
+  await save(user);
+  await page.getByText('2 members').waitFor();
+  assert.deepEqual(Object.keys((await cardNamed(user, 'Chess')).members).sort(), uids.sort());
+
+  // Once the list has the group, the menu has it too.
+  await page.locator('.contact-scroller').getByText('Chess club B').waitFor({ state: 'attached' });
   await openRow(user, /Yuri Berg/);
-  await choose(user, 'More actions', 'Chess club');
+  await choose(user, 'More actions', 'Chess club B');
   await page.locator('.contact-facts').getByText('Chess club').waitFor();
 }
 
@@ -129,5 +162,5 @@ async function findColleague(user) {
 
 await asBoth(async (user) => {
   await user.open('#/contacts');
-  for (const step of [create, editCardOfPhone, keepGroup, deleteAndUndo, findColleague]) await step(user);
+  for (const step of [create, editCardOfPhone, keepGroup, deleteAndUndo, saveAfterLostResponse, findColleague]) await step(user);
 });

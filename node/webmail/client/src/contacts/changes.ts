@@ -19,10 +19,13 @@ export function newUid(): string {
   return randomId().replace(/^(.{8})(.{4}).(.{3}).(.{3})/, "$1-$2-4$3-8$4-");
 }
 
-/** Creates a card and returns its id. If the UID exists, an earlier attempt has created it. */
+/** Creates a card and returns its id. If the UID exists, an earlier attempt has created it, perhaps with other values. */
 export async function createCard(accountId: Id, card: Patch & { uid: string }): Promise<Id> {
   const result = await call("ContactCard/set", { accountId, create: { card } }, { idempotent: true }).finally(noteChange);
-  return result.notCreated?.card?.existingId ?? checkSet(result).created?.card?.id ?? "";
+  const existingId = result.notCreated?.card?.existingId;
+  if (!existingId) return checkSet(result).created?.card?.id ?? "";
+  await updateCard(accountId, existingId, card);
+  return existingId;
 }
 
 export async function updateCard(accountId: Id, id: Id, patch: Patch): Promise<void> {
