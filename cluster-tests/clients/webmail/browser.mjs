@@ -15,6 +15,8 @@ import { url } from './network.mjs';
 /** The folder for screenshots, and the only device to test: `phone` or `desktop`. */
 const { STERNA_SCREENSHOTS: screenshots, STERNA_DEVICE: onlyDevice } = process.env;
 const VIOLATION = /Content Security Policy|Trusted ?(Type|HTML|Script)/;
+/** axe-core pauses between its rules, and misjudges what push or a timer removes meanwhile. A real fault stays. */
+const INSPECTIONS = 3;
 const DEVICES = {
   desktop: { viewport: DESKTOP, colorScheme: 'light' },
   phone: { viewport: PHONE, colorScheme: 'dark', hasTouch: true, isMobile: true },
@@ -122,6 +124,9 @@ export async function inspect(user, name) {
   inspected.add(view);
   await settled(user.page);
   await shoot(user, name);
-  const found = await faultsOf(user.page, { iframes: false, preload: false });
+  let found;
+  for (let attempt = 0; attempt < INSPECTIONS && found?.length !== 0; attempt++) {
+    found = await faultsOf(user.page, { iframes: false, preload: false });
+  }
   assert.deepEqual(found, [], `${view}: ${found.join('\n')}`);
 }

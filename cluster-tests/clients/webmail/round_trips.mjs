@@ -19,4 +19,5 @@ for (const quietMs of [300, 1500, 8000]) {
 }
 assert.ok(isWithinLimits(counted), JSON.stringify(counted));
 assert.ok(counted.inboxTrips > 0 && counted.firstOctets > 50_000, 'the proxy has not seen the traffic');
-assert.ok(counted.firstOctets < 300_000, `the first load has ${counted.firstOctets} octets`);
+const octets = counted.loginOctets + counted.firstOctets;
+assert.ok(octets < 300_000, `the first load has ${octets} octets with the login page`);
