@@ -27,7 +27,6 @@ impl Groupware {
     }
 
     /// Like [`Self::busy_periods`], without the event that has a UID.
-    #[boxed]
     pub async fn busy_periods_without(
         &self,
         user: AccountId,
