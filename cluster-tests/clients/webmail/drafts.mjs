@@ -8,9 +8,12 @@ import {
   onNextRequest, received, setUndo, submissions, transferTo,
 } from './composer.mjs';
 import { submitLogin } from './browser.mjs';
-import { api, asBoth, carol, inspect, settled, url, waitFor } from './harness.mjs';
+import { api, asBoth, carol, inspect, settled, sterna, url, waitFor } from './harness.mjs';
 
-/* global indexedDB */
+/* global indexedDB, window */
+
+/** How often the page tries to send before it asks the user. */
+const SENDING_ATTEMPTS = 6;
 
 /** Runs in the page. Counts the files of the local copies. */
 async function storedFiles() {
@@ -141,9 +144,56 @@ async function delaySending(user) {
   await assertSentOnce(user, subject, before);
 }
 
+/** Runs in the page. Shortens the waits between the attempts to send. */
+function hurry() {
+  const original = window.setTimeout;
+  window.setTimeout = (task, ms, ...values) => original(task, ms >= 400 && ms <= 6400 ? 10 : ms, ...values);
+}
+
+/** Only the last attempt reaches the server, and its response is lost. Send then finds that, and asks nothing. */
+async function sendAgain(user) {
+  const subject = `Unconfirmed, from ${user.name}`;
+  const before = (await submissions(user)).length;
+  const composer = await begin(user, { to: carol, subject, text: 'Once.' });
+  await user.page.evaluate(hurry);
+  let attempts = 0;
+  await user.page.route('**/jmap/api', (route) => {
+    if (!SUBMITTING.test(route.request().postData())) return route.fallback();
+    attempts += 1;
+    return attempts < SENDING_ATTEMPTS ? route.abort() : loseResponse(route);
+  });
+  await composer.press('Send');
+  await composer.root.getByText(/Press Send again/).waitFor();
+  await composer.saved();
+  await composer.press('Send');
+  await composer.closed();
+  await assertSentOnce(user, subject, before);
+}
+
+/** The draft is open in two tabs, and the second has sent it. */
+async function sendInOtherTab(user) {
+  const subject = `Twice, from ${user.name}`;
+  const before = (await submissions(user)).length;
+  const composer = await begin(user, { to: carol, subject, text: 'Once.' });
+  await composer.saved();
+  const tab = await newTab(user, '#/mail/drafts');
+  await tab.press(tab.page.locator('.mail-row', { hasText: subject }));
+  await composerOf(tab).press('Send');
+  await composerOf(tab).closed();
+  await tab.page.close();
+  await composer.press('Send');
+  await composer.root.getByText(/has already been sent/).waitFor();
+  assert.equal((await submissions(user)).length, before + 1);
+  await composer.press('Send');
+  await composer.closed();
+  assert.equal((await submissions(user)).length, before + 2);
+}
+
 await asBoth(async (user) => {
   const subject = `Draft of ${user.name}`;
   await setUndo(user, 'Off');
   for (const step of [closeTab, loseSaving, endSession, fillMailbox, useTwoTabs, undoDiscard, loseSending, delaySending]) await step(user, subject);
+  await (user.isPhone ? sendAgain(user) : sendInOtherTab(user));
   assert.deepEqual(await localCopies(user.page), []);
+  assert.deepEqual(JSON.parse(await sterna(['account', 'deleted', user.address, '--json'])), []);
 });

@@ -75,6 +75,35 @@ async function forwardAsTeam(user) {
   await hasKeyword(user, id, '$forwarded', accountId);
 }
 
+/** Opens a draft that a colleague has left in the shared mailbox. Returns its id. */
+async function openSharedDraft(user, subject, accountId) {
+  const id = await user.store({ from: 'colleague@far.test', to: carol, subject, text: 'Prepared', attachments: FILES.slice(1) }, { mailbox: 'drafts', accountId, keywords: { $draft: true } });
+  await user.open(`#/mail/${accountId}~${await user.mailbox('drafts', accountId)}`);
+  await user.press(user.page.locator('.mail-row', { hasText: subject }));
+  await user.press(user.page.locator(`article[data-email="${id}"]`).getByRole('button').first());
+  await composerOf(user).body.waitFor();
+  return id;
+}
+
+/** On the phone, a colleague removes the draft first. */
+async function sendSharedDraft(user) {
+  const subject = `Prepared for ${user.name}`;
+  const accountId = await accountIdOf(support);
+  const id = await openSharedDraft(user, subject, accountId);
+  const composer = composerOf(user);
+  if (user.isPhone) {
+    await user.page.keyboard.insertText('Checked. ');
+    await composer.saved();
+    await user.call('Email/set', { accountId, destroy: [id] });
+    await composer.press('Send');
+    await composer.root.getByText(/sent, changed or deleted this shared draft/).waitFor();
+  }
+  await send(user);
+  const mail = await received(carol, subject);
+  assert.deepEqual([mail.from[0].email, String(await contentOf(mail.owner, mail.attachments[0]))], [support, 'the offer']);
+  await waitFor('the end of the shared draft', async () => (await messages(user, 'drafts', subject, accountId)).length === 0);
+}
+
 async function reuseSent(user) {
   const subject = `Sent by ${user.name}`;
   const hidden = 'hidden@far.test';
@@ -110,6 +139,7 @@ await asBoth(async (user) => {
   await setUndo(user, 'Off');
   await replyToAll(user);
   await forwardAsTeam(user);
+  await sendSharedDraft(user);
   await reuseSent(user);
   await sendOnBehalf(user);
   assert.equal(web.connections, 0);

@@ -7,13 +7,17 @@ import { Composer } from "./Composer";
 import { followIdentities, loadIdentities } from "./identities";
 import { clearAtLogout } from "./local";
 import { followScheduled } from "./scheduled";
-import { drafts, recoverDrafts, saveAll } from "./windows";
+import { drafts, recoverDrafts } from "./windows";
 import "./compose.css";
 
 /** Asks before the page closes while that would stop a message or an upload, or lose a change. */
 function warnOfLoss(event: BeforeUnloadEvent): void {
   const isAtRisk = drafts.peek().some((draft) => draft.isSending.peek() || draft.files.isUploading || (draft.isChanged.peek() && draft.lacksCopy.peek()));
   if (isAtRisk) event.preventDefault();
+}
+
+function saveDue(): void {
+  for (const draft of drafts.peek()) if (!draft.isResting) void draft.save();
 }
 
 function recover(): void {
@@ -24,8 +28,8 @@ function start(): () => void {
   const abort = new AbortController();
   const { signal } = abort;
   addEventListener("beforeunload", warnOfLoss, { signal });
-  document.addEventListener("visibilitychange", () => (document.hidden ? void saveAll() : recover()), { signal });
-  const ends = [followIdentities(), followScheduled(), connection.subscribe((state) => state === "online" && void saveAll())];
+  document.addEventListener("visibilitychange", () => (document.hidden ? saveDue() : recover()), { signal });
+  const ends = [followIdentities(), followScheduled(), connection.subscribe((state) => state === "online" && saveDue())];
   clearAtLogout();
   recover();
   return () => {
@@ -34,10 +38,15 @@ function start(): () => void {
   };
 }
 
+let lastPath: string[] = [];
+
 function followRoute(): void {
   const { path, query } = route.peek();
+  // A conversation closes by itself when its last message goes, as a draft does when it is saved.
+  const hasOnlyClosed = path.length < lastPath.length && path.every((segment, at) => segment === lastPath[at]);
+  lastPath = path;
   // A window that fills the screen would hide the page to which the user has gone.
-  for (const { view } of drafts.peek()) {
+  for (const { view } of hasOnlyClosed ? [] : drafts.peek()) {
     if (view.peek() === "large" || (view.peek() === "docked" && isPhone.peek())) view.value = "minimised";
   }
   if (path[0] !== "compose") return;

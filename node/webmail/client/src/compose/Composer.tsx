@@ -47,7 +47,7 @@ function SaveState({ draft }: { draft: Draft }) {
   const isChanged = draft.isChanged.value;
   const isSaved = !isChanged && draft.emailIds.size > 0;
   const isStuck = draft.saveFailure.value !== null || connection.value !== "online";
-  const unsaved = !isStuck ? "" : draft.lacksCopy.value ? t("Not saved") : t("Saved on this device");
+  const unsaved = !isStuck && !draft.waitsLong.value ? "" : draft.lacksCopy.value ? t("Not saved") : t("Saved on this device");
   return (
     <span class="composer-state truncate" data-saved={String(isSaved)}>
       {draft.isSending.value ? t("Sending…") : isSaved ? t("Saved") : isChanged && unsaved}

@@ -1,7 +1,7 @@
 // Begins a draft: a new message, a reply, a forward, or the edit of a message.
 
-import { type Identity, download, preference, randomId, start, t } from "../core";
-import { toast } from "../ui";
+import { type Identity, download, isolate, preference, randomId, start, t } from "../core";
+import { confirm, toast } from "../ui";
 import { type ReplyKind, forwardSubject, replyIdentity, replyRecipients, replyReferences, replySubject, validIds } from "./addressing";
 import { attachFiles } from "./attaching";
 import { withoutBlindCopies } from "./blind-copies";
@@ -9,7 +9,7 @@ import { type Address, type Content, type MessageRef, distinct, isSameAddress } 
 import { Draft } from "./draft";
 import { ANSWERED_HEADER, parseAnswered } from "./email";
 import { addressOf, identities, loadIdentities, ownerOf } from "./identities";
-import { parseMailto } from "./mailto";
+import { isListCommand, parseMailto } from "./mailto";
 import { emptyLine, htmlOf, textToHtml } from "./markup";
 import { type Original, bodyOf, forwarded, hasHtml, headingOf, isTruncated, loadOriginal, quoted } from "./original";
 import { problemText } from "./problems";
@@ -136,17 +136,19 @@ export function forward(message: MessageRef, how: "inline" | "attachment" = "inl
   });
 }
 
-/** Returns a message as the content of a draft. Reply-To and Bcc of another person's message are left out. */
+/** Returns a message as the content of a draft. No field shows Reply-To, so only a draft keeps it. */
 async function loadCopy(message: MessageRef): Promise<{ original: Original; content: Content }> {
   const [original, all] = await Promise.all([loadOriginal(message, "whole"), loadIdentities()]);
   const [author] = original.from ?? [];
   const matching = all.filter((one) => isSameAddress(one.email, author?.email ?? ""));
   const own = matching.find((one) => one.name === author?.name) ?? matching[0];
+  const shared = all.find((one) => one.email === ownerOf(message.accountId));
   const isPlain = !hasHtml(original);
   const { text, parts } = bodyOf(original, { accountId: message.accountId, isPlain });
   const content: Content = {
-    ...blank(required(own ?? all[0]), isPlain),
-    ...((own ?? original.keywords.$draft) && { bcc: original.bcc ?? [], replyTo: original.replyTo ?? [] }),
+    ...blank(required(own ?? shared ?? all[0]), isPlain),
+    ...((own ?? original.keywords.$draft) && { bcc: original.bcc ?? [] }),
+    ...(original.keywords.$draft && { replyTo: original.replyTo ?? [] }),
     to: original.to ?? [],
     cc: original.cc ?? [],
     subject: original.subject ?? "",
@@ -193,8 +195,15 @@ export async function sendPlain(mail: { to: Address[]; subject: string; text: st
   }
 }
 
-/** Sends the message of a List-Unsubscribe URL, to its first address only. */
-export function sendMailto(url: string, answering?: MessageRef): Promise<void> {
+/**
+ * Sends the message of a List-Unsubscribe URL, to its first address only. A sender chooses the address and the words,
+ * so the user must confirm all but a command. Rejects with an abort otherwise.
+ */
+export async function sendMailto(url: string, answering?: MessageRef): Promise<void> {
   const { to, subject, text } = parseMailto(url);
-  return sendPlain({ to: to.slice(0, 1), subject: subject || "unsubscribe", text: text || "unsubscribe", answering });
+  if (!isListCommand(subject) || !isListCommand(text)) {
+    const title = t("Send this to {address} in your name?", { address: isolate(to[0]?.email ?? "") });
+    if (!(await confirm({ title, text: `${subject}\n${text}`, action: t("Send") }))) throw new DOMException("not confirmed", "AbortError");
+  }
+  await sendPlain({ to: to.slice(0, 1), subject: subject || "unsubscribe", text: text || "unsubscribe", answering });
 }

@@ -6,6 +6,7 @@ import { start, t } from "../core";
 import { type Content, type Part, RECIPIENT_ROLES, type RecipientRole, distinct, partsOctets, usedParts } from "./content";
 import { Files, isUploaded } from "./files";
 import { removeCopy, writeCopy } from "./local";
+import { restMs, saveTime } from "./pace";
 import { problemText } from "./problems";
 import { isTemporary } from "./submission";
 import { type History, MissingFiles, createVersion, destroyReplaced, findInFamily } from "./versions";
@@ -13,13 +14,8 @@ import { type History, MissingFiles, createVersion, destroyReplaced, findInFamil
 /** A hidden draft was closed or discarded, and the server has not confirmed that yet. */
 export type View = "docked" | "large" | "minimised" | "hidden";
 
-/** The pause in typing after which a draft is saved. */
-const PAUSE_MS = 2_000;
-/** Each version stores all files again, so a large draft waits longer. */
-const PAUSE_MS_PER_MIB = 2_000;
-/** Without such a pause, it is saved after this many times its length. */
-const LONGEST_WAIT_PAUSES = 10;
 const LONGEST_RETRY_MS = 30_000;
+const LONG_WAIT_MS = 10_000;
 
 export class Draft {
   readonly content;
@@ -31,6 +27,8 @@ export class Draft {
   readonly isChanged = signal(false);
   /** Why the last saving has failed. */
   readonly saveFailure = signal<{ text: string; isTemporary: boolean } | null>(null);
+  /** Whether the server gets the last change much later than usual. */
+  readonly waitsLong = signal(false);
   /** Whether the browser has refused the local copy. */
   readonly lacksCopy = signal(false);
   /** Why it was not sent. */
@@ -44,11 +42,17 @@ export class Draft {
   onSaved: (() => void) | undefined;
   /** False for a message that the user has not written. */
   needsCopy = true;
+  /** Whether the user has been told that the message is already sent. */
+  isWarned = false;
+  /** The content, as JSON, of the latest Email if that may have been sent. It is not replaced by an equal one. */
+  unconfirmed: string | undefined;
 
   /** Text in the recipients' fields that is no recipient yet. */
   private readonly typed = { to: "", cc: "", bcc: "" };
   private changes = 0;
   private firstChangeTime: number | undefined;
+  /** Until this time, the draft does not save itself. */
+  private restEnd = 0;
   private failures = 0;
   private isStopped = false;
   private timer: ReturnType<typeof setTimeout> | undefined;
@@ -119,9 +123,15 @@ export class Draft {
     this.isChanged.value = true;
     this.keep();
     this.files.uploadMissing(usedParts(this.content.peek()));
-    const pause = PAUSE_MS + (partsOctets(this.content.peek()) / 2 ** 20) * PAUSE_MS_PER_MIB;
-    this.firstChangeTime ??= Date.now();
-    this.saveIn(Math.min(pause, this.firstChangeTime + pause * LONGEST_WAIT_PAUSES - Date.now()));
+    const now = Date.now();
+    this.firstChangeTime ??= now;
+    this.waitsLong.value = this.isResting && this.restEnd - now > LONG_WAIT_MS;
+    this.saveIn(saveTime(now, this.firstChangeTime, this.isResting ? this.restEnd : 0) - now);
+  }
+
+  /** Whether changes stay in the local copy for now, because the last version was large. */
+  get isResting(): boolean {
+    return Date.now() < this.restEnd && !this.lacksCopy.peek();
   }
 
   /** Writes the local copy. */
@@ -176,7 +186,9 @@ export class Draft {
       } catch (error) {
         this.failures += 1;
         this.saveFailure.value = { text: problemText(error), isTemporary: isTemporary(error) };
-        this.saveIn(Math.min(LONGEST_RETRY_MS, 500 * 2 ** this.failures));
+        // The server writes a version before it finds the mailbox full, so a refusal does not end the rest.
+        if (isTemporary(error)) this.restEnd = 0;
+        this.saveIn(Math.max(this.restEnd - Date.now(), Math.min(LONGEST_RETRY_MS, 500 * 2 ** this.failures)));
       }
       this.onSaved?.();
     });
@@ -199,11 +211,15 @@ export class Draft {
   /** Replaces the draft's Email. Returns whether the new one has all parts. */
   private async store(isFinal: boolean, mayRepair = true): Promise<boolean> {
     const content = this.snapshot();
+    if (this.unconfirmed !== undefined && this.unconfirmed === JSON.stringify(content)) return true;
+    this.unconfirmed = undefined;
     const parts = usedParts(content);
+    const uploaded = parts.filter(isUploaded);
+    this.restEnd = Date.now() + restMs(content.body.length + partsOctets({ ...content, parts: uploaded }));
     this.history.version += 1;
     this.keep();
     try {
-      this.setBlobs(await createVersion(this.history, content, { parts: parts.filter(isUploaded), isFinal }));
+      this.setBlobs(await createVersion(this.history, content, { parts: uploaded, isFinal }));
     } catch (error) {
       if (!(error instanceof MissingFiles && mayRepair)) throw error;
       await this.repair(parts.filter((part) => error.blobIds.includes(part.blob?.blobId ?? "")));

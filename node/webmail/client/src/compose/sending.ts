@@ -9,7 +9,7 @@ import { ownText } from "./markup";
 import { mentionsAttachment, ownWords } from "./mentions";
 import { listed, problemText } from "./problems";
 import { type Hold, Refusal, type Submitted, cancelSubmission, fileInSent, findSubmission, isTemporary, submit, withRetries } from "./submission";
-import { newHistory } from "./versions";
+import { isSentElsewhere, newHistory } from "./versions";
 import { forget, show } from "./windows";
 
 /** The server holds a message this much longer than Undo is offered, so that a click at the last moment works. */
@@ -75,7 +75,7 @@ async function undo(content: Content, sent: Submitted, marked: Promise<boolean>,
     // It may have been cancelled in the list of scheduled mail since.
     if (isScheduled && !(await findSubmission([sent.emailId])).found) return;
     if (!(await cancelSubmission(sent))) return void toast(t("Too late: the message has been sent."), { tone: "bad" });
-    const draft = new Draft(content, newHistory({ id: sent.emailId, messageId: null }));
+    const draft = new Draft({ ...content, sharedDraft: null }, newHistory({ id: sent.emailId, messageId: null }));
     show(draft);
     // The version that was to be sent does not name the message that it answers.
     if (content.answered) draft.touch();
@@ -102,6 +102,29 @@ function finish(draft: Draft, sent: Submitted, at: Date | undefined): void {
   else toast(t("Message sent"));
 }
 
+function alreadySent(): string {
+  return t("An earlier version of this message has already been sent. Press Send to send this one too.");
+}
+
+function unconfirmedText(at: Date | undefined): string {
+  return at
+    ? t("The server has not confirmed the message. Schedule it again: it will not go out twice.")
+    : t("The server has not confirmed the message. Press Send again: it will not go out twice.");
+}
+
+/** Returns a sentence if the draft seems to have been sent from another window, unless the user knows that. */
+async function warningOf({ isWarned, history, content }: Draft): Promise<string | undefined> {
+  if (isWarned) return undefined;
+  if (await isSentElsewhere(history)) return alreadySent();
+  const { sharedDraft } = content.peek();
+  if (!sharedDraft) return undefined;
+  const args = { accountId: sharedDraft.accountId, ids: [sharedDraft.emailId], properties: ["keywords"] } as const;
+  // The call fails if the mailbox is no longer shared.
+  const found = await call("Email/get", args).catch(() => undefined);
+  if (found?.list[0]?.keywords.$draft) return undefined;
+  return t("Someone has sent, changed or deleted this shared draft since you opened it. Press Send to send yours all the same.");
+}
+
 /** Sends a draft now, or at this time. If that fails, the draft stays and shows the reason. */
 export async function send(draft: Draft, at?: Date): Promise<void> {
   if (draft.isSending.peek()) return;
@@ -112,17 +135,20 @@ export async function send(draft: Draft, at?: Date): Promise<void> {
   draft.touch();
   draft.stop();
   draft.isSending.value = true;
+  if (at) draft.unconfirmed = undefined;
   const attempts = draft.history.submitted.length;
   try {
-    const sent = await draft.enqueue(() => deliver(draft, hold));
-    if (sent.emailId === draft.history.emailId) return finish(draft, sent, at);
-    draft.history.submitted = [];
-    draft.sendProblem.value = t("An earlier version of this message has already been sent. Press Send to send this one too.");
+    const sent = await draft.enqueue(async () => (await warningOf(draft)) ?? deliver(draft, hold));
+    if (typeof sent !== "string" && sent.emailId === draft.history.emailId) return finish(draft, sent, at);
+    if (typeof sent !== "string") draft.history.submitted = [];
+    draft.isWarned = true;
+    draft.sendProblem.value = typeof sent === "string" ? sent : alreadySent();
   } catch (error) {
-    const isUnknown = isTemporary(error) && draft.history.submitted.length > attempts;
-    draft.sendProblem.value = isUnknown
-      ? t("The server has not confirmed the message. Press Send again: it will not go out twice.")
-      : t("The message was not sent. {reason}", { reason: problemText(error) });
+    const isRefused = error instanceof Refusal && !isTemporary(error);
+    const isUnknown = !isRefused && draft.history.submitted.length > attempts;
+    if (isRefused) draft.unconfirmed = undefined;
+    if (isUnknown && !at) draft.unconfirmed = JSON.stringify(draft.snapshot());
+    draft.sendProblem.value = isUnknown ? unconfirmedText(at) : t("The message was not sent. {reason}", { reason: problemText(error) });
   }
   draft.isSending.value = false;
   draft.resume();

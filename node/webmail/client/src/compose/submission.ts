@@ -2,7 +2,7 @@
 // that it has read. The server checks that state when it queues the message, so an attempt that is still on its way
 // and its repetition cannot both succeed.
 
-import { Batch, MethodError, RequestError, type SetError, call, checkSet, start } from "../core";
+import { Batch, MethodError, type Patch, RequestError, type SetError, call, checkSet, start } from "../core";
 import { ensureMailbox } from "../mail/mailboxes";
 import { type Content, recipientsOf } from "./content";
 
@@ -65,9 +65,15 @@ async function sentPatch() {
   return { mailboxIds: { [await ensureMailbox(start.accountId, "sent")]: true }, "keywords/$draft": null };
 }
 
+/** Does nothing if the Email is deleted. */
+async function move(emailId: string, patch: Patch): Promise<void> {
+  const result = await call("Email/set", { accountId: start.accountId, update: { [emailId]: patch } });
+  if (result.notUpdated?.[emailId]?.type !== "notFound") checkSet(result);
+}
+
 /** Moves the Email of a submission to Sent. The server does that in a step of its own, which a failure can leave out. */
-export async function fileInSent(emailId: string): Promise<void> {
-  await call("Email/set", { accountId: start.accountId, update: { [emailId]: await sentPatch() } }, { idempotent: true });
+export function fileInSent(emailId: string): Promise<void> {
+  return withRetries(async () => move(emailId, await sentPatch()));
 }
 
 function parameters(hold: Hold): Record<string, string> | null {
@@ -116,9 +122,7 @@ export async function cancelSubmission({ id, emailId }: Pick<Submitted, "id" | "
     await batch.send();
     if (set.result.notUpdated?.[id]?.type === "cannotUnsend") return false;
     checkSet(set.result);
-    if (!(emailId in (set.implicit("Email/set")?.updated ?? {}))) {
-      await call("Email/set", { accountId, update: { [emailId]: draft } }, { idempotent: true });
-    }
+    if (!(emailId in (set.implicit("Email/set")?.updated ?? {}))) await move(emailId, draft);
     return true;
   });
 }

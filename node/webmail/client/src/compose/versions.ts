@@ -1,7 +1,7 @@
 // Saves a draft on the server. An Email cannot be changed, so each version is a new Email, and the earlier ones are
 // destroyed once it exists. A version's Message-ID names its draft, so that one whose response was lost is found too.
 
-import { Batch, type EmailBodyPart, MethodError, call, checkSet, randomId, start } from "../core";
+import { Batch, type EmailBodyPart, type EmailFilter, MethodError, call, checkSet, randomId, start } from "../core";
 import { ensureMailbox } from "../mail/mailboxes";
 import type { Content, Part } from "./content";
 import { emailOf } from "./email";
@@ -22,8 +22,8 @@ export interface History {
   submitted: string[];
 }
 
-/** How many of the newest drafts are searched for versions. */
-const SEARCHED_DRAFTS = 50;
+/** How many of the newest Emails of a mailbox are searched for versions. */
+const SEARCHED_EMAILS = 50;
 const FAMILY_LENGTH = 12;
 const KEY_LENGTH = 16;
 
@@ -52,13 +52,17 @@ export function leaves(part: EmailBodyPart): EmailBodyPart[] {
   return part.subParts?.length ? part.subParts.flatMap((inner) => leaves(inner)) : [part];
 }
 
-function newestDrafts(batch: Batch, mailboxId: string) {
+function newest(batch: Batch, filter: EmailFilter) {
   return batch.add("Email/query", {
     accountId: start.accountId,
-    filter: { inMailbox: mailboxId, hasKeyword: "$draft" },
+    filter,
     sort: [{ property: "receivedAt", isAscending: false }],
-    limit: SEARCHED_DRAFTS,
+    limit: SEARCHED_EMAILS,
   });
+}
+
+function newestDrafts(batch: Batch, mailboxId: string) {
+  return newest(batch, { inMailbox: mailboxId, hasKeyword: "$draft" });
 }
 
 /** Adds the calls that find a draft's versions. The returned function gives their ids after the response. */
@@ -122,9 +126,10 @@ export class MissingFiles extends Error {
 
 export async function destroyReplaced(history: History): Promise<void> {
   if (history.replaced.length === 0) return;
-  const args = { accountId: start.accountId, destroy: history.replaced };
+  const args = { accountId: start.accountId, destroy: history.replaced, isReplaced: true };
   const result = await call("Email/set", args, { idempotent: true });
   history.replaced = Object.entries(result.notDestroyed ?? {}).flatMap(([id, error]) => (error.type === "notFound" ? [] : [id]));
+  if (history.replaced.length > 0) throw new MethodError(result.notDestroyed?.[history.replaced[0] ?? ""]?.type ?? "serverFail");
 }
 
 /** Moves the latest version to Trash, where its files stay for an undo, and destroys all others. */
@@ -140,6 +145,20 @@ export async function trashVersions(history: History): Promise<void> {
   if (latest === undefined) return;
   const update = { [latest]: { mailboxIds: { [await ensureMailbox(accountId, "trash")]: true } } };
   checkSet(await call("Email/set", { accountId, update }, { idempotent: true }));
+}
+
+/**
+ * Returns whether Sent has a version that this draft has not submitted. Another tab or device has sent it, or the
+ * account was restored, which drops the submissions and changes the ids.
+ */
+export async function isSentElsewhere(history: History): Promise<boolean> {
+  if (history.emailId === null) return false;
+  const { accountId } = start;
+  const batch = new Batch();
+  const ids = newest(batch, { inMailbox: await ensureMailbox(accountId, "sent") }).ref("/ids");
+  const sent = batch.add("Email/get", { accountId, ids, properties: ["messageId"] });
+  await batch.send();
+  return sent.result.list.some(({ id, messageId }) => messageId?.[0]?.startsWith(`${history.family}.`) && !history.submitted.includes(id));
 }
 
 /** Returns the blob id that a part has in a version which another tab or device has saved. */

@@ -71,6 +71,7 @@ export function discard(draft: Draft): void {
   draft.stop();
   draft.files.cancelAll();
   draft.hide();
+  draft.unconfirmed = undefined;
   const restore = () => {
     show(draft);
     draft.resume();
@@ -117,13 +118,9 @@ export async function recoverDrafts(): Promise<void> {
   if (recovered.length > 0) toast(plural(recovered.length, "{count} unsent draft was recovered", "{count} unsent drafts were recovered"));
 }
 
-export async function saveAll(): Promise<void> {
-  await Promise.all(drafts.peek().map((draft) => draft.save()));
-}
-
 /** Saves the open drafts before a logout, which removes their local copies. Returns whether to log out. */
 export async function saveDrafts(): Promise<boolean> {
-  await atMost(LOGOUT_WAIT_MS, saveAll());
+  await atMost(LOGOUT_WAIT_MS, Promise.all(drafts.peek().map((draft) => draft.save())));
   if (!drafts.peek().some((draft) => draft.isChanged.peek())) return true;
   return confirm({
     title: t("A draft is not saved"),

@@ -38,7 +38,7 @@ export interface Methods {
     args: QueryChangesArgs<Mail.EmailCondition> & { collapseThreads?: boolean };
     result: QueryChangesResult;
   };
-  "Email/set": Put<Mail.Email, Mail.EmailCreate>;
+  "Email/set": Put<Mail.Email, Mail.EmailCreate, { isReplaced?: boolean }>;
   "Email/import": {
     args: { accountId: Id; ifInState?: string | null; emails: Record<Id, EmailPlace & { blobId: Id }> };
     result: SetResult<Mail.Email>;
