@@ -23,11 +23,21 @@ const TEXT = "text";
 let isLoggedOut = false;
 let database: Promise<IDBDatabase> | undefined;
 
+function databaseName(): string {
+  return `sterna-drafts-${start.accountId}/${start.address}`;
+}
+
 function openDatabase(): Promise<IDBDatabase> {
   return new Promise((resolve, reject) => {
-    const request = indexedDB.open(`sterna-drafts-${start.accountId}/${start.address}`);
+    const request = indexedDB.open(databaseName());
     request.onupgradeneeded = () => request.result.createObjectStore(STORE);
-    request.onsuccess = () => resolve(request.result);
+    request.onsuccess = () => {
+      request.result.onversionchange = () => {
+        request.result.close();
+        database = undefined;
+      };
+      resolve(request.result);
+    };
     request.onerror = () => reject(new Error("cannot open IndexedDB"));
   });
 }
@@ -92,5 +102,7 @@ export function clearAtLogout(): void {
     const cleared = run("readwrite", (store) => store.clear());
     isLoggedOut = true;
     await cleared;
+    // Its name has the address. A frozen tab can delay this, so the logout does not wait for it.
+    indexedDB.deleteDatabase(databaseName());
   });
 }

@@ -121,7 +121,8 @@ export async function recoverDrafts(): Promise<void> {
 /** Saves the open drafts before a logout, which removes their local copies. Returns whether to log out. */
 export async function saveDrafts(): Promise<boolean> {
   await atMost(LOGOUT_WAIT_MS, Promise.all(drafts.peek().map((draft) => draft.save())));
-  if (!drafts.peek().some((draft) => draft.isChanged.peek())) return true;
+  // A copy that is left may be that of another tab.
+  if (!drafts.peek().some((draft) => draft.isChanged.peek()) && (await copyKeys()).length === 0) return true;
   return confirm({
     title: t("A draft is not saved"),
     text: t("Its last changes are lost if you log out now."),
