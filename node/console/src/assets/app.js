@@ -58,7 +58,9 @@ async function showLogin(refusal, administrator) {
 }
 
 async function logOut() {
-  if (await attempt(() => call('DELETE /session'))) await showLogin();
+  if (!await attempt(() => call('DELETE /session'))) return;
+  logins.postMessage('logout');
+  await showLogin();
 }
 
 /** Shows the page that the URL selects, unless the user navigates away while it loads. */
@@ -120,7 +122,7 @@ async function start() {
 
 whenUnconfirmed(confirmSession);
 whenLoggedOut(() => current && showLogin());
-// Another tab has replaced the session, and with it the CSRF token.
+// Another tab has ended the session, or has replaced it and with it the CSRF token.
 logins.addEventListener('message', async () => {
   const session = await currentSession();
   if (session?.address !== current?.session.address || session?.mail_only !== current?.session.mail_only) await start();

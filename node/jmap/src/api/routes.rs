@@ -132,8 +132,7 @@ async fn check_origin(
 async fn check_right(
     State((context, right)): State<(Arc<JmapContext>, Right)>,
     Extension(account): Extension<Arc<Account>>,
-    Path(path): Path<HashMap<String, String>>,
-    Query(query): Query<HashMap<String, String>>,
+    (Path(path), Query(query)): (Path<HashMap<String, String>>, Query<HashMap<String, String>>),
     mut request: Request,
     next: Next,
 ) -> Response {
