@@ -4,7 +4,7 @@
 import assert from 'node:assert/strict';
 
 import { asOne, bob, inspect, listener, mime, settled, waitFor } from './harness.mjs';
-import { hostileHtml } from './hostile_messages.mjs';
+import { COSTLY, hostileHtml } from './hostile_messages.mjs';
 import { button, choose, closeDialog, read } from './reading_steps.mjs';
 
 /* global document, getComputedStyle, window, HTMLIFrameElement, Element */
@@ -97,6 +97,17 @@ async function readMarkup(user) {
   await assertQuiet(user, 'markup');
 }
 
+async function readCostly(user) {
+  const { page } = user;
+  for (const [subject, html] of Object.entries(COSTLY)) {
+    const message = await read(user, await user.store({ subject, html: `<p>Harmless</p>${html}` }));
+    await page.frameLocator('.mail-frame').getByText('Harmless').waitFor();
+    if (subject === 'nesting') await message.locator('.notice', { hasText: 'too complex' }).waitFor();
+  }
+  const empty = await read(user, await user.store({ subject: 'Frame', html: `<iframe src="${site.url}/only"></iframe>` }));
+  await empty.getByText('only active content').waitFor();
+}
+
 const storeAll = (user) => user.store(messages.map(([subject, html]) => ({ subject, html, attachments: [drawing] })));
 
 await asOne(async (user) => {
@@ -105,6 +116,7 @@ await asOne(async (user) => {
     for (const action of ['Reply', 'Forward']) await quote(user, action, messages[at][0]);
   }
   await readMarkup(user);
+  await readCostly(user);
 }, { allow });
 
 // The sanitizer alone: neither the page nor the frame has a policy, and the frame has no sandbox.
@@ -122,7 +134,8 @@ await asOne(async (user) => {
   await waitFor('the unrestricted frame', async () => control.requests.length > 0 && page.evaluate(() => window.hasRun));
 }, { address: bob, isPhone: true, context: { bypassCSP: true } });
 
-// The frame alone: it gets the message as the sender wrote it.
+// The frame alone: it gets the message as the sender wrote it. No policy keeps Chromium from opening a connection for
+// `preconnect` or an inner frame, so only the sanitizer prevents that.
 await asOne(async (user) => {
   const { page } = user;
   for (const [name, html] of messages) {
@@ -136,6 +149,7 @@ await asOne(async (user) => {
     const frame = page.frameLocator('.mail-frame');
     assert.ok(await frame.locator('script, link, style').count() > 0);
     for (const submit of await frame.locator('form button').all()) await submit.evaluate((one) => one.click());
+    for (const link of await frame.locator('#popup').all()) await link.evaluate((one) => one.click());
     await frame.getByText('Harmless').dispatchEvent('click');
     assert.ok(await page.evaluate(() => {
       const { x, y } = document.querySelector('.conversation h2').getBoundingClientRect();

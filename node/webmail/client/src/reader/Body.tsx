@@ -54,6 +54,7 @@ export function Body(props: Props) {
       {parts.hasEncodingProblem && (
         <p class="notice message-note">{t("The sender's character encoding is faulty, so some characters may be wrong.")}</p>
       )}
+      {parts.isFlattened && <p class="notice message-note">{t("This message is too complex, so only its text is shown.")}</p>}
       {invitation?.blobId && <Invitation accountId={accountId} blobId={invitation.blobId} from={content.from?.[0]?.email ?? ""} />}
       {parts.sections.map((section) => {
         if (section.kind === "text") return <PlainText text={section.text} flowed={section.flowed} {...shared} />;
@@ -72,7 +73,8 @@ export function Body(props: Props) {
   );
 }
 
-function emptyText({ files }: Parts): string {
+function emptyText({ files, hasActiveContent }: Parts): string {
+  if (hasActiveContent) return t("This message holds only active content, such as a web page, which is not shown for your safety.");
   const isEncrypted = files.some(({ type }) => /^application\/(pgp-encrypted|(x-)?pkcs7-mime)$/.test(type));
   return isEncrypted
     ? t("This message is encrypted or signed in a form that needs a mail program with S/MIME or OpenPGP.")

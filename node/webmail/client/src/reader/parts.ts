@@ -7,6 +7,8 @@ import { valuesOf } from "./verdict";
 
 /** Further parts of the text are offered as files, because each may need a frame. */
 const SHOWN_PARTS = 20;
+/** So are the parts that begin after so many characters. */
+const SHOWN_CHARACTERS = 256 * 1024;
 
 export type Section =
   | { kind: "html"; mail: SafeMail }
@@ -19,6 +21,9 @@ export interface Parts {
   hasRemoteImages: boolean;
   isTruncated: boolean;
   hasEncodingProblem: boolean;
+  isFlattened: boolean;
+  /** Whether its HTML has something that is never shown, such as a frame. */
+  hasActiveContent: boolean;
 }
 
 /** Returns the raster image to which a `cid:` URL refers (RFC 2392). */
@@ -45,7 +50,12 @@ function isEmpty(section: Section): boolean {
 /** Sanitizes and sorts the parts. The plain text is used on request, or if the HTML shows nothing. */
 export function partsOf(content: Content, prefersPlain: boolean): Parts {
   const body = prefersPlain ? content.textBody : content.htmlBody;
-  const read = body.map((part, at) => ({ part, section: at < SHOWN_PARTS ? sectionOf(content, part) : undefined }));
+  let characters = 0;
+  const read = body.map((part, at) => {
+    const section = at < SHOWN_PARTS && characters < SHOWN_CHARACTERS ? sectionOf(content, part) : undefined;
+    characters += content.bodyValues[part.partId ?? ""]?.value.length ?? 0;
+    return { part, section };
+  });
   const sources = read.flatMap(({ section }) => (section?.kind === "html" ? section.mail.sources : []));
   const cids = sources.filter((source) => source.startsWith("cid:"));
   const embedded = new Set(cids.map((source) => partOfCid(content, source)?.partId));
@@ -59,6 +69,8 @@ export function partsOf(content: Content, prefersPlain: boolean): Parts {
     files: [...files.values()].filter((part) => !embedded.has(part.partId) || part.disposition === "attachment"),
     hasRemoteImages: sources.length > cids.length,
     isTruncated: values.some((value) => value.isTruncated),
+    isFlattened: sections.some((section) => section.kind === "html" && section.mail.isFlattened),
+    hasActiveContent: values.some(({ value }) => /<(i?frame|object|embed|svg|video|audio|script|form)\b/i.test(value)),
     // Most old mail has stray octets, which matter only if they show.
     hasEncodingProblem: values.some(({ isEncodingProblem, value }) => isEncodingProblem && /[^\t\n -~]/.test(value)),
   };

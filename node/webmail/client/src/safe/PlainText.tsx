@@ -4,7 +4,7 @@ import type { ComponentChildren } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { isPhone } from "../core";
 import { HistoryButton } from "./HistoryButton";
-import { findLinks, parseBlocks, splitHistory, unwrap, type Block, type Flowed } from "./text";
+import { findLinks, parseBlocks, splitHistory, TEXT_LINKS, unwrap, type Block, type Flowed } from "./text";
 import "./safe.css";
 
 interface Props {
@@ -24,7 +24,8 @@ export function PlainText({ text, flowed, foldsHistory = false, onMailto }: Prop
     const parsed = parseBlocks(text.trimEnd(), deletesSpace === undefined ? undefined : { deletesSpace });
     const blocks = unwraps ? parsed.map(unwrap) : parsed;
     const parts = foldsHistory ? splitHistory(blocks) : { own: blocks, history: [] };
-    return { own: nest(parts.own, 0, onMailto), history: nest(parts.history, 0, onMailto) };
+    const show = (block: Block) => withLinks(block.lines.join("\n"), TEXT_LINKS / blocks.length, onMailto);
+    return { own: nest(parts.own, 0, show), history: nest(parts.history, 0, show) };
   }, [text, deletesSpace, unwraps, foldsHistory, onMailto]);
   return (
     <div class="plain-text">
@@ -36,11 +37,11 @@ export function PlainText({ text, flowed, foldsHistory = false, onMailto }: Prop
 }
 
 /** Returns the blocks of this level as text, and each run of deeper ones as a quote. */
-function nest(blocks: Block[], level: number, onMailto: Props["onMailto"]): ComponentChildren[] {
+function nest(blocks: Block[], level: number, show: (block: Block) => ComponentChildren): ComponentChildren[] {
   const nodes: ComponentChildren[] = [];
   let deeper: Block[] = [];
   const closeQuote = () => {
-    if (deeper.length > 0) nodes.push(<blockquote>{nest(deeper, level + 1, onMailto)}</blockquote>);
+    if (deeper.length > 0) nodes.push(<blockquote>{nest(deeper, level + 1, show)}</blockquote>);
     deeper = [];
   };
   for (const block of blocks) {
@@ -49,14 +50,14 @@ function nest(blocks: Block[], level: number, onMailto: Props["onMailto"]): Comp
       continue;
     }
     closeQuote();
-    nodes.push(<div>{withLinks(block.lines.join("\n"), onMailto)}</div>);
+    nodes.push(<div>{show(block)}</div>);
   }
   closeQuote();
   return nodes;
 }
 
-function withLinks(line: string, onMailto: Props["onMailto"]): ComponentChildren[] {
-  return findLinks(line).map(({ text, target }) => {
+function withLinks(line: string, limit: number, onMailto: Props["onMailto"]): ComponentChildren[] {
+  return findLinks(line, limit).map(({ text, target }) => {
     if (target === undefined) return text;
     const onClick = (event: MouseEvent) => {
       if (!onMailto || !target.startsWith("mailto:")) return;
@@ -64,7 +65,7 @@ function withLinks(line: string, onMailto: Props["onMailto"]): ComponentChildren
       onMailto(target);
     };
     return (
-      <a href={target} target="_blank" rel="noopener noreferrer" onClick={onClick}>
+      <a href={target} title={target} dir="ltr" target="_blank" rel="noopener noreferrer" onClick={onClick}>
         {text}
       </a>
     );

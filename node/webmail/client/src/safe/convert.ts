@@ -43,7 +43,7 @@ export function htmlToText(html: string | Node): string {
 }
 
 function parsedBody(html: string): Node {
-  const root = parseInert(html);
+  const { root } = parseInert(html);
   takeSheets(root);
   return takeBody(root);
 }
@@ -51,6 +51,8 @@ function parsedBody(html: string): Node {
 /** Collects lines of text. */
 class Lines {
   readonly done: string[] = [];
+  /** The number of the last item of each numbered list. */
+  readonly items = new Map<Element, number>();
   current = "";
 
   add(text: string): void {
@@ -124,7 +126,8 @@ function writeIndented(element: HTMLElement, lines: Lines, keepsSpace: boolean):
   lines.close();
   const list = element.parentElement;
   const isNumbered = element.localName === "li" && list?.localName === "ol";
-  const bullet = isNumbered ? `${String(Array.from(list.children).indexOf(element) + 1)}. ` : "- ";
+  if (isNumbered) lines.items.set(list, (lines.items.get(list) ?? 0) + 1);
+  const bullet = isNumbered ? `${String(lines.items.get(list))}. ` : "- ";
   for (const [index, line] of linesOf(element, keepsSpace).entries()) {
     if (element.localName === "li") lines.done.push((index === 0 ? bullet : " ".repeat(bullet.length)) + line);
     else lines.done.push(line === "" || line.startsWith(">") ? `>${line}` : `> ${line}`);

@@ -1,10 +1,12 @@
 // Sanitizes HTML on its way into the editor, which is part of the page, and on its way out.
 
-import { filterDeclarations, parseSheet } from "./css";
+import { filterDeclarations, isPlainSelector, parseSheets } from "./css";
+import { selectorSteps } from "./limits";
 import { parseInert, purify, takeBody, takeSheets } from "./purify";
 
 /** Each rule searches the whole document. */
 const INLINED_RULES = 300;
+const INLINED_CHARACTERS = 2 << 20;
 
 interface EditorOptions {
   /** Returns a URL of `rasterUrl` for an image's `cid:` or web source, or null to leave the image empty. */
@@ -13,8 +15,8 @@ interface EditorOptions {
 
 /** Returns nodes that may be put into the page: for quotes, pastes, signatures and drafts. */
 export function sanitizeForEditor(html: string, options: EditorOptions = {}): DocumentFragment {
-  const root = parseInert(html);
-  inlineRules(root, takeSheets(root).flatMap(parseSheet));
+  const { root } = parseInert(html);
+  inlineRules(root, parseSheets(takeSheets(root), selectorSteps(root)));
   const body = takeBody(root);
   const holder = root.ownerDocument.createDocumentFragment();
   // Light text needs the background for which it was written.
@@ -42,11 +44,13 @@ export function serializeForSending(root: Element | DocumentFragment): string {
 function inlineRules(root: Element, rules: CSSRule[]): void {
   const plain = rules.filter((rule) => rule instanceof CSSStyleRule).slice(0, INLINED_RULES);
   const added = new Map<Element, string>();
+  let left = INLINED_CHARACTERS;
   for (const rule of plain.sort((one, other) => specificity(one) - specificity(other))) {
     const declarations = filterDeclarations(rule.style);
-    if (declarations === "") continue;
+    if (declarations === "" || !isPlainSelector(rule.selectorText)) continue;
     for (const element of matching(root, rule.selectorText)) {
-      added.set(element, `${added.get(element) ?? ""}${declarations}`.slice(-4000));
+      left -= declarations.length;
+      if (left >= 0) added.set(element, (added.get(element) ?? "") + declarations);
     }
   }
   for (const [element, text] of added) element.setAttribute("style", text + (element.getAttribute("style") ?? ""));

@@ -33,6 +33,7 @@ body[data-reflow] img:not([src]){max-height:32px;aspect-ratio:auto!important}
 body[data-reflow] img[alt]:not([src],[alt=""]){width:auto!important;max-height:none;height:auto!important}
 body[data-reflow] img[hspace]{margin-inline:0}
 body[data-reflow] table{table-layout:auto!important}
+body[data-reflow] :is(table,p,div)[style*="margin-left"]:not([style*="margin-left: auto"]){margin-left:0!important}
 body[data-reflow] :is(blockquote,dd){margin-inline:10px 0!important}
 body[data-reflow] [data-long]{overflow-wrap:anywhere!important}
 body[data-reflow=stack] :is(table,tbody,tr,td):is([data-stack],[data-stack]>*){display:block!important;

@@ -3,6 +3,7 @@
 
 import DOMPurify, { type Config } from "dompurify";
 import { filterDeclarations, type BackgroundRewriter } from "./css";
+import { fitForParser, flatten, isTooComplex } from "./limits";
 import { isLocalImage } from "./raster";
 import { imageSource, linkTarget } from "./urls";
 
@@ -25,8 +26,30 @@ const SHARED: Config = {
   ALLOWED_URI_REGEXP: /^(?!(javascript|vbscript):)/i,
 };
 
-/** Parses HTML, and returns its root element in an inert document. It is not yet fit for a live one. */
-export function parseInert(html: string): Element {
+/**
+ * Parses HTML, and returns its root element in an inert document. It is not yet fit for a live one. Of HTML that is too
+ * complex, only the text is left.
+ */
+export function parseInert(html: string): { root: Element; isFlattened: boolean } {
+  const fit = fitForParser(html);
+  const root = fit === null ? null : parseWithinLimits(fit);
+  return { root: root ?? parse(flatten(html)), isFlattened: root === null };
+}
+
+function parseWithinLimits(html: string): Element | null {
+  let refused: Node | undefined;
+  // The first node is the root, so DOMPurify has not yet spent time on the others.
+  DOMPurify.addHook("beforeSanitizeElements", (root) => {
+    DOMPurify.removeHook("beforeSanitizeElements");
+    if (!isTooComplex(root, html.length)) return;
+    refused = root;
+    root.textContent = "";
+  });
+  const root = parse(html);
+  return refused ? null : root;
+}
+
+function parse(html: string): Element {
   const root = DOMPurify.sanitize(html || "<body>", {
     ...SHARED,
     ALLOWED_TAGS: [...TAGS, "style"],
@@ -85,6 +108,8 @@ function restrict(element: HTMLElement, destination: Destination, styles: Map<st
     const own = Array.from(element.classList).filter((name) => name.startsWith("sterna-"));
     setOrRemove(element, "class", own.join(" "));
   }
+  // Within a link, a title would take the place of the one that names its target.
+  if (element.hasAttribute("title") && element.closest("a")) element.removeAttribute("title");
   restrictLink(element, destination);
   restrictImage(element, destination);
 }
@@ -98,7 +123,6 @@ function restrictLink(element: HTMLElement, { place }: Destination): void {
   if (target === null || isAnchor) return;
   element.setAttribute("target", "_blank");
   element.setAttribute("rel", "noopener noreferrer");
-  // A title could name another target than the link has.
   if (place === "frame") element.setAttribute("title", target);
 }
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { lightened } from "./colors";
-import { isAllowed } from "./css";
+import { isAllowed, isPlainSelector } from "./css";
 import { isLocalImage, rasterType, rasterUrl } from "./raster";
 import { findLinks, parseBlocks, splitHistory, unwrap } from "./text";
 import { imageSource, linkTarget } from "./urls";
@@ -39,6 +39,15 @@ void test("declarations neither load nor overlay", () => {
     ["content", '"x"'],
   ] as const;
   for (const [property, value] of refused) assert.ok(!isAllowed(property, value), property);
+});
+
+void test("selectors do not search the document", () => {
+  for (const plain of ["u + .a td > b, i", 'div[style*="margin: 16px 0"]', "tr:nth-child(2n + 1)", "a:not(.b)", '[class~="a"]']) {
+    assert.ok(isPlainSelector(plain), plain);
+  }
+  for (const costly of [":has(b)", "a ~ b", ":not(:not(a))", ":is(a b)", ":nth-child(2 of a)", ":host"]) {
+    assert.ok(!isPlainSelector(costly), costly);
+  }
 });
 
 void test("flowed lines join within their quote level", () => {

@@ -1,6 +1,7 @@
 // Prepares the HTML of a message for the frame.
 
-import { filterRules, parseSheet } from "./css";
+import { filterRules, parseSheets } from "./css";
+import { selectorSteps } from "./limits";
 import { legacyColor, parseInert, purify, takeBody, takeSheets } from "./purify";
 import { isLocalImage } from "./raster";
 import { imageSource } from "./urls";
@@ -16,11 +17,13 @@ export interface SafeMail {
   sources: string[];
   /** Whether it shows neither text nor an image. */
   isEmpty: boolean;
+  /** Whether it was too complex, so that only its text is left. */
+  isFlattened: boolean;
 }
 
 /** Sanitizes the HTML of a message. This requests nothing, and neither does the result. */
 export function sanitizeMail(html: string): SafeMail {
-  const root = parseInert(html);
+  const { root, isFlattened } = parseInert(html);
   const numbers = new Map<string, number>();
   const background = (given: string): string | null => {
     const source = isLocalImage(given) ? given : imageSource(given);
@@ -30,7 +33,7 @@ export function sanitizeMail(html: string): SafeMail {
   };
   const linkColor = legacyColor(root.querySelector("body")?.getAttribute("link") ?? null);
   const sheets = [`a:where([href]){color:${linkColor}}`, ...takeSheets(root)];
-  const css = filterRules(sheets.flatMap(parseSheet), background);
+  const css = filterRules(parseSheets(sheets, selectorSteps(root)), background);
   const holder = root.ownerDocument.createDocumentFragment();
   holder.append(takeBody(root));
   modernize(holder);
@@ -39,7 +42,7 @@ export function sanitizeMail(html: string): SafeMail {
   const backgrounds = [...numbers.keys()];
   const images = Array.from(body.querySelectorAll("img"), (image) => image.dataset.source ?? "");
   const sources = [...new Set([...images, ...backgrounds])].filter((source) => imageSource(source) !== null);
-  return { body, css, backgrounds, sources, isEmpty: images.length === 0 && body.textContent.trim() === "" };
+  return { body, css, backgrounds, sources, isFlattened, isEmpty: images.length === 0 && body.textContent.trim() === "" };
 }
 
 /** Replaces attributes that the last pass drops, or that keep a message from fitting a narrow window. */
@@ -49,10 +52,12 @@ function modernize(nodes: DocumentFragment): void {
     if (source !== null) element.style.backgroundImage ||= `url(${JSON.stringify(source)})`;
   }
   for (const anchor of nodes.querySelectorAll("a[name]")) anchor.id ||= anchor.getAttribute("name") ?? "";
-  for (const image of nodes.querySelectorAll("img")) {
-    // Old layouts expect a cell to be exactly as high as its images, as it is in quirks mode.
-    const cell = image.closest("td");
+  const images = Array.from(nodes.querySelectorAll("img"));
+  // Old layouts expect a cell to be exactly as high as its images, as it is in quirks mode.
+  for (const cell of new Set(images.map((image) => image.closest("td")))) {
     if (cell && cell.childElementCount < 4 && /^[ \t\n]*$/.test(cell.textContent)) cell.style.lineHeight ||= "0";
+  }
+  for (const image of images) {
     const width = pixels(image.style.width || image.getAttribute("width"));
     const height = pixels(image.style.height || image.getAttribute("height"));
     if (width > 40 && height > 0) {

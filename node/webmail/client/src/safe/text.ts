@@ -4,8 +4,10 @@ import { linkTarget } from "./urls";
 
 /** Deeper quotes are shown at this level, so that their text keeps some width. */
 const QUOTE_LEVELS = 6;
-/** Further addresses in one block stay text. */
-const BLOCK_LINKS = 2000;
+/** The blocks of a text share so many links. Further addresses stay text. */
+export const TEXT_LINKS = 10_000;
+/** The lines after so many blocks stay as they are, with their quote marks. */
+const BLOCKS = 2000;
 
 /** Consecutive lines with one quote level. */
 export interface Block {
@@ -29,7 +31,7 @@ export function parseBlocks(text: string, flowed?: Flowed): Block[] {
   const blocks: Block[] = [];
   let continues = false;
   for (const raw of text.split(/\r?\n/)) {
-    const marks = (flowed ? /^>* ?/ : /^(?:>(?: (?=>))?){1,99} ?/).exec(raw)?.[0] ?? "";
+    const marks = blocks.length >= BLOCKS ? "" : (flowed ? /^>* ?/ : /^(?:>(?: (?=>))?){1,99} ?/).exec(raw)?.[0] ?? "";
     const level = Math.min(marks.split(">").length - 1, QUOTE_LEVELS);
     let line = raw.slice(marks.length);
     const isSoft = flowed !== undefined && line.endsWith(" ") && line !== "-- ";
@@ -81,7 +83,7 @@ function isOriginalMark(line: string): boolean {
 const ADDRESS = /\b(?:https?:\/\/|www\.|mailto:)[^\s<>"\u3000-\u303f\uff00-\uffef]{1,2000}|\b[\w.+-]{1,64}@[\w-]{1,63}(?:\.[\w-]{1,63}){1,8}/gi;
 
 /** Splits text at web and mail addresses. */
-export function findLinks(text: string): Piece[] {
+export function findLinks(text: string, limit = TEXT_LINKS): Piece[] {
   const pieces: Piece[] = [];
   let end = 0;
   for (const match of text.matchAll(ADDRESS)) {
@@ -90,7 +92,7 @@ export function findLinks(text: string): Piece[] {
     if (target === null) continue;
     pieces.push({ text: text.slice(end, match.index) }, { text: found, target });
     end = match.index + found.length;
-    if (pieces.length >= 2 * BLOCK_LINKS) break;
+    if (pieces.length >= 2 * limit) break;
   }
   return [...pieces, { text: text.slice(end) }].filter((piece) => piece.text !== "");
 }
