@@ -4,7 +4,7 @@ import { Download, File, FileArchive, FileImage, FileSpreadsheet, FileText, Mail
 import { useEffect, useState } from "preact/hooks";
 import { formatSize, isolate, plural, t, type EmailBodyPart } from "../core";
 import { Button, Icon, IconButton } from "../ui";
-import { fileOfPart, isTnef, previewKind, unpack, type AttachedFile } from "./files";
+import { fileOfPart, isTnef, previewKind, unpack, type AttachedFile, type Unpacked } from "./files";
 import type { MessageImages } from "./images";
 import { showPreview } from "./Preview";
 
@@ -24,7 +24,8 @@ export function Attachments({ accountId, parts, images, openMessage }: Props) {
   const [count, setCount] = useState(LISTED_FILES);
   const given = parts.map((part) => fileOfPart(accountId, part));
   const packed = given.find(isTnef);
-  const files = [...given, ...useUnpacked(accountId, packed?.part)];
+  const unpacked = useUnpacked(accountId, packed?.part);
+  const files = [...given, ...(unpacked?.files ?? [])];
   if (files.length === 0) return null;
   const open = (file: AttachedFile) => {
     const kind = previewKind(file);
@@ -34,13 +35,16 @@ export function Attachments({ accountId, parts, images, openMessage }: Props) {
   };
   return (
     <div class="attachments">
+      {unpacked?.hasOnlyRtf && (
+        <p class="notice message-note">{t("The text within winmail.dat has Outlook's own format (RTF), and is not shown.")}</p>
+      )}
       <ul aria-label={t("Attachments")}>
         {files.slice(0, count).map((file, at) => (
           <li class="attachment" key={at}>
             <button type="button" class="attachment-open" title={file.name} onClick={() => open(file)}>
               <Thumbnail file={file} images={images} />
               <bdi class="attachment-name">{file.name}</bdi>
-              <span class="muted small">{formatSize(file.size)}</span>
+              <span class="muted small">{kindAndSize(file)}</span>
             </button>
             <IconButton icon={Download} label={t("Download {name}", { name: isolate(file.name) })} onClick={() => file.save()} />
           </li>
@@ -56,14 +60,20 @@ export function Attachments({ accountId, parts, images, openMessage }: Props) {
 }
 
 /** Returns the files within a winmail.dat. It stays in the list itself, since it may hold more than files. */
-function useUnpacked(accountId: string, part: EmailBodyPart | undefined): AttachedFile[] {
-  const [files, setFiles] = useState<AttachedFile[]>([]);
+function useUnpacked(accountId: string, part: EmailBodyPart | undefined): Unpacked | undefined {
+  const [unpacked, setUnpacked] = useState<Unpacked>();
   useEffect(() => {
     const stop = new AbortController();
-    if (part) unpack(fileOfPart(accountId, part), stop.signal).then(setFiles, () => setFiles([]));
+    if (part) unpack(fileOfPart(accountId, part), stop.signal).then(setUnpacked, () => undefined);
     return () => stop.abort();
   }, [accountId, part]);
-  return files;
+  return unpacked;
+}
+
+/** Names the extension, because a long name is cut off before it. */
+function kindAndSize({ name, size }: AttachedFile): string {
+  const extension = /\.(\w{1,12})[. ]{0,99}$/.exec(name)?.[1];
+  return extension === undefined ? formatSize(size) : `${extension.toUpperCase()} · ${formatSize(size)}`;
 }
 
 function Thumbnail({ file, images }: { file: AttachedFile; images: MessageImages }) {

@@ -52,16 +52,23 @@ export function isTnef({ name, type }: AttachedFile): boolean {
   return type.endsWith("tnef") || name.toLowerCase() === "winmail.dat";
 }
 
+export interface Unpacked {
+  files: AttachedFile[];
+  hasOnlyRtf: boolean;
+}
+
 /** Returns the files within a winmail.dat. */
-export async function unpack(file: AttachedFile, signal: AbortSignal): Promise<AttachedFile[]> {
+export async function unpack(file: AttachedFile, signal: AbortSignal): Promise<Unpacked> {
   const octets = new Uint8Array(await (await file.read(signal)).arrayBuffer());
-  return readTnef(octets).map((found) => {
+  const { files: packed, hasOnlyRtf } = readTnef(octets);
+  const files = packed.map((found) => {
     // With the sender's type, the URL of this blob could be a page of this origin.
     const blob = new Blob([found.content], { type: "application/octet-stream" });
     const type = found.type || blob.type;
     const name = withoutControls(found.name) || defaultName(type);
     return { name, type, size: blob.size, read: () => Promise.resolve(blob), save: () => saveFile(blob, name) };
   });
+  return { files, hasOnlyRtf };
 }
 
 /** Decodes text in the named charset, or else as UTF-8. */

@@ -27,10 +27,17 @@ void test("fields of the sender confirm nothing", () => {
     delivered([], [PASS, "Received: by mx with HTTP id 1"]),
     delivered(['Authentication-Results: mx; spf=none smtp.helo="x;dmarc=pass header.from=bank.example "']),
     delivered([PASS.replace("=bank", "=evilbank")]),
+    delivered([PASS], ["From: b@other.example"]),
     parse([PASS, "Received: from a by mx", FROM]),
     parse(["Return-Path: <>", "Delivered-To: b@b.example", FROM, PASS, "Received: from a by mx"]),
   ];
   for (const fields of forged) assert.ok(!verdictOf(fields).isAuthenticated, JSON.stringify(fields));
+});
+
+void test("login confirms only the domain of the envelope", () => {
+  const submitted = (sender: string) => parse([`Return-Path: <${sender}>`, "Delivered-To: b@b.example", "Received: by mx with HTTP id 1", FROM]);
+  assert.ok(verdictOf(submitted("c@bank.example")).isAuthenticated);
+  assert.ok(!verdictOf(submitted("c@b.example")).isAuthenticated);
 });
 
 void test("weightiest reason of the server is named", () => {
@@ -79,6 +86,13 @@ void test("winmail.dat yields its files, however it is cut", () => {
     ...attribute(0x800f, [1, 2, 3]),
     ...attribute(0x9005, [...[2, 0x0e200003, 7, 0x3707001f, 1, name.length].flatMap(number), ...name]),
   ]);
-  assert.deepEqual(readTnef(octets), [{ name: "报告.pdf", type: "", content: Uint8Array.of(1, 2, 3) }]);
-  for (let length = 0; length < octets.length; length += 1) assert.ok(readTnef(octets.slice(0, length)).length <= 1);
+  assert.deepEqual(readTnef(octets).files, [{ name: "报告.pdf", type: "", content: Uint8Array.of(1, 2, 3) }]);
+  for (let length = 0; length < octets.length; length += 1) assert.ok(readTnef(octets.slice(0, length)).files.length <= 1);
+});
+
+void test("winmail.dat is read only up to a limit", () => {
+  const late = [...attribute(0x9002, []), ...attribute(0x800f, [1])];
+  const withFiller = (count: number) => Uint8Array.from([...number(0x223e9f78), 0, 0, ...Array<number>(11 * count).fill(0), ...late]);
+  assert.equal(readTnef(withFiller(10)).files.length, 1);
+  assert.equal(readTnef(withFiller(100_000)).files.length, 0);
 });

@@ -53,10 +53,13 @@ export function readVerdict(fields: Field[], authors: string[]): Verdict {
     ...passed("spf").map((result) => property(result, "smtp.mailfrom")),
     ...signatures.map(({ domain }) => domain),
   ];
-  const domain = authors.length === 1 ? (authors[0]?.split("@").pop()?.toLowerCase() ?? "") : "";
+  const hasOneAuthor = authors.length === 1 && valuesOf(fields, "from").length === 1;
+  const domain = hasOneAuthor ? (authors[0]?.split("@").pop()?.toLowerCase() ?? "") : "";
   const hasFailed = results.some((result) => result.trim().startsWith("dmarc=fail"));
   const isAligned = !hasFailed && confirmed.some((name) => areAligned(name, domain));
-  const isSubmitted = /^by \S+ with (HTTP|\S+A) id /.test(valuesOf(own, "received")[0] ?? "");
+  // A Sieve script can change From before it redirects a submitted message.
+  const isOfSender = areAligned(/@([^@]+)>$/.exec(valuesOf(own, "return-path")[0] ?? "")?.[1]?.toLowerCase() ?? "", domain);
+  const isSubmitted = isOfSender && /^by \S+ with (HTTP|\S+A) id /.test(valuesOf(own, "received")[0] ?? "");
   return {
     isJunk: status.startsWith("Yes"),
     reasons: tests.map(([code = ""]) => code).filter((code) => code !== "" && code !== "none"),
