@@ -1,5 +1,7 @@
 // Writes test messages.
 
+import { createHash, createPrivateKey, sign } from 'node:crypto';
+
 /** A sender outside the company, whose SPF record passes. */
 export const OUTSIDER = 'orders@partner.test';
 
@@ -60,4 +62,17 @@ export function mime(message) {
   };
   const lines = Object.entries(fields).filter(([, value]) => value).map(([name, value]) => `${name}: ${value}`);
   return [...lines, ...headers, multipart('mixed', [related, ...attachments.filter(({ cid }) => !cid).map(attachment)]), ''].join('\r\n');
+}
+
+/** The Ed25519 key whose seed is all zeros. The tests' name server has it for the selector `news` of partner.test. */
+const DKIM_KEY = createPrivateKey({ key: Buffer.from(`302e020100300506032b657004220420${'00'.repeat(32)}`, 'hex'), format: 'der', type: 'pkcs8' });
+
+/** Returns the text of a message with a DKIM signature of partner.test over the named fields, which must not be folded. */
+export function signed(message, names) {
+  const text = mime(message);
+  const hash = (data) => createHash('sha256').update(data).digest();
+  const body = text.slice(text.indexOf('\r\n\r\n') + 4);
+  const field = `DKIM-Signature: v=1; a=ed25519-sha256; d=partner.test; s=news; h=${names.join(':')}; bh=${hash(body).toString('base64')}; b=`;
+  const covered = names.map((name) => text.split('\r\n').find((line) => line.startsWith(`${name}:`)));
+  return `${field}${sign(null, hash([...covered, field].join('\r\n')), DKIM_KEY).toString('base64')}\r\n${text}`;
 }

@@ -4,6 +4,7 @@ import assert from 'node:assert/strict';
 import { text as textOf } from 'node:stream/consumers';
 
 import { DOMAIN, account, ann, api, asBoth, bob, carol, deliver, inspect, listener, mime, waitFor } from './harness.mjs';
+import { signed } from './mime.mjs';
 import { PIXEL, button, choose, closeDialog, openWithOneRequest, read } from './reading_steps.mjs';
 
 /* global document, getComputedStyle, opener */
@@ -69,7 +70,7 @@ async function readNewsletter(user) {
   const from = `news-${user.address[0]}@partner.test`;
   const html = `<table width="900" bgcolor="#eef"><tr><td style="background:url(${site.url}/back)"><h1>Autumn offers</h1>
     <img id="own" src="cid:logo" width="60" height="60"><img id="remote" src="${site.url}/banner" alt="Banner" width="800" height="80">
-    <p><a href="${site.url}/shop">Shop</a> <a href="mailto:help@partner.test?subject=Help">Write to us</a></p></table>`;
+    <p><a href="${site.url}/shop" title="bank.test"><b title="bank.test">Shop</b></a> <a href="mailto:help@partner.test?subject=Help">Write to us</a></p></table>`;
   const newsletter = (more) => ({ to: user.address, from, html, attachments: [{ type: 'image/png', content: PIXEL, cid: 'logo' }], ...more });
   const headers = [`List-Unsubscribe: <mailto:${carol}?subject=leave-${user.address[0]}>`];
   const message = await read(user, await deliver(newsletter({ subject: 'Offers', headers })));
@@ -86,11 +87,14 @@ async function readNewsletter(user) {
   await waitFor('the background', () => frame.locator('td').evaluate((cell) => getComputedStyle(cell).backgroundImage.includes('blob:')));
   assert.ok(site.requests.every((request) => !request.headers.cookie && !/Chrome/.test(request.headers['user-agent'])));
 
+  assert.equal(await frame.getByText('Shop').evaluate((text) => text.closest('[title]').title), `${site.url}/shop`);
   const [tab] = await Promise.all([page.context().waitForEvent('page'), user.press(frame.getByText('Shop'))]);
   await tab.waitForURL(`${site.url}/shop`);
   assert.deepEqual(await tab.evaluate(() => [opener, document.referrer]), [null, '']);
   await tab.close();
   await user.press(button(message, 'Unsubscribe'));
+  await page.getByRole('dialog').getByText(`leave-${user.address[0]}`).waitFor();
+  await user.press(button(page.getByRole('dialog'), 'Send'));
   await message.getByText('Unsubscribed').waitFor();
 
   await read(user, await deliver(newsletter({ subject: 'More offers' })));
@@ -111,14 +115,13 @@ async function readNewsletter(user) {
 
 async function unsubscribeWithOneClick(user) {
   const list = await listener((_, response) => response.end(), { isSecure: true });
-  // The name server of these tests has no DKIM key, so the message is stored as the server delivers a signed one.
-  const delivered = ['Return-Path: <>', `Delivered-To: ${user.address}`, 'Authentication-Results: mx; dkim=pass header.d=partner.test header.s=s', 'Received: from a by mx'];
-  const headers = [
-    'DKIM-Signature: d=partner.test; s=s; h=From:List-Unsubscribe:List-Unsubscribe-Post',
-    `List-Unsubscribe: <${list.url}/leave>`,
-    'List-Unsubscribe-Post: List-Unsubscribe=One-Click',
-  ];
-  const message = await read(user, await user.store([...delivered, mime({ to: user.address, subject: 'Weekly', headers })].join('\r\n')));
+  const headers = [`List-Unsubscribe: <${list.url}/leave>, <mailto:leave@far.test>`, 'List-Unsubscribe-Post: List-Unsubscribe=One-Click'];
+  const issue = (subject) => signed({ to: user.address, subject, headers }, ['From', 'List-Unsubscribe', 'List-Unsubscribe-Post']);
+  const altered = await read(user, await deliver({ to: user.address, raw: issue('Altered').replace('/leave', '/other') }));
+  await user.press(button(altered, 'Unsubscribe'));
+  await user.page.getByRole('dialog').getByText('leave@far.test').waitFor();
+  await closeDialog(user);
+  const message = await read(user, await deliver({ to: user.address, raw: issue('Weekly') }));
   await user.press(button(message, 'Unsubscribe'));
   await message.getByText('Unsubscribed').waitFor();
   assert.deepEqual(list.requests.map(({ method, url, body }) => [method, url, body]), [['POST', '/leave', 'List-Unsubscribe=One-Click']]);
@@ -140,8 +143,9 @@ async function readWarnings(user) {
 }
 
 function winmail(name, content) {
-  const attribute = (id, value) => [Buffer.of(2), Buffer.from(Uint32Array.of(id, value.length).buffer), Buffer.from(value), Buffer.alloc(2)];
-  return Buffer.concat([Buffer.from('789f3e220000', 'hex'), ...attribute(0x9002, ''), ...attribute(0x8010, name), ...attribute(0x800f, content)]);
+  const attribute = (id, value) => [Buffer.of(2), Buffer.from(Uint32Array.of(id, Buffer.byteLength(value)).buffer), Buffer.from(value), Buffer.alloc(2)];
+  const rtf = attribute(0x9003, Uint32Array.of(1, 0x10090102, 1, 4, 0).buffer);
+  return Buffer.concat([Buffer.from('789f3e220000', 'hex'), ...rtf, ...attribute(0x9002, ''), ...attribute(0x8010, name), ...attribute(0x800f, content)]);
 }
 
 async function openFiles(user) {
@@ -150,12 +154,15 @@ async function openFiles(user) {
     { name: 'stand.png', type: 'image/png', content: PIXEL },
     { name: '价格.txt', type: 'text/plain; charset=utf-8', content: '每件 12 元' },
     { name: 'order.eml', type: 'message/rfc822', content: mime({ to: carol, subject: 'Order 7', text: 'Seven chairs.' }) },
+    { name: 'offer.pdf', type: 'application/pdf', content: 'The offer' },
     { name: 'winmail.dat', type: 'application/ms-tnef', content: winmail('plan.pdf', 'The plan') },
   ];
   const message = await read(user, await user.store({ subject: 'Files', attachments }));
   const file = (name) => message.locator('.attachment-open', { hasText: name });
   const saved = async (step) => textOf(await (await Promise.all([page.waitForEvent('download'), step()]))[0].createReadStream());
   assert.equal(await saved(() => user.press(file('plan.pdf'))), 'The plan');
+  await message.locator('.notice', { hasText: '(RTF)' }).waitFor();
+  assert.equal(await saved(() => user.press(file('offer.pdf'))), 'The offer');
   await inspect(user, 'reader-files');
   await user.press(file('stand.png'));
   await isShown(page.locator('.file-preview img'));

@@ -28,6 +28,9 @@ pub(crate) fn name_server() -> NameServer {
     names.add_address("mail.partner.test", Ipv4Addr::LOCALHOST);
     names.add_host_name(Ipv4Addr::LOCALHOST, "mail.partner.test");
     names.add_text("partner.test", "v=spf1 ip4:127.0.0.1 -all");
+    // The key with which `webmail/mime.mjs` signs.
+    let key = "v=DKIM1; k=ed25519; p=O2onvM62pC1io6jQKm8Nc2UyFXcd4kOmOsBIoYtZ2ik=";
+    names.add_text("news._domainkey.partner.test", key);
     names
 }
 

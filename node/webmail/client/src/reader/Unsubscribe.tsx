@@ -1,11 +1,12 @@
 // The button that leaves a mailing list.
 
 import { useState } from "preact/hooks";
-import { sendMailto } from "../compose";
+import { parseMailto, sendMailto } from "../compose";
 import { http, isolate, t } from "../core";
 import { openLink } from "../safe";
-import { Button, toast, toastError } from "../ui";
+import { Button, confirm, toast, toastError } from "../ui";
 import type { Ways } from "./listFields";
+import { withoutControls } from "./message";
 
 interface Props {
   accountId: string;
@@ -35,8 +36,9 @@ export function Unsubscribe({ accountId, emailId, ways: { oneClick, mailto, page
     }
   };
   const onClick = () => {
-    if ((oneClick ?? mailto) === undefined) openLink(page ?? "");
-    else void leave();
+    if (oneClick !== undefined) void leave();
+    else if (mailto !== undefined) void confirmRequest(mailto).then((isWanted) => (isWanted ? leave() : undefined));
+    else openLink(page ?? "");
   };
   if (state === "done") return <span class="message-unsubscribe muted small">{t("Unsubscribed")}</span>;
   return (
@@ -44,4 +46,17 @@ export function Unsubscribe({ accountId, emailId, ways: { oneClick, mailto, page
       {t("Unsubscribe")}
     </Button>
   );
+}
+
+/** Shows the request first: the sender has chosen its recipient and its words, and it goes out in the user's name. */
+function confirmRequest(mailto: string): Promise<boolean> {
+  const { to, subject, text } = parseMailto(mailto);
+  const address = isolate(withoutControls(to[0]?.email ?? ""));
+  const request = (
+    <>
+      <p>{t("This sends a message in your name to {address}.", { address })}</p>
+      <pre class="reader-source">{`${subject}\n${text}`.trim().replace(/\s+/g, " ")}</pre>
+    </>
+  );
+  return confirm({ title: t("Unsubscribe"), text: request, action: t("Send") });
 }
