@@ -59,7 +59,10 @@ type LoggedIn = (Extension<Arc<Account>>, Extension<Credential>, Extension<Optio
 
 /// The parameters in the path and in the query of a request.
 #[derive(Clone)]
-struct Parameters(HashMap<String, String>);
+struct Parameters(Values);
+
+/// Values by their names.
+type Values = HashMap<String, String>;
 
 impl Parameters {
     /// Returns a parameter, which is empty if it is missing.
@@ -132,7 +135,7 @@ async fn check_origin(
 async fn check_right(
     State((context, right)): State<(Arc<JmapContext>, Right)>,
     Extension(account): Extension<Arc<Account>>,
-    (Path(path), Query(query)): (Path<HashMap<String, String>>, Query<HashMap<String, String>>),
+    (Path(path), Query(query)): (Path<Values>, Query<Values>),
     mut request: Request,
     next: Next,
 ) -> Response {
