@@ -153,6 +153,35 @@ test("a split shares out the count and the exceptions", () => {
   assert.deepEqual(rest.recurrenceOverrides, { "2027-04-13T11:00:00": { start: "2027-04-13T15:00:00" } });
 });
 
+const HOLIDAY = { start: "2027-03-22T00:00:00", timeZone: null, showWithoutTime: true, duration: "P1D" };
+
+test("a series of whole days is split at midnight", () => {
+  const series = seriesOf({ frequency: "daily", until: "2027-03-30T00:00:00" }, HOLIDAY);
+  const key = "2027-03-28T00:00:00";
+  assert.equal(endBefore(series, key).recurrenceRule?.until, "2027-03-27T23:59:59");
+  const { start, duration, showWithoutTime, recurrenceRule } = editedRest(series, editOf(series, key, movedTo("2027-03-29T00:00:00")), OWNER);
+  assert.deepEqual([start, duration, showWithoutTime, recurrenceRule?.until], ["2027-03-29T00:00:00", "P1D", true, "2027-03-31T23:59:59"]);
+});
+
+test("a series of whole days that gets a time keeps its exceptions and its last day", () => {
+  const recurrenceOverrides = { "2027-03-29T00:00:00": { excluded: true } };
+  const series = seriesOf({ frequency: "weekly", until: "2027-04-05T00:00:00" }, { ...HOLIDAY, recurrenceOverrides });
+  const timed = () => ({ isAllDay: false, zone: "Europe/Berlin", start: "2027-03-22T09:00:00", end: "2027-03-22T10:00:00" });
+  assert.deepEqual(changedAll(series, series.start, timed), {
+    start: "2027-03-22T09:00:00",
+    showWithoutTime: null,
+    timeZone: "Europe/Berlin",
+    duration: "PT1H",
+    recurrenceRule: { frequency: "weekly", until: "2027-04-05T23:59:59" },
+    recurrenceOverrides: { "2027-03-29T09:00:00": { excluded: true } },
+  });
+});
+
+test("an end that stands for none does not move", () => {
+  const series = seriesOf({ frequency: "weekly", until: "4500-12-31T23:59:59" });
+  assert.deepEqual(changedAll(series, EVENT.start, movedTo("2027-03-23T09:00:00")), { start: "2027-03-23T09:00:00" });
+});
+
 test("the guests answer the rest of a split series anew", () => {
   const participants = { zoe: { calendarAddress: "mailto:zoe@partner.test", participationStatus: "accepted" } };
   const recurrenceOverrides = { "2027-04-05T09:00:00": { "participants/zoe/participationStatus": "declined" } };

@@ -4,7 +4,7 @@
 import { randomId } from "../core";
 import { type Draft, detailChanges, hasNewTimes, isSame, lengthOf, timesOf } from "./draft";
 import { type Person, isOrganizer } from "./people";
-import { type Repeat, daysOf, daysUpTo, endOfDay, firstDayOf, lastDayOf, repeatOf, ruleOf } from "./repeat";
+import { type Repeat, daysOf, daysUpTo, endOfDay, fallsOn, firstDayOf, lastDayOf, repeatOf, ruleOf } from "./repeat";
 import { addDays, at, dayOf, daysBetween, fromWall, timeOf, toInstant, toLocal, wall } from "./time";
 import type { Changes, EventData, Override, Participant, Rule } from "./types";
 
@@ -17,11 +17,18 @@ export interface Edit {
   after: Draft;
 }
 
+/** Some programs write a date thousands of years away for a series without an end. Its days are not counted. */
+const COUNTED_DAYS = 50 * 366;
+
 type Overrides = [key: string, override: Override][];
 
 const overridesOf = (series: EventData): Overrides => Object.entries(series.recurrenceOverrides ?? {});
 const mapOf = (overrides: Overrides) => (overrides.length > 0 ? Object.fromEntries(overrides) : null);
 const readRepeat = ({ recurrenceRule, start }: EventData) => (recurrenceRule ? repeatOf(recurrenceRule, start) : undefined);
+
+/** Returns the last day on which a series can occur, unless it is too far away to count. */
+const nearEnd = (series: EventData, repeat?: Repeat): string | undefined =>
+  repeat?.until && daysBetween(series.start, repeat.until) < COUNTED_DAYS ? repeat.until : undefined;
 
 /** Returns the key of an occurrence. Its `recurrenceId` can be in another zone than its series. */
 export function keyOf(occurrence: EventData, series: EventData): string {
@@ -33,8 +40,11 @@ export function keyOf(occurrence: EventData, series: EventData): string {
 /** Returns whether the rule is known to produce an occurrence. Others are dates that were added to it. */
 function isRegular(series: EventData, key: string): boolean {
   const repeat = readRepeat(series);
-  if (repeat) return timeOf(key) === timeOf(series.start) && daysUpTo(repeat, series.start, key).includes(dayOf(key));
-  return Boolean(series.recurrenceRule) && !series.recurrenceOverrides?.[key];
+  if (!repeat) return Boolean(series.recurrenceRule) && !series.recurrenceOverrides?.[key];
+  const day = dayOf(key);
+  if (timeOf(key) !== timeOf(series.start) || key < series.start) return false;
+  if (repeat.count) return daysUpTo(repeat, series.start, key).includes(day);
+  return day <= (repeat.until ?? day) && fallsOn(repeat, series.start, day);
 }
 
 /** Returns the ways in which an occurrence can be deleted. */
@@ -109,17 +119,16 @@ function movedDays(series: EventData, repeat: Repeat, { key, after }: Edit, old:
   for (let count = old.indexOf(dayOf(key)); count >= 0; count--) first = earlier.next().value ?? first;
   const later = daysOf(repeat, after.start, first);
   const days = old.map(() => later.next().value ?? undefined);
-  const shifted = repeat.until && addDays(repeat.until, daysBetween(series.start, first));
   // Months differ in length, so the last occurrence can move further than the first.
-  const last = repeat.until && old.length === daysUpTo(repeat, series.start, repeat.until).length && days.at(-1);
-  const rule = ruleOf({ ...repeat, until: last || shifted }, after.start);
+  const until = (nearEnd(series, repeat) && days.at(-1)) ?? repeat.until;
+  const rule = ruleOf({ ...repeat, until }, after.start);
   return { first, rule, of: (day) => (old.includes(day) ? days[old.indexOf(day)] : day) };
 }
 
 function daysAfter(series: EventData, edit: Edit): Days {
   const { key, before, after } = edit;
   const repeat = readRepeat(series);
-  const keys = [key, ...overridesOf(series).map(([other]) => other), ...(repeat?.until ? [repeat.until] : [])];
+  const keys = [key, ...overridesOf(series).map(([other]) => other), nearEnd(series, repeat) ?? key];
   const last = keys.reduce((one, other) => (one > other ? one : other));
   const old = repeat ? daysUpTo(repeat, series.start, last) : [];
   const hasMoved = dayOf(before.start) !== dayOf(after.start);
