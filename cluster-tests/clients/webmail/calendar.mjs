@@ -113,6 +113,17 @@ async function editSeries(user) {
   assert.deepEqual(await listed(), expected.map(([days, title]) => `${day(days)}T10:00 ${title}`));
 }
 
+async function splitDays(user) {
+  const listed = async () => (await steps.occurrences(user, 'Duty')).map(({ start, duration, showWithoutTime }) => [start, duration, showWithoutTime]);
+  const recurrenceRule = { frequency: 'weekly', until: `${day(55)}T00:00:00` };
+  await addEvent(user, { title: 'Duty', start: `${day(34)}T00:00:00`, duration: 'P1D', timeZone: null, showWithoutTime: true, recurrenceRule });
+  await user.open(`#/calendar/day/${day(48)}`);
+  await user.press(button(await openDetails(user, 'Duty'), 'Edit'));
+  await field(editor(user.page), 'Start date').fill(day(49));
+  await save(user, 'This and following');
+  assert.deepEqual(await listed(), [34, 41, 49, 56].map((days) => [`${day(days)}T00:00:00`, 'P1D', true]));
+}
+
 async function keepCalendars(user) {
   const { page } = user;
   const inSidebar = async (act) => {
@@ -180,6 +191,7 @@ await asBoth(async (user) => {
   await moveByKeys(user);
   if (!user.isPhone) await moveByMouse(user);
   await editSeries(user);
+  await splitDays(user);
   await lookAndSearch(user);
   await keepCalendars(user);
   await beReminded(user);

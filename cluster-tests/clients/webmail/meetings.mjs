@@ -27,7 +27,8 @@ async function planMeeting(user, date) {
   const form = await beginEvent(user, title);
   await form.getByRole('combobox', { name: 'Guests' }).fill(`${carol},`);
   await field(form, 'Room').selectOption({ label: 'Board room (busy)' });
-  await form.locator('.busy-times li').filter({ hasText: /carol/i }).getByText('Busy', { exact: true }).waitFor();
+  const carolsRow = form.locator('.busy-times li').filter({ hasText: /carol/i });
+  await carolsRow.getByText('Busy', { exact: true }).waitFor();
   await inspect(user, 'meeting-editor');
   await user.press(form.getByRole('button', { name: /^Next free time: .*10:00/ }));
   await form.getByRole('option', { name: 'Board room (free)' }).waitFor({ state: 'attached' });
@@ -42,7 +43,11 @@ async function planMeeting(user, date) {
   await details.locator('.event-guest').filter({ hasText: /carol.*Maybe/i }).waitFor();
   await details.locator('.event-guest').filter({ hasText: /Board room.*Accepted/ }).waitFor();
 
+  // The meeting itself makes nobody busy, but another event at its time does.
   await user.press(button(details, 'Edit'));
+  await carolsRow.getByText('Free', { exact: true }).waitFor();
+  await addEvent(user, { title: 'Errand', start: `${date}T10:00:00` });
+  await form.locator('.busy-times li').first().getByText('Busy', { exact: true }).waitFor();
   await field(form, 'Start time').fill('09:30');
   await save(user);
   const refusal = page.locator('.toast').filter({ hasText: /Board room.? declined/ });
@@ -88,6 +93,19 @@ async function answerColleague(user, date) {
   await moved.getByText(/· 4:00/).waitFor();
   await user.press(button(moved, 'Maybe'));
   await waitFor('the answer to the moved occurrence', async () => (await answers()) === 'declined,tentative');
+}
+
+async function splitMeeting(user, date) {
+  const title = `Jour fixe of ${user.name}`;
+  const copies = async () => (await steps.occurrences(colleague, title)).filter(({ status }) => status !== 'cancelled');
+  const hours = async () => (await copies()).map(({ start }) => start.slice(11, 13)).join();
+  await addEvent(user, { title, start: `${date}T16:00:00`, recurrenceRule: { frequency: 'weekly', count: 3 }, participants: inviting(carol) });
+  await waitFor('the series', async () => (await hours()) === '16,16,16');
+  await user.open(`#/calendar/day/${(await copies())[1].start.slice(0, 10)}`);
+  await user.press(button(await openDetails(user, title), 'Edit'));
+  await field(steps.editor(user.page), 'Start time').fill('17:00');
+  await save(user, 'This and following');
+  await waitFor('both parts of the series', async () => (await hours()) === '16,17,17');
 }
 
 /** Returns a message with a calendar part. */
@@ -149,4 +167,5 @@ await asBoth(async (user) => {
   await answerColleague(user, day(week + 1));
   await followOutsider(user, day(week + 2));
   await addFromMessages(user, day(week + 3));
+  await splitMeeting(user, day(week + 4));
 }, IN_ZONE);

@@ -7,9 +7,9 @@ import { Button, Select } from "../ui";
 import { type Busy, readAvailability } from "./availability";
 import { type Draft, spanOfDraft, withStart } from "./draft";
 import type { Opened } from "./entries";
-import { SEARCHED_DAYS, nextFreeTime, subtract } from "./free-time";
-import { type Person, emailOf, nameOf, participantsOf } from "./people";
-import { HOUR, MINUTE, type Span, addDays, at, dayOf, overlaps, spanOf, spanOfDays, toInstant, toLocal } from "./time";
+import { SEARCHED_DAYS, nextFreeTime } from "./free-time";
+import { type Person, emailOf, nameOf } from "./people";
+import { HOUR, MINUTE, type Span, addDays, at, dayOf, overlaps, spanOfDays, toInstant, toLocal } from "./time";
 import { useLoaded } from "./use-loaded";
 
 /** Participants whose times are shown, and rooms whose times are read. Each costs two method calls. */
@@ -26,17 +26,12 @@ interface Props {
 }
 
 /** Returns a function that tells when somebody is busy in a period, apart from the edited meeting itself. */
-function useBusy(people: Person[], span: Span, { opened, owner }: Props) {
+function useBusy(people: Person[], span: Span, { opened }: Props) {
   const emails = people.map(({ email }) => emailOf(email));
   const key = JSON.stringify([emails, span]);
-  const { value, isCurrent } = useLoaded(key, (signal) => readAvailability(emails, span, signal));
-  const attending = (opened ? participantsOf(opened.event) : []).filter((one) => one.participationStatus !== "declined");
-  const holders = [owner.email, ...attending.map((one) => emailOf(one.calendarAddress))];
-  const busyOf = ({ email }: Person): Busy[] | undefined => {
-    const periods = isCurrent ? value?.get(emailOf(email)) : undefined;
-    const holds = opened && opened.event.freeBusyStatus !== "free" && holders.includes(emailOf(email));
-    return periods && holds ? subtract(periods, spanOf(opened.event)) : periods;
-  };
+  const question = { ...span, withoutUid: opened?.series.uid };
+  const { value, isCurrent } = useLoaded(key, (signal) => readAvailability(emails, question, signal));
+  const busyOf = ({ email }: Person): Busy[] | undefined => (isCurrent ? value?.get(emailOf(email)) : undefined);
   return { busyOf, isCurrent };
 }
 

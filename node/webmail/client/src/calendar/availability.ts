@@ -11,9 +11,14 @@ export interface Busy extends Span {
 /** The busy periods by mail address. An address is absent if the server does not tell. */
 export type Availability = Map<string, Busy[]>;
 
-async function ask(emails: string[], span: Span, signal: AbortSignal): Promise<[string, Busy[]][]> {
+/** A period, and the meeting that does not count in it. */
+interface Question extends Span {
+  withoutUid?: string;
+}
+
+async function ask(emails: string[], { withoutUid, ...span }: Question, signal: AbortSignal): Promise<[string, Busy[]][]> {
   const { accountId } = start;
-  const period = { utcStart: `${fromWall(span.start)}Z`, utcEnd: `${fromWall(span.end)}Z` };
+  const period = { utcStart: `${fromWall(span.start)}Z`, utcEnd: `${fromWall(span.end)}Z`, withoutUid };
   const batch = new Batch();
   const asked = emails.map((email) => {
     const principal = batch.add("Principal/query", { accountId, filter: { calendarAddress: `mailto:${email}` } });
@@ -32,7 +37,7 @@ async function ask(emails: string[], span: Span, signal: AbortSignal): Promise<[
     ]);
 }
 
-export async function readAvailability(emails: string[], span: Span, signal: AbortSignal): Promise<Availability> {
-  const parts = await Promise.all(perRequest(emails, 2).map((part) => ask(part, span, signal)));
+export async function readAvailability(emails: string[], question: Question, signal: AbortSignal): Promise<Availability> {
+  const parts = await Promise.all(perRequest(emails, 2).map((part) => ask(part, question, signal)));
   return new Map(parts.flat());
 }

@@ -8,15 +8,6 @@ const WORK_START = "09:00:00";
 const WORK_HOURS = 9;
 const STEP = 30 * MINUTE;
 
-/** Returns the periods without the time of `cut`. */
-export function subtract<T extends Span>(periods: readonly T[], cut: Span): T[] {
-  const parts = (period: T) => [
-    { ...period, end: Math.min(period.end, cut.start) },
-    { ...period, start: Math.max(period.start, cut.end) },
-  ];
-  return periods.flatMap(parts).filter(({ start, end }) => start < end);
-}
-
 /** Returns the first period after the start of `wanted` that has its length, is free, and lies in working hours. */
 export function nextFreeTime(busy: readonly Span[], wanted: Span, now: number): Span | undefined {
   const length = wanted.end - wanted.start;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { nextFreeTime, subtract } from "./free-time";
+import { nextFreeTime } from "./free-time";
 import { daysOfView } from "./place";
 import { HOUR, MINUTE, durationText, isDay, parseDuration, spanOf, startOfMonth, toInstant, toLocal } from "./time";
 
@@ -49,5 +49,4 @@ test("the next free time skips busy times, the evening and the weekend", () => {
   assert.deepEqual(nextFreeTime([span("04T15:30", "04T16:10")], wanted, 0), span("04T16:30", "04T17:30"));
   assert.deepEqual(nextFreeTime([span("04T15:00", "04T17:30")], wanted, 0), span("07T09:00", "07T10:00"));
   assert.equal(nextFreeTime([span("01T00:00", "30T00:00")], wanted, 0), undefined);
-  assert.deepEqual(subtract([span("04T14:00", "04T16:00")], wanted), [span("04T14:00", "04T15:00")]);
 });

@@ -98,7 +98,7 @@ declare module "../core/jmap/methods" {
     "Calendar/get": Get<Calendar>;
     "Calendar/set": Put<Calendar, Partial<Calendar>, { onDestroyRemoveEvents?: boolean }>;
     "CalendarEvent/get": Get<CalendarEvent, { reduceParticipants?: boolean }>;
-    "CalendarEvent/set": Put<CalendarEvent, EventData, { sendSchedulingMessages?: boolean }>;
+    "CalendarEvent/set": Put<CalendarEvent, EventData, { sendSchedulingMessages?: boolean; undelete?: boolean }>;
     "CalendarEvent/query": Query<Condition, { expandRecurrences?: boolean; timeZone?: string }>;
     "CalendarEvent/parse": {
       args: { accountId: Id; blobIds: Id[] };
@@ -106,7 +106,7 @@ declare module "../core/jmap/methods" {
     };
     "ParticipantIdentity/get": Get<{ id: Id; name: string; calendarAddress: string }>;
     "Principal/getAvailability": {
-      args: { accountId: Id; id: Id; utcStart: string; utcEnd: string };
+      args: { accountId: Id; id: Id; utcStart: string; utcEnd: string; withoutUid?: string };
       result: { list: { utcStart: string; utcEnd: string; busyStatus: string }[] };
     };
   }

@@ -18,6 +18,7 @@ interface Operations {
   create?: Record<string, EventData>;
   update?: Record<Id, Patch>;
   destroy?: Id[];
+  undelete?: boolean;
 }
 
 async function set({ accountId }: Owner, operations: Operations, sendSchedulingMessages = true) {
@@ -38,6 +39,12 @@ export async function createEvent(owner: Owner, event: EventData, sends = true):
   const result = await set(owner, { create: { event } }, sends);
   const id = result.notCreated?.event?.existingId ?? checkSet(result).created?.event?.id ?? "";
   return { id, undo: () => destroy(owner, id) };
+}
+
+/** Brings a deleted event back. In the user's own account, it also has the lines that JSON cannot express. */
+async function undelete(owner: Owner, event: CalendarEvent): Promise<void> {
+  const result = await set(owner, { create: { event: copyOf(event) }, undelete: true }, false);
+  if (!result.notCreated?.event?.existingId) checkSet(result);
 }
 
 /** Names participants one by one, so that an answer that has just arrived stays. */
@@ -93,7 +100,7 @@ export async function writeDeletion(opened: Opened, scope: Scope): Promise<Writt
   if (scope === "following") return changeEvent(calendar.owner, series, endBefore(series, keyOf(event, series)));
   if (scope === "this" && isOccurrence(opened)) return destroy(calendar.owner, event.id).then(() => restoring(opened));
   await destroy(calendar.owner, series.id);
-  return { id: series.id, undo: () => createEvent(calendar.owner, copyOf(series), false) };
+  return { id: series.id, undo: () => undelete(calendar.owner, series) };
 }
 
 /** Answers an invitation to an event, a series or an occurrence. */
