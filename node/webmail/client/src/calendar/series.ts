@@ -5,7 +5,7 @@ import { randomId } from "../core";
 import { type Draft, detailChanges, hasNewTimes, isSame, lengthOf, timesOf } from "./draft";
 import { type Person, isOrganizer } from "./people";
 import { type Repeat, daysOf, daysUpTo, endOfDay, fallsOn, firstDayOf, lastDayOf, repeatOf, ruleOf } from "./repeat";
-import { addDays, at, dayOf, daysBetween, fromWall, timeOf, toInstant, toLocal, wall } from "./time";
+import { at, dayOf, daysBetween, fromWall, timeOf, toInstant, toLocal, wall } from "./time";
 import type { Changes, EventData, Override, Participant, Rule } from "./types";
 
 export type Scope = "this" | "following" | "all";
