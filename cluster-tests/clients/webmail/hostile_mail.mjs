@@ -138,12 +138,16 @@ await asOne(async (user) => {
 // `preconnect` or an inner frame, so only the sanitizer prevents that.
 await asOne(async (user) => {
   const { page } = user;
+  // The frame has the page's Trusted Types. The policy for the service worker is free, because the tests block that.
+  await page.addInitScript(() => {
+    if (window === window.top) window.anyHtml = window.trustedTypes.createPolicy('worker', { createHTML: (html) => html });
+  });
   for (const [name, html] of messages) {
     await read(user, await user.store({ subject: `Unsanitized ${name}`, html: '<p>Empty</p>' }));
     await page.locator('.mail-frame').evaluate((frame, text) => new Promise((loaded) => {
       const { contentDocument: inner } = frame;
       frame.addEventListener('load', loaded);
-      inner.write(text);
+      inner.write(window.anyHtml.createHTML(text));
       inner.close();
     }), html);
     const frame = page.frameLocator('.mail-frame');

@@ -71,12 +71,12 @@ async function writeFormatted(user) {
 /** One upload is cancelled while it runs, and one is repeated after a refusal. */
 async function attachAfterFailure(user, composer) {
   const { page } = user;
-  await page.route('**/jmap/upload/**', (route) => (route.request().postData() === 'slow' ? undefined : route.fallback()));
+  await page.route(/\/jmap\/upload/, (route) => (route.request().postData() === 'slow' ? undefined : route.fallback()));
   await attach(user, 'slow.bin', 'slow');
   await composer.root.getByRole('progressbar', { name: /slow.bin/ }).waitFor();
   await user.press(composer.root.getByRole('button', { name: /^Remove .slow.bin/ }));
   await composer.saved();
-  await page.route('**/jmap/upload/**', (route) => route.continue({ url: route.request().url().replace(user.accountId, 'unknown') }), { times: 1 });
+  await page.route(/\/jmap\/upload/, (route) => route.continue({ url: route.request().url().replace(user.accountId, 'unknown') }), { times: 1 });
   await attach(user, '计划.bin', 'the plan');
   await user.press(composer.root.getByRole('button', { name: /^Upload .* again/ }));
   await composer.root.getByRole('link', { name: '计划.bin' }).waitFor();

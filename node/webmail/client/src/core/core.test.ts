@@ -53,7 +53,7 @@ test("request names only the capabilities it needs", () => {
 test("file name cannot leave its download path", () => {
   for (const name of ["..", "../../api", "a?b#c", "\ud800", ""]) {
     const { pathname, searchParams } = new URL(downloadUrl("A1", "B1", name, "image/svg+xml"), "https://example.test");
-    assert.match(pathname, /^\/jmap\/download\/A1\/B1\/[^/]+$/);
+    assert.equal(pathname, "/jmap/download");
     assert.equal(searchParams.get("type"), "image/svg+xml");
   }
 });

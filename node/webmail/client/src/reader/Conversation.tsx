@@ -5,7 +5,6 @@ import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { forward, reply } from "../compose";
 import { plural, t, usePush, useShortcuts } from "../core";
 import { setKeyword } from "../mail/actions";
-import { WarmFrame } from "../safe";
 import { Button, Empty, Failure, IconButton, Skeleton } from "../ui";
 import { Message } from "./MessageView";
 import { isUnread, withoutControls, type Summary } from "./message";
@@ -49,7 +48,6 @@ function Loader({ onGone, ...place }: Props) {
   return (
     <div class="conversation-loading">
       <Skeleton rows={4} />
-      <WarmFrame />
     </div>
   );
 }

@@ -3,7 +3,7 @@
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
 import { handleKey, isDark, t } from "../core";
 import { adaptToDark } from "./colors";
-import { fill, fitWidth, force, FRAME_URL, SANDBOX } from "./frame";
+import { fill, fitWidth, force, openFrame } from "./frame";
 import { findHistory } from "./history";
 import { HistoryButton } from "./HistoryButton";
 import { showImages, type ImageLoader } from "./images";
@@ -25,18 +25,16 @@ interface Props {
 /** Browsers draw no higher frame reliably. A longer message scrolls within it. */
 const FRAME_PIXELS = 500_000;
 
-/** Loads the frame's document into the cache while a message is on its way. */
-export function WarmFrame() {
-  return <iframe hidden src={FRAME_URL} sandbox={SANDBOX} title={t("Message content")} />;
-}
-
 export function MailFrame({ mail, loadImage, foldsHistory, keepsColors, onAdapted, onMailto }: Props) {
   const frame = useRef<HTMLIFrameElement>(null);
-  // Null if the frame has failed to load.
-  const [target, setTarget] = useState<Document | null>();
+  const [target, setTarget] = useState<Document>();
   const [history, setHistory] = useState<HTMLElement[]>([]);
   const [isUnfolded, setUnfolded] = useState(false);
   const dark = isDark.value;
+
+  useLayoutEffect(() => {
+    if (frame.current) openFrame(frame.current, setTarget);
+  }, []);
 
   useLayoutEffect(() => {
     if (!target || !frame.current) return;
@@ -67,21 +65,9 @@ export function MailFrame({ mail, loadImage, foldsHistory, keepsColors, onAdapte
 
   useEffect(() => (target ? listen(target, onMailto) : undefined), [target, onMailto]);
 
-  // The node that serves the frame may have stopped.
-  useEffect(() => {
-    if (target !== null) return;
-    const timer = setInterval(() => frame.current?.contentWindow?.location.replace(FRAME_URL), 2000);
-    return () => clearInterval(timer);
-  }, [target]);
-
-  const onLoad = () => {
-    const loaded = frame.current?.contentDocument;
-    if (loaded && loaded === target) return;
-    setTarget(loaded?.contentType === "text/html" && !loaded.body.textContent.trim() ? loaded : null);
-  };
   return (
     <div class="mail-html" aria-busy={!target}>
-      <iframe ref={frame} class="mail-frame" src={FRAME_URL} sandbox={SANDBOX} title={t("Message content")} onLoad={onLoad} />
+      <iframe ref={frame} class="mail-frame" title={t("Message content")} />
       {history.length > 0 && <HistoryButton isUnfolded={isUnfolded} onToggle={setUnfolded} />}
     </div>
   );

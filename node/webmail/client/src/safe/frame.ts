@@ -1,10 +1,12 @@
 // Puts a sanitized message into the frame's document, and fits it to the frame's width.
 
+import { emptyMarkup } from "./purify";
 import type { SafeMail } from "./sanitize";
 
-export const FRAME_URL = "/mail/frame";
-/** No scripts, forms or navigation of the page. The server sends the same as the frame's policy. */
-export const SANDBOX = "allow-same-origin allow-popups allow-popups-to-escape-sandbox allow-modals";
+/** No scripts, forms or navigation of the page. */
+const SANDBOX = "allow-same-origin allow-popups allow-popups-to-escape-sandbox allow-modals";
+/** No scripts and no network. The policy of the page applies too. */
+const POLICY = "default-src 'none'; img-src blob: data:; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'";
 
 /** A message that needs no smaller scale than this keeps its layout. */
 const LAYOUT_SCALE = 0.8;
@@ -41,6 +43,25 @@ body[data-reflow=stack] :is(table,tbody,tr,td):is([data-stack],[data-stack]>*){d
 @media (max-width:480px){table:is([align=left],[align=right]){float:none}}
 [data-folded]{display:none!important}
 `;
+
+/**
+ * Gives a frame an empty document that runs and requests nothing. It has no URL, because the page may load no frame
+ * from the server: an error page would have no policy. A frame that moves in the page gets a new document.
+ */
+export function openFrame(frame: HTMLIFrameElement, onDocument: (target: Document) => void): void {
+  let known: Document | undefined;
+  frame.addEventListener("load", () => {
+    const target = frame.contentDocument;
+    if (target?.URL !== "about:srcdoc" || target === known) return;
+    known = target;
+    // A policy stays in force when its element is removed.
+    const policy = { httpEquiv: "Content-Security-Policy", content: POLICY };
+    target.head.append(Object.assign(target.createElement("meta"), policy));
+    onDocument(target);
+  });
+  frame.setAttribute("sandbox", SANDBOX);
+  Object.assign(frame, { srcdoc: emptyMarkup() });
+}
 
 /** Returns the elements that show a message in this document: its style sheet and its body. */
 export function mailElements(target: Document, mail: SafeMail): [HTMLStyleElement, HTMLElement] {

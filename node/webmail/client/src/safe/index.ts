@@ -3,7 +3,7 @@
 export { htmlToText, textToFragment } from "./convert";
 export { sanitizeForEditor, serializeForSending } from "./editor";
 export type { ImageLoader } from "./images";
-export { MailFrame, WarmFrame } from "./MailFrame";
+export { MailFrame } from "./MailFrame";
 export { PlainText } from "./PlainText";
 export { printDocument, type PrintedMessage } from "./print";
 export { isRaster, rasterType, rasterUrl, releaseUrl } from "./raster";

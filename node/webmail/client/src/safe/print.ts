@@ -1,6 +1,6 @@
 // Prints messages from a frame of their own, so that the page around them is left out.
 
-import { force, FRAME_URL, mailElements, SANDBOX } from "./frame";
+import { force, mailElements, openFrame } from "./frame";
 import { showImages, type ImageLoader } from "./images";
 import type { SafeMail } from "./sanitize";
 
@@ -21,19 +21,15 @@ pre{font:inherit;white-space:pre-wrap}
 section{overflow-x:clip}
 `;
 
-/** Opens the browser's dialog for printing. Rejects if the frame cannot be loaded. */
+/** Opens the browser's dialog for printing. */
 export async function printDocument(title: string, messages: PrintedMessage[]): Promise<void> {
   // Some browsers print after `print` has returned, so a frame stays until the next one comes.
   document.querySelector(".print-frame")?.remove();
   const frame = Object.assign(document.createElement("iframe"), { className: "print-frame", title, inert: true });
-  frame.setAttribute("sandbox", SANDBOX);
-  frame.src = FRAME_URL;
-  await new Promise((resolve) => {
-    frame.addEventListener("load", resolve);
+  const target = await new Promise<Document>((resolve) => {
+    openFrame(frame, resolve);
     document.body.append(frame);
   });
-  const target = frame.contentDocument;
-  if (!target) throw new Error("cannot load the frame");
   const element = (name: string, ...children: (Node | string)[]) => {
     const made = target.createElement(name);
     made.append(...children);

@@ -26,6 +26,11 @@ const SHARED: Config = {
   ALLOWED_URI_REGEXP: /^(?!(javascript|vbscript):)/i,
 };
 
+/** Returns the empty text in the form that Trusted Types require. */
+export function emptyMarkup(): unknown {
+  return DOMPurify.sanitize("", { RETURN_TRUSTED_TYPE: true });
+}
+
 /**
  * Parses HTML, and returns its root element in an inert document. It is not yet fit for a live one. Of HTML that is too
  * complex, only the text is left.

@@ -1,4 +1,4 @@
-// Uploads and downloads (RFC 8620 §6).
+// Uploads and downloads (RFC 8620 §6). Their parameters are in the query, because the page's policy names whole paths.
 
 import { RequestError } from "../errors";
 import { exchange, persist } from "../http";
@@ -31,7 +31,7 @@ function sendBlob(accountId: Id, blob: Blob, { signal, onProgress }: UploadOptio
     const request = new XMLHttpRequest();
     const abort = () => request.abort();
     let timer = setTimeout(abort, UPLOAD_STALL_MS);
-    request.open("POST", `/jmap/upload/${encodeURIComponent(accountId)}/`);
+    request.open("POST", `/jmap/upload?account=${encodeURIComponent(accountId)}`);
     request.setRequestHeader("X-CSRF-Token", start.csrfToken);
     request.setRequestHeader("Content-Type", blob.type || "application/octet-stream");
     request.upload.onprogress = (event) => {
@@ -62,9 +62,8 @@ export async function upload(accountId: Id, blob: Blob, options: UploadOptions =
 }
 
 export function downloadUrl(accountId: Id, blobId: Id, name: string | null, type: string): string {
-  // A browser resolves a segment of dots, and `encodeURIComponent` refuses half of a surrogate pair.
-  const segment = !name || /^\.+$/.test(name) ? "file" : name.replace(/\p{Surrogate}/gu, "_");
-  return `/jmap/download/${[accountId, blobId, segment].map(encodeURIComponent).join("/")}?${new URLSearchParams({ type }).toString()}`;
+  const query = new URLSearchParams({ account: accountId, blob: blobId, name: name || "file", type });
+  return `/jmap/download?${query.toString()}`;
 }
 
 export function download(accountId: Id, blobId: Id, options: { type?: string; signal?: AbortSignal } = {}): Promise<Blob> {
