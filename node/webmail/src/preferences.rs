@@ -1,5 +1,5 @@
 //! The preferences of a user. Each is a private annotation of the account (RFC 5464), so that two tabs can change
-//! different ones at the same time.
+//! different ones at the same time. They have the fates of the table `ANNOTATIONS`.
 
 use axum::Json;
 use axum::extract::State;
