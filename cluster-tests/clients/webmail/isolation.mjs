@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { submitLogin } from './browser.mjs';
-import { ann, api, asOne, url } from './harness.mjs';
+import { ann, api, asOne, url, waitFor } from './harness.mjs';
 
 /* global document, window, Worker, XMLHttpRequest */
 
@@ -28,7 +28,10 @@ async function requests(secret) {
     own: await works(() => fetch('/mail/session')),
     fetch: await works(() => fetch(secret)),
     dots: await works(() => fetch(`/mail/%2e%2e${secret}`)),
-    slashes: (await fetch(`/mail/..%2f${secret.slice(1)}`)).ok,
+    // Some proxies would resolve these paths, so the browser must not send them.
+    ...Object.fromEntries(await Promise.all(['/mail/', '/jmap/', '/jmap/download/', '/jmap/upload/'].map(async (path) => (
+      [path, await works(() => fetch(`${path}..%2f..%2f${secret.slice(1)}`))])))),
+    cache: await works(async () => (await window.caches.open('any')).add(secret)),
     request: await works(() => {
       const request = new XMLHttpRequest();
       request.open('GET', secret);
@@ -38,7 +41,8 @@ async function requests(secret) {
     consoleFrame: await works(async () => (await frame('/')).document),
     apiFrame: await works(async () => (await frame(secret)).document),
     blankFrame: await works(async () => (await frame('about:blank')).fetch(secret)),
-    mailFrame: await works(async () => (await frame('/mail/frame')).fetch(secret)),
+    // The server refuses such a URL before any route sees it, so the response has no policy.
+    errorFrame: await works(async () => (await frame(`/mail/frame?${'a'.repeat(20_000)}`)).fetch(secret)),
     markup: await works(() => Object.assign(document.createElement('div'), { innerHTML: '<b></b>' })),
     policy: await works(() => policy.createPolicy('other', {})),
   };
@@ -65,14 +69,14 @@ function form() {
   });
 }
 
-/** Opens a window from the page or from its frame for messages, and returns whether the page can reach into it. */
+/** Opens a window from the page or from one of its frames, and returns whether the page can reach into it. */
 async function reachesWindow(page, path, opener) {
   const opened = page.context().waitForEvent('page');
   await page.evaluate(([target, source]) => {
     window.opened = (source ? document.querySelector(source).contentWindow : window).open(target);
   }, [path, opener]);
   const other = await opened;
-  await other.waitForURL(new URL(path, url).href, { waitUntil: 'commit' });
+  await waitFor('the navigation', () => other.url() !== 'about:blank');
   const reaches = await page.evaluate(async (secret) => {
     try {
       return (await window.opened.fetch(secret)).ok;
@@ -102,10 +106,10 @@ await asOne(async (user) => {
   assert.deepEqual(worked.map(([name]) => name), ['own']);
   assert.deepEqual(await page.evaluate(workers), [false, false]);
   assert.equal(await page.evaluate(() => document.cookie), '');
-  for (const path of ['/', SECRET, '/console/icon.svg', '/mail/app.css', '/mail/frame']) {
+  for (const path of ['/', SECRET, '/console/icon.svg', '/mail/app.css', `/mail/?${'a'.repeat(20_000)}`]) {
     assert.equal(await reachesWindow(page, path), false, path);
   }
-  assert.equal(await reachesWindow(page, '/', 'iframe[src="/mail/frame"]'), false);
+  assert.equal(await reachesWindow(page, '/', 'iframe[src="about:blank"]'), false);
   assert.equal(await page.evaluate(form), 'form-action');
   assert.equal((await api('GET', `/accounts/${ann}/sessions`)).items.length, 1);
 }, { allow: /Content Security Policy|Trusted ?(Type|HTML)/ });

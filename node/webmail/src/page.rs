@@ -1,6 +1,6 @@
-//! The documents: the page, what replaces it without a session, and the frame for a message.
+//! The page, and what replaces it without a session.
 
-use axum::http::{HeaderMap, StatusCode, header};
+use axum::http::{HeaderMap, StatusCode};
 use axum::response::{Html, IntoResponse, Response};
 use serde_json::Value;
 use sterna_node_driver::browser::{MailRefusal, is_secure_context};
@@ -79,11 +79,4 @@ pub(crate) async fn page(
 /// Returns JSON for a `script` element. Only `<` can end that element or begin a comment in it.
 fn embedded(value: &Value) -> String {
     value.to_string().replace('<', "\\u003c")
-}
-
-/// Returns the empty document to which the page adds a sanitized message. It is cached, to save a round trip.
-pub(crate) async fn frame() -> Response {
-    let document = "<!doctype html><html><head><meta charset=utf-8></head><body></body></html>";
-    let fields = [(header::CACHE_CONTROL, "max-age=86400"), (header::REFERRER_POLICY, "no-referrer")];
-    (policy::fields(policy::FRAME), fields, Html(document)).into_response()
 }

@@ -11,10 +11,18 @@ use sterna_node_driver::http_login::{is_secure, requested_host};
 /// For a response that is not meant to be a document.
 pub(crate) const INERT: &str = "sandbox; default-src 'none'; frame-ancestors 'none'";
 
-/// For the document that shows a message. It runs no script, and has no network.
-pub(crate) const FRAME: &str = "sandbox allow-same-origin allow-popups allow-popups-to-escape-sandbox allow-modals; \
-    default-src 'none'; img-src blob: data:; style-src 'unsafe-inline'; base-uri 'none'; form-action 'none'; \
-    frame-ancestors 'self'";
+/// The paths that the page and its worker may request. Each is whole: some proxies would resolve `/jmap/..%2Fv1`.
+const PATHS: [&str; 9] = [
+    "/jmap/session",
+    "/jmap/api",
+    "/jmap/upload",
+    "/jmap/download",
+    "/jmap/eventsource",
+    "/mail/session",
+    "/mail/preferences",
+    "/mail/image",
+    "/mail/unsubscribe",
+];
 
 /// A second policy, which a request must satisfy too. It fixes the host and the port, which [`Origin`] may leave open.
 const OWN_ORIGIN: &str = "default-src 'self' 'unsafe-inline' blob: data:";
@@ -40,8 +48,7 @@ impl<'h> Origin<'h> {
     }
 
     fn connections(&self) -> String {
-        let socket = format!("ws{}://{}:*/jmap/ws", self.tls, self.host);
-        format!("connect-src {} {} {socket}", self.source("/jmap/"), self.source("/mail/"))
+        format!("connect-src {}", PATHS.map(|path| self.source(path)).join(" "))
     }
 
     /// Returns the header fields with the policies of the page, which has one inline script.
@@ -52,7 +59,8 @@ impl<'h> Origin<'h> {
             format!("style-src {} 'unsafe-inline'", self.source("/mail/app.css")),
             format!("img-src {} blob: data:", self.source("/mail/")),
             self.connections(),
-            format!("frame-src {}", self.source("/mail/frame")),
+            // Any URL can be made to return an error page without a policy, whose `fetch` would reach the admin API.
+            "frame-src 'none'".to_owned(),
             format!("worker-src {}", self.source("/mail/worker.js")),
             format!("manifest-src {}", self.source("/mail/manifest.webmanifest")),
             "media-src blob:; form-action 'none'; base-uri 'none'; frame-ancestors 'none'".to_owned(),

@@ -25,7 +25,6 @@ pub fn routes(webmail: Arc<Webmail>, is_public: bool) -> Router {
     let mut router = Router::new()
         .route("/mail", get(async || Redirect::temporary("/mail/")))
         .route("/mail/", get(show_page))
-        .route("/mail/frame", get(page::frame))
         .route("/mail/session", get(session::show).delete(session::log_out))
         .route("/mail/preferences", patch(preferences::change))
         .route("/mail/image", post(remote::image))
