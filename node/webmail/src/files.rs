@@ -27,6 +27,7 @@ pub(crate) fn all() -> Vec<File> {
     vec![
         served!("app.js"),
         served!("app.css"),
+        served!("grid.js"),
         served!("zh.json"),
         served!("worker.js"),
         served!("icon.svg"),

@@ -53,9 +53,10 @@ impl<'h> Origin<'h> {
 
     /// Returns the header fields with the policies of the page, which has one inline script.
     pub(crate) fn page(&self, inline_script: &str) -> HeaderMap {
+        let scripts = ["/mail/app.js", "/mail/grid.js"].map(|path| self.source(path)).join(" ");
         let policy = [
             "default-src 'none'".to_owned(),
-            format!("script-src {} {}", self.source("/mail/app.js"), script_hash(inline_script)),
+            format!("script-src {scripts} {}", script_hash(inline_script)),
             format!("style-src {} 'unsafe-inline'", self.source("/mail/app.css")),
             format!("img-src {} blob: data:", self.source("/mail/")),
             self.connections(),

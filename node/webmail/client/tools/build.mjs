@@ -40,7 +40,7 @@ const options = {
   target: ["chrome114", "firefox126", "safari17"],
 };
 const results = await Promise.all([
-  build({ ...options, format: "esm", entryPoints: { app: "src/main.tsx" } }),
+  build({ ...options, format: "esm", entryPoints: { app: "src/main.tsx", grid: "src/calendar/grid_library.ts" } }),
   build({ ...options, format: "iife", entryPoints: { boot: "src/boot.ts", worker: "src/worker/worker.ts" } }),
 ]);
 

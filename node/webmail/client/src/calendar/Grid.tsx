@@ -1,8 +1,9 @@
 // The views of a day, a week and a month, which EventCalendar draws. It is given local times without a zone.
 
-import { type Calendar, DayGrid, Interaction, TimeGrid, createCalendar, destroyCalendar } from "@event-calendar/core";
+import type { Calendar } from "@event-calendar/core";
 import { useLayoutEffect, useMemo, useRef } from "preact/hooks";
 import { formatTime, isPhone, locale, navigate, t } from "../core";
+import { Spinner } from "../ui";
 import { moveEntry } from "./actions";
 import { type OnOpen, classOf, labelOf } from "./Agenda";
 import { type DraftTimes, placeOf, spanOfDraft, timesOf, withStart } from "./draft";
@@ -10,6 +11,7 @@ import { editNew, usualTimes } from "./Editor";
 import { type Entry, mayEdit } from "./entries";
 import { focusEntry, focusedKey } from "./focus";
 import { dayText, firstWeekday, titleOf } from "./format";
+import { type GridLibrary, gridLibrary } from "./grid_loader";
 import { type View, placeHref } from "./place";
 import { DAY, MINUTE, addDays, at, dayOf, fromWall, toInstant, toLocal, userZone, wall } from "./time";
 
@@ -150,7 +152,8 @@ function optionsOf(latest: { current: Props }, unselect: () => void): Calendar.O
   };
 }
 
-export function Grid(props: Props) {
+function LoadedGrid({ library, ...props }: Props & { library: GridLibrary }) {
+  const { DayGrid, Interaction, TimeGrid, createCalendar, destroyCalendar } = library;
   const { view, day, entries } = props;
   const box = useRef<HTMLDivElement>(null);
   const grid = useRef<Calendar>();
@@ -181,4 +184,9 @@ export function Grid(props: Props) {
     if (focused) queueMicrotask(() => focusEntry(focused));
   }, [content, view, language]);
   return <div ref={box} class={`calendar-grid is-${view}`} />;
+}
+
+export function Grid(props: Props) {
+  const library = gridLibrary();
+  return library ? <LoadedGrid {...props} library={library} /> : <Spinner />;
 }
