@@ -8,6 +8,7 @@ use sterna_cluster_tests::jmap_client::{JmapClient, request_text};
 use super::jmap_calls::{
     call, client, create, destroy, get, refused, session, start, state, text, update, visiting,
 };
+use crate::support::calendars::find;
 
 const CALENDARS: &str = "urn:ietf:params:jmap:calendars";
 const EVENT: &str = "CalendarEvent";
@@ -186,6 +187,11 @@ fn colleague_is_invited_and_answers_over_jmap() {
     });
     assert_eq!(busy()["busyStatus"], "confirmed");
 
+    // If the worker has delivered the answer, it notes that in bob's copy only after ann has it.
+    let dav = DavClient::new(&server, "bob");
+    wait_for("the status of the answer", || {
+        find(&dav, &text(&created["uid"])).filter(|copy| copy.text.contains("SCHEDULE-STATUS=1.2"))
+    });
     // An alert is personal.
     let before = state(&bob, EVENT);
     let alerted = set(&ann, json!({"update": {&id: {"alerts/a": {"trigger": {"offset": "-PT5M"}}}}}));
