@@ -19,7 +19,7 @@ import { isForWebmail, lacksMailSession, leaveForWebmail } from './webmail.js';
 const LOADING_DELAY = 300;
 
 const app = document.getElementById('app');
-/** @type {ReturnType<typeof frame> & {session: Visit['session']} | undefined} */
+/** @type {ReturnType<typeof import('./frame.js').frame> & {session: Visit['session']} | undefined} */
 let current;
 let visits = 0;
 let lastPath = '';
