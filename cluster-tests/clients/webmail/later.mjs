@@ -65,7 +65,15 @@ async function editAndCancel(user, subject) {
   await composer.press('Send later');
   await user.press(page.getByRole('menuitem', { name: /Tomorrow afternoon/ }));
   await composer.closed();
-  await user.press(page.getByRole('button', { name: 'Cancel sending' }));
+  await page.locator('.scheduled-row', { hasText: subject }).waitFor();
+  await user.open('#/mail/sent');
+  await user.press(page.locator('.mail-row', { hasText: subject }));
+  const notice = page.locator('.message .banner', { hasText: 'Not sent yet' });
+  await notice.waitFor();
+  await inspect(user, 'scheduled-open');
+  await user.press(notice.getByRole('button', { name: 'Cancel sending' }));
+  await page.getByText('The message will not be sent. It is in Drafts.').waitFor();
+  await user.open('#/scheduled');
   await page.getByText('No scheduled messages').waitFor();
   assert.deepEqual([await submissions(user, 'pending'), await counts(user, subject)], [[], [1, 0]]);
 }

@@ -44,6 +44,10 @@ async function replyToAll(user) {
   await composer.body.locator('img[src^="blob:"]').waitFor();
   await user.page.keyboard.insertText('Agreed.');
   await inspect(user, 'reply');
+  if (!user.isPhone) {
+    const [reply, conversation] = await Promise.all([composer.root, user.page.locator('.conversation')].map((one) => one.boundingBox()));
+    assert.ok(reply.x + reply.width <= conversation.x, 'the reply covers the conversation');
+  }
 
   // The reply is finished later, from Drafts.
   await composer.press('Save and close');

@@ -5,7 +5,7 @@ import assert from 'node:assert/strict';
 import { PNG, attach, begin, composerOf, contentOf, messages, received, setUndo, transferTo } from './composer.mjs';
 import { DOMAIN, accountIdOf, asBoth, carol, inspect, listener, support, waitFor } from './harness.mjs';
 
-/* global document */
+/* global document, window */
 
 const web = await listener();
 const HOSTILE = `<style>body { display: none }</style><img src="${web.url}/pixel" onerror="document.title = 'ran'">
@@ -18,19 +18,26 @@ async function writeFormatted(user) {
   await composer.press('Bold');
   await page.keyboard.type('Read');
   await page.keyboard.press('Control+b');
-  await page.keyboard.type(' it:');
+  await page.keyboard.type(' it');
+  await page.keyboard.press('Control+i');
+  await page.keyboard.type(':');
+  await page.keyboard.press('Control+i');
   await page.keyboard.press('Enter');
-  await composer.press('Bulleted list');
+  if (user.isPhone) await composer.press('Bulleted list');
+  else await page.keyboard.type('- ');
   const input = await page.context().newCDPSession(page);
   await input.send('Input.imeSetComposition', { text: 'nihao', selectionStart: 5, selectionEnd: 5 });
   await input.send('Input.insertText', { text: '你好' });
+  assert.deepEqual(await composer.body.locator('b, i').allTextContents(), ['Read', ':']);
   await page.keyboard.press('Enter');
   await page.keyboard.press('Enter');
   await composer.press('Link');
   await page.getByLabel('Web or mail address').fill('partner.test/plan');
   await page.keyboard.press('Enter');
   await composer.body.getByRole('link').waitFor();
-  await page.keyboard.press('Control+End');
+  await page.keyboard.press('Control+Enter');
+  await user.press(page.getByRole('dialog', { name: 'Send without an attachment?' }).getByRole('button', { name: 'Cancel' }));
+  await composer.body.press('Control+End');
   await page.keyboard.press('Enter');
   await transferTo(composer.body, user.isPhone ? 'paste' : 'drop', { image: PNG });
   await composer.body.locator('img[src^="blob:"]').waitFor();
@@ -42,14 +49,14 @@ async function writeFormatted(user) {
   await composer.body.getByText('Pasted words').waitFor({ state: 'detached' });
   assert.notEqual(await page.evaluate(() => document.title), 'ran');
 
-  await page.keyboard.press('Control+Enter');
-  await user.press(page.getByRole('dialog', { name: 'Send without an attachment?' }).getByRole('button', { name: 'Cancel' }));
-  await attachAfterFailure(user, composer);
-
+  await composer.field('To').press('Tab');
+  await composer.subject.and(page.locator(':focus')).waitFor();
   await composer.press('Bcc');
   await composer.field('Bcc').fill(`nobody@${DOMAIN}`);
+  // The image counts as the attachment that the text mentions.
   await composer.press('Send');
   await composer.root.getByText(/There is no mailbox for .nobody@/).waitFor();
+  await attachAfterFailure(user, composer);
   await inspect(user, 'compose');
   await user.press(composer.root.locator('[data-field=bcc]').getByRole('button', { name: /Remove/ }));
   await composer.field('Bcc').fill(carol);
@@ -136,10 +143,32 @@ async function writePlain(user) {
   assert.deepEqual([mail.htmlBody[0].type, mail.text.trimEnd()], ['text/plain', 'Just text\n\n-- \nYours, myself']);
 }
 
+/** Back closes only the window, and a window that was closed otherwise takes no Back. */
+async function goBack(user) {
+  const { page } = user;
+  const composer = composerOf(user);
+  const open = async () => {
+    await user.press(page.getByRole('button', { name: 'Compose' }));
+    await composer.subject.waitFor();
+  };
+  await user.open('#/mail/sent');
+  await user.open('#/mail/drafts');
+  await open();
+  await page.goBack();
+  await composer.closed();
+  assert.match(page.url(), /drafts$/);
+  await open();
+  await composer.press('Save and close');
+  await composer.closed();
+  await page.evaluate(() => window.history.back());
+  await page.waitForURL(/sent$/);
+}
+
 // Chromium reports a handler already when the sanitizer parses it.
 await asBoth(async (user) => {
   await setUndo(user, 'Off');
   await writeFormatted(user);
   await writeAsTeam(user);
   await writePlain(user);
+  if (user.isPhone) await goBack(user);
 }, { allow: /inline event handler/ });

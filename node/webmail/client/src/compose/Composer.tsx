@@ -2,9 +2,9 @@
 
 import { ChevronUp, Maximize2, Minimize2, Minus, Paperclip, Send, Trash2, X } from "lucide";
 import type { RefObject } from "preact";
-import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { connection, formatSize, isPhone, t } from "../core";
-import { Banner, Button, IconButton, Menu } from "../ui";
+import { useLayoutEffect, useRef, useState } from "preact/hooks";
+import { catchBack, connection, formatSize, isPhone, route, t } from "../core";
+import { Banner, Button, IconButton, Menu, classes } from "../ui";
 import { attachFiles, attachmentLimit } from "./attaching";
 import { Attachments } from "./Attachments";
 import { Body, insertFiles, switchFormat } from "./Body";
@@ -111,17 +111,14 @@ function useFocus(draft: Draft, root: RefObject<HTMLElement>): void {
   }, [showings]);
 }
 
-declare const CloseWatcher: (new () => EventTarget & { destroy(): void }) | undefined;
-
-/** Lets the Back button of a phone close the window. */
+/** Lets Back close the window on a phone. A draft with an open question is only minimised. */
 function useBack(draft: Draft): void {
   const isFullScreen = isPhone.value && draft.view.value !== "minimised";
-  useEffect(() => {
-    if (!isFullScreen || typeof CloseWatcher === "undefined") return;
-    const watcher = new CloseWatcher();
-    watcher.addEventListener("close", () => close(draft));
-    return () => watcher.destroy();
-  }, [isFullScreen]);
+  const place = isFullScreen && route.value;
+  useLayoutEffect(() => {
+    if (place) return catchBack(() => (document.querySelector("dialog:modal") ? show(draft, "minimised") : close(draft)));
+    return undefined;
+  }, [place]);
 }
 
 function hasFiles(event: DragEvent): boolean {
@@ -162,7 +159,7 @@ export function Composer({ draft }: { draft: Draft }) {
   return (
     <div
       ref={root}
-      class={`composer is-${draft.view.value}${isDropTarget ? " is-drop-target" : ""}`}
+      class={classes("composer", `is-${draft.view.value}`, draft.content.value.answered !== null && "is-answer", isDropTarget && "is-drop-target")}
       role="dialog"
       aria-label={titleOf(draft)}
       aria-modal={isPhone.value && draft.view.value !== "minimised"}

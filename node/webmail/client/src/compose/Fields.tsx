@@ -33,6 +33,14 @@ function Sender({ draft }: { draft: Draft }) {
   );
 }
 
+/** Lets Tab go from To to the next field. Shift+Tab still reaches the buttons Cc and Bcc between them. */
+function skipButtons(event: KeyboardEvent & { currentTarget: HTMLElement }): void {
+  const [to, next] = event.currentTarget.querySelectorAll("input");
+  if (event.key !== "Tab" || event.shiftKey || event.isComposing || event.target !== to) return;
+  event.preventDefault();
+  next?.focus();
+}
+
 export function Fields({ draft }: { draft: Draft }) {
   const id = useId();
   const content = draft.content.value;
@@ -66,7 +74,7 @@ export function Fields({ draft }: { draft: Draft }) {
       />
     );
   return (
-    <div class="composer-fields">
+    <div class="composer-fields" onKeyDown={skipButtons}>
       <Sender draft={draft} />
       {field("to")}
       {field("cc")}

@@ -1,30 +1,57 @@
-// The list of scheduled messages, where they are edited or cancelled.
+// The list of scheduled messages and the notice on each of them, where they are edited or cancelled.
 
 import { Clock, Pencil } from "lucide";
 import { useEffect, useState } from "preact/hooks";
 import { type Email, call, formatDateTime, start, t, useTitle } from "../core";
-import { Button, Empty, Failure, Icon, Skeleton, toast, toastError } from "../ui";
+import { Banner, Button, Empty, Failure, Icon, Skeleton, toast, toastError } from "../ui";
 import { editDraft } from "./begin";
-import { type Scheduled, loadScheduled, scheduled } from "./scheduled";
+import type { MessageRef } from "./content";
+import { type Scheduled, loadScheduled, scheduled, scheduledOf } from "./scheduled";
 import { cancelSubmission } from "./submission";
 
 type Summary = Pick<Email, "id" | "to" | "subject" | "preview">;
 
-function Row({ submission, email }: { submission: Scheduled; email: Summary | undefined }) {
+function Actions({ submission, hasEmail }: { submission: Scheduled; hasEmail: boolean }) {
   const [isBusy, setBusy] = useState(false);
-  const names = email?.to?.map((one) => one.name ?? one.email) ?? submission.envelope?.rcptTo.map((one) => one.email);
   const cancel = async (isEdited: boolean) => {
     setBusy(true);
     try {
       if (!(await cancelSubmission(submission))) toast(t("Too late: the message has been sent."), { tone: "bad" });
       else if (isEdited) editDraft({ accountId: start.accountId, emailId: submission.emailId });
-      else toast(email ? t("The message will not be sent. It is in Drafts.") : t("The message will not be sent."));
+      else toast(hasEmail ? t("The message will not be sent. It is in Drafts.") : t("The message will not be sent."));
       await loadScheduled();
     } catch (error) {
       toastError(error, t("The message may still be sent."));
     }
     setBusy(false);
   };
+  return (
+    <div class="row">
+      {hasEmail && (
+        <Button small icon={Pencil} disabled={isBusy} onClick={() => void cancel(true)}>
+          {t("Edit")}
+        </Button>
+      )}
+      <Button small disabled={isBusy} onClick={() => void cancel(false)}>
+        {t("Cancel sending")}
+      </Button>
+    </div>
+  );
+}
+
+/** Shows nothing unless the message is scheduled. */
+export function ScheduledNotice(message: MessageRef) {
+  const submission = scheduledOf(message);
+  if (!submission) return null;
+  return (
+    <Banner class="notice" icon={Clock} actions={<Actions submission={submission} hasEmail />}>
+      {t("Not sent yet. It will be sent on {time}, even if you delete it here.", { time: formatDateTime(submission.sendAt) })}
+    </Banner>
+  );
+}
+
+function Row({ submission, email }: { submission: Scheduled; email: Summary | undefined }) {
+  const names = email?.to?.map((one) => one.name ?? one.email) ?? submission.envelope?.rcptTo.map((one) => one.email);
   return (
     <li class="scheduled-row">
       <div class="scheduled-text">
@@ -36,16 +63,7 @@ function Row({ submission, email }: { submission: Scheduled; email: Summary | un
           <bdi>{email ? email.subject || t("(no subject)") : t("(deleted from Sent)")}</bdi> <bdi class="muted">{email?.preview}</bdi>
         </span>
       </div>
-      <div class="row">
-        {email && (
-          <Button small icon={Pencil} disabled={isBusy} onClick={() => void cancel(true)}>
-            {t("Edit")}
-          </Button>
-        )}
-        <Button small disabled={isBusy} onClick={() => void cancel(false)}>
-          {t("Cancel sending")}
-        </Button>
-      </div>
+      <Actions submission={submission} hasEmail={email !== undefined} />
     </li>
   );
 }

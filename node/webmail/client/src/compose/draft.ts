@@ -44,6 +44,8 @@ export class Draft {
   needsCopy = true;
   /** Whether the user has been told that the message is already sent. */
   isWarned = false;
+  /** Whether the user has chosen to send it without the attachment that it mentions. */
+  needsNoAttachment = false;
   /** The content, as JSON, of the latest Email if that may have been sent. It is not replaced by an equal one. */
   unconfirmed: string | undefined;
 

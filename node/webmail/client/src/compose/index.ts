@@ -5,6 +5,6 @@ export { parseMailto } from "./mailto";
 export { compose, composeMailto, editAsNew, editDraft, forward, reply, sendMailto, sendPlain } from "./begin";
 export { ComposeHost } from "./ComposeHost";
 export { scheduledAt, scheduledCount } from "./scheduled";
-export { ScheduledView } from "./ScheduledView";
+export { ScheduledNotice, ScheduledView } from "./ScheduledView";
 export { saveDrafts } from "./windows";
 export { WritingSettings } from "./WritingSettings";

@@ -38,11 +38,11 @@ export function plainText(html: string): string {
   return htmlToText(root).replace(mark, "-- ");
 }
 
-/** Returns the text of a draft's HTML without quotes and signature. */
-export function ownText(html: string): string {
+/** Returns a draft's HTML without quotes and signature. */
+export function ownPart(html: string): HTMLElement {
   const root = parse(html);
   for (const node of root.querySelectorAll(`blockquote, .${QUOTE_CLASS}, .${FORWARD_CLASS}, .${SIGNATURE_CLASS}`)) node.remove();
-  return htmlToText(root);
+  return root;
 }
 
 export function hasFormatting(html: string): boolean {

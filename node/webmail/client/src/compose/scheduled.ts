@@ -2,6 +2,7 @@
 
 import { computed, signal } from "@preact/signals";
 import { Batch, type EmailSubmission, onPush, start } from "../core";
+import type { MessageRef } from "./content";
 
 export type Scheduled = Pick<EmailSubmission, "id" | "emailId" | "sendAt" | "envelope">;
 
@@ -13,8 +14,12 @@ export const scheduled = signal<Scheduled[] | undefined>(undefined);
 
 export const scheduledCount = computed(() => scheduled.value?.length ?? 0);
 
-export function scheduledAt(emailId: string): Date | undefined {
-  const found = scheduled.value?.find((one) => one.emailId === emailId);
+export function scheduledOf({ accountId, emailId }: MessageRef): Scheduled | undefined {
+  return accountId === start.accountId ? scheduled.value?.find((one) => one.emailId === emailId) : undefined;
+}
+
+export function scheduledAt(message: MessageRef): Date | undefined {
+  const found = scheduledOf(message);
   return found && new Date(found.sendAt);
 }
 

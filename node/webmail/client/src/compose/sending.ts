@@ -2,10 +2,11 @@
 
 import { isValidAddress, rememberRecipients } from "../contacts";
 import { call, choicePreference, formatDateTime, t } from "../core";
+import { htmlToText } from "../safe";
 import { confirm, toast, toastError } from "../ui";
 import { type Answered, type Content, recipientsOf, usedParts } from "./content";
 import { Draft } from "./draft";
-import { ownText } from "./markup";
+import { ownPart } from "./markup";
 import { mentionsAttachment, ownWords } from "./mentions";
 import { listed, problemText } from "./problems";
 import { type Hold, Refusal, type Submitted, cancelSubmission, fileInSent, findSubmission, isTemporary, submit, withRetries } from "./submission";
@@ -28,13 +29,19 @@ function recipientProblem(content: Content): string | null {
   return emails.length === 0 ? t("Add at least one recipient.") : null;
 }
 
+/** An image that the user has put into the text counts as an attachment. */
+function lacksAttachment(content: Content): boolean {
+  const own = content.isPlain ? undefined : ownPart(content.body);
+  if (own?.querySelector("img") || usedParts(content).some((part) => part.cid === null)) return false;
+  return mentionsAttachment(own ? htmlToText(own) : ownWords(content.body)) || (!content.answered && mentionsAttachment(content.subject));
+}
+
 /** Asks about what the user may have forgotten. */
-async function isConfirmed(content: Content): Promise<boolean> {
+async function isConfirmed(draft: Draft): Promise<boolean> {
+  const content = draft.snapshot();
   const action = t("Send anyway");
   if (!content.subject.trim() && !(await confirm({ title: t("Send without a subject?"), action }))) return false;
-  const words = content.isPlain ? ownWords(content.body) : ownText(content.body);
-  const isMentioned = mentionsAttachment(words) || (!content.answered && mentionsAttachment(content.subject));
-  if (!isMentioned || usedParts(content).some((part) => part.cid === null)) return true;
+  if (draft.needsNoAttachment || !lacksAttachment(content)) return true;
   const text = t("Your message mentions an attachment, but no file is attached.");
   return confirm({ title: t("Send without an attachment?"), text, action });
 }
@@ -76,6 +83,7 @@ async function undo(content: Content, sent: Submitted, marked: Promise<boolean>,
     if (isScheduled && !(await findSubmission([sent.emailId])).found) return;
     if (!(await cancelSubmission(sent))) return void toast(t("Too late: the message has been sent."), { tone: "bad" });
     const draft = new Draft({ ...content, sharedDraft: null }, newHistory({ id: sent.emailId, messageId: null }));
+    draft.needsNoAttachment = lacksAttachment(content);
     show(draft);
     // The version that was to be sent does not name the message that it answers.
     if (content.answered) draft.touch();
@@ -129,7 +137,7 @@ async function warningOf({ isWarned, history, content }: Draft): Promise<string 
 export async function send(draft: Draft, at?: Date): Promise<void> {
   if (draft.isSending.peek()) return;
   draft.sendProblem.value = recipientProblem(draft.snapshot());
-  if (draft.sendProblem.peek() !== null || !(await isConfirmed(draft.snapshot())) || draft.isSending.peek()) return;
+  if (draft.sendProblem.peek() !== null || !(await isConfirmed(draft)) || draft.isSending.peek()) return;
   const seconds = undoSeconds().peek();
   const hold = at ? { until: at } : seconds > 0 ? { seconds: seconds + UNDO_MARGIN_SECONDS } : null;
   draft.touch();

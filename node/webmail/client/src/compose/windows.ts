@@ -22,7 +22,7 @@ export function show(draft: Draft, view: View = "docked"): void {
   const { key } = draft.history;
   if (!claims.has(key)) claims.set(key, claim(key));
   const others = drafts.peek().filter((other) => other !== draft && ["docked", "large"].includes(other.view.peek()));
-  const beside = isNarrow.peek() || view === "large" ? undefined : others.at(-1);
+  const beside = isNarrow.peek() || view === "large" || draft.content.peek().answered ? undefined : others.at(-1);
   if (view !== "minimised") for (const other of others) other.view.value = other === beside ? "docked" : "minimised";
   draft.onSaved = undefined;
   if (view !== "minimised") draft.showings.value += 1;

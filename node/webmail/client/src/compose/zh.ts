@@ -59,6 +59,7 @@ export const zh: Record<string, string> = {
   "No scheduled messages": "没有定时邮件",
   "No signature": "无签名",
   "Not saved": "未保存",
+  "Not sent yet. It will be sent on {time}, even if you delete it here.": "尚未发送。邮件将于 {time} 发送，在此删除也不会取消发送。",
   "Numbered list": "编号列表",
   Off: "关闭",
   "On {time}, {author} wrote:": "{author} 于 {time} 写道：",

@@ -72,8 +72,10 @@ function useChoice(text: string, { value, rooms }: RecipientFieldProps) {
   const [marked, setMarked] = useState<{ text: string; key?: string; isClosed?: boolean }>();
   const mark = marked?.text === text ? marked : undefined;
   const candidates = mark?.isClosed ? [] : found;
-  // A whole address stays as it is typed, even if a longer one is known.
-  const active = candidates.find(({ key }) => key === mark?.key) ?? (isValidAddress(text.trim()) ? undefined : candidates[0]);
+  // A whole address only gets its name, even if a longer one is known.
+  const typed = text.trim().toLowerCase();
+  const isTyped = ({ kind, recipients }: Candidate) => kind !== "group" && recipients[0]?.email.toLowerCase() === typed;
+  const active = candidates.find(({ key }) => key === mark?.key) ?? (isValidAddress(typed) ? candidates.find(isTyped) : candidates[0]);
   const move = (step: number) => {
     const at = active ? found.indexOf(active) : Math.min(-step, 0);
     setMarked({ text, key: found.at((at + step) % found.length)?.key });

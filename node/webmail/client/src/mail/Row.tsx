@@ -51,7 +51,7 @@ function People({ summary: { people, isToPeople, count, hasDraft } }: { summary:
 function Text({ view: { list }, message, summary }: Pick<Props, "view" | "message"> & { summary: Summary }) {
   const snippet = list.snippets.get(message.id);
   const folders = list.query.mailboxId === undefined ? foldersOf(message).flatMap((id) => mailboxById(list.store.accountId, id) ?? []) : [];
-  const sendAt = scheduledAt(message.id);
+  const sendAt = scheduledAt({ accountId: list.store.accountId, emailId: message.id });
   return (
     <div class="mail-text" role="gridcell">
       <div class="mail-line">

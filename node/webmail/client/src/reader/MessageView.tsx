@@ -2,7 +2,7 @@
 
 import { Flag, Paperclip, Reply } from "lucide";
 import { useState } from "preact/hooks";
-import { editDraft, reply } from "../compose";
+import { ScheduledNotice, editDraft, reply, scheduledAt } from "../compose";
 import { formatDateTime, formatListDate, isPhone, t } from "../core";
 import { Avatar, Badge, Failure, Icon, IconButton, Menu, Skeleton } from "../ui";
 import { Addresses } from "./Addresses";
@@ -38,6 +38,7 @@ export function Message(props: Props) {
         <Avatar name={from?.name ?? undefined} email={from?.email ?? ""} size={isOpen ? 36 : 28} />
         <button type="button" class="message-toggle" aria-expanded={isDraft ? undefined : isOpen} onClick={toggle}>
           {isDraft && <Badge tone="warn">{t("Draft")}</Badge>}
+          {!isOpen && scheduledAt({ accountId, emailId: id }) && <Badge tone="warn">{t("Scheduled")}</Badge>}
           <bdi class="message-from">{from?.email === name ? <Address email={name} /> : name}</bdi>
           <bdi class="message-aside">
             {!isOpen ? summary.preview : from && from.email !== name && <Address email={from.email} />}
@@ -91,6 +92,7 @@ function Opened({ view, accountId, summary, content, look, setLook }: OpenedProp
       <Addresses content={content} isConfirmed={facts.confirmedSender !== undefined}>
         {ways && <Unsubscribe accountId={accountId} emailId={summary.id} ways={ways} />}
       </Addresses>
+      <ScheduledNotice accountId={accountId} emailId={summary.id} />
       {facts.warning && <WarningNotice warning={facts.warning} accountId={accountId} emailId={summary.id} />}
       <Body
         accountId={accountId}
