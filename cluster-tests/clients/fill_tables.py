@@ -188,6 +188,7 @@ def mailboxes() -> None:
     imap(ann, append("INBOX", inbox), append("Junk", examples(JUNK, 51, "")))
     imap(ann, "CREATE Work", "SUBSCRIBE Work", "CREATE Old", 'SETMETADATA Work (/private/comment "Mine")')
     imap(ann, 'SETMETADATA "" (/private/comment "Mine")', "SELECT INBOX", "STORE 11:150 +FLAGS.SILENT (\\Flagged $Work)")
+    imap(ann, 'SETMETADATA "" (/private/vendor/sterna/webmail/undoseconds "5")')
     imap(ann, "STORE 2 -FLAGS (\\Seen)", "COPY 1:4 Work", "COPY 5 Old", "DELETE Old")
     imap(ann, "STORE 6 +FLAGS (\\Deleted)", "EXPUNGE")
     with tempfile.NamedTemporaryFile(suffix=".eml") as file:

@@ -9,7 +9,7 @@
 //! (layout of the bucket or folder), `layers` and `patch` (changes of tables), `metadata_reader` and `inventory`
 //! (the source), `run` (one backup) with `snapshot`, `metadata_copier`, `recorded_copier`, `copied_objects`,
 //! `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a backup like a database),
-//! `foreign_message`, `missing`, `copied_tables` and `restore` (accounts),
+//! `foreign_message`, `missing`, `copied_tables`, `preferences` and `restore` (accounts),
 //! `restore_objects` (a whole installation); `state`, `lease` and `request` (shared by the nodes).
 
 mod contents;
@@ -30,6 +30,7 @@ mod missing;
 #[cfg(test)]
 mod model_tests;
 mod patch;
+mod preferences;
 mod recorded_copier;
 mod records;
 pub(crate) mod request;

@@ -22,6 +22,7 @@ use super::contents::BackupContents;
 use super::copied_tables::copy_account;
 use super::foreign_message::{self, CopiedBody, MessageBatch, ensure_mailbox, has_text, hash, is_damage};
 use super::missing::{CopiesByText, MessageCopy, match_bodies};
+use super::preferences::restore_preferences;
 use crate::migrate::InstallationDatabases;
 
 /// Number of octets from the start of a message that a filter receives. These octets contain the header, or
@@ -159,6 +160,7 @@ impl AccountRestore<'_> {
             let last = self.directory.last_access(&old).await?;
             totals.is_script_inactive = self.restore_scripts(old.id, account.id, last.as_ref()).await?;
             self.restore_identities(old.id, account.id).await?;
+            restore_preferences(&self.backup.mail, old.id, self.mail, account.id).await?;
             self.restore_aliases(&old, &account, last.as_ref()).await?;
             self.directory.finish_restore(account.id).await?;
         }

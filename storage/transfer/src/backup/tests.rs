@@ -15,7 +15,7 @@ use sterna_storage_directory::{
 use sterna_storage_groupware::{Attributes, CollectionKind, CollectionSettings, Components, GroupwareStore};
 use sterna_storage_kv::{Database, KeyRange, LocalConfig, LocalEngine};
 use sterna_storage_mail::mailstore::{
-    FlagChange, MailStore, MailStoreConfig, MailboxName, NewMessage, Quota, StoredIdentity,
+    FlagChange, MailStore, MailStoreConfig, MailboxName, MetadataChange, NewMessage, Quota, StoredIdentity,
 };
 use sterna_storage_types::{
     AccountId, Address, DomainId, Error, Flags, Result, Secret, SystemFlag, Timestamp, Uid, UidSet,
@@ -312,6 +312,13 @@ async fn repeated_restore_completes_scripts_and_aliases() {
     directory.activate_script(ann, Some("main")).await.expect("active");
     let identity = StoredIdentity { text_signature: "Ann".into(), ..StoredIdentity::default() };
     home.mail.change_identity(ann, [1; 8], |_| Ok(Some(identity.clone()))).await.expect("stored");
+    let preference = |user, key: &str, value: &[u8]| MetadataChange {
+        user: Some(user),
+        name: format!("/vendor/sterna/webmail/{key}"),
+        value: Some(value.to_vec()),
+    };
+    let saved = ["imagesenders", "plaintext", "undoseconds"].map(|key| preference(ann, key, b"old"));
+    home.mail.change_metadata(ann, None, &saved).await.expect("stored");
     let personal = home.personal_alias(ann, None).await;
     let old = directory.account(ann).await.expect("reads").expect("exists");
     let backup = home.back_up().await;
@@ -322,11 +329,18 @@ async fn repeated_restore_completes_scripts_and_aliases() {
     let created = directory.recreate_account(&old, None, |id, domain| home.mail.init_account(id, domain));
     let ann = created.await.expect("created").id;
     directory.put_script(ann, &script("spare", "stop;")).await.expect("stored");
+    home.mail.change_metadata(ann, None, &[preference(ann, "plaintext", b"new")]).await.expect("stored");
     home.restore(backup.at, selection("ann@a.example")).await;
     assert_eq!(directory.active_script(ann).await.expect("reads").as_deref(), Some(&script("main", "keep;")));
     assert_eq!(directory.script(ann, "spare").await.expect("reads").as_deref(), Some("stop;"));
     assert_eq!(directory.personal_aliases(ann).await.expect("reads"), [personal]);
     assert_eq!(home.mail.identities(ann).await.expect("reads"), [([1; 8], identity)]);
+    let entries = home.mail.metadata(ann, None, ann).await.expect("reads");
+    let found: Vec<_> = entries
+        .into_iter()
+        .map(|entry| MetadataChange { user: entry.user, name: entry.name, value: Some(entry.value) })
+        .collect();
+    assert_eq!(found, [preference(ann, "plaintext", b"new"), preference(ann, "undoseconds", b"old")]);
 
     // After a complete restore, a deleted script stays deleted.
     directory.delete_script(ann, "spare").await.expect("deleted");

@@ -13,7 +13,7 @@ tables! {
     pub(in crate::mailstore) ANNOTATIONS: MetadataRecord {
         key: [b"G", mailbox: MailboxKey, b"\x04", user: AccountId, name: Text],
         database: Mail, stripe: Offset(8), owner: Account,
-        restore: Dropped("a restore adds only mailboxes and messages"),
+        restore: By("restore_preferences"),
         merge: Dropped("the client sets them again"), deletion: Cleared,
         export: Dropped("a Maildir has no annotations"),
         ..presets::INTERNAL
