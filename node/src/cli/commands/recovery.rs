@@ -88,8 +88,9 @@ pub(in crate::cli) async fn promote(
     }
     output.say(format!(
         "Region {region} is the primary one now, with this node alone. Start this node. It also delivers the \
-         mail that it has held. Other nodes return with `sterna region rejoin`. Until then, keep the nodes of \
-         the old primary region stopped."
+         mail that it has held. Nodes with `cluster.standby` and `cluster.secret_file` then return by \
+         themselves, others with `sterna region rejoin`. Until a node of the old primary region can return, keep \
+         it stopped."
     ))?;
     Ok(())
 }

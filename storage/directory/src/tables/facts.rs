@@ -154,7 +154,7 @@ pub(super) fn domain(_: &[u8], value: &[u8]) -> Result<Option<Facts>> {
         .with_each(PASSWORD_RESET, domain.password_reset.then_some(true))
         .with_each(DIGEST, digest)
         .with_each("language of digests", language)
-        .with_each("name", &domain.display_name)
+        .with_each("display name", &domain.display_name)
         .with(FORWARD, domain.external_forwarding)
         .with(NETWORKS, &domain.login_networks)
         .with("catch-all", &domain.catch_all)
