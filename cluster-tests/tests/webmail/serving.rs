@@ -3,7 +3,7 @@
 use base64::prelude::{BASE64_STANDARD, Engine as _};
 use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
-use sterna_cluster_tests::host::free_port;
+use sterna_cluster_tests::host::{free_port, wait_for};
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
 
 use super::client::{Client, Reply, at, options};
@@ -77,13 +77,29 @@ fn office_shares_one_address_after_login() {
 }
 
 #[test]
+fn event_streams_of_account_are_limited() {
+    let server = TestServer::start_with(&["ann", "bob"], &options(""));
+    let [ann, bob] = ["ann", "bob"].map(|name| Client::for_mail(&server, name));
+    let open = |client: &Client| {
+        let mut wire = client.begin("GET /jmap/eventsource?types=Email", "", "");
+        (Reply::read(&mut wire).status, wire)
+    };
+    let mut streams: Vec<_> = (0..32).map(|_| open(&ann)).collect();
+    assert!(streams.iter().all(|(status, _)| *status == 200));
+    assert_eq!([open(&ann).0, open(&bob).0], [429, 200]);
+    streams.truncate(31);
+    wait_for("the place of a closed stream", || (open(&ann).0 == 200).then_some(()));
+}
+
+#[test]
 fn open_webmails_leave_private_port_to_administrators() {
-    let server = TestServer::start_with(&["ann"], &options(""));
-    let ann = Client::for_mail(&server, "ann");
+    let names = ["ann", "bob", "carol", "dan", "eve"];
+    let server = TestServer::start_with(&names, &options(""));
+    let users = names.map(|name| Client::for_mail(&server, name));
     let mut streams = Vec::new();
     // The port allows 128 connections from one source.
-    for _ in 0..130 {
-        let mut wire = ann.begin("GET /jmap/eventsource?types=Email", "", "");
+    for user in users.iter().cycle().take(130) {
+        let mut wire = user.begin("GET /jmap/eventsource?types=Email", "", "");
         assert_eq!(Reply::read(&mut wire).status, 200);
         streams.push(wire);
     }
@@ -123,6 +139,16 @@ fn page_escapes_names_and_versions_its_files() {
     assert_eq!(ann.get("/v1/login").json()["webmail"], false);
     let options = ann.send("GET /v1/login", "X-Forwarded-Proto: https\r\n", "").json();
     assert_eq!((&options["webmail"], &options["name"]), (&json!(true), &json!("A & <B>")));
+
+    // With a second domain, only the domain's own hosts show its name.
+    let mut name_at = |host: &'static str| {
+        ann.host = host;
+        ann.send("GET /v1/login", "X-Forwarded-Proto: https\r\n", "").json()["name"].take()
+    };
+    assert_eq!(name_at("mail.hoster.test"), "A & <B>");
+    server.cli(&["domain", "add", "other.test"]);
+    assert_eq!(name_at("mail.hoster.test"), Value::Null);
+    assert_eq!(name_at("mail.example.test"), "A & <B>");
 }
 
 #[test]

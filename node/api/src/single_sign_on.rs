@@ -17,7 +17,7 @@ pub struct LoginOptionsView {
     pub webmail: bool,
     /// Whether to offer to stay logged in to it: the domain of the requested host has no passwords in LDAP or SQL.
     pub stay: bool,
-    /// The `display_name` of the domain that the requested host is in, or of the default domain; `null` if it has none.
+    /// The `display_name` of the domain that the requested host is in, or of the only domain; otherwise `null`.
     pub name: Option<String>,
     /// The logo of that domain as a `data:` URL; `null` if it has none.
     pub logo: Option<String>,

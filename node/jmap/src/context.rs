@@ -32,6 +32,8 @@ pub(crate) const JMAP_CONCURRENT_REQUESTS: usize = 8;
 pub(crate) const JMAP_CONCURRENT_UPLOADS: usize = 4;
 /// Maximum number of WebSockets of one account on one node.
 const JMAP_SOCKETS: usize = 32;
+/// Maximum number of event streams of one account on one node. The tabs of a browser share one.
+const JMAP_EVENT_STREAMS: usize = 32;
 /// Number of states of session objects that a node caches. Each takes about 200 octets.
 const CACHED_SESSION_STATES: u64 = 10_000;
 
@@ -94,6 +96,7 @@ pub struct JmapContext {
     requests: Permits<AccountId>,
     uploads: Permits<AccountId>,
     sockets: Permits<AccountId>,
+    event_streams: Permits<AccountId>,
 }
 
 impl JmapContext {
@@ -107,6 +110,7 @@ impl JmapContext {
             requests: Permits::new(JMAP_CONCURRENT_REQUESTS),
             uploads: Permits::new(JMAP_CONCURRENT_UPLOADS),
             sockets: Permits::new(JMAP_SOCKETS),
+            event_streams: Permits::new(JMAP_EVENT_STREAMS),
         }
     }
 
@@ -130,6 +134,11 @@ impl JmapContext {
     /// maximum number.
     pub(crate) fn socket_permit(&self, account: AccountId) -> Option<OwnedSemaphorePermit> {
         self.sockets.of(account).try_acquire_owned().ok()
+    }
+
+    /// Like [`Self::socket_permit`], for an event stream.
+    pub(crate) fn event_stream_permit(&self, account: AccountId) -> Option<OwnedSemaphorePermit> {
+        self.event_streams.of(account).try_acquire_owned().ok()
     }
 
     /// Maximum size of a message that is composed or sent, in octets.

@@ -482,6 +482,9 @@ async fn events(
     Query(query): Query<EventsQuery>,
     headers: HeaderMap,
 ) -> Response {
+    let Some(permit) = context.event_stream_permit(account.id) else {
+        return problem(StatusCode::TOO_MANY_REQUESTS, "the account has too many event streams");
+    };
     // The private port has few connections. Open webmails must leave room for administrators and health checks.
     if mail_session.is_some() && !is_public {
         client.eviction.set_protected(false);
@@ -504,7 +507,11 @@ async fn events(
         }
     };
     let events = match events::events(context, account, mail_session, options).await {
-        Ok(events) => events.map(move |event| Ok::<_, std::io::Error>(text(event))),
+        Ok(events) => events.map(move |event| {
+            // The closure owns the permit, which therefore lasts as long as the stream.
+            let _held = &permit;
+            Ok::<_, std::io::Error>(text(event))
+        }),
         Err(error) => return unavailable(&error.into()),
     };
     // Some proxies and clients do not pass on the response header until the first line of the body arrives.

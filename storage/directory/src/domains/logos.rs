@@ -49,6 +49,23 @@ impl Directory {
 
     /// Returns the domain that a host such as `mail.example.org:443` is in, or else the default domain.
     pub async fn domain_of_host(&self, host: &str) -> Result<Option<Arc<Domain>>> {
+        match (self.domain_containing(host).await?, self.settings().await?.default_domain) {
+            (None, Some(id)) => self.domain_by_id(id).await,
+            (found, _) => Ok(found),
+        }
+    }
+
+    /// Returns the domain whose name and logo the login page at `host` shows: the one that the host is in, or else
+    /// the installation's only domain. Any other host may serve several customers, and shows none of them.
+    pub async fn domain_shown_at(&self, host: &str) -> Result<Option<Arc<Domain>>> {
+        if let Some(domain) = self.domain_containing(host).await? {
+            return Ok(Some(domain));
+        }
+        let mut first = self.domains(None, 1).await?;
+        Ok(if first.next.is_none() { first.items.pop() } else { None })
+    }
+
+    async fn domain_containing(&self, host: &str) -> Result<Option<Arc<Domain>>> {
         let mut rest = host.split(':').next().unwrap_or_default();
         for _ in 0..=HOST_LABELS {
             if let Ok(name) = rest.parse::<DomainName>()
@@ -59,9 +76,6 @@ impl Directory {
             let Some((_, parent)) = rest.split_once('.') else { break };
             rest = parent;
         }
-        match self.settings().await?.default_domain {
-            Some(id) => self.domain_by_id(id).await,
-            None => Ok(None),
-        }
+        Ok(None)
     }
 }

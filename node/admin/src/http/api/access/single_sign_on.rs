@@ -50,14 +50,14 @@ pub(in crate::http) async fn options(
     let providers: Vec<LoginProviderView> = providers.collect();
     // The login must also work while the name and the logo cannot be read.
     let host = requested_host(listener == ListenerKind::Public, &headers).unwrap_or_default();
-    let domain = state.directory.domain_of_host(host).await.ok().flatten();
+    let domain = state.directory.domain_shown_at(host).await.ok().flatten();
     let logo = match &domain {
         Some(domain) => logo_url(&state, domain).await.ok().flatten(),
         None => None,
     };
     let webmail = has_webmail(&state, listener, &headers);
-    let is_external =
-        domain.as_ref().is_some_and(|domain| state.authenticator.has_external_passwords(&domain.name));
+    let likely = state.directory.domain_of_host(host).await.ok().flatten();
+    let is_external = likely.is_some_and(|domain| state.authenticator.has_external_passwords(&domain.name));
     Ok(Json(LoginOptionsView {
         passwords: state.access.console_passwords,
         providers,
