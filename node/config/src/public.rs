@@ -43,10 +43,8 @@ pub struct PublicSection {
     pub dav_port: u16,
     /// URL of the JMAP session that IMAP announces. If `None`, it follows from `host_name`.
     pub jmap_url: Option<String>,
-    /// Maximum connections per listener.
-    pub connections: usize,
-    /// Maximum connections per listener from one source.
-    pub connections_per_source: usize,
+    connections: Option<usize>,
+    connections_per_source: Option<usize>,
 }
 
 impl Default for PublicSection {
@@ -66,13 +64,23 @@ impl Default for PublicSection {
             dav: false,
             dav_port: 443,
             jmap_url: None,
-            connections: 20_000,
-            connections_per_source: 500,
+            connections: None,
+            connections_per_source: None,
         }
     }
 }
 
 impl PublicSection {
+    /// Returns the maximum connections per listener. Each open webmail keeps one.
+    pub fn connections(&self) -> usize {
+        self.connections.unwrap_or(if self.webmail { 20_000 } else { 1000 })
+    }
+
+    /// Returns the maximum connections per listener from one source.
+    pub fn connections_per_source(&self) -> usize {
+        self.connections_per_source.unwrap_or(if self.webmail { 500 } else { 50 })
+    }
+
     /// Returns whether the HTTPS port serves JMAP.
     pub fn serves_jmap(&self) -> bool {
         !self.https.is_empty() && (self.jmap || self.console)

@@ -54,6 +54,17 @@ fn commented_example_settings_are_valid() {
 }
 
 #[test]
+fn only_webmail_raises_default_of_public_connections() {
+    let limits = |settings: &str| {
+        let public = Config::parse(&format!("[public]\n{settings}")).expect("valid").public;
+        (public.connections(), public.connections_per_source())
+    };
+    assert_eq!(limits(""), (1000, 50));
+    assert_eq!(limits("webmail = true"), (20_000, 500));
+    assert_eq!(limits("webmail = true\nconnections = 7"), (7, 500));
+}
+
+#[test]
 fn jmap_origins_and_url_are_checked() {
     for (text, key, message) in [
         (

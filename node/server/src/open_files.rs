@@ -66,7 +66,7 @@ fn configured_connections(config: &Config) -> usize {
         (smtp.connections, [&smtp.submission, &smtp.submissions]),
         (imap.connections, [&imap.imap, &imap.imaps]),
         (pop3.connections, [&pop3.pop3, &pop3.pop3s]),
-        (public.connections, [&public.https, &public.http]),
+        (public.connections(), [&public.https, &public.http]),
         (config.managesieve.connections, [&config.managesieve.listen, &none]),
     ];
     let of = |(each, addresses): (usize, [&Vec<_>; 2])| each * addresses.map(Vec::len).iter().sum::<usize>();

@@ -68,8 +68,8 @@ pub(super) fn bind_public(
         let options = ListenerOptions {
             name,
             mode,
-            connections: public.connections,
-            connections_per_source: public.connections_per_source,
+            connections: public.connections(),
+            connections_per_source: public.connections_per_source(),
             for_users: true,
             busy: BUSY_HTTP,
         };
