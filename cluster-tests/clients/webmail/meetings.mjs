@@ -49,9 +49,12 @@ async function planMeeting(user, date) {
   await addEvent(user, { title: 'Errand', start: `${date}T10:00:00` });
   await form.locator('.busy-times li').first().getByText('Busy', { exact: true }).waitFor();
   await field(form, 'Start time').fill('09:30');
-  await save(user);
+  await save(user, 'Save anyway');
   const refusal = page.locator('.toast').filter({ hasText: /Board room.? declined/ });
-  await user.press(button(refusal, 'Dismiss'));
+  await refusal.waitFor();
+  await steps.entry(page, title).locator('.grid-place').filter({ hasText: 'Not booked' }).waitFor();
+  await user.press(page.locator('.calendar-views').getByText('Agenda'));
+  await refusal.waitFor({ state: 'detached' });
   await (await openDetails(user, title)).getByText(/Board room.? declined/).waitFor();
   await user.press(button(details, 'Delete'));
   await user.press(button(page.getByRole('dialog', { name: /^Delete/ }), 'Delete'));
@@ -59,16 +62,40 @@ async function planMeeting(user, date) {
   await (await openMessage(user, `Tentative ${title}`)).getByText(/may come/).waitFor();
 }
 
-async function answerColleague(user, date) {
+/** Plans a daily meeting from the day before `taken`, on which the room is booked at nine. */
+async function planSeries(user, date, taken) {
+  const title = `Standup of ${user.name}`;
+  const named = new RegExp(new Date(taken).toLocaleDateString('en-US', { month: 'short', day: 'numeric', timeZone: 'UTC' }));
+  await user.open(`#/calendar/day/${date}`);
+  const form = await beginEvent(user, title);
+  await field(form, 'Repeat').selectOption('daily');
+  await field(form, 'Ends').selectOption('count');
+  await field(form, 'Times').fill('2');
+  await field(form, 'Room').selectOption({ label: 'Board room (busy)' });
+  await form.locator('.busy-times li').filter({ hasText: 'Board room' }).getByText(named).waitFor();
+  await inspect(user, 'series-editor');
+  await user.press(button(form, 'Save and invite'));
+  await user.page.getByRole('dialog', { name: /is not free/ }).getByText(named).waitFor();
+  await user.press(button(user.page, 'Save without the room'));
+  await form.waitFor({ state: 'detached' });
+  const stored = await eventNamed(user, title);
+  assert.deepEqual([stored.recurrenceRule.count, statusOf(stored, room), stored.locations ?? null], [2, undefined, null]);
+}
+
+async function answerColleague(user, date, nextWeek) {
   const title = `Review for ${user.name}`;
   const answers = async () => (await steps.occurrences(colleague, title)).map((one) => statusOf(one, user.address)).join();
   await addEvent(user, { title: 'Lunch', start: `${date}T12:00:00` });
   await addEvent(user, { title: 'Training', start: `${date}T14:30:00` });
+  await addEvent(user, { title: 'Dentist', start: `${nextWeek}T14:30:00` });
   const recurrenceRule = { frequency: 'weekly', count: 2 };
-  await addEvent(colleague, { title, start: `${date}T14:00:00`, recurrenceRule, participants: inviting(user.address) });
+  await addEvent(colleague, { title, description: 'Bring the figures.', start: `${date}T14:00:00`, recurrenceRule, participants: inviting(user.address) });
   await waitFor('the copy', () => eventNamed(user, title));
   const invitation = await openMessage(user, title);
   await invitation.getByText('1 conflict').waitFor();
+  await invitation.getByText(/^Later conflicts: /).waitFor();
+  await user.page.locator('.message-body').getByText('Bring the figures.').waitFor();
+  assert.doesNotMatch(await user.page.locator('.message-body').innerText(), /When: /);
   assert.deepEqual(await invitation.locator('.invitation-day li bdi').allInnerTexts(), ['Lunch', title, 'Training']);
   assert.deepEqual(await invitation.locator('.is-conflict bdi').allInnerTexts(), ['Training']);
   await user.press(button(invitation, 'Accept'));
@@ -164,7 +191,8 @@ async function addFromMessages(user, date) {
 await asBoth(async (user) => {
   const week = user.isPhone ? 14 : 0;
   await planMeeting(user, day(week));
-  await answerColleague(user, day(week + 1));
+  await planSeries(user, day(week - 1), day(week));
+  await answerColleague(user, day(week + 1), day(week + 8));
   await followOutsider(user, day(week + 2));
   await addFromMessages(user, day(week + 3));
   await splitMeeting(user, day(week + 4));

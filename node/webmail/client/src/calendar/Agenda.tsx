@@ -1,9 +1,8 @@
 // Lists entries under their days.
 
 import { t } from "../core";
-import { placeOf } from "./draft";
 import { type Entry, answerOf } from "./entries";
-import { answerText, dayText, timeOnDay, titleOf, whenText } from "./format";
+import { answerText, dayText, placeText, timeOnDay, titleOf, whenText } from "./format";
 import { addDays, dayOf, spanOfDays, toLocal, today } from "./time";
 
 export type OnOpen = (entry: Entry, anchor: Element) => void;
@@ -21,7 +20,7 @@ function stateText(entry: Entry): string | undefined {
 
 /** Returns the name of an entry for screen readers. */
 export const labelOf = (entry: Entry): string =>
-  [titleOf(entry), whenText(entry.event), placeOf(entry.event)[1], stateText(entry)].filter(Boolean).join(", ");
+  [titleOf(entry), whenText(entry.event), placeText(entry.event), stateText(entry)].filter(Boolean).join(", ");
 
 export type Days = [day: string, entries: Entry[]][];
 
@@ -47,7 +46,7 @@ export function byFirstDay(entries: readonly Entry[]): Days {
 }
 
 function Row({ entry, day, onOpen }: { entry: Entry; day: string; onOpen: OnOpen }) {
-  const details = [placeOf(entry.event)[1], stateText(entry)].filter(Boolean);
+  const details = [placeText(entry.event), stateText(entry)].filter(Boolean);
   return (
     <li>
       <button type="button" class={`agenda-entry ${classOf(entry)}`} style={{ "--color": entry.calendar.color }} data-entry={entry.key} onClick={(event) => onOpen(entry, event.currentTarget)}>

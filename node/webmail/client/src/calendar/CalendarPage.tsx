@@ -7,14 +7,14 @@ import "./event.css";
 import { CalendarDays, ChevronLeft, ChevronRight, Plus, Search } from "lucide";
 import { useEffect, useState } from "preact/hooks";
 import { CAPABILITY, accountsWith, choicePreference, isPhone, isolate, navigate, route, t, usePush, useTitle } from "../core";
-import { Banner, Button, Empty, Fab, Failure, IconButton, Segmented, Skeleton, Workspace, closeDrawer } from "../ui";
+import { Banner, Button, Empty, Fab, Failure, IconButton, Segmented, Skeleton, Spinner, Workspace, closeDrawer } from "../ui";
 import { pendingChanges } from "./actions";
 import { Agenda, type OnOpen, byEachDay, byFirstDay } from "./Agenda";
 import { CalendarList } from "./CalendarList";
 import { type OwnedCalendar, calendars, loadCalendars } from "./calendars";
 import { Details } from "./Details";
 import { editNew, usualTimes } from "./Editor";
-import { type Entries, type Entry, readEntries, searchEntries } from "./entries";
+import { type Entries, type Entry, readEntries, searchEntries, withRooms } from "./entries";
 import { focusEntry } from "./focus";
 import { dayText, daysText, firstWeekday } from "./format";
 import { Grid } from "./Grid";
@@ -94,7 +94,7 @@ function Events({ place, all }: { place: Place; all: OwnedCalendar[] }) {
   const span = spanOfDays(...daysOfView(view, day, firstWeekday()));
   const period = JSON.stringify(search ?? span);
   const load = async (signal: AbortSignal): Promise<Entries & { period: string }> => ({
-    ...(await (search === undefined ? readEntries(shown, { span }, signal) : searchEntries(shown, search, signal))),
+    ...(await withRooms(await (search === undefined ? readEntries(shown, { span }, signal) : searchEntries(shown, search, signal)), signal)),
     period,
   });
   const { value, error, isCurrent, isFresh, reload } = useLoaded(period + JSON.stringify(shown), load);
@@ -108,11 +108,13 @@ function Events({ place, all }: { place: Place; all: OwnedCalendar[] }) {
   useEffect(() => setOpen(undefined), [period, view]);
   useCalendarShortcuts(view, day, entries);
   if (isCurrent && error !== undefined) return <Failure error={error} onRetry={reload} />;
+  const isList = view === "agenda" || search !== undefined;
   const list = value?.period === period ? <Listing place={place} entries={entries} onOpen={onOpen} /> : <Skeleton />;
   return (
     <div class="calendar-events" aria-busy={!isFresh || pendingChanges.value > 0}>
       {value?.isComplete === false && <Banner tone="warn">{t("There are too many events to show all of them.")}</Banner>}
-      {view === "agenda" || search !== undefined ? list : <Grid view={view} day={day} entries={entries} onOpen={onOpen} />}
+      {isList ? list : <Grid view={view} day={day} entries={entries} onOpen={onOpen} />}
+      {!isList && !isCurrent && <div class="calendar-loading"><Spinner /></div>}
       {open && <Details key={open.entry.key} {...open} onClose={close} />}
     </div>
   );

@@ -85,7 +85,7 @@ function Fields({ draft, onChange, before, calendar, opened }: Props & { draft: 
       {!opened?.series.recurrenceId && (
         <RepeatFields draft={draft} canKeep={before.repeat === "kept"} onRepeat={(repeat) => onChange({ repeat })} />
       )}
-      {actsAsOwner(calendar) && <MeetingFields draft={draft} owner={calendar.owner} opened={opened} onChange={onChange} />}
+      {actsAsOwner(calendar) && <MeetingFields draft={draft} before={before} owner={calendar.owner} opened={opened} onChange={onChange} />}
       <TextField label={t("Place")} value={draft.place} onValue={(place) => onChange({ place })} autocomplete="off" dir="auto" />
       <TextArea label={t("Description")} rows={3} value={draft.description} onValue={(description) => onChange({ description })} dir="auto" />
     </>
@@ -109,8 +109,7 @@ function Editor(props: Props) {
   };
   const store = async (after: Draft) => {
     if (opened) return saveEdit(await openEntry(opened), before, after);
-    await saveNew(calendar, after, uid);
-    return true;
+    return saveNew(calendar, after, uid);
   };
   const save = async () => {
     const wrong = problemOf(state.value, before);

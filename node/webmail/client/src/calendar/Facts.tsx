@@ -6,8 +6,7 @@ import { useState } from "preact/hooks";
 import { t } from "../core";
 import { PlainText } from "../safe";
 import { Button, Icon, toastError } from "../ui";
-import { placeOf } from "./draft";
-import { ownZoneText, ruleText, whenText } from "./format";
+import { ownZoneText, placeText, ruleText, whenText } from "./format";
 import { organizerOf } from "./people";
 import type { Answer, EventData } from "./types";
 
@@ -24,7 +23,7 @@ export function Fact({ icon, label, children }: { icon: IconNode; label: string;
 export function Facts({ event, series, children }: { event: EventData; series: EventData; children?: ComponentChildren }) {
   const rule = ruleText(series);
   const elsewhere = ownZoneText(event);
-  const [, place] = placeOf(event);
+  const place = placeText(event);
   const [call] = Object.values(event.virtualLocations ?? {});
   const organizer = organizerOf(event);
   return (

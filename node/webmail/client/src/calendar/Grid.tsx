@@ -6,11 +6,11 @@ import { formatTime, isPhone, locale, navigate, t } from "../core";
 import { Spinner } from "../ui";
 import { moveEntry } from "./actions";
 import { type OnOpen, classOf, labelOf } from "./Agenda";
-import { type DraftTimes, placeOf, spanOfDraft, timesOf, withStart } from "./draft";
+import { type DraftTimes, spanOfDraft, timesOf, withStart } from "./draft";
 import { editNew, usualTimes } from "./Editor";
 import { type Entry, mayEdit } from "./entries";
 import { focusEntry, focusedKey } from "./focus";
-import { dayText, firstWeekday, titleOf } from "./format";
+import { dayText, firstWeekday, placeText, titleOf } from "./format";
 import { type GridLibrary, gridLibrary } from "./grid_loader";
 import { type View, placeHref } from "./place";
 import { DAY, MINUTE, addDays, at, dayOf, fromWall, toInstant, toLocal, userZone, wall } from "./time";
@@ -41,7 +41,7 @@ function element(tag: string, className: string, ...children: (Node | string)[])
 }
 
 function contentOf(entry: Entry, view: View): HTMLElement[] {
-  const [, place] = placeOf(entry.event);
+  const place = placeText(entry.event);
   const isBar = view === "month" || isInDayRow(entry);
   const time = entry.event.showWithoutTime ? [] : [element("span", "grid-time", formatTime(entry.start))];
   const title = element("bdi", "grid-title", titleOf(entry));

@@ -8,7 +8,7 @@ import { deleteEntry } from "./actions";
 import { defaultCalendar } from "./calendars";
 import { type Entry, answerOf } from "./entries";
 import { AnswerButtons, Facts } from "./Facts";
-import { dayText, timeOnDay, titleOf } from "./format";
+import { datesText, dayText, timeOnDay, titleOf } from "./format";
 import { type Comparison, compareWithCalendar, parseEvents } from "./invitation-data";
 import { ownCopy } from "./itip";
 import { emailOf, nameOf, participantsOf, personOf } from "./people";
@@ -68,10 +68,11 @@ function noticeOf(props: Props): Notice | undefined {
   }
 }
 
-function DayBeside({ comparison: { shown, day, others } }: Props) {
+function DayBeside({ comparison: { shown, day, others, later } }: Props) {
   const span = spanOf(shown);
   const clashes = (entry: Entry) => overlaps(entry, span) && entry.event.freeBusyStatus !== "free";
   const conflicts = others.filter(clashes).length;
+  const isClear = later?.length === 0;
   const row = (entry: Entry) => (
     <li key={entry.key} class={clashes(entry) ? "is-conflict" : undefined}>
       <span class="muted">{timeOnDay(entry, day)}</span>
@@ -84,7 +85,8 @@ function DayBeside({ comparison: { shown, day, others } }: Props) {
       <div class="row">
         <a href={placeHref("day", day)} title={t("Show in the calendar")}>{dayText(day, { weekday: "long", month: "long", day: "numeric" })}</a>
         <span class="push">
-          {conflicts > 0 ? <Badge tone="warn">{plural(conflicts, "{count} conflict", "{count} conflicts")}</Badge> : <Badge tone="good">{t("No conflicts")}</Badge>}
+          {conflicts > 0 && <Badge tone="warn">{plural(conflicts, "{count} conflict", "{count} conflicts")}</Badge>}
+          {conflicts === 0 && (isClear ? <Badge tone="good">{t("No conflicts")}</Badge> : <Badge>{t("Free on this day")}</Badge>)}
         </span>
       </div>
       <ul aria-label={t("Your events on that day")}>
@@ -95,6 +97,7 @@ function DayBeside({ comparison: { shown, day, others } }: Props) {
         </li>
         {others.filter(({ start }) => start > span.start).map(row)}
       </ul>
+      {later && !isClear && <Banner tone="warn" class="invitation-later">{t("Later conflicts: {dates}", { dates: datesText(later) })}</Banner>}
     </div>
   );
 }

@@ -1,14 +1,18 @@
 // The editor's fields for guests and a room, with the times at which they are busy.
 
 import { CalendarSearch } from "lucide";
+import { useMemo } from "preact/hooks";
 import { RecipientField, isValidAddress, listRooms } from "../contacts";
 import { formatDate, formatTime, t } from "../core";
 import { Button, Select } from "../ui";
 import { type Busy, readAvailability } from "./availability";
-import { type Draft, spanOfDraft, withStart } from "./draft";
+import { clashesOf, comparedFrom, foldedOnto, periodOf, spansIn } from "./clashes";
+import { type Draft, eventOf, spanOfDraft, withStart } from "./draft";
 import type { Opened } from "./entries";
+import { datesText } from "./format";
 import { SEARCHED_DAYS, nextFreeTime } from "./free-time";
 import { type Person, emailOf, nameOf } from "./people";
+import { editedEvent, keyOf } from "./series";
 import { HOUR, MINUTE, type Span, addDays, at, dayOf, overlaps, spanOfDays, toInstant, toLocal } from "./time";
 import { useLoaded } from "./use-loaded";
 
@@ -19,10 +23,25 @@ const CLICK_STEP = 30 * MINUTE;
 
 interface Props {
   draft: Draft;
+  before: Draft;
   owner: Person;
   /** The meeting as it is stored. */
   opened?: Opened;
   onChange: (changes: Partial<Draft>) => void;
+}
+
+/** `spans` are the compared times of the meeting. */
+type Compared = Props & { spans: Span[] };
+
+/** Returns the time of a meeting, and of a series also its later times for a year. Undefined if those are not known. */
+function comparedTimes({ draft, before, owner, opened }: Props): Span[] | undefined {
+  const span = spanOfDraft(draft);
+  if (!draft.repeat || !(span.end > span.start)) return [span];
+  const edit = opened && { key: keyOf(opened.event, opened.series), before, after: draft };
+  const event = edit ? editedEvent(opened, edit, "all") : eventOf("", draft, owner);
+  const spans = spansIn(event, comparedFrom(span.start));
+  // The day of a new series need not be one of its rule.
+  return spans && (opened || spans.length === 0 ? [span, ...spans.filter(({ start }) => start > span.start)] : spans);
 }
 
 /** Returns a function that tells when somebody is busy in a period, apart from the edited meeting itself. */
@@ -35,15 +54,18 @@ function useBusy(people: Person[], span: Span, { opened }: Props) {
   return { busyOf, isCurrent };
 }
 
-function RoomField(props: Props) {
-  const { draft, onChange } = props;
+function RoomField(props: Compared) {
+  const { draft, spans, onChange } = props;
   const listed = useLoaded("rooms", listRooms).value ?? [];
   const chosen = emailOf(draft.room?.email);
   const rooms = draft.room && !listed.some(({ email }) => emailOf(email) === chosen) ? [draft.room, ...listed] : listed;
-  const span = spanOfDraft(draft);
+  const span = periodOf(spans);
   const { busyOf } = useBusy(span.end > span.start ? rooms.slice(0, COMPARED_ROOMS) : [], span, props);
   if (rooms.length === 0) return null;
-  const isBusy = (room: Person) => busyOf(room)?.some((period) => overlaps(period, span));
+  const isBusy = (room: Person) => {
+    const busy = busyOf(room);
+    return busy && clashesOf(spans, busy).length > 0;
+  };
   const labelOf = (room: Person) => {
     const values = { room: nameOf(room) };
     if (isBusy(room) === undefined) return values.room;
@@ -73,11 +95,11 @@ function placed({ start, end }: Span, hours: Span) {
   return { left: `${share(start)}%`, width: `${share(end) - share(start)}%` };
 }
 
-function BusyRow(props: { person: Person; busy?: Busy[]; isKnown: boolean; span: Span; onStart: (start: number) => void }) {
-  const { person, busy, isKnown, span, onStart } = props;
+function BusyRow(props: { person: Person; busy?: Busy[]; isKnown: boolean; span: Span; spans: Span[]; onStart: (start: number) => void }) {
+  const { person, busy, isKnown, span, spans, onStart } = props;
   const hours = hoursAround(span);
-  const clashes = busy?.filter((period) => overlaps(period, span)) ?? [];
-  const clash = clashes.every((period) => period.isTentative) ? t("Maybe busy") : t("Busy");
+  const clashes = clashesOf(spans, busy ?? []);
+  const clash = clashesOf(clashes, busy?.filter((period) => !period.isTentative) ?? []).length > 0 ? t("Busy") : t("Maybe busy");
   const state = busy ? (clashes.length > 0 ? clash : t("Free")) : t("Unknown");
   const pick = ({ currentTarget, clientX }: MouseEvent & { currentTarget: Element }) => {
     const { left, width } = currentTarget.getBoundingClientRect();
@@ -97,18 +119,24 @@ function BusyRow(props: { person: Person; busy?: Busy[]; isKnown: boolean; span:
         <span class="busy-wanted" style={placed(span, hours)} />
       </span>
       <span class={clashes.length > 0 ? "busy-state is-busy" : "busy-state"}>{isKnown && state}</span>
+      {spans.length > 1 && clashes.length > 0 && <span class="busy-dates">{datesText(clashes)}</span>}
     </li>
   );
 }
 
-function FreeTimes(props: Props & { people: Person[] }) {
-  const { draft, people, onChange } = props;
+function FreeTimes(props: Compared & { people: Person[] }) {
+  const { draft, people, spans, opened, onChange } = props;
   const span = spanOfDraft(draft);
   const day = dayOf(toLocal(span.start));
-  const { busyOf, isCurrent } = useBusy(people, spanOfDays(day, addDays(day, SEARCHED_DAYS)), props);
+  const lastDay = dayOf(toLocal(spans.at(-1)?.start ?? span.start));
+  const { busyOf, isCurrent } = useBusy(people, spanOfDays(day, addDays(lastDay, SEARCHED_DAYS)), props);
   const busy = people.flatMap((person) => busyOf(person) ?? []);
-  const hasClash = busy.some((period) => overlaps(period, span));
-  const next = hasClash && !draft.isAllDay ? nextFreeTime(busy, span, Date.now()) : undefined;
+  // A new series needs a time of day that is free on all its days.
+  const isNewSeries = spans.length > 1 && !opened?.series.recurrenceRule;
+  const avoided = isNewSeries ? foldedOnto(span, spans, busy) : busy;
+  const hasClash = avoided.some((period) => overlaps(period, span));
+  const found = hasClash && !draft.isAllDay ? nextFreeTime(avoided, span, Date.now()) : undefined;
+  const next = found && (!isNewSeries || dayOf(toLocal(found.start)) === day) ? found : undefined;
   const moveTo = (start: number) => draft.isAllDay || onChange(withStart(draft, toLocal(start, draft.zone)));
   const hours = hoursAround(span);
   const marks = Array.from({ length: Math.ceil((hours.end - hours.start) / (4 * HOUR)) }, (_, n) => hours.start + 4 * n * HOUR);
@@ -124,7 +152,7 @@ function FreeTimes(props: Props & { people: Person[] }) {
       </div>
       <ul>
         {people.map((person) => (
-          <BusyRow key={person.email} person={person} busy={busyOf(person)} isKnown={isCurrent} span={span} onStart={moveTo} />
+          <BusyRow key={person.email} person={person} busy={busyOf(person)} isKnown={isCurrent} span={span} spans={spans} onStart={moveTo} />
         ))}
       </ul>
       {next && time && (
@@ -132,7 +160,7 @@ function FreeTimes(props: Props & { people: Person[] }) {
           {t("Next free time: {time}", { time })}
         </Button>
       )}
-      {hasClash && !next && !draft.isAllDay && <p class="muted small">{t("No common free time in the next two weeks.")}</p>}
+      {hasClash && !next && !isNewSeries && !draft.isAllDay && <p class="muted small">{t("No common free time in the next two weeks.")}</p>}
     </section>
   );
 }
@@ -141,13 +169,16 @@ export function MeetingFields(props: Props) {
   const { draft, owner, onChange } = props;
   const guests = draft.guests.filter(({ email }) => isValidAddress(email) && emailOf(email) !== owner.email);
   const invited = [...guests.slice(0, COMPARED_PEOPLE), ...(draft.room ? [draft.room] : [])];
+  const times = useMemo(() => comparedTimes(props), [draft.start, draft.end, draft.zone, draft.isAllDay, draft.repeat]);
+  const spans = times ?? [spanOfDraft(draft)];
   return (
-    <>
+    <div class="event-meeting">
       <div class="event-guests">
         <RecipientField label={t("Guests")} name="guests" value={draft.guests} onChange={(value) => onChange({ guests: value })} />
       </div>
-      <RoomField {...props} />
-      {invited.length > 0 && draft.end > draft.start && <FreeTimes {...props} people={[owner, ...invited]} />}
-    </>
+      <RoomField {...props} spans={spans} />
+      {invited.length > 0 && draft.end > draft.start && <FreeTimes {...props} spans={spans} people={[owner, ...invited]} />}
+      {invited.length > 0 && !times && <p class="muted small">{t("The other dates of this series are not compared.")}</p>}
+    </div>
   );
 }

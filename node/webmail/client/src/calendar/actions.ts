@@ -1,14 +1,15 @@
 // What the user does to an event: asks what must be asked, writes, and reports the result.
 
 import { signal } from "@preact/signals";
-import { call, isolate, onPush, t } from "../core";
+import { isolate, t } from "../core";
 import { choose, confirm, toast, toastError } from "../ui";
-import { type OwnedCalendar, type Owner, updateCalendar } from "./calendars";
+import { type OwnedCalendar, updateCalendar } from "./calendars";
 import { type Draft, type DraftTimes, draftOf, eventOf, hasNewTimes, isSame } from "./draft";
 import { type Entry, type Opened, isOccurrence, openEntry } from "./entries";
 import { titleOf } from "./format";
-import { inviteesOf, isRoom, nameOf, personOf } from "./people";
-import { type Scope, deleteScopes, editScopes, keyOf } from "./series";
+import { inviteesOf } from "./people";
+import { settleRoom, watchRoom } from "./rooms";
+import { type Scope, deleteScopes, editScopes, editedEvent, keyOf } from "./series";
 import { type Written, createEvent, writeDeletion, writeEdit } from "./writes";
 
 /** The parts of a draft whose change is sent to the guests. */
@@ -35,40 +36,20 @@ async function report(text: string, writing: Promise<Written>, hasSent: boolean)
   }
 }
 
-/** For each meeting whose room has not answered, what ends the wait. */
-const roomWatches = new Map<string, () => void>();
-
-/** Tells the user if a room declines. It answers a moment after the meeting is stored. */
-function watchRoom({ accountId }: Owner, id: string): void {
-  const key = `${accountId}/${id}`;
-  const check = async () => {
-    const { list } = await call("CalendarEvent/get", { accountId, ids: [id] });
-    const room = list.flatMap(inviteesOf).find(isRoom);
-    if (roomWatches.get(key) !== stop || room?.participationStatus === "needs-action") return;
-    stop();
-    roomWatches.delete(key);
-    if (room?.participationStatus !== "declined") return;
-    const text = t("{room} declined: it is not free at that time.", { room: isolate(nameOf(personOf(room))) });
-    toast(text, { tone: "bad", durationMs: Infinity });
-  };
-  // The event's details show the answer too.
-  const checkQuietly = () => void check().catch(() => undefined);
-  const stop = onPush("CalendarEvent", checkQuietly);
-  roomWatches.get(key)?.();
-  roomWatches.set(key, stop);
-  checkQuietly();
-}
-
 function chooseScope(title: string, text: string | undefined, scopes: Scope[]): Promise<Scope | undefined> {
   const labels = { this: t("This event"), following: t("This and following"), all: t("All events") };
   return choose({ title, text, choices: scopes.map((value) => ({ value, label: labels[value] })) });
 }
 
-export async function saveNew(calendar: OwnedCalendar, draft: Draft, uid: string): Promise<void> {
+/** Stores a new event. Returns false if the user has gone back. */
+export async function saveNew(calendar: OwnedCalendar, wanted: Draft, uid: string): Promise<boolean> {
+  const draft = await settleRoom(wanted, eventOf(uid, wanted, calendar.owner), uid);
+  if (!draft) return false;
   const writing = createEvent(calendar.owner, eventOf(uid, draft, calendar.owner));
   const written = await report(hasGuests(draft) ? t("Invitations sent") : t("Event saved"), writing, hasGuests(draft));
   if (draft.room) watchRoom(calendar.owner, written.id);
   if (!calendar.isVisible) await updateCalendar(calendar, { isVisible: true }).catch(toastError);
+  return true;
 }
 
 /** Stores an edit. Returns false if the user has gone back. With `confirms`, it asks before it sends anything. */
@@ -90,9 +71,12 @@ export async function saveEdit(opened: Opened, before: Draft, after: Draft, conf
     return false;
   }
   if (!scope) return false;
+  const books = after.room && notice && (hasNewTimes(before, after) || !isSame([before.room, before.repeat], [after.room, after.repeat]));
+  const settled = books ? await settleRoom(after, editedEvent(opened, edit, scope), series.uid) : after;
+  if (!settled) return false;
   const text = notice ? t("Saved, and sent to the guests") : t("Event saved");
-  const written = await report(text, writeEdit(opened, edit, scope), notice !== undefined);
-  if (after.room && notice) watchRoom(calendar.owner, written.id);
+  const written = await report(text, writeEdit(opened, { ...edit, after: settled }, scope), notice !== undefined);
+  if (settled.room && notice) watchRoom(calendar.owner, written.id);
   return true;
 }
 

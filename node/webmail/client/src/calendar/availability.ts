@@ -16,7 +16,7 @@ interface Question extends Span {
   withoutUid?: string;
 }
 
-async function ask(emails: string[], { withoutUid, ...span }: Question, signal: AbortSignal): Promise<[string, Busy[]][]> {
+async function ask(emails: string[], { withoutUid, ...span }: Question, signal?: AbortSignal): Promise<[string, Busy[]][]> {
   const { accountId } = start;
   const period = { utcStart: `${fromWall(span.start)}Z`, utcEnd: `${fromWall(span.end)}Z`, withoutUid };
   const batch = new Batch();
@@ -37,7 +37,7 @@ async function ask(emails: string[], { withoutUid, ...span }: Question, signal: 
     ]);
 }
 
-export async function readAvailability(emails: string[], question: Question, signal: AbortSignal): Promise<Availability> {
+export async function readAvailability(emails: string[], question: Question, signal?: AbortSignal): Promise<Availability> {
   const parts = await Promise.all(perRequest(emails, 2).map((part) => ask(part, question, signal)));
   return new Map(parts.flat());
 }

@@ -103,6 +103,21 @@ export async function readEntries(shown: readonly OwnedCalendar[], query: Query,
   return { list: [...unique.values()].sort(byStart), isComplete: parts.every((part) => part.isComplete) };
 }
 
+/** Gives the meetings that have a place all their participants, so that a room's refusal can be shown. */
+export async function withRooms(entries: Entries, signal: AbortSignal): Promise<Entries> {
+  const placed = entries.list.filter(({ event }) => event.organizerCalendarAddress && event.locations).slice(0, limits().maxObjectsInGet);
+  const read = async (accountId: Id) => {
+    const ids = placed.filter(({ calendar }) => calendar.owner.accountId === accountId).map(({ event }) => event.id);
+    const { list } = await call("CalendarEvent/get", { accountId, ids, properties: ["participants"] }, { signal });
+    return list.map(({ id, participants }) => [`${accountId}/${id}`, participants] as const);
+  };
+  const accounts = [...new Set(placed.map(({ calendar }) => calendar.owner.accountId))];
+  // The view is of use without them, too.
+  const all = new Map<string, EventData["participants"]>((await Promise.all(accounts.map(read)).catch(() => [])).flat());
+  const completed = (entry: Entry) => ({ ...entry, event: { ...entry.event, participants: all.get(entry.key) ?? entry.event.participants } });
+  return { ...entries, list: entries.list.map(completed) };
+}
+
 /** Returns the year that begins at an instant. The server expands little more at once. */
 export const yearFrom = (start: number): Span => ({ start, end: start + 366 * DAY });
 

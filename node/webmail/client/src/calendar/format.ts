@@ -1,7 +1,9 @@
 // The texts for the time of an event, its recurrence, its reminder and the answers to it.
 
 import { formatDate, formatList, formatTime, locale, plural, t } from "../core";
+import { placeOf } from "./draft";
 import { type Entry, isMasked } from "./entries";
+import { inviteesOf, isRoom, nameOf, personOf } from "./people";
 import { type Repeat, WEEKDAYS, WORKDAYS, dayOfMonth, isLastOfMonth, nthOfMonth, repeatOf, weekdayName } from "./repeat";
 import { type Span, addDays, at, dayOf, spanOf, spanOfDays, toInstant, toLocal, wall } from "./time";
 import type { EventData, Weekday } from "./types";
@@ -10,6 +12,7 @@ const FULL_DAY = { weekday: "short", year: "numeric", month: "short", day: "nume
 const CLOCK = { hour: "numeric", minute: "2-digit" } as const;
 const A_SUNDAY = "2023-01-01";
 const DAY_MINUTES = 24 * 60;
+const NAMED_DATES = 3;
 
 export const dayText = (day: string, options: Intl.DateTimeFormatOptions = FULL_DAY): string =>
   formatDate(wall(dayOf(day)), { ...options, timeZone: "UTC" });
@@ -137,4 +140,21 @@ export function answerText(status: string | undefined): string {
   if (status === "declined") return t("Declined");
   if (status === "delegated") return t("Delegated");
   return status === "tentative" ? t("Maybe") : t("No answer yet");
+}
+
+/** Names the days of the first occurrences, and counts the others. */
+export function datesText(spans: readonly Span[]): string {
+  const yearOf = (instant: number) => toLocal(instant).slice(0, 4);
+  const named = spans.slice(0, NAMED_DATES).map(({ start }, n) =>
+    formatDate(start, { month: "short", day: "numeric", year: yearOf(start) === yearOf(spans[n - 1]?.start ?? Date.now()) ? undefined : "numeric" }),
+  );
+  const more = spans.length - named.length;
+  return formatList(more > 0 ? [...named, plural(more, "{count} more date", "{count} more dates")] : named);
+}
+
+/** Returns the place of an event, which is marked if it names a room that has declined. */
+export function placeText(event: EventData): string {
+  const [, place] = placeOf(event);
+  const refusing = inviteesOf(event).filter((one) => isRoom(one) && one.participationStatus === "declined");
+  return refusing.some((room) => place.includes(nameOf(personOf(room)))) ? t("Not booked: {place}", { place }) : place;
 }

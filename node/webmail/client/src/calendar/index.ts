@@ -3,6 +3,6 @@
 export { CalendarPage } from "./CalendarPage";
 export { newEvent } from "./Editor";
 export { Invitation } from "./Invitation";
-export { invitationPart } from "./invitation-data";
+export { invitationPart, invitationSummary } from "./invitation-data";
 export { searchCalendar } from "./place";
 export { startReminders } from "./reminders";

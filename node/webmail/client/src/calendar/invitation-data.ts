@@ -1,11 +1,13 @@
 // Finds and reads the calendar part of a message, and what the user's calendar has to do with it.
 
 import { type Id, call, download, start, upload } from "../core";
+import { readAvailability } from "./availability";
 import { type OwnedCalendar, knownCalendars } from "./calendars";
+import { clashesOf, comparedFrom, periodOf, spansIn } from "./clashes";
 import { type Entry, type Opened, isAttended, openEntry, readEntries, yearFrom } from "./entries";
 import { type Standing, standingOf, subjectOf } from "./itip";
 import { keyOf } from "./series";
-import { DAY, dayOf, spanOf, spanOfDays, toLocal } from "./time";
+import { DAY, type Span, dayOf, spanOf, spanOfDays, toLocal } from "./time";
 import type { EventData } from "./types";
 
 interface Part {
@@ -22,6 +24,12 @@ export function invitationPart<P extends Part>(parts: readonly P[]): P | undefin
     readable.find(({ type, name }) => type.toLowerCase() === "application/ics" || /\.ics$/i.test(name ?? ""))
   );
 }
+
+/** The lines with which Sterna's own messages begin. They say what the card shows. */
+const SUMMARY =
+  /^(?:Invitation|Updated invitation|Cancelled|Accepted|Declined|Tentative|Answer): .*\r?\n\r?\n(?:(?:When|One occurrence|Originally|Where|Organizer|Attendee): .*(?:\r?\n|$))+\s*/;
+
+export const invitationSummary = (text: string): string => SUMMARY.exec(text)?.[0] ?? "";
 
 /** Returns the events in a part of a message. */
 export async function parseEvents(accountId: Id, partId: Id, signal: AbortSignal): Promise<EventData[]> {
@@ -42,6 +50,8 @@ export interface Comparison {
   day: string;
   /** The user's other events on that day. */
   others: Entry[];
+  /** The later occurrences at which the user is busy. Undefined if that is not known. */
+  later?: Span[];
 }
 
 /** Returns the occurrence that `sent` names, or undefined if the series does not have it. */
@@ -65,6 +75,14 @@ async function storedOf(whole: Opened | undefined, sent: EventData, signal: Abor
   return { stored: undefined, standing: standing === "absent" ? lacking : standing };
 }
 
+async function laterClashes(series: EventData, day: string, own: OwnedCalendar[], signal: AbortSignal): Promise<Span[] | undefined> {
+  const email = own[0]?.owner.email;
+  const spans = spansIn(series, comparedFrom(Math.max(Date.now(), spanOfDays(day).end)));
+  if (!email || !spans?.length) return spans;
+  const busy = (await readAvailability([email], { ...periodOf(spans), withoutUid: series.uid }, signal)).get(email);
+  return busy && clashesOf(spans, busy);
+}
+
 /** Returns null if neither the message nor the calendar has a time for the event. An answer need not have one. */
 export async function compareWithCalendar(message: EventData, signal: AbortSignal): Promise<Comparison | null> {
   const own = (await knownCalendars()).filter(({ owner }) => owner.isUser);
@@ -80,7 +98,10 @@ export async function compareWithCalendar(message: EventData, signal: AbortSigna
     if (next) shown = { ...shown, start: next.event.start, duration: next.event.duration };
   }
   const day = dayOf(toLocal(spanOf(shown).start));
-  const { list } = await readEntries(own, { span: spanOfDays(day) }, signal);
+  const [{ list }, later] = await Promise.all([
+    readEntries(own, { span: spanOfDays(day) }, signal),
+    sent.recurrenceId ? [] : laterClashes(stored?.series ?? sent, day, own, signal),
+  ]);
   const others = list.filter((entry) => (!stored || entry.event.uid !== sent.uid) && isAttended(entry));
-  return { own, standing: found.standing, stored, shown, day, others };
+  return { own, standing: found.standing, stored, shown, day, others, later };
 }

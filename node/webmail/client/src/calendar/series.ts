@@ -2,7 +2,8 @@
 // An occurrence is named by its key: the local time that the rule gives it, in the zone of the series.
 
 import { randomId } from "../core";
-import { type Draft, detailChanges, hasNewTimes, isSame, lengthOf, timesOf } from "./draft";
+import { type Draft, changesOf, detailChanges, hasNewTimes, isSame, lengthOf, timesOf } from "./draft";
+import type { Opened } from "./entries";
 import { type Person, isOrganizer } from "./people";
 import { type Repeat, daysOf, daysUpTo, endOfDay, fallsOn, firstDayOf, lastDayOf, repeatOf, ruleOf } from "./repeat";
 import { at, dayOf, daysBetween, fromWall, timeOf, toInstant, toLocal, wall } from "./time";
@@ -200,4 +201,11 @@ export function editedRest(series: EventData, edit: Edit, owner: Person): EventD
       ? { ...draft, repeat: { ...draft.repeat, count: rest.recurrenceRule?.count ?? null } }
       : draft;
   return { ...rest, ...seriesChanges(rest, { ...edit, before: recounted(before), after: recounted(after) }, owner) };
+}
+
+/** Returns the occurrence, the rest of the series or the whole event as an edit leaves it. */
+export function editedEvent({ event, series, calendar: { owner } }: Opened, edit: Edit, scope: Scope): EventData {
+  if (scope === "following") return editedRest(series, edit, owner);
+  if (scope === "all" && series.recurrenceRule) return { ...series, ...seriesChanges(series, edit, owner) };
+  return { ...event, recurrenceRule: null, recurrenceOverrides: null, ...changesOf(event, edit.before, edit.after, owner) };
 }

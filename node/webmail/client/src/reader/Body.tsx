@@ -2,7 +2,7 @@
 
 import { ImageOff, Moon, Sun } from "lucide";
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { Invitation, invitationPart } from "../calendar";
+import { Invitation, invitationPart, invitationSummary } from "../calendar";
 import { composeMailto } from "../compose";
 import { call, isDark, t, type EmailBodyPart } from "../core";
 import { MailFrame, PlainText } from "../safe";
@@ -44,6 +44,8 @@ export function Body(props: Props) {
   const [isAdapted, setAdapted] = useState(false);
   const invitation = invitationPart(content.attachments);
   const files = parts.files.filter((part) => part.partId !== invitation?.partId || part.name !== null);
+  const [first] = parts.sections;
+  const summary = invitation && first?.kind === "text" ? invitationSummary(first.text) : "";
   const foldsHistory = !FORWARDED.test(content.subject ?? "");
   const shared = { foldsHistory, onMailto: composeMailto };
   const keepsColors = look === "original";
@@ -56,8 +58,9 @@ export function Body(props: Props) {
       )}
       {parts.isFlattened && <p class="notice message-note">{t("This message is too complex, so only its text is shown.")}</p>}
       {invitation?.blobId && <Invitation accountId={accountId} blobId={invitation.blobId} from={content.from?.[0]?.email ?? ""} />}
+      {summary && <div class="invitation-summary"><PlainText text={summary} {...shared} /></div>}
       {parts.sections.map((section) => {
-        if (section.kind === "text") return <PlainText text={section.text} flowed={section.flowed} {...shared} />;
+        if (section.kind === "text") return <PlainText text={section.text.slice(section === first ? summary.length : 0)} flowed={section.flowed} {...shared} />;
         if (section.kind === "image") return <InlineImage images={images} part={section.part} />;
         return <MailFrame mail={section.mail} loadImage={loadImage} keepsColors={keepsColors} onAdapted={setAdapted} {...shared} />;
       })}
