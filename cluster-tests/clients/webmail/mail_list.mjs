@@ -167,6 +167,14 @@ async function usesKeys(user, mail) {
   await page.keyboard.up('Delete');
   await press('z');
   await filed(user, [mail.report], ['inbox']);
+  await listed(user, INBOX);
+  await page.getByRole('grid').focus();
+  await press('Home', 'j', 'e');
+  await becomes(active, '季度报告');
+  await press('e');
+  await filed(user, [mail.lunch, mail.report], ['archive', 'archive']);
+  await press('z', 'z');
+  await filed(user, [mail.lunch, mail.report], ['inbox', 'inbox']);
   await press('g', 't');
   await listed(user, ['Re: Budget']);
   await press('g', 'i');
@@ -206,6 +214,10 @@ async function searches(user) {
   await inspect(user, 'mail-search');
   await search('(from：张三 OR subject:lunch) -has:attachment newer_than:1d');
   await listed(user, ['Lunch']);
+  await search('filename:pdf');
+  await listed(user, ['季度报告']);
+  await search('lunch');
+  await listed(user, ['Lunch']);
   await search('销售');
   await listed(user, ['季度报告']);
   await search('form:fay');
@@ -218,11 +230,39 @@ async function searches(user) {
   await listed(user, ['Recipe']);
 }
 
+/** Mail in a deleted folder counts as deleted, in its conversation and among the flagged mail. */
+async function hidesDeletedFolder(user, mail) {
+  const old = await createFolder(user, 'Old', await user.mailbox('trash'));
+  const deleted = { mailboxIds: { [old]: true }, 'keywords/$flagged': true };
+  await user.call('Email/set', { update: { [mail.budget[0]]: deleted, [mail.lunch]: { 'keywords/$flagged': true } } });
+  await user.open('#/mail/inbox');
+  await becomes(() => row(user, 'Budget').locator('.mail-from').textContent(), 'me, Eve');
+  await user.press(row(user, 'Budget'));
+  await becomes(() => user.page.locator('.conversation article').count(), 2);
+  await user.press(button(readingBar(user), 'Back'));
+  if (user.isPhone) await user.press(button(user.page, 'Open menu'));
+  await user.press(user.page.getByRole('link', { name: 'Flagged' }));
+  await listed(user, ['Lunch']);
+}
+
+async function warns(user, mail) {
+  await user.call('Email/set', { update: { [mail.lunch]: { 'keywords/$phishing': true } } });
+  await row(user, 'Lunch').getByText('Possible phishing').waitFor();
+  await user.call('VacationResponse/set', { update: { singleton: { isEnabled: true, textBody: 'Away' } } });
+  const notice = user.page.locator('.mail-absence');
+  await notice.waitFor();
+  await inspect(user, 'mail-warnings');
+  await user.press(button(notice, 'End now'));
+  await notice.waitFor({ state: 'detached' });
+  assert.equal((await user.call('VacationResponse/get', {})).list[0].isEnabled, false);
+}
+
 await asBoth(async (user) => {
   const mail = await fill(user);
   await keepToasts(user);
   await user.open('#/');
-  for (const task of [showsConversations, archivesAndUndoes, movesSelection, leavesFiledMail, rollsBack, reportsJunk, user.isPhone ? swipes : usesKeys, searches]) {
+  const actions = [archivesAndUndoes, movesSelection, leavesFiledMail, rollsBack, reportsJunk, user.isPhone ? swipes : usesKeys];
+  for (const task of [showsConversations, ...actions, searches, hidesDeletedFolder, warns]) {
     await task(user, mail);
   }
 });

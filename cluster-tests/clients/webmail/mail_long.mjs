@@ -3,7 +3,7 @@
 import assert from 'node:assert/strict';
 
 import { account, accountIdOf, ann, asBoth, inspect, mime, settled, support } from './harness.mjs';
-import { becomes, button, choose, holdChanges, keepToasts, listBar, listed, toast, undo } from './mail_page.mjs';
+import { becomes, button, choose, dated, filed, holdChanges, keepToasts, listBar, listed, toast, undo } from './mail_page.mjs';
 
 /** `maxObjectsInGet` is 1,000. */
 const COUNT = 1020;
@@ -68,8 +68,24 @@ async function marksAll(user) {
   await becomes(() => user.page.locator('.mail-row.unread').count(), 0);
 }
 
+/** The first request reads 40 results, so that the list does not know them all and selects them by its query. */
+async function deletesSearch(user) {
+  const messageId = `offer-${user.accountId}@partner.test`;
+  const [offer] = await user.store(dated(Array.from({ length: 41 }, (_, n) => ({ subject: `Offer ${n}`, text: 'quince', ...(n === 0 && { messageId }) }))));
+  const answer = { subject: 'Re: Offer 0', inReplyTo: messageId };
+  const sent = await user.store({ ...answer, from: user.address, text: 'quince', date: Date.now() - 30_000 }, { mailbox: 'sent' });
+  const thanks = await user.store({ ...answer, text: 'Thanks', date: Date.now() - 45_000 });
+  await user.open('#/mail/search?q=quince');
+  await user.page.locator('.mail-subject', { hasText: 'Offer 1' }).first().waitFor();
+  await user.press(user.page.getByRole('checkbox', { name: 'Select all' }));
+  await user.press(button(listBar(user), 'Delete'));
+  await filed(user, [offer, thanks, sent], ['trash', 'trash', 'sent']);
+  await user.press(button(toast(user, 'moved to'), 'Dismiss'));
+}
+
 await asBoth(async (user) => {
   await keepToasts(user);
+  if (user.isPhone) await deletesSearch(user);
   await user.open(`#/mail/${accountId}~${inbox}`);
   await listed(user, ['Alarm']);
   assert.equal(await user.page.locator('.mail-count').textContent(), '1,020');

@@ -1,18 +1,19 @@
 // The mail page: a list beside the open conversation, or on a narrow screen one of the two.
 
-import { FolderX, ListChecks, Mail, SearchX, SquarePen } from "lucide";
+import { Flag, FolderX, ListChecks, Mail, SearchX, SquarePen } from "lucide";
 import { useEffect, useLayoutEffect, useRef } from "preact/hooks";
 import { compose } from "../compose";
 import { MethodError, isNarrow, isolate, start, t, useTitle } from "../core";
 import { Conversation } from "../reader";
 import { Button, Empty, Fab, Failure, Skeleton, useFullScreen } from "../ui";
+import { AbsenceNotice } from "./Absence";
 import { openSubject, selectionSubject } from "./commands";
 import { emptyFolder, emptyingLabel, isEmpty } from "./folder_deletion";
 import { Grid } from "./Grid";
 import { folderIcon } from "./icons";
 import { accountName, mailboxName, roleName } from "./mailboxes";
 import { has } from "./message";
-import { SEARCH, listHref } from "./routes";
+import { FLAGGED, SEARCH, listHref } from "./routes";
 import { useMailShortcuts } from "./shortcuts";
 import { storeOf } from "./store";
 import { ListBar, ReadingBar, selectionText } from "./Toolbars";
@@ -21,7 +22,7 @@ import { type View, close, openMailbox, place, shown } from "./views";
 function pageTitle(): string {
   const { accountId, folder } = place.value;
   const mailbox = openMailbox.value;
-  const name = folder === SEARCH ? t("Search results") : mailbox ? mailboxName(mailbox) : (roleName(folder) ?? t("Mail"));
+  const name = folder === SEARCH ? t("Search results") : folder === FLAGGED ? t("Flagged") : mailbox ? mailboxName(mailbox) : (roleName(folder) ?? t("Mail"));
   return accountId === start.accountId ? name : `${isolate(name)} · ${accountName(accountId)}`;
 }
 
@@ -35,6 +36,7 @@ function NoRows() {
       </Empty>
     );
   }
+  if (here.folder === FLAGGED) return <Empty class="mail-empty" icon={Flag} title={t("No flagged mail")} />;
   if (here.folder === SEARCH) return <Empty class="mail-empty" icon={SearchX} title={t("Nothing found")} text={t("All folders were searched. Try fewer or shorter words.")} />;
   return <Empty class="mail-empty" icon={folderIcon(role)} title={role === "inbox" ? t("Your inbox is empty") : t("This folder is empty")} />;
 }
@@ -144,6 +146,7 @@ export function MailPage() {
     <div ref={page} class="mail-page" data-reading={isReading || undefined}>
       <h1 class="visually-hidden">{title}</h1>
       <div class="mail-list no-print">
+        <AbsenceNotice />
         {view ? <List key={view.key} view={view} title={title} /> : <NoList problem={problem} />}
         {!isReading && <Fab icon={SquarePen} label={t("Compose")} onClick={() => compose()} />}
       </div>

@@ -1,6 +1,6 @@
 // One row of the list: a conversation or a message.
 
-import { Archive, Check, Clock, Flag, Paperclip, Reply, Trash2 } from "lucide";
+import { Archive, Check, Clock, Flag, Paperclip, Reply, Trash2, TriangleAlert } from "lucide";
 import { Fragment } from "preact";
 import { useMemo } from "preact/hooks";
 import { scheduledAt } from "../compose";
@@ -11,6 +11,7 @@ import { beginDrag } from "./drag";
 import { SWIPE, useGestures } from "./gestures";
 import { mailboxById, mailboxName } from "./mailboxes";
 import { type Message, foldersOf } from "./message";
+import { previewOf } from "./preview";
 import { type Summary, snippetParts } from "./summary";
 import { type View, open, openKey } from "./views";
 
@@ -64,10 +65,11 @@ function Text({ view: { list }, message, summary }: Pick<Props, "view" | "messag
         <time dateTime={message.receivedAt} title={formatDateTime(sendAt ?? message.receivedAt)}>{formatListDate(sendAt ?? message.receivedAt)}</time>
       </div>
       <div class="mail-line mail-subject-line">
+        {summary.isPhishing && <span class="mail-phishing"><Icon icon={TriangleAlert} size={13} />{t("Possible phishing")}</span>}
         <bdi class="mail-subject truncate"><Marked snippet={snippet?.subject} text={message.subject?.trim() || t("(no subject)")} /></bdi>
         {folders.slice(0, 2).map((folder) => <bdi key={folder.id} class="mail-folder truncate">{mailboxName(folder)}</bdi>)}
       </div>
-      <bdi class="mail-preview truncate"><Marked snippet={snippet?.preview} text={message.preview ?? ""} /></bdi>
+      <bdi class="mail-preview truncate"><Marked snippet={snippet?.preview} text={previewOf(message)} /></bdi>
     </div>
   );
 }

@@ -1,6 +1,6 @@
 // The mail page's sidebar: the button for a new message, the folders of each account, and the storage in use.
 
-import { ChevronRight, Clock, Ellipsis, Plus, SquarePen } from "lucide";
+import { ChevronRight, Clock, Ellipsis, Flag, Plus, SquarePen } from "lucide";
 import { Fragment } from "preact";
 import { useState } from "preact/hooks";
 import { compose, scheduledCount } from "../compose";
@@ -11,7 +11,7 @@ import { beginDrag, carried, dragged } from "./drag";
 import { folderMenu, isMovable, moveFolder, newFolder, parentsFor } from "./folder_actions";
 import { folderIcon } from "./icons";
 import { type Folder, folderTree, mailAccounts, mailboxName, mayCreateAtTop } from "./mailboxes";
-import { folderHref } from "./routes";
+import { FLAGGED, folderHref, placeHref } from "./routes";
 import { quota } from "./startup";
 import { storeOf } from "./store";
 import { openMailbox, place } from "./views";
@@ -102,6 +102,7 @@ function AccountFolders({ id, name }: { id: string; name: string }) {
   const folders = folderTree(id).filter(({ ancestors }) => !ancestors.some((one) => hidden.has(one)));
   if (!isOwn && folders.length === 0) return null;
   const hasScheduled = isOwn && scheduledCount.value > 0;
+  const flaggedAfter = folders.findLast(({ mailbox, ancestors }) => (ancestors[0] ?? mailbox.id) === folders[0]?.mailbox.id);
   const scheduledAfter = folders.findLast(({ mailbox }) => mailbox.role === "inbox" || mailbox.role === "drafts");
   return (
     <section class="folder-account" data-account={name}>
@@ -121,6 +122,11 @@ function AccountFolders({ id, name }: { id: string; name: string }) {
         {folders.map((folder) => (
           <Fragment key={folder.mailbox.id}>
             <FolderItem accountId={id} folder={folder} isFolded={hidden.has(folder.mailbox.id)} />
+            {isOwn && folder === flaggedAfter && (
+              <li class="folder" onClick={closeDrawer}>
+                <NavLink href={placeHref({ accountId: id, folder: FLAGGED })} icon={Flag} current={place.value.folder === FLAGGED}>{t("Flagged")}</NavLink>
+              </li>
+            )}
             {hasScheduled && folder === scheduledAfter && (
               <li class="folder">
                 <NavLink href="#/scheduled" icon={Clock} current={route.value.path[0] === "scheduled"} count={scheduledCount.value}>{t("Scheduled")}</NavLink>

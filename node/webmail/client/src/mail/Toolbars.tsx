@@ -27,6 +27,7 @@ export function selectionText({ selection }: View): string {
   const count = formatNumber(selection.rows.value.length);
   if (everything === undefined) return t("{count} selected", { count });
   if (selection.rows.value.length > 0) return t("All selected except {count}", { count });
+  if (everything.isThreads) return plural(everything.count, "{count} conversation selected", "All {count} conversations selected");
   return plural(everything.count, "{count} message selected", "All {count} messages selected");
 }
 

@@ -4,7 +4,7 @@ import { type Mailbox, isolate, plural, t } from "../core";
 import { confirm, toast, toastError } from "../ui";
 import { chooseFolder } from "./FolderChooser";
 import { inBatches, runJob } from "./jobs";
-import { accountName, ensureMailbox, isDeleted, mailboxById, mailboxByRole, mailboxFor, mailboxName, mayHaveMailbox } from "./mailboxes";
+import { accountName, ensureMailbox, isDeleted, mailboxById, mailboxByRole, mailboxFor, mailboxName, mayHaveMailbox, roleOf } from "./mailboxes";
 import { type Message, flagsOf, foldersOf, isIn } from "./message";
 import { type Origin, leftFolders, markedMembers, moveEdit, movedMembers } from "./plans";
 import { editStep, transferStep } from "./steps";
@@ -29,15 +29,14 @@ interface Chosen {
 function originOf(target: Target): Origin {
   const list = currentView()?.list;
   const open = list?.store.accountId === target.accountId ? list.query.mailboxId : undefined;
-  return { mailboxId: "mailboxId" in target ? target.mailboxId : open, roleOf: (id) => mailboxById(target.accountId, id)?.role };
+  return { mailboxId: "mailboxId" in target ? target.mailboxId : open, roleOf: (id) => roleOf(target.accountId, id) };
 }
 
 /** Returns the messages that move. From a search, `preferred` names a folder whose messages move alone if there are any. */
 async function choose(target: Target, preferred?: string): Promise<Chosen> {
   const origin = originOf(target);
-  const hits = new Set("hitIds" in target ? target.hitIds : []);
   const from = { ...origin, mailboxId: origin.mailboxId ?? preferred };
-  const pick = (members: Message[]) => movedMembers(members, from, hits).filter((one) => !hasLeft({ target, origin }, one));
+  const pick = (members: Message[], hits: ReadonlySet<string>) => movedMembers(members, from, hits).filter((one) => !hasLeft({ target, origin }, one));
   return { target, origin, ids: await idsOf(target, pick) };
 }
 

@@ -4,7 +4,7 @@ import { Archive, Flag, FlagOff, FolderInput, type IconNode, Mail, MailOpen, Shi
 import { start, t } from "../core";
 import { archive, chooseFolderAndMove, markJunk, markNotJunk, remove, setKeyword } from "./actions";
 import type { MailList } from "./list";
-import { mailboxById } from "./mailboxes";
+import { mailboxById, roleOf } from "./mailboxes";
 import { type Message, foldersOf } from "./message";
 import { targetOf } from "./selection";
 import { type Summary, summarize } from "./summary";
@@ -34,7 +34,7 @@ export interface Subject {
 export function summaryOf({ store, query }: MailList, message: Message): Summary {
   const ids = (query.isCollapsed && store.thread(message.threadId)) || [];
   const members = query.isCollapsed ? store.members(message.threadId) : [];
-  const origin = { mailboxId: query.mailboxId, roleOf: (id: string) => mailboxById(store.accountId, id)?.role };
+  const origin = { mailboxId: query.mailboxId, roleOf: (id: string) => roleOf(store.accountId, id) };
   return summarize(message, { members, unloaded: ids.length - members.length }, origin, start.address);
 }
 

@@ -63,15 +63,22 @@ async function runWithProgress(steps: readonly Step[]): Promise<Summary> {
   return summary;
 }
 
-function undo(steps: readonly Step[]): Promise<void> {
-  return runJob({ steps, done: () => t("Undone"), failed: t("This could not be undone."), isFinal: true });
+let lastUndo = Promise.resolve();
+
+/** Takes a job back. It waits for the undo before it, which may change the same messages. */
+function undo(running: Promise<Summary>, done: Job["done"]): void {
+  lastUndo = lastUndo.then(async () => {
+    const { undo: steps, count } = await running;
+    const text = done && (() => t("Undone: {action}", { action: done(count) }));
+    await runJob({ steps, done: text, failed: t("This could not be undone."), isFinal: true });
+  });
 }
 
 /** Runs a job, and never rejects. A job of one step that can be undone reports its success before the server does. */
 export async function runJob({ steps, done, failed, isFinal }: Job): Promise<void> {
   if (steps.length === 0) return;
   const running = steps.length > 1 ? runWithProgress(steps) : runSteps(steps, () => true);
-  const offer = isFinal ? {} : { undo: () => void running.then((summary) => undo(summary.undo)) };
+  const offer = isFinal ? {} : { undo: () => undo(running, done) };
   const early = done && steps.length === 1 && !isFinal ? toast(done(sizeOf(steps)), offer) : undefined;
   const { count, error, isCut } = await running;
   if (error === undefined && !isCut) {

@@ -113,6 +113,17 @@ export function isDeleted(accountId: string, mailbox: Mailbox): boolean {
   return parent !== undefined && (parent.role === "trash" || isDeleted(accountId, parent));
 }
 
+/** Returns the role of a folder. A deleted folder counts as Trash. */
+export function roleOf(accountId: string, id: string): string | null | undefined {
+  const mailbox = mailboxById(accountId, id);
+  return mailbox && isDeleted(accountId, mailbox) ? "trash" : mailbox?.role;
+}
+
+/** Returns whether a folder has deleted mail or junk. */
+export function isDiscarded(accountId: string, id: string): boolean {
+  return ["trash", "junk"].includes(roleOf(accountId, id) ?? "");
+}
+
 /** Returns the mailbox that a search names by its role, its path or its name. */
 export function findMailbox(accountId: string, name: string): Mailbox | undefined {
   const wanted = name.toLowerCase();

@@ -8,7 +8,7 @@ export type QuickFilter = "unread" | "flagged";
 /** What the mail page shows. */
 export interface Place {
   accountId: string;
-  /** A role, a mailbox id, or `search`. */
+  /** A role, a mailbox id, `SEARCH` or `FLAGGED`. */
   folder: string;
   query?: string | undefined;
   filter?: QuickFilter | undefined;
@@ -17,6 +17,8 @@ export interface Place {
 }
 
 export const SEARCH = "search";
+/** The flagged mail of all folders. A mailbox can have the role `flagged`. */
+export const FLAGGED = "all-flagged";
 
 /** Reads the parts of a fragment. Any fragment that names no folder stands for the inbox. */
 export function parsePlace(path: readonly string[], query: URLSearchParams): Place {

@@ -90,6 +90,8 @@ const OPERATORS = new Map<string, Operator>([
   ["bcc", person("bcc")],
   ["subject", (value) => textCondition("subject", value)],
   ["body", (value) => textCondition("body", value)],
+  // JMAP has no condition for the names of files alone.
+  ["filename", (value) => ({ ...textCondition("text", value), hasAttachment: true })],
   ["has", content],
   ["is", state],
   ["in", inFolder],

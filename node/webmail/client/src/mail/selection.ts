@@ -1,7 +1,7 @@
 // The rows of a list that the user has selected, and the row that has the keyboard's cursor.
 
 import { computed, signal } from "@preact/signals";
-import { Batch } from "../core";
+import { Batch, type EmailFilter } from "../core";
 import { type MailList, NEWEST_FIRST } from "./list";
 import type { Message } from "./message";
 import type { Target } from "./targets";
@@ -13,6 +13,8 @@ const LISTED_ROWS = 500;
 interface Everything {
   count: number;
   before: string;
+  /** Whether it stands for conversations, of which a search or a filter finds only some messages. */
+  isThreads: boolean;
 }
 
 export class Selection {
@@ -80,16 +82,19 @@ export class Selection {
     if (total === 0) return;
     if (list.results.peek()?.isTotalKnown && total <= LISTED_ROWS) return this.select(await list.range(0, total - 1));
     const { accountId } = list.store;
+    const isThreads = list.query.isCollapsed && !list.query.isCounted;
     const batch = new Batch();
-    const query = batch.add("Email/query", { accountId, filter: list.query.filter, sort: NEWEST_FIRST, limit: 1, calculateTotal: true });
-    const emails = batch.add("Email/get", { accountId, ids: query.ref("/ids"), properties: ["receivedAt"] });
+    const query = batch.add("Email/query", { accountId, filter: list.query.filter, sort: NEWEST_FIRST, limit: 1, collapseThreads: isThreads, calculateTotal: true });
+    // A conversation may have messages that are newer than the newest result.
+    const latest = isThreads ? batch.add("Email/query", { accountId, sort: NEWEST_FIRST, limit: 1 }) : query;
+    const emails = batch.add("Email/get", { accountId, ids: latest.ref("/ids"), properties: ["receivedAt"] });
     await batch.send();
     const count = query.result.total ?? 0;
     const [newest] = emails.result.list;
     if (newest === undefined) return;
     const before = new Date(Date.parse(newest.receivedAt) + 1000).toISOString().replace(/\.\d+Z$/, "Z");
     this.picked.value = new Map();
-    this.everything.value = { count, before };
+    this.everything.value = { count, before, isThreads };
   }
 
   clear(): void {
@@ -103,7 +108,9 @@ export class Selection {
     const rows = targetOf(this.list, this.rows.peek());
     if (everything === undefined) return rows;
     const { accountId, mailboxId } = rows;
-    return { accountId, mailboxId, isListed: true, filter: { operator: "AND", conditions: [this.list.query.filter, { before: everything.before }] }, except: rows };
+    const { before, isThreads } = everything;
+    const filter: EmailFilter = { operator: "AND", conditions: [this.list.query.filter, { before }] };
+    return { accountId, mailboxId, isListed: true, filter, except: rows, threadsBefore: isThreads ? before : undefined };
   }
 }
 

@@ -6,7 +6,7 @@ import { toastError } from "../ui";
 import { type Commands, commandsFor, openSubject, rowSubject, selectionSubject } from "./commands";
 import { chooseFolder } from "./FolderChooser";
 import { mailboxById } from "./mailboxes";
-import { folderHref, placeHref, searchHref } from "./routes";
+import { FLAGGED, folderHref, placeHref } from "./routes";
 import { close, currentView, open, place } from "./views";
 
 function cursorRow() {
@@ -18,7 +18,7 @@ function cursorRow() {
 /** Runs a command on the selection, or else on the open conversation, or else on the cursor's row. */
 function act(name: Exclude<keyof Commands, "hasUnread">): (event: KeyboardEvent) => void {
   return (event) => {
-    // A key that is held would delete one conversation after the other, and only the last could be undone.
+    // A key that is held would delete one conversation after the other.
     if (event.repeat) return;
     const view = currentView();
     const row = cursorRow();
@@ -62,7 +62,7 @@ export function useMailShortcuts(): void {
     { keys: "g d", label: t("Drafts"), run: goTo("drafts") },
     { keys: "g t", label: t("Sent"), run: goTo("sent") },
     { keys: "g a", label: t("Archive|folder"), run: goTo("archive") },
-    { keys: "g s", label: t("Flagged"), run: () => navigate(searchHref("is:flagged")) },
+    { keys: "g s", label: t("Flagged"), run: goTo(FLAGGED) },
     { keys: "g l", label: t("Go to folder"), run: goToFolder },
   ]);
 }

@@ -1,7 +1,8 @@
-// Loads the mailboxes and the quota, and passes pushed changes to the stores.
+// Loads the mailboxes, the quota and the out-of-office reply, and passes pushed changes to the stores.
 
 import { computed, effect, signal } from "@preact/signals";
 import { CAPABILITY, type Quota, call, firstMailboxes, hasCapability, onPush, route, start } from "../core";
+import { followAbsence } from "./Absence";
 import { mailAccounts, mailboxByRole } from "./mailboxes";
 import { storeOf } from "./store";
 import { shown } from "./views";
@@ -46,6 +47,7 @@ export function startMail(): void {
     void loadShared(mailAccounts().map(({ id }) => id).filter((id) => id !== start.accountId));
     if (hasBegun) return;
     hasBegun = true;
+    followAbsence();
     const loaded = loadQuota();
     onPush("Quota", ({ accountId, state }) => void loaded.then(() => (accountId === start.accountId && state !== quotaState ? loadQuota() : undefined)));
   });

@@ -150,7 +150,7 @@ export class MailStore {
     const ids = threadIds.filter((id) => !this.threads.has(id));
     if (ids.length > 0) {
       const { list } = await getAll("Thread/get", { accountId: this.accountId, ids });
-      threads.push(...list.map((thread) => thread.emailIds));
+      for (const thread of list) threads.push(thread.emailIds);
     }
     const messages = new Map((await this.read(threads.flat())).map((message) => [message.id, message]));
     return threads.map((emailIds) => emailIds.flatMap((id) => messages.get(id) ?? []));

@@ -17,6 +17,7 @@ export interface Summary {
   isAnswered: boolean;
   hasAttachment: boolean;
   hasDraft: boolean;
+  isPhishing: boolean;
 }
 
 /** Returns names for a row: whole if there is one, else the first names of the first person and the last ones. */
@@ -54,6 +55,7 @@ export function summarize(message: Message, thread: { members: readonly Message[
     isAnswered: has(message, "$answered"),
     hasAttachment: shown.some((one) => one.hasAttachment),
     hasDraft: shown.some((one) => has(one, "$draft")),
+    isPhishing: shown.some((one) => has(one, "$phishing")),
   };
 }
 

@@ -4,9 +4,9 @@ import { computed } from "@preact/signals";
 import { editDraft } from "../compose";
 import { type EmailFilter, type Mailbox, choicePreference, goBack, isNarrow, isPhone, navigate, preference, route, start, t } from "../core";
 import { type ListQuery, MailList } from "./list";
-import { findMailbox, mailboxById, mailboxByRole } from "./mailboxes";
+import { findMailbox, isDiscarded, mailboxById, mailboxByRole, mailboxesOf } from "./mailboxes";
 import { type Message, has } from "./message";
-import { type Place, SEARCH, listHref, parsePlace, placeHref } from "./routes";
+import { FLAGGED, type Place, SEARCH, listHref, parsePlace, placeHref } from "./routes";
 import { SearchError } from "./search_operators";
 import { parseSearch } from "./search_parser";
 import { Selection } from "./selection";
@@ -41,6 +41,10 @@ function queryOf({ accountId, folder, query = "", filter: quick }: Place, mailbo
     const { filter, hasText } = parseSearch(query, { now: new Date(), address: start.address, findFolder });
     return { filter: narrowed(filter), mailboxId: undefined, isCollapsed, isCounted: false, hasSnippets: hasText };
   }
+  if (folder === FLAGGED) {
+    const filter = { hasKeyword: "$flagged", inMailboxOtherThan: mailboxesOf(accountId).map(({ id }) => id).filter((id) => isDiscarded(accountId, id)).sort() };
+    return { filter: narrowed(filter), mailboxId: undefined, isCollapsed, isCounted: false, hasSnippets: false };
+  }
   if (mailbox === undefined) throw new SearchError(t("This folder does not exist, or is no longer shared with you."));
   if (!mailbox.myRights.mayReadItems) throw new SearchError(t("You may not read the mail in this folder."));
   return { filter: narrowed({ inMailbox: mailbox.id }), mailboxId: mailbox.id, isCollapsed, isCounted: !quick, hasSnippets: false };
@@ -65,7 +69,8 @@ export const shown = computed((): View | string | undefined => {
   if (!storeOf(accountId).isLoaded.value) return undefined;
   try {
     const listQuery = queryOf(place.value, openMailbox.value);
-    return viewFor(JSON.stringify([accountId, listQuery.mailboxId ?? folder, query, filter, listQuery.isCollapsed]), accountId, listQuery);
+    // The filter of a search can depend on the time, so its text identifies it.
+    return viewFor(JSON.stringify([accountId, folder === SEARCH ? [query] : listQuery.filter, filter, listQuery.isCollapsed]), accountId, listQuery);
   } catch (error) {
     if (error instanceof SearchError) return error.message;
     throw error;
@@ -92,7 +97,7 @@ export function open(view: View, message: Message): void {
   const isEditable = mailbox?.role === "drafts" && here.accountId === start.accountId && has(message, "$draft");
   if (isEditable) return editDraft({ accountId: here.accountId, emailId: message.id });
   list.keep(message.id);
-  const namesEmail = !list.query.isCollapsed || here.folder === SEARCH;
+  const namesEmail = !list.query.isCollapsed || list.query.mailboxId === undefined;
   const opened = { ...here, threadId: message.threadId, emailId: namesEmail ? message.id : undefined };
   isOpenedFromList ||= here.threadId === undefined;
   navigate(placeHref(opened), { replace: here.threadId !== undefined });

@@ -1,6 +1,6 @@
 // The recipients of a message in one line, and on request all its addresses, each with what can be done with it.
 
-import { ChevronDown, ChevronUp, Copy, Search, SquarePen, UserPlus } from "lucide";
+import { ChevronDown, ChevronUp, Copy, Search, ShieldBan, SquarePen, UserPlus } from "lucide";
 import type { ComponentChildren } from "preact";
 import { useState } from "preact/hooks";
 import { compose } from "../compose";
@@ -22,6 +22,7 @@ export function addressMenu(address: EmailAddress): MenuItem[] {
     { label: t("Write a message"), icon: SquarePen, run: () => compose({ to: [address] }) },
     { label: t("Add to contacts"), icon: UserPlus, run: () => addToContacts(address) },
     { label: t("Find mail from this address"), icon: Search, run: () => navigate(searchHref(`from:${address.email}`)) },
+    address.email !== start.address && { label: t("Block or allow senders"), icon: ShieldBan, href: "/#/mine?tab=senders" },
     // Only a page with TLS has the clipboard.
     isSecureContext && { label: t("Copy address"), icon: Copy, run: () => void copy() },
   ];

@@ -4,6 +4,7 @@ import { Flag, Paperclip, Reply } from "lucide";
 import { useState } from "preact/hooks";
 import { ScheduledNotice, editDraft, reply, scheduledAt } from "../compose";
 import { formatDateTime, formatListDate, isPhone, t } from "../core";
+import { previewOf } from "../mail/preview";
 import { Avatar, Badge, Failure, Icon, IconButton, Menu, Skeleton } from "../ui";
 import { Addresses } from "./Addresses";
 import { Body, type Look } from "./Body";
@@ -41,7 +42,7 @@ export function Message(props: Props) {
           {!isOpen && scheduledAt({ accountId, emailId: id }) && <Badge tone="warn">{t("Scheduled")}</Badge>}
           <bdi class="message-from">{from?.email === name ? <Address email={name} /> : name}</bdi>
           <bdi class="message-aside">
-            {!isOpen ? summary.preview : from && from.email !== name && <Address email={from.email} />}
+            {!isOpen ? previewOf(summary) : from && from.email !== name && <Address email={from.email} />}
           </bdi>
           {!isOpen && summary.hasAttachment && <Icon icon={Paperclip} size={15} label={t("Has attachments")} />}
           {keywords.$flagged && <Icon class="message-flag" icon={Flag} size={15} label={t("Flagged")} />}

@@ -2,7 +2,7 @@
 
 import { batch as together, signal } from "@preact/signals";
 import { Batch, call, getAll, isAbort } from "../core";
-import { mailboxById } from "../mail/mailboxes";
+import { isDiscarded } from "../mail/mailboxes";
 import { contentArguments, isUnread, SUMMARY, type Content, type Summary } from "./message";
 
 /** A longer conversation shows its first message and so many of its last, and as many more on each request. */
@@ -62,7 +62,7 @@ export class ThreadView {
   /** Returns the messages to show: those in Trash or Junk only there, on request, or if there are no others. */
   shown(): Summary[] {
     const { accountId, mailboxId, emailId } = this.place;
-    const isKept = (id: string) => id === mailboxId || !/^(trash|junk)$/.test(mailboxById(accountId, id)?.role ?? "");
+    const isKept = (id: string) => id === mailboxId || !isDiscarded(accountId, id);
     const all = this.loaded();
     const kept = all.filter(({ id, mailboxIds }) => id === emailId || Object.keys(mailboxIds).some(isKept));
     return this.showsDiscarded.value || kept.length === 0 ? all : kept;

@@ -1,4 +1,4 @@
-// Short messages at the bottom of the window, and the undo of the last action.
+// Short messages at the bottom of the window, and the undo of the last actions.
 
 import { signal } from "@preact/signals";
 import { X } from "lucide";
@@ -34,6 +34,8 @@ interface Toast {
 
 /** More toasts than this cover too much of a phone's screen. */
 const MAX_TOASTS = 3;
+/** Number of actions that can be undone, one after the other. */
+const UNDO_STEPS = 20;
 const PLAIN_MS = 5000;
 /** For a toast with an error or a button. */
 const IMPORTANT_MS = 10_000;
@@ -41,16 +43,18 @@ const IMPORTANT_MS = 10_000;
 const toasts = signal<Toast[]>([]);
 const announcement = signal({ key: 0, text: "" });
 let lastKey = 0;
-let undoable: Toast | undefined;
+/** The last one is the newest. */
+let undoable: Toast[] = [];
 
 function hide({ key, options }: Toast): void {
   toasts.value = toasts.peek().filter((other) => other.key !== key);
-  if (options.expires && undoable?.key === key) undoable = undefined;
+  // A key that comes too late for this undo must not take back an earlier action instead.
+  if (options.expires) undoable = undoable.slice(undoable.findIndex((other) => other.key === key) + 1);
 }
 
 function withdraw(toast: Toast): void {
+  undoable = undoable.filter((other) => other.key !== toast.key);
   hide(toast);
-  if (undoable?.key === toast.key) undoable = undefined;
 }
 
 function undo(toast: Toast): void {
@@ -60,8 +64,7 @@ function undo(toast: Toast): void {
 
 function show(toast: Toast): void {
   const { key, text, options } = toast;
-  if (options.undo) undoable = toast;
-  else if (undoable?.key === key) undoable = undefined;
+  undoable = [...undoable.filter((other) => other.key !== key), ...(options.undo ? [toast] : [])].slice(-UNDO_STEPS);
   const mayGo = (other: Toast) => other.key !== key && !other.options.busy && !other.options.expires && other.options.durationMs !== Infinity;
   const isReplaced = (other: Toast) => mayGo(other) && (other.text === text || Boolean(options.undo && other.options.undo));
   const kept = toasts.peek().filter((other) => !isReplaced(other));
@@ -125,7 +128,12 @@ function ToastView({ toast }: { toast: Toast }) {
 }
 
 export function ToastHost() {
-  const run = () => (undoable ? undo(undoable) : toast(t("There is nothing to undo.")));
+  const run = (event: KeyboardEvent) => {
+    if (event.repeat) return;
+    const last = undoable.at(-1);
+    if (last) undo(last);
+    else toast(t("There is nothing to undo."));
+  };
   useShortcuts(t("General"), [{ keys: "z", label: t("Undo the last action"), run }]);
   return (
     <div class="toasts no-print" aria-live="polite">

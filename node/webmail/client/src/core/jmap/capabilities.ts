@@ -10,6 +10,7 @@ export const CAPABILITY = {
   calendars: `${URN}calendars`,
   principals: `${URN}principals`,
   quota: `${URN}quota`,
+  vacation: `${URN}vacationresponse`,
   vapid: `${URN}webpush-vapid`,
 } as const;
 

@@ -61,6 +61,7 @@ export interface Methods {
   "EmailSubmission/query": Query<Mail.SubmissionCondition>;
   "EmailSubmission/set": Put<Mail.EmailSubmission, Partial<Mail.EmailSubmission>, SubmissionEffects>;
   "VacationResponse/get": Get<Mail.VacationResponse>;
+  "VacationResponse/set": Put<Mail.VacationResponse>;
   "Quota/get": Get<Mail.Quota>;
   "Principal/get": Get<Mail.Principal>;
   "Principal/query": Query<Mail.PrincipalCondition>;
