@@ -1,5 +1,5 @@
-// A draft is never lost, and never sent twice: a closed tab, a second tab, an ended session, a full mailbox, and
-// requests whose response is lost or that arrive late.
+// A draft is never lost, and never sent twice: a closed tab, a second tab, an ended session, a full mailbox,
+// requests whose response is lost or that arrive late, and a server or an account that is restored.
 
 import assert from 'node:assert/strict';
 
@@ -8,7 +8,7 @@ import {
   onNextRequest, received, setUndo, submissions, transferTo,
 } from './composer.mjs';
 import { submitLogin } from './browser.mjs';
-import { api, asBoth, carol, inspect, settled, sterna, url, waitFor } from './harness.mjs';
+import { account, api, asBoth, carol, inspect, password, settled, sterna, url, waitFor } from './harness.mjs';
 
 /* global indexedDB, window */
 
@@ -29,6 +29,11 @@ async function newTab(user, fragment = '') {
   await page.goto(`${url}mail/${fragment}`);
   await settled(page);
   return { ...user, page };
+}
+
+/** Waits until no tab works on a draft. */
+async function released(user) {
+  await waitFor('the end of the lock', () => user.page.evaluate(async () => (await navigator.locks.query()).held.every(({ name }) => !name.includes('draft'))));
 }
 
 async function add(user, text) {
@@ -57,7 +62,7 @@ async function closeTab(user, subject) {
   await tab.page.close();
 
   // The tab's lock ends a moment after it, and each start looks for drafts.
-  await waitFor('the end of the lock', () => user.page.evaluate(async () => (await navigator.locks.query()).held.every(({ name }) => !name.includes('draft'))));
+  await released(user);
   await user.page.reload();
   await user.press(user.page.getByRole('button', { name: 'Show draft' }));
   await composerOf(user).saved();
@@ -189,11 +194,79 @@ async function sendInOtherTab(user) {
   assert.equal((await submissions(user)).length, before + 2);
 }
 
+/**
+ * An open draft that the server has lost is saved again, unless the user has deleted or sent it elsewhere. The page's
+ * checks get a state that the server refuses, as it does after a restore.
+ */
+async function restoreServer(user) {
+  let isRestored = true;
+  let pause;
+  await user.page.route('**/jmap/api', async (route) => {
+    const text = route.request().postData();
+    if (!isRestored || !/"maxChanges":1}/.test(text)) return route.fallback();
+    await pause;
+    return route.fallback({ postData: text.replace(/"sinceState":"[^"]*"/, '"sinceState":"unknown"') });
+  });
+  const subject = `Restored, from ${user.name}`;
+  const saved = (name) => messages(user, 'drafts', name);
+  const destroy = async (name) => user.call('Email/set', { destroy: (await saved(name)).map(({ id }) => id), isReplaced: true });
+  const isBack = async () => (await saved(subject))[0]?.text.includes('After the backup');
+  const composer = await begin(user, { to: carol, subject, text: 'After the backup.' });
+  await composer.saved();
+  await destroy(subject);
+  await waitFor('the draft after a push', isBack);
+  await composer.saved();
+  pause = destroy(subject).then(() => composer.press('Save and close'));
+  await pause;
+  await waitFor('the draft after closing', isBack);
+  await released(user);
+
+  isRestored = user.isPhone;
+  const ended = `Ended elsewhere, from ${user.name}`;
+  await begin(user, { to: carol, subject: ended, text: 'Not again.' });
+  await composer.saved();
+  if (user.isPhone) await user.store(`Message-ID: <${(await saved(ended))[0].messageId[0]}>\r\n\r\nSent.\r\n`, { mailbox: 'sent' });
+  await destroy(ended);
+  await composer.root.locator('[data-saved=false]').waitFor({ state: 'attached' });
+  await composer.press('Save and close');
+  await released(user);
+  assert.deepEqual(await saved(ended), []);
+  isRestored = false;
+}
+
+/** The address gets another account, as with a restore. The open draft goes there only when the user says so. */
+async function replaceAccount(user) {
+  const { page, address } = user;
+  const composer = await begin(user, { to: carol, subject: 'Moved', text: 'Before. ' });
+  await composer.saved();
+  await sterna(['account', 'delete', address, '--yes']);
+  await add(user, 'Unsaved.');
+  await api('POST', '/accounts', { address, password });
+  await page.context().clearCookies();
+  const tab = await page.context().newPage();
+  await tab.goto(`${url}mail/`);
+  await submitLogin(tab, address);
+  await tab.locator('.account-button').waitFor();
+  await tab.close();
+  const question = page.getByRole('button', { name: 'Take drafts along' });
+  await question.waitFor();
+  await inspect(user, 'compose-new-account');
+  assert.deepEqual((await localCopies(page)).map((key) => key.split('/')[1]), [user.accountId]);
+  await user.press(question);
+  await user.press(page.getByRole('button', { name: 'Show draft' }));
+  await composer.saved();
+  assert.match((await messages(await account(address), 'drafts', 'Moved'))[0].text, /Before.\sUnsaved/);
+  assert.deepEqual(await localCopies(page), []);
+  await composer.press('Send');
+  await received(carol, 'Moved');
+}
+
 await asBoth(async (user) => {
   const subject = `Draft of ${user.name}`;
   await setUndo(user, 'Off');
-  for (const step of [closeTab, loseSaving, endSession, fillMailbox, useTwoTabs, undoDiscard, loseSending, delaySending]) await step(user, subject);
+  for (const step of [closeTab, loseSaving, endSession, fillMailbox, useTwoTabs, undoDiscard, loseSending, delaySending, restoreServer]) await step(user, subject);
   await (user.isPhone ? sendAgain(user) : sendInOtherTab(user));
   assert.deepEqual(await localCopies(user.page), []);
   assert.deepEqual(JSON.parse(await sterna(['account', 'deleted', user.address, '--json'])), []);
+  if (user.isPhone) await replaceAccount(user);
 });

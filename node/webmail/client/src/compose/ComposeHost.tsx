@@ -1,7 +1,7 @@
 // Shows the open drafts above every page, and saves them when the page is left.
 
 import { useEffect } from "preact/hooks";
-import { connection, isPhone, navigate, route } from "../core";
+import { connection, isPhone, navigate, onPush, route } from "../core";
 import { compose, composeMailto } from "./begin";
 import { Composer } from "./Composer";
 import { followIdentities, loadIdentities } from "./identities";
@@ -20,6 +20,15 @@ function saveDue(): void {
   for (const draft of drafts.peek()) if (!draft.isResting) void draft.save();
 }
 
+function checkSaved(): void {
+  for (const draft of drafts.peek()) void draft.check();
+}
+
+function reconnect(): void {
+  saveDue();
+  checkSaved();
+}
+
 function recover(): void {
   void recoverDrafts().then(() => (drafts.peek().length > 0 ? loadIdentities().catch(() => undefined) : undefined));
 }
@@ -29,7 +38,14 @@ function start(): () => void {
   const { signal } = abort;
   addEventListener("beforeunload", warnOfLoss, { signal });
   document.addEventListener("visibilitychange", () => (document.hidden ? saveDue() : recover()), { signal });
-  const ends = [followIdentities(), followScheduled(), connection.subscribe((state) => state === "online" && saveDue())];
+  const ends = [
+    followIdentities(),
+    followScheduled(),
+    connection.subscribe((state) => state === "online" && reconnect()),
+    onPush("Email", checkSaved),
+    // The first check of a draft that is opened notes a state in which it exists.
+    drafts.subscribe(checkSaved),
+  ];
   clearAtLogout();
   recover();
   return () => {

@@ -45,7 +45,7 @@ function TitleBar({ draft }: { draft: Draft }) {
 
 function SaveState({ draft }: { draft: Draft }) {
   const isChanged = draft.isChanged.value;
-  const isSaved = !isChanged && draft.emailIds.size > 0;
+  const isSaved = !isChanged && draft.emailIds.size > 0 && !draft.hasEnded.value;
   const isStuck = draft.saveFailure.value !== null || connection.value !== "online";
   const unsaved = !isStuck && !draft.waitsLong.value ? "" : draft.lacksCopy.value ? t("Not saved") : t("Saved on this device");
   return (

@@ -4,6 +4,7 @@ import { signal } from "@preact/signals";
 import { parseRecipients } from "../contacts";
 import { start, t } from "../core";
 import { type Content, type Part, RECIPIENT_ROLES, type RecipientRole, distinct, partsOctets, usedParts } from "./content";
+import { findFate } from "./fate";
 import { Files, isUploaded } from "./files";
 import { removeCopy, writeCopy } from "./local";
 import { restMs, saveTime } from "./pace";
@@ -25,6 +26,8 @@ export class Draft {
   readonly showings = signal(0);
   /** Whether the server lacks a change. */
   readonly isChanged = signal(false);
+  /** Whether the saved version was sent, replaced or deleted elsewhere. Only a change saves the draft again. */
+  readonly hasEnded = signal(false);
   /** Why the last saving has failed. */
   readonly saveFailure = signal<{ text: string; isTemporary: boolean } | null>(null);
   /** Whether the server gets the last change much later than usual. */
@@ -38,7 +41,7 @@ export class Draft {
   readonly revision = signal(0);
   /** Every Email that this draft has been. */
   readonly emailIds = new Set<string>();
-  /** Is called after each attempt to save. */
+  /** Is called after each attempt to save, and after a check that has found nothing to save. */
   onSaved: (() => void) | undefined;
   /** False for a message that the user has not written. */
   needsCopy = true;
@@ -52,6 +55,7 @@ export class Draft {
   /** Text in the recipients' fields that is no recipient yet. */
   private readonly typed = { to: "", cc: "", bcc: "" };
   private changes = 0;
+  private checks = 0;
   private firstChangeTime: number | undefined;
   /** Until this time, the draft does not save itself. */
   private restEnd = 0;
@@ -156,7 +160,13 @@ export class Draft {
     clearTimeout(this.timer);
   }
 
+  /** Whether the user has discarded it, and the server has not confirmed that yet. */
+  get isDiscarded(): boolean {
+    return this.isStopped && this.view.peek() === "hidden";
+  }
+
   resume(): void {
+    if (!this.isStopped) return;
     this.isStopped = false;
     this.touch();
   }
@@ -196,6 +206,25 @@ export class Draft {
     });
   }
 
+  /** Checks that the server still has the saved version, and saves it again if the server has lost it. Never rejects. */
+  async check(): Promise<void> {
+    const { changes, history } = this;
+    if (this.isStopped || this.isChanged.peek() || history.emailId === null) return;
+    const check = ++this.checks;
+    // After a failure, the next push checks again.
+    const fate = await findFate(history, history.emailId).catch(() => undefined);
+    if (!fate || check !== this.checks || changes !== this.changes || this.isStopped) return;
+    if (fate.is === "lost" && !this.hasEnded.peek()) {
+      history.emailId = null;
+      this.unconfirmed = undefined;
+      this.touch();
+      return this.save();
+    }
+    if (fate.is === "kept") history.seen = fate.seen;
+    this.hasEnded.value = fate.is !== "kept";
+    this.onSaved?.();
+  }
+
   /** Saves the version that is sent, with all parts. Call it within `enqueue`. */
   async saveFinal(): Promise<void> {
     const parts = () => usedParts(this.content.peek());
@@ -228,6 +257,7 @@ export class Draft {
       return this.store(isFinal, false);
     }
     if (this.history.emailId) this.emailIds.add(this.history.emailId);
+    this.hasEnded.value = false;
     // The local copy must name the new blobs before the old ones end.
     this.keep();
     await destroyReplaced(this.history);

@@ -1,4 +1,4 @@
-// Writing and sending mail. Reading order: `content`, `draft` with `local` and `versions` (how a draft is kept),
+// Writing and sending mail. Reading order: `content`, `draft` with `local`, `versions` and `fate` (how a draft is kept),
 // `submission` and `sending`, `begin` (replies and forwards), `windows`, and the components.
 
 export { parseMailto } from "./mailto";
@@ -6,5 +6,5 @@ export { compose, composeMailto, editAsNew, editDraft, forward, reply, sendMailt
 export { ComposeHost } from "./ComposeHost";
 export { scheduledAt, scheduledCount } from "./scheduled";
 export { ScheduledNotice, ScheduledView } from "./ScheduledView";
-export { saveDrafts } from "./windows";
+export { handOverDrafts, saveDrafts } from "./windows";
 export { WritingSettings } from "./WritingSettings";

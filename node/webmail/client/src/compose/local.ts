@@ -2,8 +2,9 @@
 // before a tab can close. Files, and texts that are too large for it, are in IndexedDB.
 
 import { onLogout, start, stored } from "../core";
+import { storeForAccount } from "../core/storage";
 import type { Content } from "./content";
-import type { History } from "./versions";
+import { type History, newHistory } from "./versions";
 
 export interface LocalCopy {
   format: 1;
@@ -68,6 +69,17 @@ export async function writeCopy(draft: Omit<LocalCopy, "format" | "time">): Prom
   const copy: LocalCopy = { format: 1, time: Date.now(), ...draft };
   if (stored.set(PREFIX + history.key, copy)) return true;
   return (await run("readwrite", (store) => store.put(copy, [history.key, TEXT]))) !== undefined;
+}
+
+/** Writes a copy for another account with this address, which has none of this one's ids. Returns whether it is stored. */
+export function handOverCopy(content: Content, former: History, accountId: string): boolean {
+  const fresh = newHistory();
+  // The same key makes the copy replace a restored version, which must stay if it may have the files.
+  const history = { ...fresh, family: former.family, version: former.version, key: content.parts.length > 0 ? fresh.key : former.key };
+  const parts = content.parts.map((part) => ({ ...part, blob: null }));
+  const answered = content.answered?.accountId === start.accountId ? null : content.answered;
+  const copy: LocalCopy = { format: 1, time: Date.now(), isSending: false, content: { ...content, parts, answered }, history };
+  return storeForAccount(accountId, PREFIX + history.key, copy);
 }
 
 export async function readCopy(key: string): Promise<LocalCopy | undefined> {

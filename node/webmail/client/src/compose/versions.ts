@@ -2,9 +2,15 @@
 // destroyed once it exists. A version's Message-ID names its draft, so that one whose response was lost is found too.
 
 import { Batch, type EmailBodyPart, type EmailFilter, MethodError, call, checkSet, randomId, start } from "../core";
-import { ensureMailbox } from "../mail/mailboxes";
+import { ensureMailbox, mailboxByRole } from "../mail/mailboxes";
 import type { Content, Part } from "./content";
 import { emailOf } from "./email";
+
+/** A state of the account in which a draft's Email existed. */
+export interface Sighting {
+  state: string;
+  messageId: string | null;
+}
 
 /** What the server has, or may have, of a draft. */
 export interface History {
@@ -16,6 +22,8 @@ export interface History {
   version: number;
   /** The latest Email that is known to exist. */
   emailId: string | null;
+  /** When that Email was last seen. */
+  seen?: Sighting;
   /** Earlier Emails that may still exist. */
   replaced: string[];
   /** The Emails that may have been sent. */
@@ -101,7 +109,7 @@ export async function createVersion(
   const created = batch.add("Email/get", {
     accountId,
     ids: ["#draft"],
-    properties: ["bodyStructure"],
+    properties: ["bodyStructure", "messageId"],
     bodyProperties: ["blobId", "disposition", "subParts"],
   });
   const versions = findVersions(batch, history, mailboxId);
@@ -114,6 +122,7 @@ export async function createVersion(
   const files = leaves(email.bodyStructure).filter((part) => part.disposition);
   history.replaced = versions().filter((id) => id !== email.id);
   history.emailId = email.id;
+  history.seen = { state: created.result.state, messageId: email.messageId?.[0] ?? null };
   return new Map(parts.flatMap((part, at) => (files[at]?.blobId ? [[part.key, files[at].blobId]] : [])));
 }
 
@@ -159,6 +168,17 @@ export async function isSentElsewhere(history: History): Promise<boolean> {
   const sent = batch.add("Email/get", { accountId, ids, properties: ["messageId"] });
   await batch.send();
   return sent.result.list.some(({ id, messageId }) => messageId?.[0]?.startsWith(`${history.family}.`) && !history.submitted.includes(id));
+}
+
+/** Returns whether Trash has a version that this draft has saved. */
+export async function isDiscardedElsewhere(history: History): Promise<boolean> {
+  const { accountId } = start;
+  const trash = mailboxByRole(accountId, "trash");
+  if (!trash) return false;
+  const batch = new Batch();
+  const trashed = batch.add("Email/get", { accountId, ids: newestDrafts(batch, trash.id).ref("/ids"), properties: ["messageId"] });
+  await batch.send();
+  return trashed.result.list.some(({ messageId }) => messageId?.[0]?.startsWith(`${history.family}.${history.key}.`));
 }
 
 /** Returns the blob id that a part has in a version which another tab or device has saved. */

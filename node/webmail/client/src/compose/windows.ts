@@ -5,7 +5,7 @@ import { isNarrow, plural, t } from "../core";
 import { atMost } from "../core/wait";
 import { confirm, toast, toastError } from "../ui";
 import { Draft, type View } from "./draft";
-import { copyKeys, readCopy, removeCopy } from "./local";
+import { copyKeys, handOverCopy, readCopy, removeCopy } from "./local";
 import { claim } from "./ownership";
 import { fileInSent, findSubmission } from "./submission";
 import { trashVersions } from "./versions";
@@ -46,14 +46,15 @@ export function forget(draft: Draft): void {
 /** Hides a draft at once. It returns if the server refuses it. */
 export function close(draft: Draft): void {
   if (draft.isSending.peek()) return show(draft, "minimised");
-  if (!draft.isChanged.peek()) return forget(draft);
+  const isChanged = draft.isChanged.peek();
+  if (!isChanged && draft.history.emailId === null) return forget(draft);
   draft.hide();
   let isExplained = false;
   draft.onSaved = () => {
     const failure = draft.saveFailure.peek();
     if (!draft.isChanged.peek()) {
       forget(draft);
-      toast(t("Draft saved"));
+      if (isChanged) toast(t("Draft saved"));
     } else if (failure?.isTemporary) {
       if (!isExplained) toast(t("The draft is kept on this device until the server can be reached."));
       isExplained = true;
@@ -62,7 +63,7 @@ export function close(draft: Draft): void {
       show(draft, failure ? "docked" : "minimised");
     }
   };
-  void draft.save();
+  void (isChanged ? draft.save() : draft.check());
 }
 
 export function discard(draft: Draft): void {
@@ -118,9 +119,35 @@ export async function recoverDrafts(): Promise<void> {
   if (recovered.length > 0) toast(plural(recovered.length, "{count} unsent draft was recovered", "{count} unsent drafts were recovered"));
 }
 
+/**
+ * Offers to take the open drafts to a new account with the user's address. That may be the restored account, or that
+ * of another person, so only the page that shows the drafts may hand them over. Returns whether the page may be left.
+ */
+export async function handOverDrafts(accountId: string): Promise<boolean> {
+  const isWritten = (draft: Draft) => draft.isChanged.peek() || (draft.history.emailId !== null && !draft.hasEnded.peek());
+  const written = drafts.peek().filter((draft) => isWritten(draft) && !draft.isDiscarded);
+  if (written.length === 0) return true;
+  const isWanted = await confirm({
+    title: t("This account was restored or created again"),
+    text: t("If it is still yours, take your open drafts along. You must attach their files again."),
+    action: t("Take drafts along"),
+  });
+  if (!isWanted) return false;
+  for (const draft of written) {
+    if (!handOverCopy(draft.snapshot(), draft.history, accountId)) {
+      show(draft);
+      toast(t("The browser cannot store this draft. Copy its text, and discard it."), { tone: "bad" });
+      return false;
+    }
+    forget(draft);
+    await draft.dropCopy();
+  }
+  return true;
+}
+
 /** Saves the open drafts before a logout, which removes their local copies. Returns whether to log out. */
 export async function saveDrafts(): Promise<boolean> {
-  await atMost(LOGOUT_WAIT_MS, Promise.all(drafts.peek().map((draft) => draft.save())));
+  await atMost(LOGOUT_WAIT_MS, Promise.all(drafts.peek().map((draft) => (draft.isChanged.peek() ? draft.save() : draft.check()))));
   // A copy that is left may be that of another tab.
   if (!drafts.peek().some((draft) => draft.isChanged.peek()) && (await copyKeys()).length === 0) return true;
   return confirm({

@@ -14,6 +14,13 @@ const current = signal<Connection>("online");
 
 export const connection: ReadonlySignal<Connection> = current;
 
+let successor: string | undefined;
+
+/** Returns the id of the other account that is logged in, if it has this page's address, as a restored one has. */
+export function successorId(): string | undefined {
+  return successor;
+}
+
 export function isLoggedOut(): boolean {
   return current.value === "loggedOut" || current.value === "otherAccount";
 }
@@ -24,6 +31,7 @@ async function ask(): Promise<Connection> {
     if (response.status === 401 || response.status === 403) return "loggedOut";
     if (!response.ok) return "offline";
     const now = specified<Start>(await response.json());
+    successor = now.accountId !== start.accountId && now.address === start.address ? now.accountId : undefined;
     // Another account's token would let this page's waiting requests run with that account's rights.
     if (now.accountId !== start.accountId) return "otherAccount";
     start.csrfToken = now.csrfToken;

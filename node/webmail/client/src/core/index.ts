@@ -1,6 +1,6 @@
 // What all parts of the webmail share: the JMAP client, the user's place, texts, preferences and shortcuts.
 
-export { checkConnection, connection } from "./connection";
+export { checkConnection, connection, successorId } from "./connection";
 export * from "./errors";
 export * from "./format";
 export { http, type RequestOptions } from "./http";

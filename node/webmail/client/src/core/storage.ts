@@ -33,7 +33,8 @@ function localKeys(prefix: string): string[] {
 
 const ALL_ACCOUNTS = "sterna-mail/";
 // Account ids repeat when a server is set up again, so the address is part of the key.
-const PREFIX = `${ALL_ACCOUNTS}${start.accountId}/${start.address}/`;
+const prefixOf = (accountId: string) => `${ALL_ACCOUNTS}${accountId}/${start.address}/`;
+const PREFIX = prefixOf(start.accountId);
 
 let isClosed = false;
 
@@ -46,6 +47,11 @@ export const stored = {
   },
   keys: (): string[] => localKeys(PREFIX).map((key) => key.slice(PREFIX.length)),
 };
+
+/** Writes a value for another account that has the user's address. */
+export function storeForAccount(accountId: string, key: string, value: unknown): boolean {
+  return !isClosed && writeLocal(prefixOf(accountId) + key, JSON.stringify(value));
+}
 
 /** Removes the values of accounts that have not logged out, except their unsaved drafts, which exist nowhere else. */
 export function clearOtherAccounts(): void {

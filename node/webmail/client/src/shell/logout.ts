@@ -1,7 +1,7 @@
 // Logging out and changing the account, in all tabs.
 
-import { saveDrafts } from "../compose";
-import { checkConnection, connection, RequestError, route, start, t } from "../core";
+import { handOverDrafts, saveDrafts } from "../compose";
+import { checkConnection, connection, RequestError, route, start, successorId, t } from "../core";
 import { exchange } from "../core/http";
 import { clearOtherAccounts, clearStorage } from "../core/storage";
 import { atMost } from "../core/wait";
@@ -43,7 +43,9 @@ export async function logOut(): Promise<void> {
 
 /** Replaces the page with that of the account that is logged in now. The place is dropped, because it can name a search. */
 export function switchAccount(): void {
-  location.replace("/mail/");
+  const successor = successorId();
+  if (successor === undefined) location.replace("/mail/");
+  else void handOverDrafts(successor).then((mayLeave) => mayLeave && location.replace("/mail/"));
 }
 
 /** Leaves the page when the user logs out in another tab, and when another account logs in. */
