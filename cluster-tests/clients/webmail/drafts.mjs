@@ -169,7 +169,8 @@ async function sendAgain(user) {
   });
   await composer.press('Send');
   await composer.root.getByText(/Press Send again/).waitFor();
-  await composer.saved();
+  // "Saved" may show only for a moment: it ends when a push reports that the message has left Drafts.
+  await waitFor('the saving', async () => (await localCopies(user.page)).length === 0);
   await composer.press('Send');
   await composer.closed();
   await assertSentOnce(user, subject, before);
