@@ -1,7 +1,7 @@
 // Begins a draft: a new message, a reply, a forward, or the edit of a message.
 
-import { type Identity, download, isolate, preference, randomId, start, t } from "../core";
-import { confirm, toast } from "../ui";
+import { type Identity, download, preference, randomId, start, t } from "../core";
+import { toast } from "../ui";
 import { type ReplyKind, forwardSubject, replyIdentity, replyRecipients, replyReferences, replySubject, validIds } from "./addressing";
 import { attachFiles } from "./attaching";
 import { withoutBlindCopies } from "./blind-copies";
@@ -9,7 +9,7 @@ import { type Address, type Content, type MessageRef, distinct, isSameAddress } 
 import { Draft } from "./draft";
 import { ANSWERED_HEADER, parseAnswered } from "./email";
 import { addressOf, identities, loadIdentities, ownerOf } from "./identities";
-import { isListCommand, parseMailto } from "./mailto";
+import { parseMailto } from "./mailto";
 import { emptyLine, htmlOf, textToHtml } from "./markup";
 import { type Original, bodyOf, forwarded, hasHtml, headingOf, isTruncated, loadOriginal, quoted } from "./original";
 import { problemText } from "./problems";
@@ -195,15 +195,8 @@ export async function sendPlain(mail: { to: Address[]; subject: string; text: st
   }
 }
 
-/**
- * Sends the message of a List-Unsubscribe URL, to its first address only. A sender chooses the address and the words,
- * so the user must confirm all but a command. Rejects with an abort otherwise.
- */
-export async function sendMailto(url: string, answering?: MessageRef): Promise<void> {
+/** Sends the message of a List-Unsubscribe URL, to its first address only. The user must have confirmed its words. */
+export function sendMailto(url: string, answering?: MessageRef): Promise<void> {
   const { to, subject, text } = parseMailto(url);
-  if (!isListCommand(subject) || !isListCommand(text)) {
-    const title = t("Send this to {address} in your name?", { address: isolate(to[0]?.email ?? "") });
-    if (!(await confirm({ title, text: `${subject}\n${text}`, action: t("Send") }))) throw new DOMException("not confirmed", "AbortError");
-  }
-  await sendPlain({ to: to.slice(0, 1), subject: subject || "unsubscribe", text: text || "unsubscribe", answering });
+  return sendPlain({ to: to.slice(0, 1), subject: subject || "unsubscribe", text: text || "unsubscribe", answering });
 }

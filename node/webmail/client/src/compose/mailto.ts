@@ -36,8 +36,3 @@ export function parseMailto(url: string): Mailto {
     text: (values("body")[0] ?? "").replace(/\r\n?/g, "\n"),
   };
 }
-
-/** Returns whether a subject or text is nothing, one word, or a short command to leave a list. */
-export function isListCommand(text: string): boolean {
-  return /^([!-~]*|(unsub[!-~]*|leave|remove|signoff)( [!-~]+){1,2})$/i.test(text.trim());
-}

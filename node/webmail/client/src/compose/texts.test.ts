@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { withoutBlindCopies } from "./blind-copies";
 import { inputValue, suggestedTimes } from "./later";
-import { isListCommand, parseMailto } from "./mailto";
+import { parseMailto } from "./mailto";
 import { mentionsAttachment, ownWords } from "./mentions";
 
 test("a mailto URL gives recipients, subject and text", () => {
@@ -13,11 +13,6 @@ test("a mailto URL gives recipients, subject and text", () => {
   assert.deepEqual([mail.cc.length, mail.bcc, mail.subject, mail.text], [1, [], "1+1=2 Bcc: e", "a\nb"]);
   assert.equal(parseMailto("mailto:?subject=100%").subject, "100%");
   assert.deepEqual(parseMailto("https://x.test/a@x.test").to, []);
-});
-
-test("only a command goes to a list without a question", () => {
-  for (const text of ["", "unsubscribe", "u-4f2a==", "Unsubscribe news ann@x.test\n"]) assert.ok(isListCommand(text), text);
-  for (const text of ["I resign", "我辞职", "remove Bob from the payroll"]) assert.ok(!isListCommand(text), text);
 });
 
 test("only the user's own words announce an attachment", () => {

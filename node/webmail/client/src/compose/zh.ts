@@ -107,7 +107,6 @@ export const zh: Record<string, string> = {
   "The message will not be sent. It is in Drafts.": "已取消发送，邮件已移回草稿箱。",
   "The sent message is still in Drafts.": "邮件已发出，但仍留在草稿箱中。",
   "The server cannot be reached at the moment.": "暂时无法连接服务器。",
-  "Send this to {address} in your name?": "要以您的名义将以下内容发送给 {address} 吗？",
   "Someone has sent, changed or deleted this shared draft since you opened it. Press Send to send yours all the same.":
     "您打开这份共享草稿后，已有人发送、修改或删除了它。如仍要发送您的版本，请再按“发送”。",
   "The server has not confirmed the message. Schedule it again: it will not go out twice.":
