@@ -166,6 +166,7 @@ fn files_are_named_in_query() {
         [file.text(), file.field("content-type"), file.field("content-disposition")],
         ["the plan", "text/plain", "attachment; filename*=UTF-8''a%20b.txt"]
     );
+    assert_eq!(file.field("cache-control"), "no-store");
     let refused = [bob.get(&path), bob.send(&upload, "", ""), ann.get("/jmap/download")];
     assert_eq!(refused.map(|reply| reply.status), [404; 3]);
 }

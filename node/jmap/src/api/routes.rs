@@ -418,6 +418,7 @@ async fn download(
     State(context): State<Arc<JmapContext>>,
     Extension(viewer): Extension<Viewer>,
     Extension(parameters): Extension<Parameters>,
+    headers: HeaderMap,
 ) -> Response {
     let not_found = || problem(StatusCode::NOT_FOUND, "there is no such file");
     let Ok(blob) = parameters.get("blob").parse::<BlobId>() else { return not_found() };
@@ -455,7 +456,10 @@ async fn download(
     );
     set(header::CONTENT_SECURITY_POLICY, "sandbox; default-src 'none'".to_owned());
     set(header::X_CONTENT_TYPE_OPTIONS, "nosniff".to_owned());
-    set(header::CACHE_CONTROL, "private, immutable, max-age=31536000".to_owned());
+    // A browser's cache would keep the files of a mail session after its logout.
+    let is_session = !headers.contains_key(header::AUTHORIZATION);
+    let caching = if is_session { "no-store" } else { "private, immutable, max-age=31536000" };
+    set(header::CACHE_CONTROL, caching.to_owned());
     if let Some(length) = length {
         set(header::CONTENT_LENGTH, length.to_string());
     }
