@@ -12,7 +12,7 @@ use sterna_node_driver::http_login::{is_secure, requested_host};
 pub(crate) const INERT: &str = "sandbox; default-src 'none'; frame-ancestors 'none'";
 
 /// The paths that the page and its worker may request. Each is whole: some proxies would resolve `/jmap/..%2Fv1`.
-const PATHS: [&str; 9] = [
+const PATHS: [&str; 10] = [
     "/jmap/session",
     "/jmap/api",
     "/jmap/upload",
@@ -22,6 +22,7 @@ const PATHS: [&str; 9] = [
     "/mail/preferences",
     "/mail/image",
     "/mail/unsubscribe",
+    "/mail/zh.json",
 ];
 
 /// A second policy, which a request must satisfy too. It fixes the host and the port, which [`Origin`] may leave open.
