@@ -143,6 +143,23 @@ async fn failed_view_load_is_retried_by_next() {
 }
 
 #[tokio::test]
+async fn single_node_sees_late_commit_of_cancelled_caller() {
+    let config = MailStoreConfig { single_node: true, ..super::config() };
+    let fixture = Fixture::over(Database::new(MemoryEngine::new()), config).await;
+    let scope = [mailbox_key(fixture.inbox)];
+    let endless =
+        fixture.store.commit_idempotent::<(), _>(&scope, async |_: &mut sterna_storage_kv::Transaction| {
+            std::future::pending().await
+        });
+    assert!(futures::poll!(Box::pin(endless)).is_pending());
+    let view = fixture.store.open(ACCOUNT, fixture.inbox).await.expect("opens");
+    // Like the cancelled commit, that of another store sends no delta to this view.
+    let message = fixture.message("late", Flags::default()).await;
+    fixture.other_node().deliver(delivery(message)).await.expect("delivers");
+    assert_eq!(view.refresh().await.expect("is there").len(), 1);
+}
+
+#[tokio::test]
 async fn delivery_follows_inbox_renamed_by_other_node() {
     let fixture = Fixture::new().await;
     let other = fixture.other_node();

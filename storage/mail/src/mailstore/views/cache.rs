@@ -153,6 +153,17 @@ impl ViewCache {
         }
     }
 
+    /// Like [`Self::mark_stale`], for a commit that may still be on its way. A view that is loaded or updated
+    /// before that commit lands would miss it on a single node, which otherwise trusts its deltas.
+    pub(in crate::mailstore) fn doubt(&self, mailbox: MailboxKey) {
+        self.mark_stale(mailbox);
+        if self.single_node
+            && let Ok(view) = self.entry(mailbox)
+        {
+            view.doubt();
+        }
+    }
+
     /// Invalidates the view after the mailbox was deleted, or renamed from INBOX.
     pub(in crate::mailstore) fn invalidate(&self, mailbox: MailboxKey) {
         if let Some(view) = self.views.lock().remove(&mailbox) {

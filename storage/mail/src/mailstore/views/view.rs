@@ -34,6 +34,8 @@ pub struct View {
     pending: Mutex<BTreeMap<u64, CommitDelta>>,
     // Set if the view may lack commits for which no delta will arrive.
     stale: AtomicBool,
+    // Set once a commit may land at any later time without a delta. Each refresh then reads the store.
+    is_doubted: AtomicBool,
     invalidated: AtomicBool,
     catching_up: tokio::sync::Mutex<()>,
     // True if only this node commits to the store.
@@ -62,6 +64,7 @@ impl View {
             modseq_updates: watch::Sender::new(0),
             pending: Mutex::default(),
             stale: AtomicBool::new(true),
+            is_doubted: AtomicBool::new(false),
             invalidated: AtomicBool::new(false),
             catching_up: tokio::sync::Mutex::default(),
             single_node,
@@ -104,7 +107,8 @@ impl View {
         if self.is_gone() {
             return Err(Error::NotFound("mailbox".into()));
         }
-        if !self.single_node || self.stale.load(Ordering::Acquire) || !self.has_snapshot() {
+        let gets_all_deltas = self.single_node && !self.is_doubted.load(Ordering::Acquire);
+        if !gets_all_deltas || self.stale.load(Ordering::Acquire) || !self.has_snapshot() {
             self.catch_up().await?;
         }
         Ok(self.snapshot())
@@ -131,6 +135,10 @@ impl View {
 
     pub(in crate::mailstore) fn mark_behind(&self) {
         self.stale.store(true, Ordering::Release);
+    }
+
+    pub(super) fn doubt(&self) {
+        self.is_doubted.store(true, Ordering::Release);
     }
 
     pub(in crate::mailstore) fn is_behind(&self) -> bool {

@@ -93,7 +93,7 @@ impl StaleViewGuard<'_> {
 impl Drop for StaleViewGuard<'_> {
     fn drop(&mut self) {
         for mailbox in self.scope {
-            self.views.mark_stale(*mailbox);
+            self.views.doubt(*mailbox);
         }
     }
 }
