@@ -154,6 +154,7 @@ pub(super) const ACTIVITY_TASKS: &[&str] = &["ACTIVITY_MARKS", "COLLECTED_MARKS"
 pub(super) const REPORT_LINES: &[(&str, &str)] = &[
     ("SETTINGS", "default domain and postmaster"),
     ("DOMAIN_NAMES", "alias domain gap.test"),
+    ("DOMAIN_LOGOS", "logo of other.test"),
     ("SCRIPTS_OF_ACCOUNTS", "script \"gap\" of bob@"),
     ("ACTIVE_ACCOUNT_SCRIPTS", "active script of bob@"),
     ("SCRIPTS_OF_DOMAINS", "script \"gap\" of other.test"),
