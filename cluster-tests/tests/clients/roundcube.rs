@@ -59,6 +59,8 @@ fn roundcube_reads_moves_shares_and_sends_mail() {
     let received = mail::wait_for_messages(&server, "bob", 1);
     assert!(received[0].contains("Subject: from the browser"), "{}", received[0]);
     await_status("Sent", "(MESSAGES 1 UNSEEN 0)");
+    // Roundcube returns to the inbox by itself, which would replace a page that is opened earlier.
+    browser.await_text("lunch");
 
     browser.open(&format!("{}?_task=settings&_action=plugin.managesieve-vacation", webmail.url()));
     browser.await_text("Reply interval");
