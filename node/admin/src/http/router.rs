@@ -59,7 +59,7 @@ fn public_pages(state: &Arc<ApiState>) -> Router {
 }
 
 /// Returns the webmail for the public HTTPS port, with what it needs and the port does not serve anyway: the login
-/// and My account, where nobody then has a role, and JMAP for its cookie.
+/// and My account, where no session then has a role, and JMAP for its cookie.
 pub fn webmail_routes(state: &Arc<ApiState>, has_jmap: bool) -> Router {
     let mut routes = webmail(state, ListenerKind::Public).layer(middleware::from_fn(request_timeout));
     if !state.public.has_console {

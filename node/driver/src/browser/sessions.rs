@@ -1,4 +1,4 @@
-//! Finds and ends the sessions whose cookies a request has.
+//! Finds and ends sessions by the cookies of a request.
 
 use std::sync::Arc;
 

@@ -77,7 +77,7 @@ impl Browser<'_> {
         if let Some(old) = old_mail.filter(|_| !keeps_mail) {
             state.directory.delete_web_session(old.account, old.id()).await?;
         }
-        // Nothing tells Sterna of a new password in LDAP or SQL, which must end the session.
+        // Sterna does not learn of a new password in LDAP or SQL, which must end the session.
         let stays = self.stays
             && account.password_hash.is_some()
             && scope != SessionScope::Console
