@@ -1,5 +1,9 @@
 //! Copies the messages that this node has accepted to the other nodes of its region: to a majority before the
 //! SMTP reply, and to the remaining nodes in the background.
+//!
+//! A call carries the envelope and the start of the message. The other node reads the rest from this node's
+//! disk, part by part, so a copy needs the same memory whatever its size. The copies of a lost node are not
+//! copied again.
 
 use std::collections::HashSet;
 use std::time::Duration;

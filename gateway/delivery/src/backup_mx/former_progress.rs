@@ -1,5 +1,10 @@
 //! Keeps this installation from sending what a former primary region has sent, cancelled or put on hold. This
 //! concerns the entries that were queued in both regions.
+//!
+//! An entry is removed here if the former region no longer has it. That needs proof that the former node has
+//! ever had it: the reservation of its queue id, or a store clock well past its creation. A merge records the
+//! reservations of the finished entries, so that the folder of a node that stopped earlier does not queue
+//! them again.
 
 use std::time::Duration;
 

@@ -1,4 +1,8 @@
 //! Promotes this standby's region without an operator, once the primary region's leases have run out.
+//!
+//! The lag is the age of the copies, plus the duration of a lease, minus the time without a grant. The age
+//! alone would include the outage, but the primary region can have acknowledged mail only until its last
+//! lease ended.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;

@@ -7,6 +7,9 @@
 //!
 //! Memtables are rotated only between entries, so the tree's files always hold an exact prefix of the log.
 //! The position at which that prefix ends is stored in the tree, under the key `values::APPLIED`.
+//!
+//! When `lsm_tree` writes new files, it drops old values even if readers still need them. Those readers use
+//! the old set of files, which is freed only when no version of the last five seconds needs it.
 
 use std::collections::BTreeSet;
 use std::fs;

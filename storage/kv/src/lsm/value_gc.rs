@@ -1,6 +1,9 @@
 //! Garbage collection of separated values: long values that stay in the log, while the tree holds only a
 //! pointer to them. Finds log segments without live values, so that these segments can be deleted. If a
 //! segment has only a few live values left, this module moves them into the tree.
+//!
+//! The store does not track which of these values were overwritten or deleted, since that would cost a read
+//! for each write. It scans old segments instead, at growing intervals.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;

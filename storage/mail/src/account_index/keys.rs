@@ -1,4 +1,9 @@
 //! The lists, counters and marks of the index. A scope is a domain, or [`SERVER`].
+//!
+//! Each account is listed in two scopes, its domain and the server, and in one class, which is its
+//! combination of states. Each scope and class has a counter, a list for each order, and a list of search
+//! terms. A page merges the lists that the caller's domains and the filter select, and a total is a sum of
+//! counters.
 
 use bytes::Bytes;
 use sterna_storage_kv::table::{Counter, Rest, Table, presets};

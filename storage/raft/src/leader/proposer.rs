@@ -2,6 +2,10 @@
 //! transactions in flight. Proposes the writes of the conflict-free transactions as one Raft log entry. At
 //! most two entries are in flight. On a node that is not the leader, the thread rejects commits with
 //! `NotLeader`, and the callers then retry on the leader.
+//!
+//! An entry names the term in which its conflicts were checked, and every voter skips an entry that was
+//! appended in another term. A new leader checks commits only after it has applied all entries of earlier
+//! terms.
 
 use std::sync::Arc;
 use std::thread::JoinHandle;

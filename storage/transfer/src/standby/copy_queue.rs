@@ -1,5 +1,11 @@
 //! The objects that wait to be copied, and those that may have to be deleted. The queue is filled by the
 //! commits that this node applies in the group `mail`, and by full comparisons.
+//!
+//! The age of the copies is that of the oldest body in an object that is not copied yet: the time in the
+//! body's id, compared with the standby's wall clock. On Raft, the ids of new bodies correct a clock that is
+//! up to five minutes ahead. If the standby has seen only new bodies with older ids since its start, the age
+//! can be up to five minutes too low. After a start, a Raft snapshot or an overflow of the queue, the age is
+//! unknown until the comparison has finished.
 
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;

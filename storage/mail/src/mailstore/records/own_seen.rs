@@ -1,5 +1,10 @@
 //! The `\Seen` flags that a user has in another user's mailbox. UIDs are divided into blocks, so that a
 //! change writes only a small amount of data.
+//!
+//! Each change takes its MODSEQ from the mailbox's counter, but is not in the change log, so other users are
+//! not notified. When a user loses or regains the right `s`, its next command gives a new MODSEQ to each
+//! message whose two flags differ. SETACL cannot do that, because one entry can affect any number of users
+//! and mailboxes.
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;

@@ -1,5 +1,8 @@
 //! Derives a user's snapshots of a mailbox from the snapshots that all users share. The user's own `\Seen`
 //! flag replaces the common flag, and changes to the user's flag raise the MODSEQ of the message.
+//!
+//! The snapshot and the user's flags must belong to the same HIGHESTMODSEQ. So the flags are read after the
+//! snapshot, and both are read again if the user has changed something between the two reads.
 
 use std::collections::BTreeMap;
 use std::ops::Range;
