@@ -26,14 +26,13 @@ pub fn last_release() -> Need {
 /// For the tests of upgrades: a binary of the release before the last.
 pub fn earlier_release() -> Need {
     let missing =
-        || Missing::old_release("STERNA_EARLIER_BIN names no binary; .ci/old-release eec89f5c builds it");
+        || Missing::old_release("STERNA_EARLIER_BIN names no binary; .ci/old-release 0.2 builds it");
     binary::earlier_release().map(drop).ok_or_else(missing)
 }
 
 /// For the tests of upgrades: a binary of the first release.
 pub fn first_release() -> Need {
-    let missing =
-        || Missing::old_release("STERNA_FIRST_BIN names no binary; .ci/old-release caaaab9 builds it");
+    let missing = || Missing::old_release("STERNA_FIRST_BIN names no binary; .ci/old-release 0.1 builds it");
     binary::first_release().map(drop).ok_or_else(missing)
 }
 

@@ -7,6 +7,7 @@
 //! data folders) and `upgrade` (from earlier releases). `old_copies` and `upgrade` share the cluster set-up
 //! in `trio`. `restart`, `clocks` and `released` (data folders of released versions) stand alone.
 //! `foundationdb` has the faults of that engine, and `moving` moves a cluster there.
+//! `upgrade_alone` upgrades one server.
 
 mod appender;
 mod audit;
@@ -29,4 +30,5 @@ mod sender;
 mod shared;
 mod trio;
 mod upgrade;
+mod upgrade_alone;
 mod workload;

@@ -21,7 +21,7 @@ pub(super) const CROWD: Crowd = Crowd { mx_senders: 8, submitters: 3, appenders:
 pub(super) const STEPS: u64 = 800;
 /// Pause of each client between two messages or edits. Without the pause there would be so many messages that
 /// the audit would take most of the test's time.
-const PACE: Duration = Duration::from_millis(300);
+pub(super) const PACE: Duration = Duration::from_millis(300);
 
 /// Starts a cluster with this binary, runs `meanwhile` while clients work, and checks that every acknowledged
 /// message is there.
