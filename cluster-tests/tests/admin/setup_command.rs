@@ -36,11 +36,12 @@ fn publish(records: &str) -> Knot {
     Knot::start_at((Ipv4Addr::LOCALHOST, 53).into(), ".", records)
 }
 
-/// Returns the `sterna` commands of the README's section "Run it".
+/// Returns the `sterna` commands of the README's section "Run it". Setup runs without the Debian package here, and
+/// installs the program itself; `.ci/check-package` runs it after the package.
 fn readme_commands() -> Vec<String> {
     let section = README.split("\n## ").find(|section| section.starts_with("Run it")).expect("the section");
-    let commands = section.lines().filter_map(|line| line.strip_prefix("sudo "));
-    commands.map(|line| line.replace("target/dist/sterna", DOWNLOADED)).collect()
+    let commands = section.lines().filter_map(|line| line.strip_prefix("sudo sterna "));
+    commands.map(|arguments| format!("{DOWNLOADED} {arguments}")).collect()
 }
 
 /// Starts a certificate authority, and puts its CA certificates on the machine. Returns it with the flags for it.
