@@ -20,7 +20,7 @@ use crate::gather::AUTHOR_DOMAINS;
 /// A fact that raises or lowers the spam score of a message.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Signal {
-    /// The signal's code, as listed in docs/admin/spam-filtering.md.
+    /// The signal's code, as listed in docs/reference/verdicts.md.
     pub code: String,
     /// The signal's contribution to the spam score, in tenths.
     pub score_tenths: u32,

@@ -9,7 +9,7 @@ use sterna_storage_types::{AccountId, DomainId};
 pub struct Verdict {
     /// What happens to the message.
     pub action: Action,
-    /// Code of the signal that determined the action, such as `dmarc-fail` (docs/admin/spam-filtering.md).
+    /// Code of the signal that determined the action, such as `dmarc-fail` (docs/reference/verdicts.md).
     pub reason: String,
     /// The spam score, in tenths.
     pub score_tenths: u32,
