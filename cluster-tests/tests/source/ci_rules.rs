@@ -25,6 +25,11 @@ fn read(path: &str) -> String {
     fs::read_to_string(root().join(path)).expect("a file of the repository")
 }
 
+/// Returns the text of the pages that list security guarantees with their tests.
+fn security_guarantees() -> String {
+    read("docs/operate/security.md") + &read("docs/operate/isolation.md")
+}
+
 /// Returns the output of `.ci/repeatable` for results in which these tests failed and one more test has the
 /// outcome `other`, or `None` if it refuses.
 fn repeated(failed: &[&str], other: &str) -> Option<String> {
@@ -58,7 +63,7 @@ fn repeatable_tests_have_reasons_and_check_no_invariant() {
     let lines: Vec<&str> = list.lines().filter(|line| !line.starts_with('#')).collect();
     assert!(lines.len() <= MOST_REPEATABLE, "the list is too long: make a test reliable instead");
     let functions = function_names();
-    let promises = read("docs/develop/architecture.md") + &read("docs/operate/security.md");
+    let promises = read("docs/develop/architecture.md") + &security_guarantees();
     offenders(lines.into_iter().filter_map(|line| {
         let Some((path, _reason)) = line.split_once(' ') else {
             return Some(format!("{line}: has no reason"));
@@ -75,7 +80,7 @@ fn repeatable_tests_have_reasons_and_check_no_invariant() {
 
 #[test]
 fn each_security_guarantee_names_its_tests() {
-    let page = read("docs/operate/security.md");
+    let page = security_guarantees();
     let rows = page.lines().filter(|line| line.starts_with("| ") && !line.starts_with("| ---"));
     let rows: Vec<&str> = rows.filter(|line| !line.ends_with("| tests |")).collect();
     assert!(!rows.is_empty(), "the page has no table");

@@ -151,7 +151,7 @@ impl Installation {
         self.south.nodes.iter().for_each(|node| fs::remove_dir_all(node.data()).expect("its folder"));
     }
 
-    /// Makes `north` the primary region, as `docs/operate/regions.md` says: all nodes stop, and the standby
+    /// Makes `north` the primary region, as `docs/operate/failover.md` says: all nodes stop, and the standby
     /// starts alone.
     pub(super) fn promote_north(&mut self) {
         self.north.on_all(|_, node| {

@@ -109,7 +109,7 @@ impl SmallInstallation {
 
     /// Destroys the primary region with its disk and its bucket, kills the backup region's nodes, and
     /// promotes the standby. A second node then joins again with its holding store, as
-    /// `docs/operate/regions.md` says.
+    /// `docs/operate/failover.md` says.
     pub(super) fn destroy_and_promote(&mut self) {
         self.begin(Outage::Cut);
         self.primary.kill();
