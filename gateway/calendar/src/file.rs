@@ -7,7 +7,11 @@ use crate::content::{self, Component, Property, Reader};
 use crate::object::{APPLE_ACCESS, Invalid, Kind, MAX_OBJECT_OCTETS, Object, is_restriction, new_calendar};
 use crate::zone::{self, add_definitions, definition, is_global, used_names};
 
-/// Octets of a `VTIMEZONE`, which is copied into each object that uses it. Real ones have a few thousand.
+/// Maximum size of a `VTIMEZONE` in an imported file, in octets. It is copied into each object that uses it.
+/// Real ones have a few thousand.
+///
+/// Past the limit: an import reports a larger `VTIMEZONE`, and uses only its name.
+/// No test: a comparison.
 const MAX_ZONE_OCTETS: usize = 100_000;
 
 const END: &str = "END:VCALENDAR\r\n";

@@ -43,6 +43,9 @@ impl BlockedSenders {
                 }
                 Err(error) if error.is_temporary() => return Err(error),
                 Err(error) => {
+                    // Meaning: the lists of blocked senders cannot be read, so they do not apply to this
+                    // message.
+                    // Remedy: see `error`.
                     tracing::warn!(%error, "cannot read the spam filter, judging without it");
                     break;
                 }

@@ -286,8 +286,14 @@ impl Blocklist {
         }
         match (before.is_working, is_working) {
             (true, false) => {
+                // Meaning: the block or allow list refuses queries from your name server, or the list has
+                // shut down (see `reason`). The list is tested again after an hour, or after a minute if it
+                // did not answer.
+                // Remedy: use a name server of your own; compare the setting `listed` with the list's
+                // documentation.
                 tracing::warn!(zone, reason, "DNS list disabled: invalid answer or failed test lookup")
             }
+            // Meaning: the problem that `DNS list disabled` reported is over.
             (false, true) => tracing::info!(zone, "DNS list enabled again"),
             _ => {}
         }

@@ -46,6 +46,7 @@ pub async fn must_wait(database: &Database, client: IpAddr, sender: &ReversePath
     match timeout(GREYLIST_TIMEOUT, check).await {
         Ok(Ok(must_wait)) => must_wait,
         Ok(Err(error)) => {
+            // Remedy: see the lines on storage.
             tracing::warn!(%error, "greylist not available, mail accepted without it");
             false
         }

@@ -15,6 +15,10 @@ use super::domain_names::is_same_or_below;
 
 /// Maximum number of addresses in From that are compared with the rules of a domain. A well-formed message
 /// has one.
+///
+/// Past the limit: a message with more addresses in From matches every `junk` or `refuse` rule for senders,
+/// and no `accept` rule.
+/// Test: `padding_hides_nothing_from_rules`.
 const RULE_AUTHORS: usize = 100;
 
 /// End of the reason code of a rule that puts mail into quarantine.

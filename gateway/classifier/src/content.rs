@@ -10,7 +10,10 @@ use sterna_gateway_message::{Kind, Part, Structure, charset, encoded_word, heade
 use super::features::Features;
 use super::sequences::SECTIONS;
 
-/// Octets at the start of a message that are read. The rest costs nothing, however large it is.
+/// How much of the start of a message the spam classifier reads, in octets.
+///
+/// Past the limit: the rest is ignored.
+/// Test: `huge_messages_have_bounded_features`.
 pub const CLASSIFIED_OCTETS: usize = 256 * 1024;
 /// Maximum number of parts that are looked at.
 const READ_PARTS: usize = 32;

@@ -14,7 +14,10 @@ use super::sequences::{BODY, FEATURES};
 pub const MIN_GOOD_EXAMPLES: usize = 200;
 /// Junk messages that a model needs.
 pub const MIN_JUNK_EXAMPLES: usize = 50;
-/// Maximum examples of one class that an account keeps, and that a model learns from. The oldest are dropped.
+/// Maximum examples of good mail, and of junk, that an account keeps and that a model learns from.
+///
+/// Past the limit: the oldest are dropped.
+/// Test: `moves_relabel_and_oldest_examples_are_dropped`.
 pub const CLASS_EXAMPLES: usize = 2000;
 
 /// Number of parts that are held out in turn.

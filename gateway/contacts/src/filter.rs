@@ -10,6 +10,9 @@ use crate::convert::types;
 
 /// Maximum property filters, parameter filters and text matches in a filter, together. Each is evaluated for
 /// each card.
+///
+/// Past the limit: an `addressbook-query` with more tests is refused.
+/// No test: a comparison.
 pub const CARD_FILTER_TESTS: usize = 100;
 
 /// How the results of several tests combine. No tests at all match.

@@ -20,7 +20,11 @@ const WRITE_INTERVAL: Duration = Duration::from_secs(5);
 const LAST_WRITE_TIMEOUT: Duration = Duration::from_secs(5);
 /// Sums in memory above which a further party counts only for the server.
 const PENDING_SUMS: usize = 100_000;
-/// The same for names, which any client can make up.
+/// Maximum counts for domain names, which any client can make up, that wait to be stored in the statistics.
+///
+/// Past the limit: refusals for further domain names count only in the statistics of the server, until the
+/// counts are stored.
+/// Test: `made_up_names_take_limited_memory`.
 const PENDING_NAMED_SUMS: usize = 5_000;
 /// Sums in one transaction.
 const BATCH_SUMS: usize = 500;
@@ -148,6 +152,8 @@ impl Tally {
             .waiting_first()
             .on_failure(FailureLog::Debug("cannot store the statistics, retrying"))
             .with_shutdown_timeout(LAST_WRITE_TIMEOUT)
+            // Meaning: the [statistics](docs/admin/statistics.md) lack this node's last counts.
+            // Remedy: see the lines on storage.
             .warning_of_loss("cannot store the statistics before the shutdown, counts lost")
     }
 

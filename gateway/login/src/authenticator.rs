@@ -36,15 +36,20 @@ use super::throttle::{AttemptKeys, Decision, Key, Throttle, Verification};
 use crate::metrics;
 
 /// Maximum login name length, in octets: the longest address.
+///
+/// Past the limit: the login fails like any wrong name.
+/// Test: `overlong_login_names_are_not_looked_up`.
 const LOGIN_OCTETS: usize = 320;
 /// How long a login waits while the account's imported password hash is replaced. If the write cannot commit,
 /// for example without a quorum, the login stops waiting after this time and proceeds.
 const HASH_REPLACEMENT_TIMEOUT: Duration = Duration::from_secs(3);
 /// Lifetime of a cached login that must be verified again, however often it is used.
 const BRIEF_LOGIN_CACHE_TTL: Duration = Duration::from_secs(5 * 60);
-/// The reply to a refused login is delayed until the elapsed time is a multiple of this interval, so that the
-/// response time does not depend on the cost of the password hash. The interval is longer than nearly all
-/// password checks.
+/// Interval by which the reply to a refused login is delayed. The response time thus does not depend on the
+/// cost of the password hash. The interval is longer than nearly all password checks.
+///
+/// Past the limit: a wrong login is answered after this time, or a multiple of it.
+/// Test: `refusals_take_same_time_whether_account_exists`.
 const LOGIN_REFUSAL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Login settings.
@@ -555,6 +560,8 @@ impl Shared {
             Ok(Err(error)) => error.to_string(),
             Err(_) => "timed out".to_owned(),
         };
+        // Meaning: the user is logged in; the hash is replaced at a later login.
+        // Remedy: see the lines on storage.
         tracing::warn!(account = %account.address, reason, "cannot replace password hash");
     }
 
@@ -608,6 +615,8 @@ fn short(hash: [u8; 32]) -> Key {
 }
 
 fn unavailable(error: sterna_storage_types::Error) -> LoginError {
+    // Meaning: the storage did not answer; users are asked to try again.
+    // Remedy: see the lines on storage.
     tracing::warn!(%error, "cannot read the directory, login not checked");
     LoginError::Unavailable
 }

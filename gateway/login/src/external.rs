@@ -16,7 +16,11 @@ const LDAP_HASHES: usize = 4;
 /// Maximum number of cached successful logins. Each takes a few dozen octets.
 pub(super) const LOGIN_CACHE_ENTRIES: u64 = 100_000;
 
-/// How long the answer whether a user exists is remembered. JMAP clients log in for each request.
+/// How long the answer of LDAP or SQL whether a user exists is remembered. JMAP clients log in for each
+/// request.
+///
+/// Past the limit: app passwords and API tokens of a removed user stop working.
+/// Test: `user_removed_from_ldap_loses_app_passwords`.
 const EXTERNAL_USER_TTL: Duration = Duration::from_secs(30);
 
 /// All configured directories. Each domain uses the first directory that serves it. LDAP directories are
@@ -110,6 +114,8 @@ impl ExternalDirectories {
         }
         hashes.retain(|hash| is_usable_hash(hash.expose()));
         if hashes.is_empty() {
+            // Meaning: the login of `account` gets a temporary error.
+            // Remedy: store a supported hash in the database.
             tracing::warn!(account = %address, "cannot verify an external password hash: unknown kind, or too costly");
             return Err(PasswordError::Unchecked);
         }

@@ -192,6 +192,8 @@ impl IdentityProvider {
                 None
             }
             Err(reason) => {
+                // Meaning: logins by token can get temporary errors.
+                // Remedy: see `reason`; check the provider.
                 tracing::warn!(
                     issuer = self.0.config.issuer,
                     reason,

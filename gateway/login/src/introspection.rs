@@ -103,6 +103,8 @@ impl Introspection {
             let answer = timeout(IDENTITY_PROVIDER_TIMEOUT, self.request(client, issuer, token)).await;
             answer.unwrap_or_else(|_| Err("request timed out".to_owned())).map(Arc::new).inspect_err(
                 |reason| {
+                    // Meaning: the login gets a temporary error.
+                    // Remedy: see `reason`; check the provider.
                     tracing::warn!(issuer, reason, "cannot check a token at the identity provider");
                 },
             )

@@ -167,6 +167,8 @@ impl LdapDirectory {
             return Ok(LdapAnswer::Checked(true));
         }
         let Ok(Ok(_permit)) = timeout(LDAP_QUEUE_TIMEOUT, self.connections.acquire()).await else {
+            // Meaning: the login gets a temporary error.
+            // Remedy: check why the LDAP server is slow.
             tracing::warn!("cannot check a password: all LDAP connections are in use");
             return Err(PasswordError::Unchecked);
         };
@@ -184,6 +186,8 @@ impl LdapDirectory {
                     Ok(Err(reason)) => reason,
                     Err(_) => "timed out".to_owned(),
                 };
+            // Meaning: the next server is tried; after the last, the login gets a temporary error.
+            // Remedy: see `reason`; check `server`.
             tracing::warn!(server, reason, "LDAP server cannot check a password");
         }
         Err(PasswordError::Unchecked)
@@ -234,6 +238,9 @@ impl LdapDirectory {
                     && hides_state(&entry)
                     && !self.has_warned.swap(true, Ordering::Relaxed)
                 {
+                    // Meaning: `entry` looks like a user of Active Directory, but lacks the attribute. It is
+                    // logged once.
+                    // Remedy: [let `search_login` read it](docs/admin/directory-sync.md#set-it-up).
                     tracing::warn!(
                         entry = entry.dn,
                         "cannot read userAccountControl, disabled users keep their credentials"
@@ -309,6 +316,8 @@ impl<'a> Followed<'a> {
         let found =
             entries.iter_mut().position(|entry| take_id(entry, &attributes).as_deref() == Some(self.id));
         if let (None, Some(other)) = (found, entries.first()) {
+            // Meaning: `entry` has the address of another user's account.
+            // Remedy: see [directory sync](docs/admin/directory-sync.md#problems).
             tracing::warn!(account = %self.address, entry = other.dn, "login refused: the account follows another LDAP entry");
         }
         found.map(|position| entries.swap_remove(position))

@@ -26,12 +26,17 @@ const LOGIN_RECORDED_ENTRIES: usize = 200_000;
 const LOGIN_STORE_INTERVAL: Duration = Duration::from_secs(5);
 /// How long the shutdown waits for the remaining logins to be stored.
 const LOGIN_LAST_STORE_TIMEOUT: Duration = Duration::from_secs(2);
-/// Maximum number of accounts with logins that have not yet been stored. Logins of further accounts are not
-/// recorded.
+/// Maximum number of accounts with logins that have not yet been stored.
+///
+/// Past the limit: logins of further accounts succeed but are not recorded.
+/// Test: `pending_logins_are_limited`.
 const LOGIN_PENDING_ACCOUNTS: usize = 10_000;
 /// Number of accounts for which logins are stored in one transaction.
 const LOGIN_BATCH_ACCOUNTS: usize = 200;
 /// How long a source counts as known after a successful login.
+///
+/// Past the limit: the source counts as new.
+/// No test: a month.
 pub(super) const SOURCE_KNOWN: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// Timeout for reading an account's login history. While password checks are queued, the history is read to
 /// find out whether the client's source is known. After a timeout the source is treated as unknown.
@@ -90,6 +95,8 @@ impl Work for HintRemoval {
     async fn round(&mut self, _: &Shards) -> Result<Outcome> {
         let (removed, next) = match self.store.remove_password_hints(self.after.as_ref()).await {
             Err(error) if !error.is_temporary() => {
+                // Meaning: the next start tries again.
+                // Remedy: see the lines on storage.
                 tracing::warn!(%error, "cannot remove stored password hints");
                 return Ok(Outcome::ENDED);
             }
@@ -101,6 +108,7 @@ impl Work for HintRemoval {
             return Ok(Outcome::BEHIND);
         }
         if self.hints > 0 {
+            // Meaning: after a start, while `login.stored_hints` is off.
             tracing::info!(hints = self.hints, "stored password hints removed");
         }
         Ok(Outcome::ENDED)
@@ -224,6 +232,8 @@ impl RecentLogins {
             match store.add_logins(batch, Timestamp::now()).await {
                 Ok(()) => {}
                 Err(error) if error.is_temporary() => return Err(error),
+                // Meaning: these logins are missing from the lists of recent logins.
+                // Remedy: see `error`.
                 Err(error) => tracing::warn!(%error, "cannot store recent logins, dropping them"),
             }
             let mut state = self.0.lock();

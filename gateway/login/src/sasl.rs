@@ -14,6 +14,9 @@ use super::scram::{self, ChannelBinding, ClientFirst};
 
 /// Maximum length of a decoded SASL response, in octets: RFC 4616 §2 requires support for three strings of
 /// 255 octets each. Tokens of other mechanisms are a few times as long.
+///
+/// Past the limit: `500 5.5.6`, `BAD`, `-ERR`.
+/// Test: `malformed_responses_fail`.
 const SASL_RESPONSE_OCTETS: usize = 8192;
 
 /// A supported SASL mechanism.

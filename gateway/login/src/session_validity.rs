@@ -114,6 +114,8 @@ pub async fn check(directory: &Directory, known: &Arc<Account>) -> SessionValidi
     let MaybeStale { found, is_current } = match directory.account_with_domain(known.id).await {
         Ok(found) => found,
         Err(error) => {
+            // Meaning: the storage did not answer; users are asked to try again.
+            // Remedy: see the lines on storage.
             tracing::warn!(%error, account = %known.id, "cannot check the account of a session");
             return SessionValidity::Unknown;
         }

@@ -286,6 +286,9 @@ impl ConsoleProvider {
             // Without the answer, a missing claim must not count as an empty list of groups.
             Err(reason) if self.config.groups_claim_optional => return Err(SignOnError::Unavailable(reason)),
             Err(reason) => {
+                // Meaning: the ID token lacks the address or the groups, and the userinfo endpoint gave no
+                // answer.
+                // Remedy: add the claims to the ID token.
                 tracing::warn!(reason, "cannot read the user's claims from the identity provider");
                 return Ok(());
             }

@@ -8,7 +8,10 @@ use sterna_storage_types::Timestamp;
 use super::{cleanup, date, header};
 
 /// Maximum size of a message that a DSN returns in full, in octets. The limit exists because the message is
-/// in memory while the DSN is written. For larger messages the DSN contains the header only.
+/// in memory while the DSN is written.
+///
+/// Past the limit: the DSN contains only the header.
+/// Test: `report_on_large_message_returns_only_headers`.
 pub const DSN_RETURN_OCTETS: usize = 1 << 20;
 
 /// Action field of a recipient (RFC 3464 §2.3.3).

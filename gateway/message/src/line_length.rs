@@ -3,8 +3,11 @@
 
 use super::part_encoding;
 
-/// Maximum length of a message's lines without their CRLF, in octets (RFC 5322 §2.1.1). Submitted mail with
-/// longer lines is encoded.
+/// Maximum length of a message's lines without their CRLF, in octets (RFC 5322 §2.1.1).
+///
+/// Past the limit: in a submitted message, a MIME part with a longer line is encoded as quoted-printable or
+/// base64.
+/// Test: `long_lines_of_submitted_mail_are_reencoded`.
 const LINE_OCTETS: usize = 998;
 
 /// Returns whether a line is longer than `LINE_OCTETS`.

@@ -20,15 +20,25 @@ use super::structure::{EMPTY, Encoding, Kind, Part, Structure};
 use super::{header, parameter};
 use crate::parameter::MIME_PARAMETERS;
 
-/// Maximum nesting of multiparts and attached messages; deeper parts appear as one opaque part. Real mail has
-/// fewer than ten levels; each level costs one boundary comparison per delimiter line.
+/// Maximum nesting of multiparts and attached messages. Real mail has fewer than ten levels; each level costs
+/// one boundary comparison per delimiter line.
+///
+/// Past the limit: deeper parts appear as one part without structure.
+/// Test: `nesting_and_parts_are_limited`.
 pub const MIME_DEPTH: usize = 64;
-/// Maximum parsed parts per message; further parts remain unparsed in the body of their parent part. At about
-/// 100 octets per part, the parsed structure needs about one megabyte in the worst case.
+/// Maximum parsed parts per message. At about 100 octets per part, the parsed structure needs about one
+/// megabyte in the worst case.
+///
+/// Past the limit: further parts stay in the body of their parent.
+/// Test: `nesting_and_parts_are_limited`.
 pub const MIME_PARTS: usize = 10_000;
 
 /// Maximum parameters, languages and addresses of attached messages in one message. An entry of two octets
 /// takes up to 150 octets of memory, so the limits for each field alone would allow gigabytes.
+///
+/// Past the limit: further parts keep only `boundary`, `charset`, `name` and `filename`, and further address
+/// lists only their first entry.
+/// Test: `list_entries_of_message_are_limited`.
 pub const MIME_LIST_ENTRIES: usize = 50_000;
 /// Parameters that are kept beyond [`MIME_LIST_ENTRIES`], because decoding and the rules for attachments need
 /// them.

@@ -5,8 +5,10 @@ use std::borrow::Cow;
 
 use super::{ImapEnvelope, header};
 
-/// Maximum number of references to other messages that a summary keeps. If a message has more, the summary
-/// keeps the first reference and fills the remaining places with the last ones.
+/// Maximum number of references to other messages that a summary keeps.
+///
+/// Past the limit: THREAD uses only the first reference of a message and the last ones.
+/// Test: `summary_keeps_references`.
 pub const REFERENCES: usize = 40;
 /// Maximum length of a message identifier that a summary keeps, in octets: RFC 5322 §2.1.1 limits a line to
 /// 998.

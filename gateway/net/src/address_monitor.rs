@@ -40,6 +40,9 @@ impl AddressMonitor {
     /// Counts a client once it has sent something, so that port checks are not counted.
     pub(super) fn count(&self, client: IpAddr) {
         if self.is_hidden(client) {
+            // Meaning: a load balancer or NAT hides the clients' addresses, so limits per source apply to all
+            // of them together; logged once.
+            // Remedy: [show or share the addresses](docs/operate/cluster.md#client-addresses).
             tracing::warn!(
                 address = %client, clients = HIDDEN_CLIENTS,
                 "all clients have the same private address, so limits per source apply to all of them together: \

@@ -62,6 +62,8 @@ pub fn trusting(authority: Option<&Path>) -> Result<VerifiedTls, TlsError> {
     }
     if roots.is_empty() {
         // Only warn, because the server can still receive mail and deliver mail on other routes.
+        // Meaning: the certificates of other servers cannot be verified.
+        // Remedy: install the package, and restart.
         tracing::warn!(
             errors = ?SYSTEM.errors,
             "no CA certificates found, mail to relay hosts is deferred: install the package ca-certificates"

@@ -21,7 +21,10 @@ use super::record_socket::RecordSocket;
 use super::{AddressMonitor, ConnectionPermit, Eviction, ServerTls};
 
 /// Timeout for a TLS handshake with a client. It is long enough for a slow phone, which needs several
-/// seconds. A connection that never finishes its handshake is closed after this time.
+/// seconds.
+///
+/// Past the limit: the connection is closed.
+/// Test: `slow_logins_and_half_open_handshakes_time_out`.
 pub const TLS_HANDSHAKE: Duration = Duration::from_secs(30);
 /// Maximum octets per read, which is the size of one TLS record. The buffer is on the stack, and exists only
 /// during the read.

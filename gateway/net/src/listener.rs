@@ -124,6 +124,8 @@ impl Listener {
                 Err(error) if is_of_the_connection(&error) => {}
                 Err(error) => {
                     // Out of file descriptors or memory: back off until other connections close.
+                    // Meaning: no free file descriptors or memory.
+                    // Remedy: raise `LimitNOFILE`, or lower the limits of connections.
                     tracing::warn!(%error, "cannot accept connections, retrying");
                     tokio::time::sleep(ACCEPT_BACKOFF).await;
                 }

@@ -4,6 +4,9 @@ use std::net::{IpAddr, SocketAddr};
 
 /// Maximum length of a PROXY header, in octets. The addresses take 52 at most, and load balancers add a few
 /// hundred.
+///
+/// Past the limit: the connection is closed, and a warning is logged.
+/// Test: `malformed_headers_are_rejected`.
 pub(super) const PROXY_HEADER_OCTETS: usize = 4096;
 
 /// Start of a version 1 header, which is a line of text.

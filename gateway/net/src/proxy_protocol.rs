@@ -14,9 +14,15 @@ use crate::proxy_header::PROXY_HEADER_OCTETS;
 
 /// Timeout for a PROXY header. Load balancers send the header as soon as they have connected, so the timeout
 /// only has to allow for two lost packets.
+///
+/// Past the limit: the connection is closed, and a warning is logged.
+/// Test: `balancers_without_header_are_reported`.
 const PROXY_HEADER_TIMEOUT: Duration = Duration::from_secs(5);
 /// Maximum number of connections that wait for their PROXY header, across all listeners. Each needs a buffer
 /// of `PROXY_HEADER_OCTETS`.
+///
+/// Past the limit: the same reply as beyond `smtp.connections`.
+/// No test: connection limits have tests of their own.
 const PROXY_HEADERS_WAITING: usize = 1_000;
 /// Minimum interval between two warnings about load balancers that send no PROXY header.
 const PROXY_WARNING_INTERVAL: Duration = Duration::from_secs(60);
@@ -90,6 +96,12 @@ impl ProxyProtocol {
             }
             Err(reason) => {
                 if let Some(suppressed) = self.warnings.allow(Instant::now()) {
+                    // Meaning: a peer (`balancer`) has an address in `proxy_protocol.networks`, but sends no
+                    // valid header. The line is logged at most once a minute, and `suppressed` counts the
+                    // connections that were not logged.
+                    // Remedy: enable the header [on the load
+                    // balancer](docs/operate/cluster.md#load-balancing), or remove the address from the
+                    // setting.
                     tracing::warn!(
                         %balancer, %reason, suppressed,
                         "closed a connection without a valid PROXY header: enable the header on the load \

@@ -20,7 +20,10 @@ use super::policy::{Peer, Policy};
 use super::session::{Config, Role, Session, Step};
 use crate::session::metrics;
 
-/// Time that a received message may wait for memory before its client gets `452 4.3.1`.
+/// Time that a received message may wait for memory.
+///
+/// Past the limit: `452 4.3.1`.
+/// Test: `no_memory.txt`.
 pub const MEMORY_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// State shared by all connections of a listener. Cheap to clone.

@@ -12,6 +12,9 @@ use sterna_storage_types::Cache;
 pub const HOSTS_TRACKED: usize = 10_000;
 /// How long STARTTLS is withheld from a client after its TLS handshake failed on port 25. This is longer than
 /// one hour, because slow servers retry only after an hour.
+///
+/// Past the limit: STARTTLS is offered again.
+/// Test: `failed_handshake_withdraws_starttls_offer`.
 const STARTTLS_FAILURE_TTL: Duration = Duration::from_secs(2 * 60 * 60);
 
 /// IP addresses of clients with a recent failed TLS handshake. Cheap to clone; clones share the list.

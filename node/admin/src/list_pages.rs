@@ -47,6 +47,7 @@ async fn leave(State(directory): State<Directory>, Path(member): Path<(String, S
     };
     match removed.await {
         Ok(Some((list, address))) => {
+            // Meaning: see [mailing lists](docs/admin/groups.md#mailing-lists).
             tracing::info!(list = %list.address, member = %address, "member left a mailing list by its link");
             page(StatusCode::OK, &format!("{address} is unsubscribed from {}.", list.address), "")
         }
@@ -70,6 +71,8 @@ fn not_found(error: Option<sterna_storage_types::Error>) -> Response {
     match error {
         None => page(StatusCode::NOT_FOUND, "This address is not subscribed to this list.", ""),
         Some(error) => {
+            // Meaning: the page that unsubscribes has answered `503`.
+            // Remedy: see the lines on storage.
             tracing::warn!(%error, "cannot look up the member of a mailing list");
             page(StatusCode::SERVICE_UNAVAILABLE, "Temporarily unavailable. Try again later.", "")
         }

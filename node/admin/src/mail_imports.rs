@@ -17,11 +17,20 @@ use sterna_storage_types::DomainId;
 
 use crate::stored_texts::StoredTexts;
 
-/// Imports that one caller may run on a node at once.
+/// Imports of mail in the console that one caller may run on a node at once.
+///
+/// Past the limit: `503`.
+/// Test: `imap_imports_are_limited`.
 const PAYER_IMPORTS: usize = 4;
 /// Imports into the accounts of one domain that a node runs at once.
+///
+/// Past the limit: `503`.
+/// No test: works like the limit of a caller.
 const DOMAIN_IMPORTS: usize = 8;
 /// Imports that a node runs at once. Each has a thread.
+///
+/// Past the limit: `503`.
+/// No test: works like the limit of a caller.
 const NODE_IMPORTS: usize = 64;
 
 /// The ports of IMAP. Other ports of public addresses are refused, so that an import cannot probe them.

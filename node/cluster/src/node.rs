@@ -248,9 +248,14 @@ impl ClusterNode {
             restart = self.placement.restart_requested() => restart.into(),
             reason = self.reopening_required() => reason,
             () = self.data_outdated() => {
+                // Meaning: a snapshot or backup of the data folder was put back, and the node noticed it
+                // while running.
+                // Remedy: start the node again, unless systemd restarts it.
                 anyhow::anyhow!("the data folder is an old copy of this node's data: restart this node")
             }
             () = self.identity_expired() => {
+                // Meaning: no voter has answered the frontend for hours.
+                // Remedy: start the voters, then the frontend.
                 anyhow::anyhow!(
                     "the certificate of this frontend has expired: restart the frontend to join as a new node"
                 )
@@ -317,11 +322,17 @@ impl ClusterNode {
     /// removal succeeds.
     async fn leave(&self) {
         if let Err(error) = self.folder.mark_removed() {
+            // Meaning: the frontend's next start fails unless it joins anew.
+            // Remedy: empty its data folder.
             tracing::warn!(%error, "cannot mark this frontend's data folder as removed from the cluster");
         }
         let removal = self.registrar.roster().remove(self.identity.node, Timestamp::now());
         match tokio::time::timeout(LEAVE_TIMEOUT, removal).await {
+            // Meaning: [frontends](docs/operate/cluster.md#frontends) come and go.
+            // Remedy: nothing.
             Ok(Ok(())) => tracing::info!("left the cluster"),
+            // Meaning: [frontends](docs/operate/cluster.md#frontends) come and go.
+            // Remedy: nothing.
             _ => tracing::info!("request to leave failed: the cluster removes this frontend later"),
         }
     }

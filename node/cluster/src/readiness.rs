@@ -15,8 +15,11 @@ use tokio::sync::watch;
 
 /// How often a node checks whether commits complete, and whether its Raft groups can be read.
 pub const STORES_CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// The node is not ready if no commit has completed for this long. The time is longer than a leader election
-/// takes, and longer than [`COMMIT_PROBE_DELAY`].
+/// How long a node may go without a completed commit and still be ready. The time is longer than a leader
+/// election takes, and longer than [`COMMIT_PROBE_DELAY`].
+///
+/// Past the limit: `/health/ready`: `503`.
+/// Test: `leader_with_frozen_disk_is_not_ready`.
 const COMMIT_ANSWER_TIMEOUT: Duration = Duration::from_secs(8);
 /// The node makes a probe commit if no commit has completed for this long. The time is longer than the
 /// interval of the queue's heartbeats, so that a healthy node needs no probes.
@@ -24,10 +27,16 @@ const COMMIT_PROBE_DELAY: Duration = Duration::from_secs(6);
 /// Timeout for a probe commit, after which the next probe is tried. It is longer than `COMMIT_TIMEOUT` of
 /// the storage layer, so that the next probe goes to another voter.
 const COMMIT_PROBE_TIMEOUT: Duration = Duration::from_secs(6);
-/// Port 25 closes after this much time without a successful commit. While the port is still open, senders get
-/// `451`, and most of them retry later at the same server instead of trying the next MX.
+/// How long port 25 stays open without a successful commit. While the port is still open, senders get `451`,
+/// and most of them retry later at the same server instead of trying the next MX.
+///
+/// Past the limit: port 25 is closed until a commit succeeds.
+/// Test: `mx_port_is_closed_without_quorum`.
 const MX_SILENCE: Duration = Duration::from_secs(30);
-/// Timeout for reading a Raft group in the readiness check. If it expires, the node is not ready.
+/// Timeout for reading a Raft group in the readiness check.
+///
+/// Past the limit: `/health/ready`: `503`.
+/// Test: `node_without_quorum_is_not_ready`.
 pub const STORES_ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Readiness of the node. Clones share one state.
@@ -191,7 +200,12 @@ impl Readiness {
         }
         let obstacle = self.obstacle();
         match &obstacle {
+            // Meaning: the storage does not answer commits, or the node was removed from the cluster.
+            // Remedy: see the field [`reason`](docs/operate/monitoring.md#health-checks) and the preceding
+            // log lines. `storage available again` is logged when the problem is over.
             Some(reason) if was_ready => tracing::warn!(%reason, "storage unavailable, node not ready"),
+            // Meaning: the problem that `storage unavailable, node not ready` reported is over. The node is
+            // ready again, unless it has another problem.
             None if !was_ready => tracing::info!("storage available again"),
             _ => {}
         }

@@ -230,6 +230,10 @@ async fn open_bodies(config: &Config, metadata: &Metadata) -> anyhow::Result<Bod
         Ok(Some(report)) => tracing::info!(?report, "bucket check passed"),
         Ok(None) => {}
         Err(error @ (Error::Unavailable(_) | Error::DiskFull(_))) => {
+            // Meaning: the bucket does not answer or refuses writes. Mail is accepted and needs space on the
+            // disk.
+            // Remedy: read the reason: [outage or wrong
+            // setting](docs/operate/bucket.md#when-the-bucket-is-unavailable).
             tracing::warn!(%error, "bucket unavailable: new mail is stored with the metadata, the bucket is checked again later");
         }
         Err(error) => return Err(error.into()),

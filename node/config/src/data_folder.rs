@@ -48,6 +48,7 @@ pub fn make_folder(path: &Path) -> io::Result<()> {
     if is_open && found.uid() == rustix::process::geteuid().as_raw() {
         fs::set_permissions(path, fs::Permissions::from_mode(0o700))?;
     } else if is_open {
+        // Remedy: `chown -R sterna:` and `chmod 700` the folder.
         tracing::warn!(folder = %path.display(), "data folder belongs to another user and is readable by others");
     }
     // Files in the folder are durable only if the folder's entry in its parent is durable too.

@@ -95,20 +95,46 @@ pub struct SmtpSection {
     /// Listen addresses for LMTP from local programs.
     pub lmtp: Vec<SocketAddr>,
     /// Maximum message size in octets, announced as SIZE.
+    ///
+    /// Past the limit: `552 5.3.4`. APPEND (`NO [TOOBIG]`), JMAP uploads and imports take
+    /// `ADDED_TO_MESSAGE_OCTETS` more.
+    /// Test: `message_over_limit_is_read_but_discarded`.
     pub message_octets: u64,
     /// Maximum recipients per message.
+    ///
+    /// Past the limit: `452 4.5.3`.
+    /// Test: `recipients_over_limit_are_rejected`.
     pub recipients: usize,
     /// Maximum recipients per account and day. Only recipients at other mail systems count.
+    ///
+    /// Past the limit: `450 4.7.1` with the time from which the account can send again. Members of a group
+    /// wait in the queue.
+    /// Test: `groups_and_aliases_count_towards_limit`.
     pub recipients_per_day: u32,
-    /// The same limit for the mail of each account's scripts; 0 for `recipients_per_day`.
+    /// Maximum recipients per day for the mail of each account's scripts; 0 for `recipients_per_day`.
+    ///
+    /// Past the limit: `redirect` keeps the message in the mailbox; `notify` and `vacation` send nothing.
+    /// Test: `redirects_count_towards_limit`.
     pub script_recipients_per_day: u32,
-    /// The same limit for each group; 0 for ten times `recipients_per_day`.
+    /// Maximum recipients per group and day; 0 for ten times `recipients_per_day`.
+    ///
+    /// Past the limit: members at other systems wait in the queue with `4.7.1`.
+    /// Test: `group_has_daily_limit_of_its_own`.
     pub group_recipients_per_day: u32,
     /// Whether the recipients behind groups and aliases count against the account that writes to them.
     pub count_expanded_recipients: bool,
     /// Maximum connections per listener.
+    ///
+    /// Past the limit: `421 4.3.2`, and the connection is closed; with implicit TLS it is closed without a
+    /// reply. If another network has more connections, the server instead closes that network's oldest
+    /// connection that has neither a login nor a mail transaction.
+    /// Test: `full_port_replaces_idle_connection_of_busiest_network`.
     pub connections: usize,
     /// Maximum connections per listener from one source (IPv4 address or IPv6 /64).
+    ///
+    /// Past the limit: as for `smtp.connections`. An IPv6 /56 has four times this limit, a /48 eight times.
+    /// Does not apply to networks in `login.shared_sources`.
+    /// Test: `larger_ipv6_networks_have_limits_too`.
     pub connections_per_source: usize,
 }
 
@@ -153,8 +179,15 @@ pub struct ImapSection {
     /// Listen addresses for IMAP over implicit TLS (port 993).
     pub imaps: Vec<SocketAddr>,
     /// Maximum connections per listener.
+    ///
+    /// Past the limit: `* BYE [UNAVAILABLE]`; otherwise as for `smtp.connections`.
+    /// Test: `full_port_replaces_idle_connection_of_busiest_network`.
     pub connections: usize,
     /// Maximum connections per listener from one source.
+    ///
+    /// Past the limit: `* BYE [UNAVAILABLE]`; otherwise as for `smtp.connections_per_source`. After login, a
+    /// connection counts towards its account's limit instead: see `ACCOUNT_CONNECTIONS`.
+    /// Test: `larger_ipv6_networks_have_limits_too`.
     pub connections_per_source: usize,
 }
 
@@ -175,8 +208,15 @@ pub struct Pop3Section {
     /// Listen addresses for POP3 over implicit TLS (port 995).
     pub pop3s: Vec<SocketAddr>,
     /// Maximum connections per listener.
+    ///
+    /// Past the limit: `-ERR [SYS/TEMP]`; otherwise as for `smtp.connections`.
+    /// Test: `full_port_replaces_idle_connection_of_busiest_network`.
     pub connections: usize,
     /// Maximum connections per listener from one source.
+    ///
+    /// Past the limit: `-ERR [SYS/TEMP]`; otherwise as for `smtp.connections_per_source`. After login, a
+    /// connection counts towards its account's limit instead: see `ACCOUNT_CONNECTIONS`.
+    /// Test: `larger_ipv6_networks_have_limits_too`.
     pub connections_per_source: usize,
 }
 
@@ -285,12 +325,20 @@ pub struct LoginSection {
     /// Time cost of a password hash: the number of passes over its memory.
     pub hash_passes: u32,
     /// Threads for password hashing, at most the number of CPU cores.
+    ///
+    /// Past the limit: password checks wait, see `PASSWORD_CHECKS_WAITING`. Checks for unknown clients get
+    /// half of the threads.
+    /// Test: `excess_password_checks_return_busy`.
     pub hash_threads: usize,
     /// How long after its last use a correct password is accepted without being hashed again.
     pub cache_seconds: u64,
     /// Minimum length of passwords set through the admin API.
     pub password_characters: usize,
     /// How long a node without quorum accepts logins from its local replica of the directory.
+    ///
+    /// Past the limit: a node without quorum rejects logins: `454 4.7.0`, `NO [UNAVAILABLE]`,
+    /// `-ERR [SYS/TEMP]`.
+    /// Test: `replica_logins_expire_before_mail_acceptance`.
     pub cut_off_seconds: u64,
     /// Whether SCRAM may be offered. It is offered only when all accounts can log in with it.
     pub scram: bool,
@@ -406,8 +454,15 @@ pub struct OutboundSection {
     /// Whether to verify mail hosts by their TLSA records (DANE).
     pub dane: bool,
     /// Maximum concurrent deliveries.
+    ///
+    /// Past the limit: deliveries wait.
+    /// Test: `slow_destinations_leave_places_for_others`.
     pub connections: usize,
     /// Maximum concurrent deliveries to one domain.
+    ///
+    /// Past the limit: deliveries wait. A destination gets at most half of the slots for waiting deliveries;
+    /// its other deliveries return to the queue for 5 seconds to 10 minutes.
+    /// Test: `slow_destinations_leave_places_for_others`.
     pub connections_per_destination: usize,
     /// Routes, which set the relay host, source addresses and TLS for particular domains or for all domains.
     pub route: Vec<RouteSection>,
@@ -458,11 +513,18 @@ pub struct QueueSection {
     pub longest_retry_seconds: u64,
     /// Age of a message at which its sender gets a delay notification.
     pub delay_notice_seconds: u64,
-    /// Age of a message at which delivery is given up and the sender gets a bounce.
+    /// Age of a message at which delivery is given up.
+    ///
+    /// Past the limit: the sender gets a bounce.
+    /// Test: `default_schedule_retries_about_forty_times`.
     pub lifetime_seconds: u64,
     /// Time after which junk on hold is deleted.
     pub held_junk_seconds: u64,
     /// Maximum number of messages that are processed concurrently.
+    ///
+    /// Past the limit: further messages wait in the queue. Messages that are being delivered to other servers
+    /// do not count.
+    /// Test: `slow_destinations_do_not_delay_other_mail`.
     pub entries: usize,
     /// Whether mail through groups, and scheduled mail, wait while a recipient is over quota.
     pub check_quotas: bool,
@@ -501,12 +563,26 @@ impl QueueSection {
 #[serde(default, deny_unknown_fields)]
 pub struct LimitsSection {
     /// Memory budget for message data of all sessions, in octets.
+    ///
+    /// Past the limit: messages wait for memory, then get `452 4.3.1`, `NO [UNAVAILABLE]` or
+    /// `-ERR [SYS/TEMP]`.
+    /// Test: `slow_messages_leave_memory_for_others`.
     pub session_octets: usize,
     /// Idle timeout of a session.
+    ///
+    /// Past the limit: `421 4.4.2` (after five minutes at most), `* BYE` (a minute later than set); POP3
+    /// closes without a reply.
+    /// Test: `slow_clients_hit_command_timeout`.
     pub command_timeout_seconds: u64,
     /// Time limit for logging in.
+    ///
+    /// Past the limit: `* BYE`; POP3 closes without a reply.
+    /// Test: `slow_logins_and_half_open_handshakes_time_out`.
     pub login_timeout_seconds: u64,
-    /// Write timeout: closes connections of clients that stop reading.
+    /// How long a client may stop reading.
+    ///
+    /// Past the limit: the connection is closed.
+    /// Test: `unread_fetch_is_closed_within_memory_limit`.
     pub write_timeout_seconds: u64,
 }
 

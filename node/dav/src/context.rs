@@ -9,7 +9,10 @@ use sterna_node_groupware::Groupware;
 use sterna_storage_groupware::GroupwareStore;
 use sterna_storage_types::{AccountId, DomainName};
 
-/// Maximum concurrent requests of one account on one node. Further requests wait.
+/// Maximum concurrent requests of one account on one node.
+///
+/// Past the limit: further requests of the account wait, then get `503`.
+/// No test: a semaphore.
 const DAV_CONCURRENT_REQUESTS: usize = 8;
 
 /// DAV settings.

@@ -16,6 +16,9 @@ use crate::select::{Query, Select};
 use crate::service::Groupware;
 
 /// Maximum busy periods of one answer, before those that touch are joined.
+///
+/// Past the limit: a request for the busy periods of an account is refused.
+/// No test: a comparison.
 const BUSY_PERIODS: usize = 50_000;
 
 #[boxed]

@@ -12,7 +12,11 @@ use crate::book::Book;
 use crate::error::{Error, Result};
 use crate::service::{GROUPWARE_WAIT, Groupware};
 
-/// Memory of one company's address book, in octets. Later addresses are left out.
+/// Memory of one company's address book, in octets.
+///
+/// Past the limit: later addresses are missing from the company's address book and from searches for
+/// principals.
+/// No test: a comparison.
 const COMPANY_BOOK_OCTETS: usize = 48 << 20;
 
 /// A page of the changes of a company's address book.

@@ -26,7 +26,10 @@ use crate::write::{Put, Sending, check_place};
 const HISTORY_PAGE: usize = 200;
 /// Objects of a deleted collection that one transaction examines. A meeting takes a few round trips.
 const EXAMINED_OBJECTS: usize = 50;
-/// How often they are examined before an undelete gives up, because the account's calendars keep changing.
+/// How often the undelete of a calendar examines the account's other calendars, if they keep changing.
+///
+/// Past the limit: the undelete gets a temporary error.
+/// No test: a bound on retries.
 const UNDELETE_ATTEMPTS: usize = 8;
 /// What an earlier version brings back into a meeting, besides its alarms.
 const TEXTS: [&str; 8] =

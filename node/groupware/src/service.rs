@@ -17,6 +17,9 @@ use crate::model::COMPANY_BOOK;
 use crate::rights::{Access, Action, Level};
 
 /// How long a call waits for memory from the node's budget.
+///
+/// Past the limit: a call for calendars or contacts that waits for memory fails temporarily.
+/// No test: a timeout.
 pub(crate) const GROUPWARE_WAIT: Duration = Duration::from_secs(30);
 /// Memory of the companies' address books that a node keeps, in octets.
 const CACHED_BOOKS_OCTETS: u64 = 96 << 20;

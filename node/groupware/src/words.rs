@@ -2,7 +2,10 @@
 
 use sterna_gateway_message::collation::unicode_casemap;
 
-/// Maximum words of a search. Further ones are ignored.
+/// Maximum words of a search.
+///
+/// Past the limit: further words of a search in calendars, contacts or principals are ignored.
+/// No test: a comparison.
 pub const SEARCHED_WORDS: usize = 32;
 
 /// The words of a search, in which case does not matter.

@@ -22,7 +22,10 @@ use crate::rights::Action;
 use crate::scheduling::Task;
 use crate::service::{GROUPWARE_WAIT, Grants, Groupware};
 
-/// How often a write begins again because others have changed its object meanwhile.
+/// How often the write of an event or card begins again because others have changed it meanwhile.
+///
+/// Past the limit: the write fails temporarily.
+/// No test: a counter.
 const WRITE_ATTEMPTS: usize = 16;
 
 /// Which messages the write of a meeting sends.

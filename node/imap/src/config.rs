@@ -9,6 +9,9 @@ use sterna_storage_mail::mailstore::max_stored_octets;
 const IMAP_LOGIN_TIMEOUT: Duration = Duration::from_secs(60);
 /// Interval of `* OK Still here` to clients in IDLE. It is shorter than `KEEPALIVE_IDLE`, because TCP
 /// keepalive probes are invisible to the client program.
+///
+/// Past the limit: the client gets the next one.
+/// Test: `idle-notice.txt`.
 const IMAP_IDLE_KEEPALIVE: Duration = Duration::from_secs(180);
 
 /// IMAP settings. Their ranges are checked when the configuration is loaded.

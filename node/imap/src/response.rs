@@ -136,14 +136,20 @@ pub fn response_for(error: &Error) -> StatusResponse {
             StatusResponse::no("LIMIT", why.to_string())
         }
         Error::Corrupt(_) => {
+            // Meaning: a message is damaged or its body is unavailable.
+            // Remedy: run `sterna bodies verify --read`.
             tracing::error!(%error, "IMAP command found corrupt data");
             StatusResponse::no("CORRUPTION", "The server's data is damaged; the administrator has been told")
         }
         _ if error.is_temporary() => {
+            // Meaning: storage or bucket did not answer.
+            // Remedy: see `error`.
             tracing::warn!(%error, "IMAP command failed with a temporary error, the client can retry");
             StatusResponse::no("UNAVAILABLE", "Not possible at the moment; try again later")
         }
         _ => {
+            // Meaning: a bug.
+            // Remedy: report the log.
             tracing::error!(%error, "IMAP command failed");
             StatusResponse::no("SERVERBUG", "Internal error")
         }

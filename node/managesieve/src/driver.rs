@@ -93,14 +93,17 @@ impl ManageSieveHandler<'_> {
                 let result = driver.log_in(Arc::clone(&account));
                 let account = &account.address;
                 match result {
+                    // Meaning: a mail program edits [mail filters](docs/users/sieve.md).
                     Ok(()) => tracing::info!(%peer, %account, "managesieve login"),
                     Err(_) => {
+                        // Meaning: see the limit `ACCOUNT_CONNECTIONS`.
                         tracing::info!(%peer, %account, "managesieve login refused, too many connections");
                     }
                 }
                 result
             }
             Err(error) => {
+                // Meaning: a mail program edits [mail filters](docs/users/sieve.md).
                 tracing::info!(%peer, login = credentials.logged_login(), %error, "managesieve login refused");
                 Err(error.into())
             }

@@ -16,6 +16,8 @@ pub(super) async fn run(directory: &Directory, account: AccountId, request: Scri
         Err(Error::TooLarge(_)) => ScriptResult::TooMany,
         Err(Error::Invalid(reason)) => ScriptResult::Invalid(reason.into_owned()),
         Err(error) => {
+            // Meaning: a ManageSieve client got a temporary error.
+            // Remedy: see the lines on storage.
             tracing::warn!(%account, %error, "cannot access mail filter scripts");
             ScriptResult::Unavailable
         }

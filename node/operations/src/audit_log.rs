@@ -71,6 +71,8 @@ pub async fn store(audit: &TraceStore, change: RecordedChange) {
     let mut write = Box::pin(async move {
         let stored = audit.add(&[TracedSteps { id, steps: vec![step], terms }]).await;
         if let Err(error) = stored {
+            // Meaning: the change is made, and only this line records it.
+            // Remedy: see the lines on storage.
             tracing::error!(%error, actor, client, action, ?objects, "cannot store a change in the audit log");
         }
     });

@@ -34,6 +34,8 @@ async fn policy(State(source): State<PolicySource>, headers: HeaderMap) -> Respo
     let mode = match source.directory.domain(&name).await {
         Ok(domain) => domain.and_then(|domain| domain.mta_sts),
         Err(error) => {
+            // Meaning: the HTTP request for the policy of one of your domains gets `503`.
+            // Remedy: see the lines on storage.
             tracing::warn!(%name, %error, "cannot read a domain for its MTA-STS policy");
             return StatusCode::SERVICE_UNAVAILABLE.into_response();
         }
@@ -42,6 +44,8 @@ async fn policy(State(source): State<PolicySource>, headers: HeaderMap) -> Respo
     match source.hosts.hosts().await {
         Ok(hosts) => ([(CONTENT_TYPE, "text/plain; charset=utf-8")], text(mode, &hosts)).into_response(),
         Err(error) => {
+            // Meaning: the HTTP request for the policy of one of your domains gets `503`.
+            // Remedy: see the lines on storage.
             tracing::warn!(%name, %error, "cannot create an MTA-STS policy");
             StatusCode::SERVICE_UNAVAILABLE.into_response()
         }

@@ -176,6 +176,7 @@ impl Pop3Handler<'_> {
             Ok(Accepted::Account(account, _)) => self.open(account, driver).await,
             Err(error) => {
                 let peer = driver.peer();
+                // Meaning: `login` is the name that was tried.
                 tracing::info!(%peer, login = credentials.logged_login(), %error, "pop3 login refused");
                 Err(error.into())
             }
@@ -200,6 +201,8 @@ impl Pop3Handler<'_> {
     ) -> Result<Maildrop, LoginRefusal> {
         let peer = driver.peer();
         let unavailable = |error: Error| {
+            // Meaning: storage or bucket did not answer.
+            // Remedy: see `error`.
             tracing::warn!(%peer, account = %account.address, %error, "cannot open the maildrop");
             LoginRefusal::Unavailable
         };
@@ -231,6 +234,8 @@ impl Pop3Handler<'_> {
         let mut chunks = match begun {
             Ok(chunks) => chunks,
             Err(error) => {
+                // Meaning: storage or bucket did not answer.
+                // Remedy: see `error`.
                 tracing::warn!(uid = %retrieval.uid, %error, "cannot read a message");
                 self.session.retrieval_failed(&error, &mut driver.output);
                 return Ok(());
@@ -257,6 +262,8 @@ impl Pop3Handler<'_> {
         let Some(opened) = &mut self.opened else { return };
         let removed = opened.inbox.remove(messages).await;
         if let Err(error) = &removed {
+            // Meaning: storage or bucket did not answer.
+            // Remedy: see `error`.
             tracing::warn!(peer = %driver.peer(), %error, "cannot remove deleted messages");
         }
         self.session.updated(&removed, &mut driver.output);

@@ -20,6 +20,8 @@ pub(crate) async fn exceeds_domain_quota(
 /// Applies a change of the directory to the account's mail. After an error, the cleanup does so.
 pub(crate) async fn settle(directory: &Directory, mail: &MailStore, account: AccountId, address: &Address) {
     if let Err(error) = mail.settle_account(directory, account).await {
+        // Meaning: a change of the account has not reached its mailboxes yet.
+        // Remedy: nothing, unless it repeats.
         tracing::warn!(account = %address, %error, "cannot update the account's mail, will retry");
     }
 }

@@ -12,6 +12,10 @@ use crate::problem::{Omission, Problem};
 use crate::source::{Entry, ListedSender, SenderRules};
 
 /// Most senders that the entry of a group may allow, and most that it may refuse. They are in the group's record.
+///
+/// Past the limit: a longer list of allowed or refused senders in LDAP is [not
+/// followed](docs/admin/directory-sync.md#exchange), and is reported.
+/// Test: `restrictions_become_sender_rules`.
 const LISTED_SENDERS: usize = 500;
 
 /// Selects the recipients that are neither users nor groups.

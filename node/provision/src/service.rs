@@ -239,6 +239,8 @@ impl SyncService {
         let Finished { run, waiting, left_out } = match result {
             Ok(finished) => finished,
             Err(reason) => {
+                // Meaning: `reason` names the cause, such as an LDAP server that does not answer.
+                // Remedy: remove the cause. The next run continues where this one has stopped.
                 tracing::warn!(source = name, reason, "directory sync failed");
                 Finished { run: finished_run(0, &[], Some(&reason)), waiting: None, left_out: Vec::new() }
             }
@@ -288,6 +290,8 @@ impl SyncService {
         let left_out = std::mem::take(&mut plan.left_out);
         let mut problems = [early.failed, std::mem::take(&mut plan.problems)].concat();
         if let Some(WaitingPlan { changed: accounts, id, .. }) = &waiting {
+            // Meaning: the run would change too many accounts.
+            // Remedy: check the plan with `sterna sync status`, then approve it or correct the directory.
             tracing::warn!(source = name, accounts, plan = id, "directory sync waits for approval");
             problems = [std::mem::take(&mut plan.concerns), problems].concat();
             plan = plan.interrupted_part();
@@ -297,6 +301,7 @@ impl SyncService {
         let changes = early.done.len() + outcome.done.len();
         counter!(CHANGES, "source" => name.clone()).increment(changes as u64);
         if changes > 0 {
+            // Meaning: a [sync](docs/admin/directory-sync.md) has changed something.
             tracing::info!(source = name, changes, problems = problems.len(), "directory sync complete");
         }
         Ok(Finished { run: finished_run(changes, &problems, None), waiting, left_out })

@@ -133,6 +133,7 @@ impl BackupRegion {
         listeners::serve(ports, &drain);
         drain.spawn(region.mx.clone().run(drain.clone()));
         sessions.readiness.serving();
+        // Meaning: logged on nodes of a [backup region](docs/operate/regions.md).
         tracing::info!("accepting mail for the primary region");
         Ok(Some(region))
     }
@@ -157,6 +158,8 @@ impl BackupRegion {
     pub(super) async fn start_first(parts: &BackupParts<'_>) -> anyhow::Result<Option<Self>> {
         while parts.cluster.is_backup() {
             if let Err(error) = parts.cluster.replicate_directory().await {
+                // Meaning: first start of a backup node: the primary region does not answer.
+                // Remedy: start the primary region.
                 tracing::warn!(%error, "cannot replicate the directory yet, retrying");
             } else if let Some(region) = Self::start(parts).await? {
                 return Ok(Some(region));
@@ -284,6 +287,8 @@ fn trim_results(database: Database) -> Worker {
             Ok(Outcome::CAUGHT_UP)
         })
     })
+    // Meaning: background work is late.
+    // Remedy: nothing, unless it repeats.
     .on_failure(FailureLog::Warn(
         "cannot delete expired operation results from the holding store, retrying later",
     ))

@@ -25,6 +25,9 @@ const CLEANUP_INTERVAL: Duration = Duration::from_secs(60);
 pub(super) const OPERATIONS_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 60);
 /// How long the key of a deleted domain is kept. This is longer than a message from one of the domain's users
 /// can wait in the queue, so that such a message can still be delivered or bounced.
+///
+/// Past the limit: the key of a deleted domain is destroyed: its mail cannot be read any more.
+/// Test: `cleanup_removes_deleted_accounts_and_domains`.
 const DOMAIN_KEY_RETENTION: Duration = Duration::from_secs(31 * 24 * 60 * 60);
 
 /// How long records are kept.
@@ -90,6 +93,7 @@ async fn expire(stores: &Stores, kept: Retentions, shards: &Shards) -> Result<Ou
 
 async fn delete_held_junk(stores: &Stores, retention: Duration) -> Result<()> {
     let until = stores.mail_db.now().await?.minus(retention);
+    // Meaning: junk that was not forwarded has been on hold for `queue.held_junk_seconds`.
     stores.queue.delete_held_junk(until, |id| tracing::info!(%id, "held junk expired, message deleted")).await
 }
 
@@ -128,6 +132,8 @@ fn expiry_jobs(stores: &Stores, kept: Retentions) -> [(&'static str, BoxFuture<'
 
 fn warn_of(what: &str, result: Result<()>) {
     if let Err(error) = result {
+        // Meaning: background work is late.
+        // Remedy: nothing, unless it repeats.
         tracing::warn!(%error, what, "cleanup failed, retrying later");
     }
 }
@@ -142,6 +148,7 @@ async fn trim_trace(stores: &Stores, kept: Retention) -> Result<()> {
     if expired.by_size > 0 {
         let hours = PERIOD_HOURS * expired.by_size;
         let octets = kept.octets;
+        // Remedy: nothing, or raise `trace.octets`.
         tracing::warn!(hours, octets, "message trace larger than trace.octets, oldest hours deleted early");
     }
     Ok(())

@@ -24,11 +24,14 @@ pub(super) async fn serve<H, F>(
             closed = is_open.wait_for(|is_open| !is_open) => if closed.is_err() { return },
         }
         // `select!` has dropped the future that held the socket, so the port is closed now.
+        // Meaning: for 30 seconds no commit has succeeded; senders use the next MX.
+        // Remedy: as for `storage unavailable, node not ready`.
         tracing::warn!("mail cannot be stored, port 25 closed");
         listener = tokio::select! {
             () = drain.started() => return,
             opened = reopen(&bind, &mut is_open) => opened,
         };
+        // Meaning: the outage that began with `mail cannot be stored, port 25 closed` is over.
         tracing::info!("mail can be stored again, port 25 open");
     }
 }
@@ -40,6 +43,8 @@ async fn reopen(bind: impl Fn() -> io::Result<Listener>, is_open: &mut watch::Re
         let _ = is_open.wait_for(|is_open| *is_open).await;
         match bind() {
             Ok(listener) => return listener,
+            // Meaning: senders use the next MX.
+            // Remedy: see `error`.
             Err(error) => tracing::warn!(%error, "cannot open port 25 again, retrying"),
         }
         tokio::time::sleep(STORES_CHECK_INTERVAL).await;

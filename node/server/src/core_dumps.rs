@@ -7,6 +7,8 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 pub(super) fn prevent() {
     let maximum = getrlimit(Resource::Core).maximum;
     if let Err(error) = setrlimit(Resource::Core, Rlimit { current: Some(0), maximum }) {
+        // Meaning: a core dump could contain keys and mail.
+        // Remedy: switch core dumps off in the service.
         tracing::warn!(%error, "cannot prevent core dumps");
     }
 }

@@ -52,6 +52,8 @@ pub(super) async fn hand_over(
         drop(answering);
         mx.store().database().close().await;
         if is_empty && let Err(error) = tokio::fs::remove_dir_all(&folder).await {
+            // Meaning: an unused folder stays.
+            // Remedy: delete `folder`.
             tracing::warn!(%error, folder = %folder.display(), "cannot delete the empty holding store");
         }
     });
@@ -83,6 +85,8 @@ async fn emptied(mx: &BackupMx) -> bool {
         match counted.await {
             Ok((held, 0)) if held.messages == held.refused => {
                 if held.refused > 0 {
+                    // Meaning: this former backup node still holds `messages`.
+                    // Remedy: create the domains again, if the mail is wanted.
                     tracing::error!(
                         messages = held.refused,
                         "held messages for deleted domains cannot be delivered, keeping them in the data \
@@ -92,6 +96,8 @@ async fn emptied(mx: &BackupMx) -> bool {
                 return held.refused == 0;
             }
             Ok(_) => {}
+            // Meaning: this former backup node cannot tell whether it has handed over all mail.
+            // Remedy: nothing, unless it repeats.
             Err(error) => tracing::warn!(%error, "cannot count the held mail, retrying"),
         }
         tokio::time::sleep(FORMERLY_HELD_INTERVAL).await;

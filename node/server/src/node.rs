@@ -101,6 +101,11 @@ impl Node {
         let readiness = Readiness::default();
         let monitoring = MonitoringPorts::open(config, &readiness)?;
         for warning in config.warnings() {
+            // Meaning: a warning about the configuration, such as `host name … is not fully qualified`,
+            // `limits.command_timeout_seconds is …`, `bodies.grace_seconds is …` or `… is ignored`.
+            // Remedy: set `server.host_name`, or change or remove the setting that the line names. Keep a
+            // short grace period only if you will never restore a
+            // [backup](docs/operate/backup.md#copies-of-the-data-folder) that is older.
             tracing::warn!("{warning}");
         }
         let data = &config.server.data;
@@ -145,6 +150,7 @@ impl Node {
         };
         self.context.readiness.shutting_down();
         if outcome.is_ok() && !self.closing_delay.is_zero() {
+            // Meaning: the node has received SIGTERM, and `server.closing_delay_seconds` is set.
             tracing::info!(
                 delay_s = self.closing_delay.as_secs(),
                 "node marked not ready, shutdown begins after the closing delay"
@@ -168,6 +174,7 @@ impl Node {
         tracing::info!(grace_s = self.grace.as_secs(), "shutting down");
         let finishing = async {
             if !self.context.drain.shut_down(self.grace).await {
+                // Remedy: nothing; or raise `server.shutdown_grace_seconds`.
                 tracing::warn!("grace period expired, remaining sessions closed");
             }
             self.workers.shutdown().await;
@@ -175,6 +182,7 @@ impl Node {
         tokio::select! {
             () = finishing => {}
             () = quorum_lost(self.context.cluster.as_ref()) => {
+                // Meaning: logged when the last nodes of a cluster shut down.
                 tracing::info!("quorum lost, shutting down without waiting for sessions and workers");
             }
         }
@@ -315,6 +323,9 @@ impl NodeStart<'_> {
         loop {
             match Box::pin(self.open_stores(!is_accepting)).await {
                 Err(error) if is_accepting && is_outage(&error) => {
+                    // Meaning: a node of a backup region has lost the primary region while it started. It
+                    // goes on accepting mail.
+                    // Remedy: restore the primary region.
                     tracing::warn!(error = format!("{error:#}"), "cannot open the stores, will retry");
                 }
                 opened => return opened,

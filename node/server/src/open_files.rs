@@ -7,7 +7,12 @@ use sterna_node_config::Config;
 use sterna_storage_kv::lsm::resources::{OPEN_TABLES_MIN, open_tables};
 
 /// Number of file descriptors that are reserved for logs, tables, bodies, DNS lookups and the admin API.
-/// Connections cannot use these descriptors.
+///
+/// Past the limit: if the rest of `LimitNOFILE` or `ulimit -n` is used up, connections are treated as beyond
+/// `smtp.connections`. The server raises its own limit as far as the system allows, and logs a warning if
+/// that is less than the configured connections need. It also keeps up to a 64th of the limit for further
+/// tables of the metadata.
+/// Test: `connection_flood_leaves_descriptors_for_stores`.
 const DESCRIPTORS_RESERVED: usize = 1_024;
 
 /// Raises the process's open-file limit to the system's maximum. Stores read the limit when they open.
@@ -16,6 +21,7 @@ pub(crate) fn raise() {
     if current != maximum
         && let Err(error) = setrlimit(Resource::Nofile, Rlimit { current: maximum, maximum })
     {
+        // Remedy: set `LimitNOFILE=1048576` in the service.
         tracing::warn!(%error, "cannot raise the open-file limit");
     }
 }
@@ -34,6 +40,7 @@ pub(crate) fn connection_limit(config: &Config) -> usize {
     let connections = left_for_connections(allowed, outbound + open_tables() - OPEN_TABLES_MIN);
     let wanted = configured_connections(config);
     if wanted > connections {
+        // Remedy: set `LimitNOFILE=1048576` in the service.
         tracing::warn!(
             open_files = allowed,
             connections,

@@ -35,11 +35,13 @@ pub(crate) async fn skip_lost_ids(stores: &Stores) -> Result<()> {
     if !stores.mail.has_lost_ids().await? {
         return Ok(());
     }
+    // Remedy: nothing: expected once after `sterna restored` or `cluster recover`.
     tracing::warn!("the most recent commits may be lost: skipping the ids that they may have used");
     stores.mail.record_state_at_loss().await?;
     mend_accounts(stores).await?;
     stores.queue.record_known_ids().await?;
     stores.mail.skip_lost_ids().await?;
+    // Meaning: first start after `sterna restored` or `cluster recover`.
     tracing::info!("recovery after data loss finished");
     Ok(())
 }
@@ -78,6 +80,7 @@ async fn mend_account(stores: &Stores, account: &Account) -> Result<()> {
     let mended = match stores.mail.remains_of(account.id).await? {
         AccountAfterLoss::Intact => stores.mail.settle_after_loss(&stores.directory, account).await,
         AccountAfterLoss::Deleted => {
+            // Remedy: nothing: expected once after `sterna restored` or `cluster recover`.
             tracing::warn!(account = %account.address, "account was deleted before the data loss, deleting it again");
             // The directory may also have lost the commit that released a legal hold. The stale hold would
             // block the deletion.
@@ -87,6 +90,7 @@ async fn mend_account(stores: &Stores, account: &Account) -> Result<()> {
             }
         }
         AccountAfterLoss::Missing => {
+            // Remedy: nothing: expected once after `sterna restored` or `cluster recover`.
             tracing::warn!(
                 account = %account.address,
                 "account lost its mailboxes in the data loss, creating the default mailboxes"

@@ -24,6 +24,7 @@ pub(super) fn load_or_create(config: &Config) -> anyhow::Result<ServerTls> {
                 data_folder::create_public(&files.chain, made.cert.pem().as_bytes())?;
             }
             if !config.acme.enabled {
+                // Remedy: [install a certificate](docs/start/installation.md#certificate).
                 tracing::warn!(
                     certificate = %files.chain.display(),
                     "tls.certificate is not set: using a self-signed certificate"
@@ -65,8 +66,12 @@ fn report(loaded: Vec<LoadedFiles>) {
     for (files, outcome) in loaded {
         let certificate = files.chain.display();
         match outcome {
+            // Meaning: the certificate's files were read at startup, after a change, or after SIGHUP.
             Ok(()) => tracing::info!(%certificate, "certificate loaded"),
             Err(error) => {
+                // Remedy: fix the files of the certificate that `certificate` names; they are read again
+                // within a minute. The line is logged once for each change of the files. If a certificate of
+                // `[[tls.domain]]` was never valid, the default certificate is used instead.
                 tracing::error!(
                     %certificate,
                     %error,

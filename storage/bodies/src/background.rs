@@ -104,6 +104,10 @@ impl BodyStore {
                 Box::pin(store.check_again())
             })
             .waiting_first()
+            // Meaning: the bucket does not answer or refuses writes. Mail is accepted and needs space on the
+            // disk.
+            // Remedy: read the reason: [outage or wrong
+            // setting](docs/operate/bucket.md#when-the-bucket-is-unavailable).
             .on_failure(FailureLog::Warn("bucket check failed, will be retried")),
             Worker::new("packing", max_staged_age, Box::new(packer))
                 .on_duty(Duty::Packing)
@@ -111,6 +115,10 @@ impl BodyStore {
                 .waiting_first()
                 .finishing_round()
                 .with_backoff(Backoff::new(BACKOFF_MIN, BACKOFF_MAX).with_jitter(0.5))
+                // Meaning: the bucket does not answer or refuses writes. Mail is accepted and needs space on
+                // the disk.
+                // Remedy: read the reason: [outage or wrong
+                // setting](docs/operate/bucket.md#when-the-bucket-is-unavailable).
                 .on_failure(FailureLog::Warn("packing failed, bodies stay staged")),
             Worker::calling("garbage_collection", collect_interval, self.clone(), |store, shards| {
                 Box::pin(store.collect_garbage(shards))
@@ -119,6 +127,8 @@ impl BodyStore {
             .in_background()
             .waiting_first()
             .finishing_round()
+            // Meaning: background work is late.
+            // Remedy: nothing, unless it repeats.
             .on_failure(FailureLog::Warn("garbage collection failed, will be retried")),
         ]
     }
@@ -132,6 +142,8 @@ impl BodyStore {
             Ok(Some(report)) => tracing::info!(?report, "bucket check succeeded"),
             Ok(None) => {}
             Err(Error::Invalid(reason)) => {
+                // Meaning: the bucket belongs to another installation, or lacks a feature.
+                // Remedy: correct `[bodies]`.
                 tracing::error!(%reason, "bucket failed its check, bodies stay in the metadata")
             }
             Err(error) => return Err(error),

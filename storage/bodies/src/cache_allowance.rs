@@ -8,7 +8,11 @@ use sterna_storage_types::AccountId;
 /// Period after which all accounts get a new allowance. Files beyond an allowance are backdated by as much, so
 /// they displace only files that were not read for this long.
 pub(super) const ALLOWANCE_PERIOD: Duration = Duration::from_secs(24 * 60 * 60);
-/// An account's allowance is the size of the cache divided by this number.
+/// Number by which the size of the cache on the disk is divided to get an account's daily allowance.
+///
+/// Past the limit: what the account reads beyond that is [evicted
+/// first](docs/operate/bucket.md#the-cache-on-the-local-disk).
+/// Test: `heavy_reader_leaves_entries_of_others`.
 const DISK_CACHE_SHARES: u64 = 16;
 /// A period also ends when this many accounts have read, which limits the memory to a few megabytes.
 const CHARGED_ACCOUNTS: usize = 100_000;

@@ -25,7 +25,10 @@ use super::store::BodyStore;
 /// Bodies that a verification checks in parallel. Each body that is read needs up to
 /// `BODY_READ_AHEAD_OCTETS` of memory.
 const VERIFIED_CONCURRENCY: usize = 16;
-/// Maximum problems that a verification lists. Further problems are only counted.
+/// Maximum problems that a verification lists.
+///
+/// Past the limit: `sterna bodies verify` counts further problems without listing them.
+/// No test: needs a thousand damaged bodies.
 const VERIFY_PROBLEMS_LISTED: usize = 1000;
 
 /// Bodies that a sample takes from each end of the store.

@@ -12,7 +12,10 @@ use crate::records::TombstoneRecord;
 use crate::tables::{DELETED_COLLECTIONS, OBJECT_CHANGES, OBJECT_TOMBSTONES};
 use crate::token::SyncToken;
 
-/// Maximum changes that one call returns.
+/// Maximum changes of calendars or contacts that one call returns.
+///
+/// Past the limit: further changes come with the next token.
+/// No test: other tests use smaller pages.
 pub const CHANGES_PER_PAGE: usize = 1_000;
 
 /// A page of the changes of one collection.

@@ -11,8 +11,17 @@ use crate::tables::MEETING_MEMORIES;
 /// Maximum size of [`Memory::details`]. It has room for a stamp of each attendee.
 pub const MEMORY_OCTETS: usize = 64 << 10;
 /// Maximum meetings that an account remembers.
+///
+/// Past the limit: further cancelled meetings are not remembered, so a restore can bring them back. Received
+/// cancellations stop at half of it.
+/// Test: `memories_have_limit_until_their_purge`.
 pub(crate) const MEMORIES_PER_ACCOUNT: u64 = 100_000;
-/// Maximum notes of an account: memories under a name that begins with NUL, which no UID has. Imports make them.
+/// Maximum notes that imports of events and contacts keep for an account. A note is a memory under a name
+/// that begins with NUL, which no UID has.
+///
+/// Past the limit: a repeated import does not update further events and contacts, and adds them again if they
+/// were deleted.
+/// No test: a comparison.
 const NOTES_PER_ACCOUNT: u64 = 1_000_000;
 
 #[boxed]

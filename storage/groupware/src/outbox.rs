@@ -17,13 +17,24 @@ use crate::records::{LaneRecord, TaskRecord};
 use crate::store::{Edit, GroupwareStore};
 use crate::tables::{SCHEDULING_LANES, SCHEDULING_TASKS};
 
-/// Maximum size of the payload of a task. With an object of the largest size it fits into one transaction.
+/// Maximum size of the scheduling messages of one change, which are the payload of a task. With an object of
+/// the largest size it fits into one transaction.
+///
+/// Past the limit: the change is refused.
+/// Test: `largest_object_commits_with_largest_task`.
 pub const TASK_OCTETS: usize = 5 << 20;
 /// Maximum size of the progress of a task.
 pub const PROGRESS_OCTETS: usize = 64 << 10;
-/// Maximum tasks in a lane. They count in no quota.
+/// Maximum changes of an account whose scheduling messages wait to be sent. They are the tasks of one lane.
+/// They count in no quota.
+///
+/// Past the limit: further changes get a temporary error.
+/// Test: `values_over_their_limits_are_refused`.
 const LANE_TASKS: u64 = 10_000;
-/// Maximum size of their payloads.
+/// Maximum size of the scheduling messages of an account that wait to be sent.
+///
+/// Past the limit: further changes get a temporary error.
+/// Test: `values_over_their_limits_are_refused`.
 const LANE_OCTETS: u64 = 256 << 20;
 /// How long a claim lasts after it was made, or after the last progress.
 const CLAIM_LIFETIME: Duration = Duration::from_secs(20);

@@ -177,6 +177,8 @@ impl CommonFormat {
         lowest.store(formats.into_iter().min().unwrap_or_default().0, Ordering::Relaxed);
         let DataFormat(data_format) = self.highest();
         if data_format != before.0 {
+            // Meaning: all nodes are [upgraded](docs/operate/upgrade.md#a-cluster): from now on no node can
+            // be downgraded.
             tracing::info!(data_format, "the highest data format that all nodes read has changed");
         }
     }

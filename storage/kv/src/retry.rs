@@ -6,14 +6,21 @@ use std::time::Duration;
 use sterna_storage_types::{Backoff, Error, Result, boxed};
 use tokio::time::Instant;
 
-/// Maximum runs of one transaction closure, the first included. After that many conflicts the caller gets
-/// `Overloaded`.
+/// Maximum attempts at a change that conflicts with others, the first included. After that many conflicts the
+/// caller gets `Overloaded`.
+///
+/// Past the limit: `452 4.3.1`, `NO [UNAVAILABLE]`, `-ERR [SYS/TEMP]`.
+/// Test: `transaction_retries_are_limited`.
 pub(super) const TRANSACTION_ATTEMPTS: u32 = 64;
 /// Maximum backoff after a conflict. The backoff is exponential, with jitter.
 const CONFLICT_BACKOFF_MAX: Duration = Duration::from_millis(50);
 /// How long a commit with an unknown result is retried in order to learn the result. Elections and recoveries
 /// take less time than this, and SMTP clients wait several minutes for a reply (RFC 5321 §4.5.3.2.6). Shorter
 /// in this crate's unit tests, which wait for this timeout.
+///
+/// Past the limit: `451 4.3.0`, `NO [UNAVAILABLE]`, `-ERR [SYS/TEMP]`. The change may have been committed, so
+/// a client that repeats it may create a duplicate.
+/// Test: `unresolved_commit_returns_commit_unknown`.
 pub(crate) const COMMIT_UNKNOWN_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 60 });
 /// Maximum backoff after a commit with an unknown result. The backoff is exponential, with jitter.
 const COMMIT_UNKNOWN_BACKOFF_MAX: Duration = Duration::from_secs(1);

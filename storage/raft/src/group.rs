@@ -172,6 +172,8 @@ impl Group {
         };
         shut_down(&self.raft).await;
         if !is_over && joined.await.is_err() {
+            // Meaning: a bug.
+            // Remedy: restart the server if it does not end by itself, and report the log.
             tracing::error!("closing a group panicked");
         }
         self.tasks.lock().drain(..).for_each(|task| task.abort());
@@ -184,6 +186,8 @@ impl Group {
 
 pub(super) async fn shut_down(raft: &Raft<Types, StateMachine>) {
     if let Err(error) = raft.shutdown().await {
+        // Meaning: a bug.
+        // Remedy: restart the server if it does not end by itself, and report the log.
         tracing::warn!(%error, "openraft shutdown failed");
     }
 }
@@ -205,6 +209,8 @@ impl Drop for Group {
             ending.close_blocking();
         });
         if let Err(error) = ended {
+            // Meaning: a bug.
+            // Remedy: restart the server if it does not end by itself, and report the log.
             tracing::error!(%error, "cannot stop a dropped group, it runs until the process exits");
         }
     }

@@ -27,9 +27,15 @@ use crate::storage::member_history::MemberHistory;
 use crate::storage::snapshot::message::{PartReply, SnapshotPart};
 
 /// Maximum concurrent reads and commits handled for other nodes.
+///
+/// Past the limit: `452 4.3.1`, `NO [UNAVAILABLE]`.
+/// No test: a semaphore.
 const CONCURRENT_CALLS: usize = 4096;
 /// Maximum total octets held for concurrent requests from other nodes. This counts requests longer than
 /// 4 KiB, and the responses to range reads and batches.
+///
+/// Past the limit: `452 4.3.1`, `NO [UNAVAILABLE]`.
+/// No test: a semaphore.
 const CONCURRENT_CALLS_OCTETS: usize = 256 << 20;
 /// Maximum concurrent watches held for other nodes.
 const CONCURRENT_WATCHES: usize = 65_536;
@@ -193,6 +199,9 @@ impl Group {
     fn check_incarnations(&self, from: NodeId, envelope: &GroupRequest) -> bool {
         let roster = self.roster();
         if roster.check(from.0, envelope.from).is_err() {
+            // Meaning: a node uses an existing node number with a new folder, or with the folder of another
+            // node.
+            // Remedy: [replace it](docs/operate/cluster.md#replace-a-node).
             tracing::warn!(node = %from, "request rejected: the node's folder is not the group member's");
             return false;
         }
@@ -207,6 +216,9 @@ impl Group {
         // the sender is a member. A new folder knows no members yet and trusts every node.
         let is_told = roster.known.is_empty() || roster.known.contains_key(&from.0);
         if is_told && !self.is_superseded.swap(true, Ordering::AcqRel) {
+            // Meaning: a node uses an existing node number with a new folder, or with the folder of another
+            // node.
+            // Remedy: [replace it](docs/operate/cluster.md#replace-a-node).
             tracing::error!(
                 group = self.name(),
                 "this node's id is registered in the group with a different data folder, so this folder \

@@ -8,10 +8,18 @@ use super::write::{is_allowed, is_in_name};
 /// Levels of components. The standards need four, and code that walks the tree is recursive.
 pub const MAX_DEPTH: usize = 8;
 
-/// Lines, parameters and parameter values of one object, together. Bounds the memory of its tree.
+/// Maximum lines, parameters and parameter values of one event or card, together. Bounds the memory of its
+/// tree.
+///
+/// Past the limit: it is refused: `max-resource-size`.
+/// Test: `items_are_limited_in_objects_and_files`.
 pub const MAX_ITEMS: usize = 400_000;
 
-/// A file may have more than [`MAX_ITEMS`], if each has so many octets on average. Real ones have more.
+/// Minimum average length of the items in an `.ics` file that has more than [`MAX_ITEMS`], in octets. Real
+/// ones have more.
+///
+/// Past the limit: the file is refused.
+/// Test: `items_are_limited_in_objects_and_files`.
 const FILE_OCTETS_PER_ITEM: usize = 8;
 
 /// Memory for one item, without its text: its structure, the spare room in its list, and small allocations.

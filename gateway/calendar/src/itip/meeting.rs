@@ -9,11 +9,21 @@ use crate::content::{Component, Property};
 use crate::object::{APPLE_ACCESS, MAX_ATTENDEES, is_restriction};
 
 /// Components of a meeting. A write compares each of them for each attendee.
+///
+/// Past the limit: a meeting with more changed occurrences is refused.
+/// No test: a comparison.
 pub const MEETING_PARTS: usize = 2000;
 /// Longest UID of a meeting. Each part of a message repeats it.
+///
+/// Past the limit: a meeting with a longer UID is refused.
+/// No test: a comparison.
 const MEETING_UID_OCTETS: usize = 1000;
 /// Memory up to which the server lets a meeting grow by copies of its series. It is less than an object of half the
 /// largest size takes, so that answers cannot keep the organizer from editing.
+///
+/// Past the limit: an answer to single occurrences is refused if their copies would make the meeting take
+/// more memory.
+/// Test: `replies_cannot_multiply_large_series`.
 const GROWN_OCTETS: usize = 8 << 20;
 /// How many times its size one operation may add to a meeting.
 const GROWTH_FACTOR: usize = 64;

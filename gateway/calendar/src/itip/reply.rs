@@ -11,8 +11,11 @@ use crate::content::{Component, Property};
 use crate::object::MAX_ATTENDEES;
 use crate::time::Time;
 
-/// Up to this many attendees, each answer is shown to the others. In a larger meeting that would take quadratic
-/// work, so they are updated whenever another tenth has answered.
+/// Number of attendees up to which each answer is shown to the others. In a larger meeting that would take
+/// quadratic work.
+///
+/// Past the limit: attendees see each other's answers only after each tenth has answered.
+/// Test: `large_meeting_has_linear_costs`.
 const REFRESHED_ATTENDEES: usize = 30;
 
 pub(super) fn apply(

@@ -8,6 +8,9 @@ use crate::MAX_ATTENDEES;
 
 /// Entries in a map of an event, such as its links or alerts, except for participants and keywords. calcard searches
 /// a map for each entry that it adds.
+///
+/// Past the limit: JMAP shows no further links, locations or alerts of an event, and refuses to set more.
+/// No test: a comparison.
 pub(super) const MAX_JSON_ENTRIES: usize = 100;
 
 /// Octets of the name of an unknown property, or of its path.

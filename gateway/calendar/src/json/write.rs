@@ -18,8 +18,11 @@ use crate::time::{Form, Time};
 use crate::zone::add_definitions;
 use crate::{Context, Invalid, MAX_OBJECT_OCTETS, MAX_YEARLY_OCCURRENCES, Object, Occurrence, new_calendar};
 
-/// Octets of the JSON of all occurrences that one edit changes, and of the lines that it copies for them. Each
-/// begins as a copy of the series.
+/// Maximum size of the JSON of all occurrences that one edit changes, and of the lines that it copies for
+/// them. Each begins as a copy of the series.
+///
+/// Past the limit: an edit over JMAP that would copy more of a series into its exceptions gets `tooLarge`.
+/// Test: `many_copies_of_large_series_are_refused`.
 const EDIT_OCTETS: usize = 16 << 20;
 
 /// The memory of those copies, in octets.

@@ -11,6 +11,10 @@ use crate::time::{DAY, Form, Range, Time, number, year_of, year_start};
 const MAX_ENDLESS_RULES: usize = 8;
 
 /// Changes of the clocks that the ending rules of one zone make. Real zones have at most two a year since 1601.
+///
+/// Past the limit: of a `VTIMEZONE` with rules that end after more changes of the clocks, only the name is
+/// used.
+/// Test: `short_definition_cannot_take_much_memory`.
 const MAX_ZONE_CHANGES: usize = 2_000;
 
 /// A year of each [`year_type`].

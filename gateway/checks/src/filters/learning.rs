@@ -22,6 +22,9 @@ use crate::spam::reports::{self, Report};
 
 /// Maximum size of a message that spamd scans, in octets. SpamAssassin's own client also skips larger
 /// messages, because scanning them takes minutes.
+///
+/// Past the limit: the message is not scanned.
+/// No test: one comparison.
 pub(super) const SPAMD_OCTETS: usize = 500 * 1024;
 /// Maximum number of users' commands that are queued for filter training.
 const LEARNING_MOVES: usize = 1000;
@@ -107,6 +110,9 @@ impl Lessons {
             }
             for (account, actions) in accounts {
                 if let Err(error) = self.teach(account, &actions).await {
+                    // Meaning: a filter was not trained with messages that a user has moved to or from Junk.
+                    // Remedy: see `error`; check the filter's
+                    // [settings](docs/admin/spam-filtering.md#learning).
                     tracing::warn!(%error, "cannot read moved messages, filters not trained");
                 }
             }
@@ -151,6 +157,8 @@ impl Lessons {
 fn report(filter: &str, learned: std::result::Result<io::Result<()>, tokio::time::error::Elapsed>) {
     match learned.unwrap_or_else(|_| Err(io::ErrorKind::TimedOut.into())) {
         Ok(()) => tracing::debug!(filter, "filter trained with a moved message"),
+        // Meaning: a filter was not trained with messages that a user has moved to or from Junk.
+        // Remedy: see `error`; check the filter's [settings](docs/admin/spam-filtering.md#learning).
         Err(error) => tracing::warn!(filter, %error, "cannot train the filter"),
     }
 }

@@ -112,6 +112,7 @@ impl Filter {
                 if self.ask(ScanRequest { message: &message, ..request }).await.is_none() {
                     return unavailable;
                 }
+                // Meaning: the problem that `filter unavailable` reported is over.
                 tracing::info!(filter = self.protocol.name(), "filter is available again");
             }
         }
@@ -136,8 +137,12 @@ impl Filter {
             Err(error) => {
                 let filter = self.protocol.name();
                 let id = request.id;
+                // Meaning: `filter` timed out, or sent an invalid response.
+                // Remedy: check the filter.
                 tracing::warn!(filter, id, %error, "message not scanned");
                 if self.breaker.failed(Instant::now()) {
+                    // Meaning: `filter` timed out, or sent an invalid response.
+                    // Remedy: check the filter.
                     tracing::warn!(filter, "filter unavailable, circuit breaker open");
                 }
                 None

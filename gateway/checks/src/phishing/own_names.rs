@@ -18,6 +18,9 @@ use super::role_names::is_role;
 use crate::domain_names::is_same_or_below;
 
 /// Maximum accounts of a domain whose names are known.
+///
+/// Past the limit: the names of further accounts of a domain cause no `colleague-name`.
+/// No test: 100,000 accounts.
 const COLLEAGUES: usize = 100_000;
 /// Accounts of a domain from which the change log is read, instead of all accounts again.
 const FOLLOWED_ACCOUNTS: usize = 100;
@@ -147,6 +150,8 @@ async fn refresh(
     match read(&directory, &domain, earlier.as_deref()).await {
         Ok(read) => drop(names.send_replace(Some(Ok(Arc::new(read))))),
         Err(error) => {
+            // Meaning: mail to `domain` is checked with the names that were read earlier, or without names.
+            // Remedy: see the lines on storage.
             tracing::warn!(%error, domain = %domain.name, "cannot read the names for the phishing checks");
             if earlier.is_none() {
                 // A damaged record must not keep all mail from the domain.

@@ -22,7 +22,10 @@ use super::{lists, reputation};
 const KNOWLEDGE_LIFETIME: Duration = Duration::from_secs(5);
 /// Size of the cache of knowledge, in octets.
 const KNOWLEDGE_CACHE_OCTETS: u64 = 64 << 20;
-/// How long a message waits for the knowledge of all its recipients.
+/// How long a message waits for the spam filter's records of all its recipients.
+///
+/// Past the limit: the message is judged without them. If their read fails earlier, it is deferred.
+/// Test: `damaged_model_or_missing_key_gives_no_advice`.
 const ADVICE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Number of recipients whose knowledge is read at the same time.
 const ADVICE_CONCURRENCY: usize = 16;
@@ -44,6 +47,7 @@ impl Loaded {
         let models: Vec<_> =
             encoded.iter().filter_map(|model| Model::decode(model.expose())).map(Arc::new).collect();
         if knowledge.is_damaged || models.len() < encoded.len() {
+            // Meaning: the filter of `owner` judges with less knowledge.
             tracing::warn!(
                 ?owner,
                 "spam filter has a damaged record and ignores it, run `sterna spam learn`"

@@ -164,6 +164,8 @@ impl Intake {
         let stored = stream::iter(batches).map(|(account, batch)| self.store_or_keep(account, batch));
         let results: Vec<_> = stored.buffer_unordered(INTAKE_CONCURRENCY).collect().await;
         let Some(error) = results.into_iter().find_map(Result::err) else { return true };
+        // Meaning: what users have moved or marked is learned late, or not at all unless `is_retried`.
+        // Remedy: see the lines on storage.
         tracing::warn!(%error, is_retried = error.is_temporary(), "cannot store lessons for the spam filter");
         false
     }

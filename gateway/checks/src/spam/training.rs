@@ -13,7 +13,10 @@ use super::example::LIMITS;
 use super::mailboxes::{LEARNING_MEMORY_TIMEOUT, SpamTrainer, out_of_memory};
 use super::reputation;
 
-/// Maximum accounts from which a domain learns. Those with junk come first, then those with the latest examples.
+/// Maximum accounts from which a domain's spam filter learns.
+///
+/// Past the limit: those with junk come first, then those with the latest examples.
+/// No test: needs as many trained accounts.
 const DOMAIN_ACCOUNTS: usize = 90;
 /// Number of examples that are read in one transaction.
 const READ_TOGETHER: usize = 200;

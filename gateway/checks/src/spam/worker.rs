@@ -44,6 +44,8 @@ impl SpamTrainer {
         .in_background()
         .waiting_first()
         .retrying_after(6 * TASKS_INTERVAL)
+        // Meaning: the filter learns late.
+        // Remedy: nothing, unless it repeats.
         .on_failure(FailureLog::Warn("cannot list the tasks of the spam filter, retrying later"))
     }
 
@@ -52,6 +54,8 @@ impl SpamTrainer {
         resting.retain(|_, until| *until > Instant::now());
         for owner in self.store.take_outdated() {
             if let Err(error) = Box::pin(self.renew(owner)).await {
+                // Meaning: the filter goes on with what it knew.
+                // Remedy: nothing, unless it repeats.
                 tracing::warn!(?owner, %error, "spam filter cannot learn, retrying later");
                 break;
             }

@@ -6,6 +6,10 @@ use sterna_gateway_calendar::content::{Component, Property};
 
 /// Maximum lines, parameters and list items of a card that is converted, and maximum values of its JSON. The
 /// members of a group do not count.
+///
+/// Past the limit: JMAP shows only the name and members of a card with more lines, parameters and list items,
+/// and refuses its update with `tooLarge`.
+/// Test: `card_beyond_limit_shows_its_name`.
 pub const CARD_JSON_ITEMS: usize = 4_000;
 /// Longest name of a member in JSON, and longest JSON pointer, in octets.
 const KEY_OCTETS: usize = 255;

@@ -47,6 +47,9 @@ pub async fn hold_overdue(queue: &Queue) -> Result<()> {
             let release = Envelope::decode(&listed.entry.payload).ok().and_then(|one| one.future_release);
             if release.is_some_and(|release| !release.is_released && release.at <= now) {
                 queue.hold_overdue(id).await?;
+                // Meaning: its time had passed at a promotion.
+                // Remedy: [merge the old region](docs/operate/regions.md#what-a-merge-does-with-mail), or
+                // release or cancel the message `id`.
                 tracing::warn!(%id, "scheduled message put on hold, the former primary region may have sent it");
             }
         }
@@ -69,6 +72,8 @@ pub(super) async fn follow_queue(former: &FormerPrimary, here: &PrimaryStores, s
                 // The entry has left this queue meanwhile.
                 Err(Error::NotFound(_)) => {}
                 Err(error @ Error::Corrupt(_)) => {
+                    // Meaning: a merge cannot tell how far the former region had delivered the message `id`.
+                    // Remedy: see `error`, and the report of the merge.
                     tracing::error!(%id, %error, "queued message of the former primary region cannot be read");
                 }
                 followed => followed?,
@@ -81,6 +86,8 @@ async fn follow_entry(former: &FormerPrimary, queue: &Queue, id: QueueId) -> Res
     let Some(entry) = FormerEntry::read(former.database(), id).await? else {
         if has_accepted(former, queue, id).await? {
             queue.remove_finished(former.database(), id).await?;
+            // Meaning: a merge keeps the message `id` from being sent again.
+            // Remedy: nothing.
             tracing::info!(%id, "queued message removed, the former primary region has sent or cancelled it");
         }
         return Ok(());

@@ -54,8 +54,12 @@ impl BackupMx {
             }
             match self.hand_over_held().await {
                 Ok(0) => {}
+                // Meaning: logged on nodes of a [backup region](docs/operate/regions.md).
                 Ok(messages) => tracing::info!(messages, "held mail handed over to the primary region"),
                 Err(error) => {
+                    // Meaning: a backup node keeps the mail because it cannot hand the mail over.
+                    // Remedy: restore the primary region. `primary region available` is logged when the
+                    // outage is over.
                     tracing::warn!(%error, "cannot hand over held mail, retrying");
                     tokio::time::sleep(PRIMARY_PROBE_INTERVAL).await;
                     continue;
@@ -129,6 +133,9 @@ impl BackupMx {
         match self.end(entry, outcome).await {
             Ok(is_handed_over) => is_handed_over,
             Err(error) => {
+                // Meaning: a backup node keeps the mail because it cannot hand the mail over.
+                // Remedy: restore the primary region. `primary region available` is logged when the outage is
+                // over.
                 tracing::warn!(id = %entry.id, %error, "not handed over to the primary region yet, message held");
                 false
             }
@@ -165,6 +172,8 @@ impl BackupMx {
             }
             Err(error) if error.is_temporary() => Err(error),
             Err(error) => {
+                // Meaning: logged on a backup node.
+                // Remedy: see [undeliverable messages](docs/operate/regions.md#undeliverable-messages).
                 tracing::error!(%id, %error, "the primary region refuses a held message, keeping it here");
                 self.inner.store.set_aside(id).await.map(|()| false)
             }

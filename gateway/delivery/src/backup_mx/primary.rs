@@ -128,7 +128,11 @@ impl Primary {
             .send_if_modified(|was_available| std::mem::replace(was_available, is_available) != is_available);
         match is_available {
             _ if !changed => {}
+            // Meaning: logged on nodes of a [backup region](docs/operate/regions.md).
             true => tracing::info!("primary region available"),
+            // Meaning: a backup node keeps the mail because it cannot hand the mail over.
+            // Remedy: restore the primary region. `primary region available` is logged when the outage is
+            // over.
             false => tracing::warn!("primary region unavailable, holding mail"),
         }
     }
@@ -242,6 +246,8 @@ impl Primary {
                 }
                 Ok(StoredReceipt(Some(receipt))) => {
                     if id != held.id {
+                        // Meaning: the primary region has queued the message under the id in `new`: search
+                        // for it to find the later lines.
                         tracing::info!(id = %held.id, new = %id, "handed over under another queue id");
                     }
                     copies.iter().for_each(|copy| copy.record(self.trace(), id));

@@ -27,6 +27,8 @@ impl BackupMx {
                 // The checks take at most a fifth of the time, however many messages are kept.
                 Ok(()) => (begun.elapsed() * 4).clamp(KEPT_CHECK_INTERVAL, HELD_CHECK_INTERVAL),
                 Err(error) => {
+                    // Meaning: backup nodes keep their mail for longer.
+                    // Remedy: restore the link between the regions; after a promotion, the bucket.
                     tracing::warn!(%error, "cannot check the mail that is kept for the standby, retrying");
                     PRIMARY_PROBE_INTERVAL
                 }
@@ -135,6 +137,9 @@ impl BackupMx {
                 text = [&front[..], &text[..]].concat().into();
             }
             bodies.rewrite(body, &text).await?;
+            // Meaning: after a promotion: the standby had not copied this body, and a backup node has
+            // supplied it.
+            // Remedy: nothing.
             tracing::info!(id = %kept.id, "missing body written from the held message");
             Ok::<_, Error>(true)
         };

@@ -42,6 +42,8 @@ impl BackupMx {
             let pause = match self.check_copies(&mut history).await {
                 Ok(()) => (begun.elapsed() * 4).clamp(COPIES_CHECK_INTERVAL, HELD_CHECK_INTERVAL),
                 Err(error) => {
+                    // Meaning: the primary region or this node's disk did not answer; the copies stay.
+                    // Remedy: nothing, unless it repeats.
                     tracing::warn!(%error, "cannot check the copies of other nodes' held mail, retrying");
                     PRIMARY_PROBE_INTERVAL
                 }
@@ -157,6 +159,8 @@ impl BackupMx {
                 Ok(receipt) => receipt,
                 Err(error) if error.is_temporary() => return Err(error),
                 Err(error) => {
+                    // Meaning: the primary region refuses the message, or the copy is damaged.
+                    // Remedy: see [undeliverable messages](docs/operate/regions.md#undeliverable-messages).
                     tracing::error!(%id, %error, "cannot hand over the copy of a held message, keeping it here");
                     refused.lock().insert(original);
                     return Ok(());
@@ -182,6 +186,8 @@ impl BackupMx {
         let message = self.inner.store.read(copy.body, 0..body_size).await?;
         let receipt =
             self.commit(&Entry::new(id, created, body, body_size, payload), envelope, &message).await?;
+        // Meaning: the backup node that had accepted the message is silent or has lost it.
+        // Remedy: nothing.
         tracing::info!(%id, node = copy.node, "held message of another node handed over");
         Ok(receipt)
     }

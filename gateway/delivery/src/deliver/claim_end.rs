@@ -28,6 +28,8 @@ impl EndBackoff {
             Ok(()) => return true,
             // The entry was cancelled or taken over, or an earlier attempt succeeded but its reply was lost.
             Err(Error::NotFound(_)) => return true,
+            // Meaning: the storage did not answer; queued mail is late.
+            // Remedy: see the lines on storage.
             Err(error) => tracing::warn!(id = %self.id, %error, "cannot end claim on queue entry, retrying"),
         }
         tokio::time::sleep(self.backoff.next_delay()).await;

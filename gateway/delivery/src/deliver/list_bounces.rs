@@ -12,9 +12,12 @@ pub async fn record(directory: &Directory, list: &AddressGroup, member: &Address
     let list_address = &list.address;
     match directory.record_member_bounce(list, member).await {
         Ok(true) => {
+            // Meaning: see [mailing lists](docs/admin/groups.md#mailing-lists).
             tracing::info!(list = %list_address, %member, "list member suspended because mail to it bounces")
         }
         Ok(false) => {}
+        // Meaning: this bounce does not count towards suspending the member.
+        // Remedy: see the lines on storage.
         Err(error) => tracing::warn!(list = %list_address, %member, %error, "cannot count a bounce"),
     }
 }
@@ -42,6 +45,8 @@ pub async fn record_failures(directory: &Directory, envelope: &Envelope) {
         match member.await {
             Ok(Some((list, member))) => record(directory, &list, &member).await,
             Ok(None) => {}
+            // Meaning: this bounce does not count towards suspending a member.
+            // Remedy: see the lines on storage.
             Err(error) => tracing::warn!(%list, %error, "cannot look up the member to count a bounce"),
         }
     }

@@ -209,11 +209,16 @@ impl LocalDelivery {
             match result {
                 Ok(()) => {
                     let delivered = &envelope.recipients[recipient];
+                    // Meaning: the message was stored in a recipient's mailbox, or accepted by the server
+                    // that `host` names. `tls` says how the connection was protected, or why it was not.
                     tracing::info!(%id, recipient = %delivered.address, "delivered");
                     metrics::delivered(&delivered.target);
                     envelope.finish_recipient(recipient, RecipientState::Delivered);
                 }
                 Err(error) => {
+                    // Meaning: the delivery will be retried. `recipient` is the recipient's position in the
+                    // envelope, counted from 0.
+                    // Remedy: see `error`.
                     tracing::warn!(%id, recipient, %error, "local delivery failed");
                     failures.push((recipient, RecipientFailure::from(&error)));
                 }

@@ -37,6 +37,8 @@ pub async fn sign_with_fields(
         Ok(_) => return Ok(String::new()),
         Err(error) if error.is_temporary() => return Err(error),
         Err(error) => {
+            // Meaning: mail leaves without a signature.
+            // Remedy: [replace the key](docs/admin/dkim.md).
             tracing::warn!(%error, "cannot read the domain's DKIM keys, message not signed");
             return Ok(String::new());
         }
@@ -54,6 +56,8 @@ async fn sign_with(
     let signer = match signers.of(domain, name) {
         Ok(signer) => signer,
         Err(error) => {
+            // Meaning: mail leaves without a signature.
+            // Remedy: [replace the key](docs/admin/dkim.md).
             tracing::error!(%error, domain = %name, "invalid DKIM key, message not signed");
             return String::new();
         }
@@ -66,6 +70,8 @@ async fn sign_with(
         Err(error) => Err(error.to_string()),
     };
     fields.unwrap_or_else(|error| {
+        // Meaning: mail leaves without a signature.
+        // Remedy: [replace the key](docs/admin/dkim.md).
         tracing::error!(error, domain = %name, "DKIM signing failed, message not signed");
         String::new()
     })

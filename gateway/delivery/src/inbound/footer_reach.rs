@@ -16,9 +16,15 @@ use super::receive::PendingMessage;
 use super::recipients::{Admission, RecipientResolver};
 use crate::scripts::MailFilter;
 
-/// Maximum members, forwards and accounts that are looked up for one message. With more, it counts as leaving.
+/// Maximum members, forwards and accounts that are looked up to decide whether a message leaves its domain.
+///
+/// Past the limit: the message counts as leaving, and gets the footer.
+/// No test: a comparison.
 const FOOTER_LOOKUPS: usize = 20_000;
-/// Time for these lookups and the scripts. After it, the message counts as leaving.
+/// Time for the lookups and scripts that decide whether a message leaves its domain.
+///
+/// Past the limit: the message counts as leaving, and gets the footer.
+/// No test: a timeout.
 const FOOTER_SEARCH_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Returns whether the message reaches an address outside the domain. If that cannot be found out, it may.

@@ -30,6 +30,10 @@ const LIST_LOOP: Reply = Reply::new(554, E(5, 4, 6), "The mailing list has sent 
 
 /// Maximum number of authors that a restricted group checks, and that are stored with a queued message. If
 /// there are more, none of them counts.
+///
+/// Past the limit: with more addresses in From, a restricted group accepts the message only from an account
+/// that may write to it.
+/// No test: a comparison.
 const GROUP_AUTHORS: usize = 16;
 
 /// Returns whether the account may use the group's address as sender.
@@ -172,6 +176,8 @@ fn has_sent(group: &AddressGroup, section: &[u8]) -> bool {
 }
 
 fn failed(error: sterna_storage_types::Error) -> Reply {
+    // Meaning: the sender tries again.
+    // Remedy: see the lines on storage.
     tracing::warn!(%error, "cannot look up a group, replying 451");
     storage_reply::reply_for(&error)
 }

@@ -30,16 +30,19 @@ impl PendingMessage {
     ) -> Result<MilterOutcome, Reply> {
         let id = self.id.to_string();
         let filtered = session.message(&id, &mut self.octets, &mut self.memory).await;
+        // Meaning: what a [milter](docs/admin/spam-filtering.md#milters) has decided.
         let filtered = filtered.inspect_err(|reply| tracing::info!(id, %reply, "refused by a milter"))?;
         for edit in &filtered.envelope {
             self.change_envelope(edit, resolver).await?;
         }
         if filtered.is_discarded || self.transaction.recipients.is_empty() {
+            // Meaning: what a [milter](docs/admin/spam-filtering.md#milters) has decided.
             tracing::info!(id, "discarded by a milter");
             return Ok(MilterOutcome::Discarded);
         }
         Ok(match filtered.quarantine {
             Some(reason) => {
+                // Meaning: what a [milter](docs/admin/spam-filtering.md#milters) has decided.
                 tracing::info!(id, reason, "quarantined by a milter");
                 MilterOutcome::Quarantined
             }
@@ -61,6 +64,8 @@ impl PendingMessage {
             Ok(address) => Some(address),
             Err(_) if given.is_empty() && matches!(edit, EnvelopeEdit::Sender(_)) => None,
             Err(error) => {
+                // Meaning: the milter has set a recipient or sender that this server cannot accept.
+                // Remedy: correct the milter's settings.
                 tracing::warn!(id = %self.id, given, %error, "invalid address from a milter ignored");
                 return Ok(());
             }
@@ -86,6 +91,8 @@ impl PendingMessage {
                         Admission { wanted: ResolvedRecipient::remote(mailbox), domain: None }
                     }
                     Err(reply) if reply.code() >= 500 => {
+                        // Meaning: the milter has set a recipient or sender that this server cannot accept.
+                        // Remedy: correct the milter's settings.
                         tracing::warn!(id = %self.id, given, %reply, "recipient added by a milter refused");
                         return Ok(());
                     }

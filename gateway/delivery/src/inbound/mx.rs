@@ -235,6 +235,7 @@ impl MxPolicy {
     ) {
         self.record_refusal(peer, transaction, Some(to), refusal);
         let from = transaction.sender.as_ref().map(ToString::to_string).unwrap_or_default();
+        // Meaning: a recipient was refused on port 25.
         tracing::info!(peer = %peer.address, from, %to, reply = %refusal, "recipient refused");
     }
 
@@ -297,6 +298,8 @@ impl MxPolicy {
         };
         let is_counted = self.role == Role::Mx && self.mx.judge.applies_to(client);
         if is_counted && self.mx.probing.record(client, is_unknown) {
+            // Meaning: `client` is guessing addresses, or uses an outdated address list.
+            // Remedy: nothing, or raise `policy.unknown_recipients`.
             tracing::warn!(%client, "too many unknown recipients, deferring this client's recipients");
         }
     }
@@ -343,6 +346,8 @@ impl MxPolicy {
         // The checks have dropped their clones of `octets`, so this conversion does not copy it.
         message.octets = Vec::from(octets);
         let judged = judged.map_err(|error| {
+            // Meaning: the storage did not answer; the sender tries again.
+            // Remedy: see the lines on storage.
             tracing::warn!(id = %message.id, %error, "message not accepted");
             TRY_AGAIN
         })?;
@@ -351,11 +356,15 @@ impl MxPolicy {
             if judged.is_author_confirmed { AuthorCheck::Confirmed } else { AuthorCheck::Failed };
         message.judged = Some(judged);
         let score = f64::from(verdict.score_tenths) / 10.0;
+        // Meaning: the [check](docs/admin/spam-filtering.md#what-decides) of a message from another server
+        // has ended.
         tracing::info!(id = %message.id, action = ?verdict.action, reason = %verdict.reason, score, "judged");
         metrics::judged(verdict.action);
         match verdict.action {
             Action::Accept | Action::Junk => {
                 if self.is_greylisted(peer, message).await {
+                    // Meaning: the client must send the message again
+                    // ([settings](docs/admin/spam-filtering.md#settings)).
                     tracing::info!(id = %message.id, "greylisted");
                     return Err(GREYLISTED);
                 }

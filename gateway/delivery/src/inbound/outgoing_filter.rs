@@ -19,8 +19,12 @@ use crate::deliver::storage_reply::TRY_AGAIN;
 use crate::deliver::{Deliverer, Envelope, metrics};
 use crate::trace::steps;
 
-/// An account is blocked from sending once the filters have found spam or malware in this many of its
-/// messages. The messages are counted over a window of one to two hours.
+/// Number of an account's messages with spam or malware that block it from sending. The messages are counted
+/// over a window of one to two hours.
+///
+/// Past the limit: `450 4.7.1` for up to two hours or until an administrator sets its password, and its
+/// queued mail is held.
+/// Test: `account_cannot_lift_its_block_for_spam`.
 const OUTGOING_SPAM: i64 = 5;
 
 const SUSPENDED: Reply = Reply::new(
@@ -70,6 +74,8 @@ impl OutgoingFilter {
         let Some(found) = self.scan(peer, account, message).await? else { return Ok(()) };
         let id = message.id;
         let login = &account.address;
+        // Meaning: `account` has sent a message that a filter objects to (`found`).
+        // Remedy: if it was not the user, change the password.
         tracing::warn!(%id, account = %login, found, peer = %peer.address, "outgoing spam or malware refused");
         metrics::outgoing_spam();
         // The message is refused whether or not the counter can be updated, so an error is ignored. If
@@ -78,6 +84,8 @@ impl OutgoingFilter {
         if let Ok(counts) = counters.add(&[(counter(account.id), 1)]).await
             && counts.iter().any(|count| *count >= OUTGOING_SPAM)
         {
+            // Meaning: the filters found spam or malware in five of the account's messages within an hour.
+            // Remedy: see [what to do](docs/admin/spam-filtering.md#outgoing-mail).
             tracing::error!(
                 account = %login,
                 "account blocked from sending because of spam, queued mail put on hold"
@@ -157,6 +165,8 @@ async fn hold_mail_of(deliverer: Deliverer, account: AccountId) {
         let page = match queue.list(after, usize::MAX).await {
             Ok(page) => page,
             Err(error) => {
+                // Meaning: storage unavailable.
+                // Remedy: run `sterna queue hold --sender ADDRESS`.
                 tracing::warn!(
                     %error,
                     "cannot list the queue, some messages of the blocked account may not be on hold"

@@ -33,6 +33,9 @@ use crate::trace::{Trace, steps};
 
 /// Maximum number of Received fields. A message with more is in a mail loop. RFC 5321 §6.3 requires a limit
 /// of at least 100.
+///
+/// Past the limit: `554 5.4.6`.
+/// Test: `delivery_loops_are_detected`.
 const HOPS: usize = 100;
 
 /// Reply to a message with too many Received fields.
@@ -430,6 +433,7 @@ impl Stages<'_> {
         }
         let id = message.id;
         filter.apply(message).boxed().await.inspect_err(|refusal| {
+            // Meaning: the scripts of all recipients have executed `reject`.
             tracing::info!(%id, reply = %refusal, peer = %self.peer.address, "message refused by its recipients");
         })
     }
@@ -477,6 +481,8 @@ impl Stages<'_> {
         let has_submission = message.submission.is_some();
         match acceptor.accept(message).await {
             Ok(()) => {
+                // Meaning: the message is stored, and this server is responsible for it. If it has a single
+                // local recipient, it is already in that recipient's mailbox, and no further line follows.
                 tracing::info!(%id, from, to, octets, recipients, peer = %peer.address, "accepted");
                 Ok(id)
             }
@@ -485,6 +491,9 @@ impl Stages<'_> {
             Err(Error::OverQuota(_))
                 if let Some(Submitter { account, recipients_per_day, .. }) = submitter =>
             {
+                // Meaning: an account has written to too many recipients within a day.
+                // Remedy: if it was not the user, change the password; otherwise [raise the
+                // limit](docs/admin/outgoing-mail.md#sending-limit).
                 tracing::warn!(%id, from, recipients_per_day, peer = %peer.address, "sending limit reached, message refused");
                 metrics::sending_limit_reached();
                 Err(sending_limit_reply(recipients_per_day, acceptor.time_until_sending(account).await))
@@ -511,6 +520,8 @@ fn is_junk(judged: &Judged, wanted: &expand::ResolvedRecipient, domain: DomainId
 fn sending_limit_reply(recipients_per_day: u32, wait: Result<Duration, Error>) -> Reply {
     let mut text = format!("You can write to {recipients_per_day} recipients elsewhere within a day");
     if let Ok(wait) = wait.inspect_err(|error| {
+        // Meaning: the storage did not answer.
+        // Remedy: see the lines on storage.
         tracing::warn!(%error, "cannot read the time at which the account may send again");
     }) {
         text.push_str(&format!(", try again after {}", date::rfc5322(Timestamp::now().plus(wait))));

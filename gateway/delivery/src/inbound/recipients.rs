@@ -245,6 +245,8 @@ pub(super) fn recipient_domains(transaction: &Transaction<Admission>) -> Vec<Dom
 /// Returns a `451` reply, because a storage error must never cause a permanent rejection (invariant I6,
 /// docs/develop/architecture.md).
 fn lookup_failed(error: Error) -> Reply {
+    // Meaning: the storage did not answer; the sender tries again.
+    // Remedy: see the lines on storage.
     tracing::warn!(%error, "recipient check failed, replying 451");
     storage_reply::TRY_AGAIN
 }

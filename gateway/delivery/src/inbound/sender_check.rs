@@ -28,8 +28,10 @@ pub const BAD_FROM: Reply =
 const LONG_HEADER: Reply =
     Reply::new(554, E(5, 6, 0), "The header is too long: at most 1 MiB and 10000 fields are accepted");
 
-/// Maximum number of addresses in From and Sender of resent mail that are looked up. Mail with more counts as
-/// naming another domain.
+/// Maximum number of addresses in From and Sender of resent mail that are looked up.
+///
+/// Past the limit: the mail is judged as if it named another local domain.
+/// No test: a comparison.
 const RESENT_AUTHORS: usize = 16;
 
 /// An account that sends mail.
@@ -210,6 +212,8 @@ pub(super) async fn check_envelope_sender(account: Sender<'_>, sender: &ReverseP
         Ok(Some(_)) => Ok(()),
         Ok(None) => Err(NOT_YOUR_SENDER),
         Err(error) => {
+            // Meaning: the storage did not answer; the sender tries again.
+            // Remedy: see the lines on storage.
             tracing::warn!(%error, "cannot check the envelope sender");
             Err(TRY_AGAIN)
         }
@@ -234,6 +238,8 @@ pub(super) async fn check_header(account: Sender<'_>, message: &[u8]) -> Result<
     let named = [authors.from, authors.sender].concat();
     let names_other_domain = !is_new
         && account.names_other_domain(&named).await.map_err(|error| {
+            // Meaning: the storage did not answer; the sender tries again.
+            // Remedy: see the lines on storage.
             tracing::warn!(%error, "cannot check From and Sender");
             TRY_AGAIN
         })?;

@@ -11,7 +11,10 @@ use sterna_storage_kv::shards::{FailureLog, Outcome, Worker};
 use sterna_storage_types::{Cache, OperationId};
 
 /// Maximum number of keys (clients, networks or senders) for which a node keeps counts, per rate limit. Each
-/// key takes about 300 octets. The least frequently seen keys are evicted.
+/// key takes about 300 octets.
+///
+/// Past the limit: for each rate limit, a node forgets the counts of the least frequent clients or senders.
+/// No test: the size of a cache.
 const COUNTED_KEYS: u64 = 20_000;
 /// Interval at which nodes share the counts of their rate limits.
 const COUNTS_SHARE_INTERVAL: Duration = Duration::from_secs(5);

@@ -237,6 +237,7 @@ impl Policy for SubmissionPolicy {
             }
             Err(error) => {
                 let login = credentials.logged_login();
+                // Meaning: `login` is the name that was tried.
                 tracing::info!(peer = %peer.address, login, %error, "login refused");
                 Err(match error {
                     LoginError::Invalid => replies::WRONG_LOGIN,
@@ -525,6 +526,8 @@ async fn encode(message: &mut PendingMessage) -> Result<(), Reply> {
     // Reserve memory for the message and for its encoded form, which is at most 50% longer.
     let needed_octets = message.octets.len() / 2 * 5;
     if message.memory.grow_to(needed_octets, MEMORY_TIMEOUT).await.is_err() {
+        // Meaning: some servers may refuse the message.
+        // Remedy: raise `limits.session_octets`.
         tracing::warn!(id = %message.id, "not enough memory to encode the message, leaving it unchanged");
         return Ok(());
     }

@@ -93,6 +93,9 @@ impl StsPolicies {
 
     async fn look_up(&self, domain: &DomainName, is_outdated: bool) -> Result<Option<Arc<Policy>>, Error> {
         let stored = self.store.load(domain).await.or_else(|error| {
+            // Meaning: mail to that domain is deferred while the cache cannot be read. A damaged policy is
+            // fetched again.
+            // Remedy: see the lines on storage.
             tracing::warn!(%domain, %error, "cannot read the cached MTA-STS policy");
             // A damaged record would defer the domain's mail for ever. A fetch replaces it.
             if matches!(error, Error::Corrupt(_)) { Ok(None) } else { Err(error) }
@@ -114,6 +117,8 @@ impl StsPolicies {
             Err(error) => {
                 self.fetched.insert(domain.clone(), Some(error.result_type()));
                 let has_cached = cached.is_some();
+                // Meaning: mail to the domain follows the cached
+                // [policy](docs/start/installation.md#tls-between-servers), if there is one.
                 tracing::info!(%domain, %error, has_cached, "cannot fetch the MTA-STS policy");
                 Ok(cached)
             }
@@ -125,6 +130,8 @@ impl StsPolicies {
         let text = fetch(&self.resolver, self.tls.config(), &host, self.port).await?;
         let policy = Policy::parse(&text).ok_or(FetchError::Invalid)?;
         if let Err(error) = self.store.store(domain, id, &text, policy.max_age).await {
+            // Meaning: the policy is fetched again.
+            // Remedy: see the lines on storage.
             tracing::warn!(%domain, %error, "cannot cache an MTA-STS policy");
         }
         Ok(policy)

@@ -61,12 +61,20 @@ impl Connector {
                 self.hosts.record_failure(address, Instant::now());
             }
             Err(error @ (ConnectionError::Tls(_) | ConnectionError::Dialogue(ClientError::NoTls))) => {
+                // Meaning: `error` has the cause. If the route requires TLS, the host has no valid
+                // certificate for its name, or offers no TLS at this port. If the route does not require TLS,
+                // the mail is deferred because TLS to this host has worked within the last day, so an
+                // attacker may be blocking TLS now.
+                // Remedy: if the route requires TLS, correct its `host`, `port`, `tls` or `authority`.
+                // Otherwise do nothing: after a day mail is sent without TLS.
                 tracing::warn!(
                     host, %address, %error,
                     "TLS failed, mail deferred: TLS is required, or has recently worked with this host"
                 );
             }
             Err(ConnectionError::Source(source, error)) => {
+                // Meaning: the machine does not have the address.
+                // Remedy: correct `source_addresses`.
                 tracing::warn!(
                     %source, %error,
                     "cannot bind to the route's source address, mail on this route deferred"
@@ -110,6 +118,7 @@ impl Connector {
             Err(ConnectionError::Tls(error)) if options.tls == TlsPolicy::Opportunistic => {
                 let host = options.host;
                 let address = options.address;
+                // Meaning: TLS does not work with another mail server.
                 tracing::info!(host, %address, %error, "TLS handshake failed, retrying without TLS");
                 self.hosts.tls_failed(address);
                 self.open(ConnectOptions { tls: TlsPolicy::Off, ..options }).await

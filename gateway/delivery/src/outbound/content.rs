@@ -14,7 +14,10 @@ use sterna_storage_bodies::BodyReader;
 use sterna_storage_types::{Error, Result, boxed};
 use tokio::sync::OnceCell;
 
-/// Time that a queue entry may wait for memory before it is postponed.
+/// Time that a local delivery from the queue may wait for memory.
+///
+/// Past the limit: it is retried later.
+/// Test: `queued_local_delivery_waits_for_memory`.
 pub(crate) const QUEUE_MEMORY_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A message that can be sent any number of times. Cheap to clone.

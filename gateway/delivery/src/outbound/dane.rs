@@ -73,10 +73,14 @@ impl DaneRoutes {
         let validates = match self.resolver.validates().await {
             Ok(true) => true,
             Ok(false) => {
+                // Meaning: mail is sent without DANE.
+                // Remedy: use name servers that validate DNSSEC.
                 tracing::warn!("outbound.dane has no effect: the name servers do not validate DNSSEC");
                 false
             }
             Err(error) => {
+                // Meaning: mail is sent without DANE.
+                // Remedy: check `dns.servers` or `/etc/resolv.conf`.
                 tracing::warn!(%error, "outbound.dane has no effect: cannot find out whether the name servers validate DNSSEC");
                 false
             }

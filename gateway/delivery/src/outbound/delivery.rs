@@ -31,6 +31,9 @@ use crate::reports::{self, ObservedConnection, Observer};
 
 /// Maximum addresses of a host that one delivery attempt connects to (RFC 5321 §5.1: at least two). The next
 /// attempt starts with other addresses.
+///
+/// Past the limit: further addresses of a host are tried at the next attempt.
+/// Test: `backup_mx_is_reached_despite_dead_addresses`.
 const OUTBOUND_HOST_CONNECTS: usize = 2;
 
 /// The state that all deliveries share to connect to other servers.
@@ -338,6 +341,7 @@ impl<'r> DestinationAttempt<'r> {
                 ))
             }
             RecipientReply::Refused(reply) if self.rule.config.relay.is_some() && requires_login(reply) => {
+                // Remedy: set `login` and `password_file` in its `[[outbound.route]]`.
                 tracing::warn!(
                     host = label, %reply,
                     "relay host requires a login, mail deferred: check login and password_file of the route"

@@ -166,6 +166,8 @@ impl ProviderPermit<'_> {
             provider.reply = crate::deliver::reply_excerpt(reply);
             let seconds = pause.as_secs();
             let connections = provider.allowed;
+            // Meaning: a large receiver's `reply` asks for fewer messages or connections.
+            // Remedy: see [outgoing mail](docs/admin/outgoing-mail.md#receivers-that-want-less-mail).
             tracing::warn!(
                 provider = self.name, %reply, seconds, connections,
                 "rate limited by provider, pausing deliveries"
@@ -186,6 +188,7 @@ impl ProviderPermit<'_> {
         }
         if provider.allowed > self.providers.connections {
             limited.remove(&self.name);
+            // Meaning: the throttling that began with `rate limited by provider` has ended.
             tracing::info!(provider = self.name, "provider takes mail as usual again");
         }
     }

@@ -74,6 +74,10 @@ impl RelayLogin {
         *failed = Some(FailedLogin { password, reason: reason.to_owned(), until, backoff });
         let login = &self.config.name;
         let file = self.config.password_file.display();
+        // Meaning: the relay host refused the login, or the password cannot be read (see `reason`). No mail
+        // is returned to its sender. The next login is tried after a backoff of 30 seconds to 15 minutes, or
+        // earlier if the password changes.
+        // Remedy: correct `login` or the password file.
         tracing::warn!(login, password_file = %file, reason, "login at the relay host failed, mail deferred");
     }
 }

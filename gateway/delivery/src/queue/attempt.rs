@@ -81,6 +81,8 @@ impl Worker {
     async fn attempt(&self, mut claim: Claim, mut envelope: Envelope, slot: Slot) {
         let id = claim.entry.id;
         spans::record_message(id);
+        // Meaning: the message was deleted, or another node has taken it over.
+        // Remedy: nothing.
         let lost = || tracing::warn!(%id, "claim on queue entry lost, attempt stopped");
         if envelope.is_scheduled() && !Box::pin(self.release(&mut claim, &mut envelope)).await {
             return;
@@ -116,8 +118,15 @@ impl Worker {
             && envelope.reopen_unreported()
         {
             match is_junk || envelope.is_junk(envelope.body_domain) {
+                // Meaning: [junk without a mailbox](docs/admin/spam-filtering.md#forwarding), or junk that
+                // the server of a relay domain refuses.
                 true => tracing::info!(%id, "junk not forwarded, message put on hold"),
                 false => {
+                    // Meaning: either the message came through a backup region, and the recipient was deleted
+                    // or forwards to an address that refuses it; or mail from outside cannot be delivered to
+                    // the other server that has the recipient's mailbox.
+                    // Remedy: see [undeliverable messages](docs/operate/regions.md#undeliverable-messages) or
+                    // [relay domains](docs/admin/relay-domains.md).
                     tracing::error!(%id, "delivery failed and the DSN is suppressed, message put on hold")
                 }
             }
@@ -146,6 +155,9 @@ impl Worker {
     async fn leave_to_newer(&self, claim: &Claim) {
         let id = claim.entry.id;
         let queue = &self.inner.parts.queue;
+        // Meaning: during an upgrade, a node with the old release has claimed a message that the new release
+        // queued.
+        // Remedy: finish the upgrade.
         tracing::warn!(%id, "queue entry was written by a newer release, leaving it to an upgraded node");
         self.retry_at(claim, queue.now().plus(QUEUE_NEWER_BACKOFF)).await;
     }
@@ -163,6 +175,9 @@ impl Worker {
 
     /// Puts an entry that cannot be decoded on hold, until an operator acts on it.
     async fn hold_unreadable(&self, claim: &Claim, error: &Error) {
+        // Meaning: the queue entry is damaged.
+        // Remedy: run `sterna queue cancel ID`, or install a version that can read the entry and run
+        // `sterna queue release ID`.
         tracing::error!(id = %claim.entry.id, %error, "cannot decode queue entry, holding it");
         self.hold(claim, &claim.entry.payload, false).await;
     }
@@ -265,6 +280,8 @@ impl Worker {
             let recipient = &envelope.recipients[at];
             let status = &failure.status;
             let text = &failure.text;
+            // Meaning: `text` is the other server's reply. If `status` begins with 4, the delivery will be
+            // retried; if it begins with 5, the sender gets a bounce.
             tracing::info!(%id, recipient = %recipient.address, status, text, "not delivered");
             metrics::not_delivered(&recipient.target, failure.is_temporary);
             let next_attempt = self.schedule_for(&envelope.sender, recipient, servers).next_attempt(
@@ -328,6 +345,8 @@ impl Worker {
             Err(Error::NotFound(_)) => false,
             Err(error) => {
                 // Continue, because the same state is written again at the end of the attempt.
+                // Meaning: the storage did not answer; queued mail is late.
+                // Remedy: see the lines on storage.
                 tracing::warn!(id = %claim.entry.id, %error, "cannot save delivery state of queue entry");
                 true
             }
@@ -364,6 +383,8 @@ impl Worker {
                 Ok(report) => self.commit_end(claim, &reported, next, report).await,
                 // The domain no longer exists, so no DSN can be created, now or later.
                 Err(Error::NotFound(what)) => {
+                    // Meaning: the sender gets no bounce.
+                    // Remedy: nothing can be done.
                     tracing::error!(id = %claim.entry.id, %what, "cannot create DSN, the domain is gone");
                     self.commit_end(claim, &reported, next, None).await
                 }

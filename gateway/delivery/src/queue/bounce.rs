@@ -127,6 +127,7 @@ impl Worker {
             payload: report.encode(),
             held: false,
         };
+        // Meaning: the sender gets a bounce; `report` is its id.
         tracing::info!(%id, report = %entry.id, "DSN created");
         let sender = envelope.sender.as_ref().map(ToString::to_string).unwrap_or_default();
         let about = steps::step("reported").with("recipient", sender.clone());

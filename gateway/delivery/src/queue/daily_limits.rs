@@ -47,6 +47,9 @@ impl Worker {
                 }
                 envelope.routes.as_mut()?.counted.extend(allowed);
                 if !deferred.is_empty() {
+                    // Meaning: a group, an account or its filters have reached a [daily
+                    // limit](docs/admin/outgoing-mail.md#daily-limits).
+                    // Remedy: if the mail is wanted, raise the limit and run `sterna queue retry ID`.
                     tracing::warn!(%id, recipients = deferred.len(), "sending limit reached, recipients deferred");
                     metrics::sending_limit_reached();
                 }
@@ -54,6 +57,8 @@ impl Worker {
             }
             Err(Error::NotFound(_)) => return None,
             Err(error) => {
+                // Meaning: the storage did not answer.
+                // Remedy: see the lines on storage.
                 tracing::warn!(%id, %error, "cannot count recipients, remote delivery postponed");
                 RecipientFailure::from(&error).into_temporary()
             }

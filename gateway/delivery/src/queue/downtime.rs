@@ -25,6 +25,8 @@ pub(super) async fn make_up(queue: Queue) {
         if applied.is_none_or(|applied| lag.differs_from(applied)) {
             match advance_all(&queue, lag).await {
                 Ok(()) => applied = Some(lag),
+                // Meaning: the storage did not answer; queued mail is late.
+                // Remedy: see the lines on storage.
                 Err(error) => tracing::warn!(%error, "cannot read queue, retrying"),
             }
         }

@@ -39,6 +39,9 @@ use crate::trace::{origin, steps};
 const LIST_ENTRY_RECIPIENTS: usize = 50;
 
 /// Maximum number of a message's own recipients that groups in groups leave out.
+///
+/// Past the limit: further direct recipients of a message may get a second copy from a group in a group.
+/// No test: a comparison.
 const ADDRESSED_RECIPIENTS: usize = 1000;
 
 /// A message on its way to the members of a group.
@@ -97,6 +100,8 @@ impl Worker {
             match budget::on_behalf_of(payer, self.send_to_members(claim, envelope, at, &group)).await {
                 Ok(Err(refusal)) => self.record_failures(id, envelope, servers, [(at, refusal)]),
                 Ok(Ok(members)) => {
+                    // Meaning: the messages to the members have queue ids of their own
+                    // ([groups](docs/admin/groups.md)).
                     tracing::info!(
                         %id,
                         group = %group.address,
@@ -113,6 +118,8 @@ impl Worker {
                     return false;
                 }
                 Err(error) => {
+                    // Meaning: the delivery will be retried.
+                    // Remedy: see `error`.
                     tracing::warn!(%id, group = %group.address, %error, "cannot send to the members of a group");
                     let failure = RecipientFailure::from(&error).into_temporary();
                     self.record_failures(id, envelope, servers, [(at, failure)]);

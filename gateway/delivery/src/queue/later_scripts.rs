@@ -40,6 +40,8 @@ impl Worker {
             let (changed, follow_ups) = match self.run_round(claim, envelope, &waiting).await {
                 Ok(round) => round,
                 Err(error) => {
+                    // Meaning: the delivery will be retried.
+                    // Remedy: see `error`.
                     tracing::warn!(%id, %error, "cannot run mail filter scripts");
                     let failure = RecipientFailure::from(&error).into_temporary();
                     let failures = waiting.into_iter().map(|at| (at, failure.clone()));

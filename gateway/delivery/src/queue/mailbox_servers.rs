@@ -80,6 +80,8 @@ impl Worker {
                     }));
                 }
                 Err(error) => {
+                    // Meaning: the delivery will be retried.
+                    // Remedy: see the lines on storage.
                     tracing::warn!(%id, domain = %name, %error, "cannot look up whether the domain relays its mail");
                     found.is_complete = false;
                 }

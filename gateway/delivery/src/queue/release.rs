@@ -72,6 +72,8 @@ impl Worker {
             Err(error) => {
                 // `NotFound` usually means that the sender has just cancelled the message.
                 if !matches!(error, Error::NotFound(_)) {
+                    // Meaning: the message `id` is late.
+                    // Remedy: nothing, unless it repeats.
                     tracing::warn!(%id, %error, "cannot release scheduled message, will retry");
                 }
                 self.retry_at(claim, queue.now().plus(RELEASE_BACKOFF)).await;

@@ -102,6 +102,8 @@ impl Worker {
         let (content, list_message) = match self.content(&claim.entry, envelope).await {
             Ok(content) => content,
             Err(error) => {
+                // Meaning: the delivery will be retried.
+                // Remedy: see `error`.
                 tracing::error!(id = %claim.entry.id, %error, "cannot read message body, remote delivery postponed");
                 let refusal = RecipientFailure { is_temporary: true, ..RecipientFailure::from(&error) };
                 let all = groups.iter().flat_map(|group| &group.positions);
@@ -169,6 +171,8 @@ impl Worker {
             match Box::pin(request.content.edited(added_header, edits)).await {
                 Ok(content) => request.content = with_delivered_to(content, forwarded_by.as_deref()),
                 Err(error) => {
+                    // Meaning: the delivery will be retried.
+                    // Remedy: see `error`.
                     tracing::warn!(%error, "cannot change the header of a redirected message");
                     let refused =
                         |_| RecipientResult::Refused(RecipientFailure::from(&error).into_temporary());

@@ -77,6 +77,9 @@ impl Worker {
                 Ok(NextStep::Replace(wanted)) => heirs.extend(replace_recipient(envelope, at, &wanted)),
                 Ok(NextStep::NoSuchUser) => failures.push((at, no_such_user())),
                 Err(error) => {
+                    // Meaning: the storage did not answer. The message is already queued, and this server
+                    // tries that recipient again.
+                    // Remedy: see the lines on storage.
                     tracing::warn!(id = %entry.id, %error, "recipient lookup failed, delivery postponed");
                     // Older mail follows the retry schedule, because the error may last.
                     if now.since(entry.created) < first_backoff {

@@ -9,8 +9,12 @@ use sterna_storage_types::{OperationId, QueueId, Result};
 
 use crate::deliver::envelope::{DeliveryTarget, Recipient};
 
-/// How long the records outlast the lifetime of queued mail. The last attempt can be a day late, or later if
-/// the entry is on hold.
+/// How long the records of a group's served recipients outlast `queue.lifetime_seconds`. The last attempt can
+/// be a day late, or later if the entry is on hold.
+///
+/// Past the limit: if an interrupted distribution is on hold for longer, a recipient that several members
+/// lead to may get a second copy.
+/// Test: `distribution_resumed_after_days_sends_one_copy`.
 const SERVED_EXTRA_RETENTION: Duration = Duration::from_secs(2 * 24 * 60 * 60);
 
 /// Identifies the record for one original message, and one group or recipient.

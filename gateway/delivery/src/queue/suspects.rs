@@ -30,8 +30,11 @@ use crate::deliver::envelope::{DeliveryTarget, Envelope};
 use crate::deliver::{EndBackoff, RecipientFailure};
 use crate::trace::steps;
 
-/// Time after the start of the worker before it runs suspects. If something else ends the node again and
-/// again, no entry is blamed for it.
+/// Time after the start for which messages that a crash has interrupted wait. If something else ends the node
+/// again and again, no entry is blamed for it.
+///
+/// Past the limit: their delivery begins.
+/// Test: `two_crashes_hold_at_most_one_entry`.
 const SUSPECTS_DELAY: Duration = Duration::from_secs(5);
 /// Time after which a running suspect gets more blame for a crash. A crash in a shorter run is more likely a
 /// coincidence.
@@ -71,6 +74,7 @@ impl Worker {
         };
         let id = claim.entry.id;
         let queue = &inner.parts.queue;
+        // Meaning: see [messages that crash a node](docs/admin/outgoing-mail.md#messages-that-crash-a-node).
         tracing::info!(%id, crashes = claim.crashes, "queue entry was active in a crash, running it alone");
         let blame = match self.runs_user_rules(&envelope).await {
             true => FULL_BLAME,
@@ -152,6 +156,9 @@ impl Worker {
         let payload = envelope.payload();
         let hold = || async {
             if self.inner.parts.queue.hold_for_crashes(claim, &payload).await? {
+                // Meaning: a node crashed again while this message ran alone.
+                // Remedy: run `sterna queue show ID`, then [release or cancel
+                // it](docs/admin/outgoing-mail.md#messages-that-crash-a-node).
                 tracing::error!(%id, "queue entry was active in repeated crashes, holding it");
                 self.trace().record(steps::step("held").with("reason", CRASHED).of(id));
             }

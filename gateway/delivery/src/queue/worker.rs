@@ -217,6 +217,8 @@ impl Worker {
 
     async fn wait(&self, now: Timestamp) {
         if let Err(error) = self.inner.parts.queue.wait_for_due(now).await {
+            // Meaning: the storage did not answer; queued mail is late.
+            // Remedy: see the lines on storage.
             tracing::warn!(%error, "cannot watch queue for due entries, retrying");
             tokio::time::sleep(QUEUE_BACKOFF).await;
         }

@@ -87,11 +87,15 @@ impl ReportSender {
         Worker::new("reports", OBSERVATIONS_INTERVAL, Box::new(Reporting { sender: self, drain }))
             .waiting_first()
             .finishing_round()
+            // Meaning: DMARC and TLS reports are late.
+            // Remedy: nothing, unless it repeats.
             .on_failure(FailureLog::Warn("cannot send reports to other domains, retrying later"))
     }
 
     async fn store_or_lose(&self, today: u32) {
         if let Err(error) = self.store_observations(today).await {
+            // Meaning: the next DMARC and TLS reports are incomplete.
+            // Remedy: see the lines on storage.
             tracing::warn!(%error, "cannot store observations for reports to other domains, they are lost");
         }
     }
@@ -152,6 +156,7 @@ impl ReportSender {
         };
         let signing = domain.filter(|domain| !domain.dkim.is_empty());
         if signing.is_none() {
+            // Meaning: other domains get no DMARC and TLS reports.
             tracing::warn!("cannot send reports to other domains: set a default domain that has a DKIM key");
         }
         Ok(signing)

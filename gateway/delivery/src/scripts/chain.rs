@@ -23,9 +23,15 @@ const SIEVE_QUESTIONS: usize = 64;
 /// that needs more is repeated with a larger reservation.
 const FIRST_RUN_OCTETS: usize = 256 * 1024;
 /// Maximum memory for a script together with the scripts that it includes and its other lookups, in octets.
+///
+/// Past the limit: the script fails, and the message is kept.
+/// Test: `included_scripts_have_memory_limit`.
 const SIEVE_LOADED_OCTETS: usize = 16 << 20;
 /// Maximum work of a script for one message in the runs that end with a lookup. Each lookup starts the script
 /// anew.
+///
+/// Past the limit: the script fails, and the message is kept.
+/// Test: `script_time_is_limited`.
 const SIEVE_REPEATED_WORK_OCTETS: usize = 2 * SIEVE_WORK_OCTETS;
 
 /// The active scripts for one recipient.
@@ -286,6 +292,8 @@ impl Lookups<'_> {
             Ok(known) => Ok(known.is_some()),
             // A failed lookup is no reason to refuse mail, because at worst a duplicate is delivered.
             Err(Error::Unavailable(reason)) => {
+                // Meaning: the message does not count as a duplicate.
+                // Remedy: see the lines on storage.
                 tracing::warn!(%reason, "cannot look up duplicates for a mail filter script");
                 Ok(false)
             }

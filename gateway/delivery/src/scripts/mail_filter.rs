@@ -330,10 +330,13 @@ impl MailFilter {
                 let count = |is_meant: fn(&&Action) -> bool| actions.iter().filter(is_meant).count();
                 let copies = count(|action| matches!(action, Action::File(_)));
                 let redirects = count(|action| matches!(action, Action::Redirect { .. }));
+                // Meaning: a mail filter script has run. If there are neither copies nor redirects, the
+                // script has discarded or rejected the message.
                 tracing::info!(%id, account = %address, script = name, of_domain, copies, redirects, "filtered");
                 named("filtered").with("actions", summary(actions))
             }
             ScriptResult::Failed(error) => {
+                // Meaning: the message is in INBOX, and the script's owner has received a notice.
                 tracing::warn!(%id, account = %address, script = name, of_domain, %error, "mail filter script failed");
                 named("filter_failed").with("error", error.to_string())
             }

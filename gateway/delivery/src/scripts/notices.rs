@@ -85,6 +85,8 @@ impl Notices {
             written: message.now,
         };
         if let Some(id) = mail.queue(&self.deliverer, &self.directory).await? {
+            // Meaning: the server has queued a message of its own under `id`: a reply or notification from a
+            // mail filter script, or a notice to the user.
             tracing::info!(%id, account = %account.address, "automatic message queued");
             self.deliverer.trace().record(accepted(id, message.now, author, to, &octets));
         }

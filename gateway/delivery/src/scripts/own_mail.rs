@@ -44,6 +44,8 @@ impl MailFilter {
             let payer = Payer::Account(received.account.id);
             if let Err(error) = budget::on_behalf_of(payer, self.carry_out(&received, task)).await {
                 let account = &received.account.address;
+                // Meaning: a reply, notification or notice of `account` was not sent.
+                // Remedy: see `error`.
                 tracing::warn!(%account, %error, "cannot carry out an action of a mail filter script");
             }
         }

@@ -26,6 +26,9 @@ use crate::deliver::{Deliverer, PreparedMessage, expand, forwarding, further_dom
 use crate::trace::steps::StepBuilder;
 
 /// Maximum size of the header changes for one redirect, in octets. They stay in the queue entry.
+///
+/// Past the limit: the original header is forwarded.
+/// Test: `redirect_forwards_changed_header`.
 const REDIRECT_EDITS_OCTETS: usize = 4096;
 
 /// Returns the reason why [`may_redirect`] has returned `false`.
@@ -184,6 +187,8 @@ impl Plan<'_> {
         names.insert(0, name.clone());
         for name in names {
             if let Err(error) = self.mail.set_subscribed(self.account.id, &name, true).await {
+                // Meaning: a script has filed mail into a mailbox that mail programs may not show.
+                // Remedy: let the user subscribe to it.
                 tracing::warn!(account = %self.account.address, %error, "cannot subscribe a new mailbox");
                 return;
             }
@@ -246,6 +251,8 @@ impl Plan<'_> {
                 return Ok(Some((stored, breaks_signature)));
             }
         }
+        // Meaning: the redirected copy lacks the header changes of the account's script.
+        // Remedy: look at the account's script.
         tracing::warn!(%id, account = %self.account.address, "header changes not allowed, original header redirected");
         Ok(None)
     }
@@ -375,6 +382,8 @@ impl Plan<'_> {
     fn keep_instead(&self, target: String, obstacle: &str, edits: usize, decision: &mut Decision) {
         let id = self.message.id;
         let account = &self.account.address;
+        // Meaning: an account's filters have reached their daily limit, or a group refuses the account.
+        // Remedy: look at the account's script.
         tracing::warn!(%id, %account, reason = obstacle, "redirect not carried out, message kept");
         let step =
             forwarding::not_forwarded_because(&self.recipient.address, std::iter::once(target), obstacle);

@@ -99,6 +99,9 @@ impl Trace {
             if pending.octets + octets > TRACE_PENDING_OCTETS {
                 drop(pending);
                 if let Some(more) = inner.losses.allow(Instant::now()) {
+                    // Meaning: [`sterna trace`](docs/admin/trace.md) lacks some steps; the mail is not
+                    // affected.
+                    // Remedy: see the lines on storage.
                     tracing::warn!(steps = more + 1, "message trace buffer full, steps lost");
                 }
                 return;

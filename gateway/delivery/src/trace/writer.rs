@@ -33,6 +33,8 @@ impl Trace {
             .on_failure(FailureLog::Debug("cannot store the message trace, retrying"))
             .finishing_round()
             .with_shutdown_timeout(TRACE_SHUTDOWN_TIMEOUT)
+            // Meaning: [`sterna trace`](docs/admin/trace.md) lacks some steps; the mail is not affected.
+            // Remedy: see the lines on storage.
             .warning_of_loss("cannot store the message trace before the shutdown timeout, steps lost");
         Some(worker)
     }
@@ -77,6 +79,8 @@ impl Writer {
             match store.add(&self.batch).await {
                 Ok(()) => {}
                 Err(error) if error.is_temporary() => return Err(error),
+                // Meaning: [`sterna trace`](docs/admin/trace.md) lacks some steps; the mail is not affected.
+                // Remedy: see the lines on storage.
                 Err(error) => tracing::warn!(%error, steps, "cannot store the message trace, steps lost"),
             }
             self.batch.clear();

@@ -14,11 +14,17 @@ use crate::scripts::Notices;
 
 /// Interval at which a node looks for due digests and new requests.
 const DIGEST_INTERVAL: Duration = Duration::from_secs(5 * 60);
-/// Maximum messages that a digest lists. It counts the others.
+/// Maximum messages that a digest of the quarantine lists.
+///
+/// Past the limit: further messages are only counted.
+/// Test: `digest_names_its_messages_and_the_way`.
 const DIGEST_MESSAGES: usize = 50;
 /// Maximum requests in one notice. The next notice has the others.
 const NOTICE_REQUESTS: usize = 500;
 /// Maximum administrators that are notified of a domain's requests.
+///
+/// Past the limit: further administrators of a domain get no mail about requests for a release.
+/// No test: a comparison.
 const NOTIFIED_ADMINISTRATORS: usize = 20;
 /// Number of messages or roles that are read at once.
 const DIGEST_PAGE: usize = 200;
@@ -44,6 +50,9 @@ impl Digests {
         .on_duty(Duty::Upkeep)
         .in_background()
         .waiting_first()
+        // Meaning: an account has got no [digest](docs/admin/quarantine.md#users), or administrators no
+        // notice of requests. The next one has the same messages.
+        // Remedy: see `error` and the lines on storage.
         .on_failure(FailureLog::WarnUnlessTemporary("cannot send digests of the quarantine, will retry"))
     }
 

@@ -31,6 +31,7 @@ impl Authenticator {
         let domain = self.shared.directory.domain_by_id(account.domain).await.map_err(unavailable)?;
         let is_allowed = domain.is_some_and(|domain| login_networks::allows(account, &domain, source));
         if !is_allowed {
+            // Meaning: precedes the refusal of a login or a request.
             tracing::info!(account = %account.address, peer = %source, "client is outside the login networks");
         }
         Ok(is_allowed)
@@ -84,6 +85,7 @@ impl Authenticator {
         match Box::pin(self.shared.external.has_user(&self.shared.directory, account)).await {
             Some(true) => Ok(()),
             Some(false) => {
+                // Meaning: an app password or API token was correct, but the lookup found no enabled user.
                 tracing::info!(
                     account = %account.address,
                     "credential refused, user is missing or disabled in LDAP or SQL"

@@ -109,6 +109,8 @@ impl Authenticator {
                 }
             }
             _ => {
+                // Meaning: the address now belongs to another user at the provider. If that is intended:
+                // `sterna account identity --reset`.
                 tracing::info!(
                     account = %account.address, issuer, ?user,
                     "token refused: the account is bound to another user"

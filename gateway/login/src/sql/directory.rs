@@ -19,6 +19,9 @@ use crate::password_file;
 
 /// Maximum number of connections from a node to an SQL database with password hashes. A query takes about a
 /// millisecond.
+///
+/// Past the limit: further logins wait for a connection.
+/// Test: `silent_sql_servers_time_out`.
 const SQL_CONNECTIONS: usize = 8;
 
 /// An SQL database in use, created from an [`SqlConfig`].
@@ -64,6 +67,8 @@ impl SqlDirectory {
     /// answers the query.
     pub(crate) async fn hash(&self, address: &Address) -> Result<Hash, PasswordError> {
         let Ok(Ok(_permit)) = timeout(SQL_TIMEOUT, self.permits.acquire()).await else {
+            // Meaning: the login gets a temporary error.
+            // Remedy: check why the SQL server is slow.
             tracing::warn!("cannot read a password hash: all SQL connections are in use");
             return Err(PasswordError::Unchecked);
         };
@@ -88,6 +93,8 @@ impl SqlDirectory {
                 Ok(Err(reason)) => reason,
                 Err(_) => "timed out".to_owned(),
             };
+            // Meaning: the next server is tried; after the last, the login gets a temporary error.
+            // Remedy: see `reason`; check `server`.
             tracing::warn!(%server, reason, "cannot read a password hash from an SQL server");
         }
         Err(PasswordError::Unchecked)

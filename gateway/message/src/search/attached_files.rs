@@ -5,8 +5,11 @@ use crate::header;
 use crate::structure::{Encoding, Part};
 use crate::transfer_encoding::Decoder;
 
-/// Octets of such attachments that are searched in one message. With the limit, a large log file does not keep
-/// the message and its documents out of the index.
+/// How much is searched of a message's attachments that contain text but are not declared as text, in octets.
+/// With the limit, a large log file does not keep the message and its documents out of the index.
+///
+/// Past the limit: further text is not found.
+/// Test: `spellings_charsets_and_undeclared_text_are_found`.
 pub const SEARCHED_FILE_OCTETS: u64 = 512 << 10;
 /// Octets of an attachment that [`FileContent::of`] looks at.
 pub const FILE_START_OCTETS: u64 = 2048;

@@ -178,6 +178,7 @@ impl Resolver {
             let answer = servers.lookup(&Name::root(), RecordType::NS).await;
             let is_silent = answer.is_err_and(|error| is_silence(&error));
             if is_silent {
+                // Remedy: check `dns.servers` or `/etc/resolv.conf`.
                 tracing::warn!(
                     "no name server answers: incoming mail is accepted without checks that need DNS"
                 );

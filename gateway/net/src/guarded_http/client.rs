@@ -21,6 +21,9 @@ const GUARDED_TIMEOUT: Duration = Duration::from_secs(10);
 /// Maximum idle connections that are kept open to one host.
 const GUARDED_IDLE_CONNECTIONS: usize = 8;
 /// Maximum redirects that a download follows.
+///
+/// Past the limit: the image is not loaded: `502`.
+/// Test: `images_and_unsubscribing_pass_address_guard`.
 const DOWNLOAD_REDIRECTS: usize = 3;
 
 /// Sends requests to URLs that users have chosen. Cheap to clone.

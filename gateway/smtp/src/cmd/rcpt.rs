@@ -8,9 +8,11 @@ use super::super::codec::parameter::RcptParameters;
 use super::super::codec::{ForwardPath, Reply};
 use super::super::session::{AcceptedRcpt, RcptCommand, Session, State, Step, replies};
 
-/// Maximum total length of a transaction's recipients with their ORCPT values, in octets; further recipients
-/// must use another transaction. The queue stores all recipients of a transaction, with their delivery state,
-/// in one entry.
+/// Maximum total length of a transaction's recipients with their ORCPT values, in octets. The queue stores
+/// all recipients of a transaction, with their delivery state, in one entry.
+///
+/// Past the limit: `452 4.5.3`: the client sends the rest in another transaction.
+/// Test: `recipient_octets_per_transaction_are_limited`.
 pub(crate) const RECIPIENTS_OCTETS: usize = 512 * 1024;
 
 impl<A> Session<A> {

@@ -24,6 +24,8 @@ pub(super) async fn log_change(caller: &Caller, request: Request, next: Next) ->
         caller.signed_in().map(|signed_in| tracing::field::display(signed_in.account.address.clone()));
     let response = next.run(request).await;
     let status = response.status().as_u16();
+    // Meaning: a change through the admin API. `client` is the name that the calling program gives; the
+    // `sterna` command adds the name of the user that ran it.
     tracing::info!(peer, client, account, %method, path, status, "admin request");
     response
 }
@@ -32,6 +34,7 @@ pub(super) async fn log_change(caller: &Caller, request: Request, next: Next) ->
 pub(super) fn log_refusal(request: &Request) {
     let peer = peer(request);
     let client = client_name(request.headers());
+    // Meaning: the admin token was missing or wrong.
     tracing::info!(peer, client, method = %request.method(), path = request.uri().path(), "admin request refused");
 }
 

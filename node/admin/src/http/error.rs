@@ -62,6 +62,8 @@ impl ApiError {
 
     /// Logs an internal error and returns a generic one to the client.
     pub(super) fn internal(error: impl std::fmt::Display) -> Self {
+        // Meaning: a command got `internal error`.
+        // Remedy: see `error`.
         tracing::error!(%error, "admin API request failed");
         Self::new(StatusCode::INTERNAL_SERVER_ERROR, "internal", "internal error: see the server's log")
     }

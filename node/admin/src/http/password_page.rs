@@ -129,6 +129,7 @@ async fn submit(
         return refusal(error, &form(&link));
     }
     let address = link.account.address.to_string();
+    // Meaning: see [forgotten passwords](docs/admin/logins.md#forgotten-passwords).
     tracing::info!(%peer, account = %address, reset = link.is_reset, "password set with a link");
     let summary = if link.is_reset { "Resets a forgotten password" } else { "Sets the password with a link" };
     if let Some(audit) = &state.logs.audit {

@@ -16,12 +16,22 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use super::error::{ApiError, ApiResult};
 
 /// Requests for a reset that a node accepts from one source in an hour. The limit of an account is in the directory.
+///
+/// Past the limit: a further request for a password reset from that source in the hour gets `429`.
+/// Test: `reset_reveals_nothing_and_spares_privileged_accounts`.
 const RESET_REQUESTS: usize = 30;
 /// Number of sources for which a node counts these requests.
 const RESET_SOURCES: u64 = 20_000;
-/// Number of these requests that a node works on at the same time.
+/// Number of requests for a password reset that a node works on at the same time.
+///
+/// Past the limit: a further request for a password reset gets `429`.
+/// No test: needs many sources.
 const RESET_TASKS: usize = 64;
-/// Codes that are sent in one to two hours for one account, and from one domain to one address.
+/// Codes for a recovery address that are sent in one to two hours for one account, and from one domain to one
+/// address.
+///
+/// Past the limit: a further recovery address gets `429`.
+/// Test: `reset_reveals_nothing_and_spares_privileged_accounts`.
 const RECOVERY_CODES_SENT: i64 = 5;
 /// Number of domains that are read to decide whether the login page offers a reset. With more, it always does.
 const RESET_OFFER_DOMAINS: usize = 100;
@@ -113,6 +123,8 @@ impl Recovery {
     async fn tell(&self, account: &Account, subject: &str, change: &str) {
         let text = format!("{change}\n\nIf that was not you, tell your administrator at once.\n");
         if let Err(error) = self.notices.send(account, &account.address, subject, &text).await {
+            // Meaning: a user does not get that message.
+            // Remedy: see `error`.
             tracing::warn!(account = %account.address, %error, "cannot tell an account of a change of its credentials");
         }
     }

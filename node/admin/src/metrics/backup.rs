@@ -111,6 +111,9 @@ impl MeasuredRegion {
             *warned = Some(Instant::now());
             let messages = held.messages;
             let hours = held.oldest.as_secs() / 3600;
+            // Meaning: a backup node keeps the mail because it cannot hand the mail over.
+            // Remedy: restore the primary region. `primary region available` is logged when the outage is
+            // over.
             tracing::warn!(messages, hours, "mail is held for the primary region");
         }
         Ok(Outcome::CAUGHT_UP)

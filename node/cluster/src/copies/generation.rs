@@ -93,6 +93,8 @@ impl Generation {
                 let next = self.compare(witnessed).await?;
                 self.is_compared.store(true, Ordering::Release);
                 if let Err(error) = self.witness(next).await {
+                    // Meaning: an old copy of the data folder may be harder to recognize.
+                    // Remedy: nothing, unless it repeats.
                     tracing::warn!(%error, "cannot save the generation of this node's data, trying again later");
                 }
             }
@@ -100,6 +102,8 @@ impl Generation {
             // this release or with this bucket.
             Ok(None) => {}
             Err(error) => {
+                // Meaning: the node starts without this check.
+                // Remedy: check the bucket.
                 tracing::warn!(
                     %error,
                     "bucket unavailable, will check later whether the data folder is an old copy"
@@ -234,6 +238,9 @@ fn replace_or_raise(folders: &[ReplicaFolder], witnessed: u64) -> Result<u64> {
             folder.set_generation(next)?;
             continue;
         }
+        // Meaning: a snapshot or backup of the data folder was put back.
+        // Remedy: nothing, provided that the other nodes are running: they [copy their
+        // state](docs/operate/cluster.md#old-copies-of-a-data-folder) to this one.
         tracing::error!(
             folder = %folder.old_copy().display(), ?generation, expected = witnessed,
             "old copy of this node's data found and moved aside: the other nodes have to copy their state to this one. \

@@ -19,6 +19,8 @@ pub(crate) async fn start(engine: Arc<dyn Engine>, path: PathBuf, drain: &Drain)
     }
     drain.spawn_until_shutdown(Box::pin(async move {
         while let Err(error) = mirror.follow(&|| engine.set_replica(mirror.copy.as_replica())).await {
+            // Meaning: this node's copy of the directory is getting old.
+            // Remedy: nothing, unless it repeats.
             tracing::warn!(%error, "cannot update the copy of the directory, retrying");
             tokio::time::sleep(WAITING_LOG_INTERVAL / 5).await;
         }

@@ -57,12 +57,16 @@ pub(crate) async fn rejoin(group: &Group) {
         if let Err(error) = added
             && said.allow(Instant::now()).is_some()
         {
+            // Meaning: the node had an old copy of its data.
+            // Remedy: start the other nodes.
             tracing::warn!(%error, group = group.name(), "waiting until the group has copied its state to this node");
         }
         tokio::time::sleep(GROUP_RETRY_INTERVAL).await;
     }
     tracing::info!(group = group.name(), ?place, "the group has copied its state to this node");
     while let Err(error) = delete(folder.clone()).await {
+        // Meaning: the old copy still uses disk space.
+        // Remedy: nothing, unless it repeats.
         tracing::warn!(%error, group = group.name(), "cannot delete the old copy, retrying");
         tokio::time::sleep(WAITING_LOG_INTERVAL).await;
     }

@@ -103,6 +103,8 @@ pub(crate) fn has_unused_copy(config: &Config, regions: &Regions) -> bool {
 pub(crate) fn delete_records(data: &Path) {
     for folder in RECORDS_FOLDERS.map(|name| data.join(name)).into_iter().filter(|folder| folder.exists()) {
         if let Err(error) = std::fs::remove_dir_all(folder) {
+            // Meaning: unused files stay in the data folder.
+            // Remedy: see `error`.
             tracing::warn!(%error, "cannot delete the records of copied bodies");
         }
     }
@@ -188,6 +190,8 @@ impl Standby {
                     .await
                 && said.allow(Instant::now()).is_some()
             {
+                // Meaning: backup nodes keep their mail for longer.
+                // Remedy: restore the link between the regions; after a promotion, the bucket.
                 tracing::warn!(%error, "cannot confirm held mail to the backup nodes, retrying");
             }
             tokio::time::sleep(begun.elapsed().clamp(CONFIRM_INTERVAL, STANDBY_CHECK_INTERVAL)).await;
@@ -205,6 +209,8 @@ impl Standby {
             if let Err(error) = outcome
                 && said.allow(Instant::now()).is_some()
             {
+                // Meaning: this standby falls behind.
+                // Remedy: check the link between the regions.
                 tracing::warn!(%error, "cannot copy the metadata of the primary region, retrying");
             }
             tokio::time::sleep(STANDBY_CHECK_INTERVAL).await;

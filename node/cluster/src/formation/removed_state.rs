@@ -33,6 +33,8 @@ pub(super) fn leave_behind_with(data: &Path, files: &[&str]) -> anyhow::Result<(
         fs::remove_dir_all(&aside).with_context(|| format!("deleting {}", aside.display()))?;
         tracing::info!("this frontend had left the cluster, joining anew");
     } else {
+        // Meaning: the node was replaced while it was off.
+        // Remedy: delete the folder that the message names, once you are sure that no mail is missing.
         tracing::warn!(folder = %aside.display(), "this node was removed from the cluster: old state moved aside, joining anew");
     }
     Ok(())

@@ -117,6 +117,9 @@ impl FormationServer {
                 if status != StatusCode::CONFLICT
                     && let Some(untold) = self.refusals.allow(Instant::now())
                 {
+                    // Meaning: a common cause is that the nodes have different secrets in
+                    // `cluster.secret_file`.
+                    // Remedy: use the same secret on all nodes.
                     tracing::warn!(%peer, reason, untold, "request of another node rejected");
                 }
                 let is_internal = status == StatusCode::SERVICE_UNAVAILABLE;

@@ -29,6 +29,10 @@ use crate::readiness::Readiness;
 
 /// Maximum unauthenticated connections to the cluster port: enough for all channels of forty nodes that
 /// reconnect at once.
+///
+/// Past the limit: connections to the cluster port without a node certificate: the oldest connection of the
+/// busiest source is closed.
+/// Test: `silent_connections_do_not_block_nodes`.
 pub(crate) const PENDING_CONNECTIONS: usize = 256;
 /// How often a node without a cluster asks the other nodes again which cluster they belong to. Nodes start at
 /// about the same time, and a node's name may appear in DNS only after it has started.
@@ -54,6 +58,9 @@ pub async fn ensure_member(config: &Config, readiness: &Readiness) -> anyhow::Re
         if is_external { config.cluster.secret_file.is_some() } else { !config.cluster.voters.is_empty() };
     if has_left(&folder)? {
         if !joins_itself {
+            // Remedy: to use the machine again, [join it](docs/operate/cluster.md#replace-a-node) with an
+            // empty data folder. After a promotion, let it
+            // [return](docs/operate/regions.md#return-of-the-old-primary-region) with its data.
             bail!(
                 "this node was removed from the cluster: to join again, use an empty data folder, or `sterna region \
                  rejoin` after a promotion"
@@ -141,6 +148,7 @@ impl<'a> Formation<'a> {
     }
 
     async fn run(mut self) -> anyhow::Result<()> {
+        // Meaning: see [a cluster by a list of voters](docs/operate/cluster.md#by-a-list-of-voters).
         tracing::info!("this machine has no cluster yet, asking cluster.voters");
         loop {
             let facts = self.ask().await;
@@ -239,6 +247,8 @@ impl<'a> Formation<'a> {
                 Ok(granted) => {
                     let joined = candidate.enter(&granted, None)?;
                     ClusterFolder::below(self.data()).delete_new_cluster()?;
+                    // Meaning: see [a cluster by a list of
+                    // voters](docs/operate/cluster.md#by-a-list-of-voters).
                     tracing::info!(identity = %joined.facts.identity, by = %node, "joined the cluster");
                     return Ok(None);
                 }
@@ -268,6 +278,8 @@ impl Waiting<'_> {
     fn failed_creation(&self, error: &anyhow::Error) -> String {
         let reason = format!("cannot create the cluster: {error:#}");
         if self.last.as_ref().is_none_or(|(known, _)| *known != reason) {
+            // Meaning: `error` has the reason, such as a bucket that belongs to another cluster.
+            // Remedy: empty the bucket, choose another prefix, or join that cluster.
             tracing::error!(error = format!("{error:#}"), "cannot create the cluster, retrying");
         }
         reason
@@ -277,11 +289,23 @@ impl Waiting<'_> {
         match &mut self.last {
             Some((known, at)) if *known == reason => {
                 if at.elapsed() >= FORMATION_LOG_INTERVAL {
+                    // Meaning: the node has no cluster yet; `reason` and `errors` say what it waits for. The
+                    // line is logged at the level `INFO` when the reason is new, and then as a warning every
+                    // minute while the reason stays the same.
+                    // Remedy: start the other nodes of
+                    // [`cluster.voters`](docs/operate/cluster.md#by-a-list-of-voters), check their addresses
+                    // and the secret.
                     tracing::warn!(reason, errors, "no cluster yet, retrying");
                     *at = Instant::now();
                 }
             }
             _ => {
+                // Meaning: the node has no cluster yet; `reason` and `errors` say what it waits for. The line
+                // is logged at the level `INFO` when the reason is new, and then as a warning every minute
+                // while the reason stays the same.
+                // Remedy: start the other nodes of
+                // [`cluster.voters`](docs/operate/cluster.md#by-a-list-of-voters), check their addresses and
+                // the secret.
                 tracing::info!(reason, errors, "no cluster yet, retrying");
                 self.readiness.set_startup_phase(reason.clone());
                 self.last = Some((reason, Instant::now()));

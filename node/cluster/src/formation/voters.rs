@@ -146,7 +146,10 @@ impl Voters {
             Change::Finish => group.finish_change().await,
         };
         match changed {
+            // Meaning: see [a cluster by a list of voters](docs/operate/cluster.md#by-a-list-of-voters).
             Ok(()) => tracing::info!(group = group.name(), ?change, "members changed"),
+            // Meaning: a node is still copying the cluster's data, or does not answer.
+            // Remedy: nothing, unless it repeats for long.
             Err(error) => tracing::info!(group = group.name(), ?change, %error, "cannot change members yet"),
         }
     }
@@ -164,8 +167,11 @@ impl Voters {
                 continue;
             }
             match self.roster.remove(old, Timestamp::now()).await {
+                // Meaning: see [a cluster by a list of voters](docs/operate/cluster.md#by-a-list-of-voters).
                 Ok(()) => tracing::info!(node = %old, by = %new, "node replaced"),
                 Err(Error::NotFound(_)) => {}
+                // Meaning: a node is still copying the cluster's data, or does not answer.
+                // Remedy: nothing, unless it repeats for long.
                 Err(error) => tracing::info!(node = %old, %error, "cannot remove a replaced node yet"),
             }
         }

@@ -20,6 +20,9 @@ use crate::rpc::{handshake, single_request};
 /// Maximum size of a join request, in octets. The request contains a key, a token and an address.
 pub(crate) const JOIN_REQUEST_OCTETS: usize = 8 * 1024;
 /// Maximum concurrent join requests.
+///
+/// Past the limit: `sterna cluster join` fails: try again.
+/// No test: a semaphore.
 pub(crate) const CONCURRENT_JOINS: usize = 8;
 /// Minimum interval between log lines about rejected join requests.
 pub(crate) const REFUSALS_LOG_INTERVAL: Duration = Duration::from_secs(10);
@@ -63,6 +66,10 @@ impl JoinServer {
             Ok(octets) => (StatusCode::OK, octets),
             Err(error) => {
                 if let Some(untold) = self.refusals.allow(Instant::now()) {
+                    // Meaning: wrong, used or expired token; `untold` counts further rejections that were not
+                    // logged.
+                    // Remedy: if the request did not come from one of your nodes, close port 8426 to everyone
+                    // but the nodes.
                     tracing::warn!(%peer, %error, untold, "join request rejected");
                 }
                 match error {

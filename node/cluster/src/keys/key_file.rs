@@ -27,6 +27,7 @@ impl KeyFile {
         let adopt = tokio::task::spawn_blocking(move || {
             if key.adopt(&later, || Ok(cluster_key::save(&path, &later)?))? {
                 let rotations = later.rotations();
+                // Remedy: [renew your copy of the key](docs/operate/key-rotation.md).
                 tracing::warn!(rotations, "cluster key rotated: keep a new copy of `sterna cluster key`");
             }
             Ok(())
@@ -41,6 +42,7 @@ impl KeyFile {
         if !error.is_temporary() {
             return Err(error);
         }
+        // Remedy: free space on the node's disk. Until then `sterna cluster key` prints the former key there.
         tracing::warn!(%error, "cannot save the rotated cluster key, using it from memory");
         self.key.adopt(&later, || Ok(())).map(drop)
     }

@@ -21,6 +21,9 @@ use crate::join::bootstrap;
 
 /// How long an offline command waits for a Raft group with a single voter. The time covers an election and
 /// the replay of the group's log.
+///
+/// Past the limit: `sterna migrate` ends: the Raft group does not start.
+/// No test: a single voter elects itself.
 const OFFLINE_GROUP_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Raft groups of a node that is their only voter.

@@ -77,6 +77,8 @@ impl ClusterNode {
         // Read the current node list, so that this node rejects the nodes that were removed while it was
         // down.
         while let Err(error) = self.follower().sync_once().await {
+            // Meaning: this node has a disk or network problem.
+            // Remedy: nothing, unless it repeats.
             tracing::warn!(%error, "cannot read the node list, retrying");
             sleep(ROSTER_RETRY_INTERVAL).await;
         }
@@ -130,6 +132,8 @@ impl ClusterNode {
         loop {
             match self.key_distribution().receive().await {
                 Err(error) if error.is_temporary() => {
+                    // Meaning: the start waits for the other nodes.
+                    // Remedy: nothing, unless it repeats.
                     tracing::warn!(%error, "cannot check for a new cluster key, retrying");
                     sleep(ROSTER_RETRY_INTERVAL).await;
                 }
@@ -161,6 +165,8 @@ impl ClusterNode {
             self.config_database().probe_commit().await
         {
             if said.allow(std::time::Instant::now()).is_some() {
+                // Meaning: a node with a witness starts, and the primary region has no lease or no quorum.
+                // Remedy: start the [witness or the standby](docs/operate/failover.md#what-happens).
                 tracing::warn!(%error, "cannot commit yet, retrying");
             }
             self.readiness.set_startup_phase(format!("waiting for the primary region: {error}"));
@@ -176,6 +182,8 @@ impl ClusterNode {
             if database.is_external() {
                 let Err(error) = database.begin().read_version().await else { return };
                 self.readiness.set_startup_phase(format!("waiting for FoundationDB: {error}"));
+                // Meaning: the node cannot start without its database.
+                // Remedy: check FoundationDB and the cluster file.
                 tracing::warn!(%error, "waiting for FoundationDB");
                 sleep(ROSTER_RETRY_INTERVAL).await;
             } else {
@@ -187,6 +195,9 @@ impl ClusterNode {
                 }
                 if is_due {
                     told = Instant::now();
+                    // Meaning: too few voters can be reached.
+                    // Remedy: start the other nodes, check the network ([without a
+                    // quorum](docs/operate/cluster.md#without-a-quorum)).
                     tracing::warn!(group = name, "no quorum for the Raft group, waiting");
                 }
             }

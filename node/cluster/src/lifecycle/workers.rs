@@ -162,6 +162,9 @@ impl ClusterNode {
         loop {
             for (group, reason) in self.answers.stopped() {
                 if stopped.insert(group.clone()) {
+                    // Meaning: the node no longer votes; `reason` says why.
+                    // Remedy: [free space](docs/operate/troubleshooting.md#the-disk-fills-up), or restart the
+                    // node.
                     tracing::error!(group, reason, "Raft group stopped on this node");
                 }
             }
@@ -195,6 +198,8 @@ async fn compress_after_upgrade(group: Arc<Group>, formats: CommonFormat) {
         tokio::time::sleep(STORES_CHECK_INTERVAL).await;
     }
     if let Err(error) = group.allow_compression().await {
+        // Meaning: this node has a disk or network problem.
+        // Remedy: nothing, unless it repeats.
         tracing::warn!(%error, group = group.name(), "cannot switch on the compression of the metadata");
     }
 }

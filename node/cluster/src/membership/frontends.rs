@@ -50,6 +50,8 @@ impl SilentFrontends {
             let nodes = self.roster.nodes().await?;
             if nodes.iter().filter(is_frontend).any(|known| known.id == node && known.removed.is_none()) {
                 self.roster.remove(node, Timestamp::now()).await?;
+                // Meaning: [frontends](docs/operate/cluster.md#frontends) come and go.
+                // Remedy: nothing.
                 tracing::info!(%node, "frontend removed from the cluster: it does not answer");
             }
             self.since.remove(&node);

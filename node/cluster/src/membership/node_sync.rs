@@ -96,6 +96,9 @@ impl NodeSync {
             let removed = members.removed.len();
             tracing::info!(nodes, removed, "the node list has changed");
             if members.removed.contains(&self.node) {
+                // Remedy: to use the machine again, [join it](docs/operate/cluster.md#replace-a-node) with an
+                // empty data folder. After a promotion, let it
+                // [return](docs/operate/regions.md#return-of-the-old-primary-region) with its data.
                 tracing::error!("this node was removed from the cluster");
             }
         }
@@ -136,6 +139,8 @@ impl NodeSync {
         match written.unwrap_or_else(|error| Err(std::io::Error::other(error))) {
             Ok(()) => true,
             Err(error) => {
+                // Meaning: this node has a disk or network problem.
+                // Remedy: nothing, unless it repeats.
                 tracing::warn!(%error, "cannot write `cluster/peers.json`, retrying");
                 false
             }

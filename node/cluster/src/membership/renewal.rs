@@ -43,6 +43,9 @@ impl Renewal {
     async fn check(&self) -> Outcome {
         let Err(error) = self.renew_if_due(Timestamp::now()).await else { return Outcome::CAUGHT_UP };
         let left = self.live.current().facts.until.since(Timestamp::now());
+        // Meaning: `days_left` says when the certificate expires. Without a renewal, the node can stay in the
+        // cluster only until then.
+        // Remedy: restore the quorum.
         tracing::warn!(
             error = format!("{error:#}"),
             days_left = left.as_secs() / 86_400,
@@ -88,6 +91,7 @@ impl Renewal {
         }
         let previous = self.folder.credentials_at(now)?.filter(|previous| previous.facts.is_valid(now));
         if let Some(previous) = previous {
+            // Remedy: correct the clock.
             tracing::warn!("node certificate not valid yet, using the previous one: check the clock");
             self.live.replace(previous);
         }

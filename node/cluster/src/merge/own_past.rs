@@ -83,6 +83,8 @@ impl OwnPast {
                 Err(error) => Err(error),
             };
             if let Err(error) = outcome {
+                // Meaning: a returned node lacks an account or its old bucket.
+                // Remedy: create the account that `error` names, or restore the bucket.
                 tracing::warn!(
                     error = format!("{error:#}"),
                     "cannot merge all of this node's former mail, retrying"
@@ -141,6 +143,8 @@ impl OwnPast {
         let report = MergeReports::id(ClusterFolder::below(&data).epoch()?, &lines);
         // Users read mail in every gap, and go on here. So flags neither need a confirmation nor outdate one.
         if lines.is_empty() && !merged.flags.is_empty() {
+            // Meaning: messages were read or flagged only in the former primary region, whose state [is
+            // deleted all the same](docs/operate/failover.md#the-merge).
             tracing::info!(accounts = merged.flags.len(), "the gap's flags of older messages are not merged");
         }
         if lines.is_empty() || self.reports.is_confirmed(&report).await? {
@@ -160,6 +164,8 @@ impl OwnPast {
         self.reports
             .publish(&UnfinishedMerge { report: Some(report.clone()), loses_mail, ..merge }, &lines)
             .await?;
+        // Meaning: some changes of the former primary region are only in `report`.
+        // Remedy: read [the report](docs/operate/failover.md#the-merge).
         tracing::warn!(
             report,
             loses_mail,
@@ -205,6 +211,7 @@ impl OwnPast {
         self.reports.withdraw(former_node).await?;
         ClusterFolder::below(data).delete_returning()?;
         tokio::fs::remove_dir_all(data).await?;
+        // Meaning: the regions [change their roles](docs/operate/regions.md#switch-the-primary-region).
         tracing::info!("this node's former state is merged and deleted");
         Ok(())
     }

@@ -22,13 +22,22 @@ use x509_parser::x509::SubjectPublicKeyInfo;
 use super::identity::Identity;
 
 /// Lifetime of the cluster's CA certificate.
+///
+/// Past the limit: the cluster must be created anew.
+/// No test: thirty years.
 const AUTHORITY_LIFETIME: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
-/// Lifetime of a node certificate. A node that was off for longer must join again.
+/// Lifetime of a node certificate.
+///
+/// Past the limit: a node that was off for longer must join again.
+/// Test: `expired_certificate_is_rejected_with_reason`.
 pub(crate) const CERTIFICATE_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 /// Lifetime of a frontend's certificate. After a frontend has left, the cluster keeps its entry until the
 /// certificate has expired.
 const FRONTEND_CERTIFICATE_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 /// How far the start of a certificate's validity is backdated, because the clocks of nodes differ.
+///
+/// Past the limit: a node whose clock is further behind rejects new certificates.
+/// No test: needs a clock that is a day wrong.
 pub(crate) const CERTIFICATE_SKEW: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// An invalid certificate, key or certificate request.

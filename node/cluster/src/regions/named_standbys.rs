@@ -62,6 +62,9 @@ impl ClusterNode {
                 if !witness.ask(topology.regions.epoch, operation).await.is_some_and(|it| it.is_granted) {
                     continue;
                 }
+                // Meaning: a [change of the standbys](docs/operate/failover.md#add-or-remove-a-standby) is
+                // complete.
+                // Remedy: nothing.
                 tracing::info!(standbys = ?successors, "the witness knows the standbys");
                 vec![successors]
             } else {

@@ -164,6 +164,8 @@ impl ClusterNode {
                 Ok(()) if self.placement.is_restarting() => std::future::pending().await,
                 Ok(()) => return self.start_standby_copy().await,
                 Err(error @ (Error::Unavailable(_) | Error::CommitUnknown | Error::Overloaded(_))) => {
+                    // Meaning: the node waits for a quorum.
+                    // Remedy: nothing, unless it repeats.
                     tracing::warn!(%error, "cannot read the roles of the regions, retrying");
                     sleep(OBSERVE_INTERVAL).await;
                 }

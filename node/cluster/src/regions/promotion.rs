@@ -112,6 +112,9 @@ impl ClusterNode {
             match step {
                 Ok(true) => return self.placement.request_restart("this region is being promoted"),
                 Ok(false) => {}
+                // Meaning: a node does not answer, or the standby cannot copy the last bodies.
+                // Remedy: start all nodes of the region; check both buckets. If too many standbys are lost,
+                // [promote a stopped one](docs/operate/regions.md#promote-a-standby).
                 Err(error) => tracing::warn!(%error, "cannot continue the promotion, retrying"),
             }
             sleep(PROMOTION_INTERVAL).await;
@@ -120,11 +123,16 @@ impl ClusterNode {
 
     /// Waits until no lease of this node is valid, and makes the next start freeze the groups.
     async fn freeze(&self, promotion: &Promotion) -> Result<()> {
+        // Meaning: a [failover](docs/operate/failover.md) or a promotion. `lag_seconds` is the longest period
+        // of mail that may be missing.
+        // Remedy: let the old region [return](docs/operate/regions.md#return-of-the-old-primary-region).
         tracing::warn!(epoch = promotion.epoch, coordinator = promotion.coordinator, "promoting this region");
         // The next start reads the topology from the tree's files.
         if let Some(group) = self.config_group()
             && timeout(PERSIST_TIMEOUT, group.persist_replica_and_wait()).await.is_err()
         {
+            // Meaning: the promotion goes on.
+            // Remedy: join such nodes again.
             tracing::warn!(
                 "cannot flush the directory: the promotion may leave out nodes that have just joined"
             );
@@ -248,6 +256,9 @@ impl ClusterNode {
             let lost: Vec<_> = lost.map(|node| Identity { node: node.id, ..self.identity }).collect();
             let fence = async { generation::give_up(&body_storage::open(config, false).await?, &lost).await };
             if !matches!(timeout(FENCE_TIMEOUT, fence).await, Ok(Ok(()))) {
+                // Meaning: the former primary region could start again as a second one.
+                // Remedy: keep its nodes off until they
+                // [return](docs/operate/regions.md#return-of-the-old-primary-region).
                 tracing::warn!("cannot mark the lost nodes in their bucket: keep them switched off");
             }
         }
@@ -289,6 +300,9 @@ impl ClusterNode {
         // An observation from before the change must not be applied after it.
         let _observing = self.placement.observing.lock().await;
         self.folder.save_promotion(&finished)?;
+        // Meaning: a [failover](docs/operate/failover.md) or a promotion. `lag_seconds` is the longest period
+        // of mail that may be missing.
+        // Remedy: let the old region [return](docs/operate/regions.md#return-of-the-old-primary-region).
         tracing::warn!(epoch = finished.epoch, "this region is the primary one now");
         self.placement.promotion.send_replace(Some(finished));
         Ok(())

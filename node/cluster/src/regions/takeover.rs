@@ -149,6 +149,8 @@ impl ClusterNode {
             }
             let answer = witness.ask(self.placement.epoch(), Operation::GiveBack { node }).await;
             answer.filter(|answer| answer.is_granted).ok_or_else(held)?;
+            // Meaning: this standby had begun a takeover, and stopped before it told the others.
+            // Remedy: nothing.
             tracing::warn!("the primary region serves again, takeover called off");
             return Ok(());
         }
@@ -179,6 +181,9 @@ impl ClusterNode {
     }
 
     fn take_over(&self, epoch: u64, lag: Duration) {
+        // Meaning: a [failover](docs/operate/failover.md) or a promotion. `lag_seconds` is the longest period
+        // of mail that may be missing.
+        // Remedy: let the old region [return](docs/operate/regions.md#return-of-the-old-primary-region).
         tracing::warn!(lag_seconds = lag.as_secs(), "the primary region's lease has run out, taking over");
         self.join_promotion(epoch, self.identity.node.0, true);
     }

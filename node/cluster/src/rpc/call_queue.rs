@@ -253,6 +253,8 @@ impl CallSender {
     fn failed(&mut self, address: NodeAddress, before: Option<ConnectFailure>, reason: &str) -> String {
         let reason = format!("{address}: {reason}");
         if before.as_ref().is_none_or(|before| before.reason != reason) {
+            // Meaning: `reason` says why; logged once per reason.
+            // Remedy: check that node, the network, and its address.
             tracing::warn!(node = %self.to, lane = ?self.lane, reason, "cannot connect to another node");
         }
         let mut backoff = before.map_or(BACKOFF, |before| before.backoff);

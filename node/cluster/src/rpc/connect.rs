@@ -76,6 +76,10 @@ impl DuplicateWarning {
     pub(crate) fn is_told(&self, told: &str, now: Instant) {
         *self.last.lock() = Some((told.to_owned(), now));
         if self.said.allow(now).is_some() {
+            // Meaning: the line begins with `two nodes run with the identity`: one node's data folder is a
+            // copy of the other's.
+            // Remedy: stop the node that runs on the copy, and [join it
+            // again](docs/operate/cluster.md#replace-a-node) with an empty folder.
             tracing::error!("{told}");
         }
     }

@@ -75,6 +75,8 @@ impl NodeConnection {
         let octets = read(request, HELLO_OCTETS).await?;
         let theirs = Hello::read(&octets).map_err(invalid)?;
         theirs.check_version().map_err(|reason| {
+            // Meaning: the releases are too far apart.
+            // Remedy: [upgrade](docs/operate/upgrade.md#a-cluster) one release at a time.
             tracing::warn!(node = %self.from.node, peer = %self.peer, reason, "incompatible protocol version");
             // The calling node shows this text. `reason` is worded from the called node's point of view, so
             // the text says which node is speaking.
@@ -103,6 +105,9 @@ impl NodeConnection {
             Err(duplicate) => {
                 let reason = handshake::rivalry(self.from, &duplicate.first.to_string());
                 if duplicate.should_log {
+                    // Meaning: the line begins with `two nodes run with the identity`, and this node has
+                    // refused the second one.
+                    // Remedy: stop the node that runs on the copied data folder.
                     tracing::error!(second = %self.peer, "{reason}");
                 }
                 Err((StatusCode::CONFLICT, reason))
@@ -151,6 +156,8 @@ impl NodeConnection {
             return Ok(answer(StatusCode::INTERNAL_SERVER_ERROR, "the handler failed"));
         };
         if octets.len() > CALL_OCTETS {
+            // Meaning: a bug.
+            // Remedy: report the log.
             tracing::error!(octets = octets.len(), ?lane, "response to another node is too long");
             return Ok(answer(StatusCode::INTERNAL_SERVER_ERROR, "the response is too long"));
         }

@@ -140,6 +140,8 @@ impl Witness {
         }
         let decided = tokio::task::spawn_blocking(move || self.decide(message, deadline)).await;
         let message = decided.unwrap_or_else(|error| Err(error.into())).map_err(|error| {
+            // Meaning: the witness could not decide or save its state.
+            // Remedy: see `error`; check the witness's disk.
             tracing::error!(error = format!("{error:#}"), "cannot answer a node");
             (StatusCode::SERVICE_UNAVAILABLE, format!("{error:#}"))
         })?;

@@ -130,6 +130,9 @@ impl From<StorageError> for Refusal {
                 Self::new(StatusCode::SERVICE_UNAVAILABLE, "temporarily unavailable, try again later")
             }
             _ => {
+                // Meaning: a program for calendars or contacts got `500`, because stored data cannot be
+                // decoded.
+                // Remedy: see `error`.
                 tracing::error!(%error, "DAV request failed");
                 Self::new(StatusCode::INTERNAL_SERVER_ERROR, "the server has failed; its log has the reason")
             }

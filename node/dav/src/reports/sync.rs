@@ -14,7 +14,10 @@ use crate::reply::{DAV_WAIT, Reply};
 use crate::request::Request;
 use crate::resource::{Resource, TOKEN_PREFIX};
 
-/// Maximum changes in one response. The client asks again for the others.
+/// Maximum changes in one response.
+///
+/// Past the limit: the report ends with `507`, and a token for the rest.
+/// No test: ten thousand objects.
 const DAV_SYNC_CHANGES: usize = 10_000;
 
 #[boxed]

@@ -31,6 +31,9 @@ use crate::service::{GROUPWARE_WAIT, Groupware};
 /// How often the work begins again before it is left to a later attempt.
 const APPLY_ATTEMPTS: usize = 8;
 /// How much a message may add to a meeting of a full account, so that answers and cancellations still arrive.
+///
+/// Past the limit: a message that adds more to a meeting of a full account is refused.
+/// No test: a comparison.
 const OVER_QUOTA_GROWTH_OCTETS: usize = 4 << 10;
 
 /// What a message has done to an account. The text is fit for the trace.

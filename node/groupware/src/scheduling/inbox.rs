@@ -10,11 +10,20 @@ use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use crate::index::attributes_of;
 
-/// Messages in an inbox. A new one replaces the oldest.
+/// Maximum messages in a scheduling inbox.
+///
+/// Past the limit: the oldest message leaves the scheduling inbox.
+/// Test: `inbox_keeps_newest_messages`.
 const SCHEDULING_INBOX_ITEMS: u64 = 100;
-/// The largest message that is kept. A larger one changes the calendar all the same.
+/// The largest message that a scheduling inbox keeps.
+///
+/// Past the limit: a message changes the calendar, but is not in the scheduling inbox.
+/// No test: a comparison.
 const SCHEDULING_INBOX_ITEM_OCTETS: usize = 256 << 10;
-/// The age at which the arrival of another message removes one.
+/// How long a message stays in a scheduling inbox.
+///
+/// Past the limit: it leaves when another arrives.
+/// No test: a comparison.
 const SCHEDULING_INBOX_RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// Messages that one arrival removes at most.
 const REMOVED_BATCH: usize = 10;

@@ -25,19 +25,28 @@ use crate::service::Groupware;
 /// How often the worker looks for tasks.
 const INTERVAL: Duration = Duration::from_secs(2);
 /// How long a request, or the worker in one round, begins new steps for one account. A claim lasts much longer.
+///
+/// Past the limit: a request leaves the further messages of a meeting to the worker.
+/// No test: a timeout.
 const SCHEDULING_TURN: Duration = Duration::from_secs(2);
 /// Accounts that the worker serves at the same time.
 const CONCURRENT_ACCOUNTS: usize = 8;
 /// The pauses after failed attempts. They stay short, because later tasks wait too.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(60));
-/// Failed attempts after which the recipients that are left are given up, because later tasks wait for them.
+/// Maximum failed attempts to send the messages of a meeting. Later tasks wait for them.
+///
+/// Past the limit: the attendees that are left get the status 5.1.
+/// Test: `failing_mail_is_retried_then_given_up`.
 const SCHEDULING_FAILURES: u32 = 45;
 /// Attempts after which a task ends without its SCHEDULE-STATUS, if only that is left.
 const STATUS_ATTEMPTS: u32 = 100;
 /// The pause after other writers were faster, and while the sender is suspended.
 const CONTENDED_PAUSE: Duration = Duration::from_secs(1);
 const SUSPENDED_PAUSE: Duration = Duration::from_secs(60);
-/// The age at which a task that must wait again is given up.
+/// The age at which a scheduling task that must wait again is given up.
+///
+/// Past the limit: the messages of a suspended organizer are dropped.
+/// No test: a comparison.
 const SCHEDULING_LIFETIME: Duration = Duration::from_secs(5 * 24 * 60 * 60);
 
 #[boxed]

@@ -16,7 +16,10 @@ use crate::model::Scope;
 use crate::rights::Action;
 use crate::service::Groupware;
 
-/// How far an endless series is checked. Later bookings are checked against all of it.
+/// How far a room checks an endless series, in days. Later bookings are checked against all of it.
+///
+/// Past the limit: a room does not check later occurrences of an endless series.
+/// Test: `room_checks_each_occurrence_and_move`.
 const ROOM_HORIZON_DAYS: i64 = 730;
 
 /// A part of a meeting: its series, or the exception with this key.

@@ -8,7 +8,11 @@ use sterna_gateway_delivery::deliver::group_senders::Poster;
 use sterna_storage_directory::{Account, AddressGroup, DIRECTORY_PAGE_ITEMS, Directory, Resolution};
 use sterna_storage_types::{AccountId, Address, Result, boxed};
 
-/// Addresses that the groups and aliases of one meeting are expanded to. Further members get only mail.
+/// Addresses that the groups and aliases of one meeting are expanded to.
+///
+/// Past the limit: further members of a meeting's groups get only mail; a cancellation looks for former
+/// members among this many accounts of the domain.
+/// No test: a counter.
 pub(super) const MEETING_MEMBERS: usize = 4_000;
 
 /// Where one address leads.

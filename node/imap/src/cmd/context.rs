@@ -93,6 +93,8 @@ impl<'c> CommandContext<'c> {
     pub(crate) async fn try_refresh_and_send(&mut self, expunges: Expunges) -> CommandResult<()> {
         match self.refresh_and_send(expunges).await {
             Err(CommandError::Refused(status)) => {
+                // Meaning: storage or bucket did not answer.
+                // Remedy: see `error`.
                 tracing::warn!(?status, "mailbox refresh failed, updates follow later");
                 Ok(())
             }

@@ -1,6 +1,9 @@
 //! Patterns of LIST (RFC 9051 §6.3.9): `*` matches any characters, `%` any characters within one level.
 
-/// Maximum length of a LIST pattern with its reference, in octets. A longer pattern matches nothing.
+/// Maximum length of a LIST pattern with its reference, in octets.
+///
+/// Past the limit: the pattern matches no mailbox.
+/// Test: `adjacent_wildcards_are_merged`.
 const IMAP_PATTERN_OCTETS: usize = 4_096;
 
 /// A pattern in its canonical form: the reference, followed by the client's pattern.

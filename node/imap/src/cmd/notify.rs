@@ -28,6 +28,10 @@ use crate::session::notify::{Group, KnownAnnotation, KnownMailbox, Notify, Scope
 use crate::session::selected::Expunges;
 
 /// Maximum memory for what one connection knows of its mailboxes: about 20,000 names without annotations.
+///
+/// Past the limit: NOTIFY for more names and annotations: `NO [NOTIFICATIONOVERFLOW]`. If they grow later:
+/// `* OK [NOTIFICATIONOVERFLOW]`, and notifications end.
+/// No test: 20,000 mailboxes.
 const IMAP_NOTIFY_OCTETS: usize = 8 << 20;
 /// Maximum names that a connection remembers as changed by its own client. The client is notified of further
 /// changes like of those of other clients.

@@ -58,6 +58,8 @@ pub(super) async fn mark(context: &CommandContext<'_>, target: Target, seen: &Ui
     let own_seen = target.has_own_seen.then(|| context.user());
     let store = StoreFlags { uids: seen, change: &change, unchanged_since: None, own_seen };
     if let Err(error) = context.imap.store.store_flags_of(target.mailbox, store).await {
+        // Meaning: the messages stay unread for the user that added them.
+        // Remedy: see the lines on storage.
         tracing::warn!(%error, "cannot mark new messages in a shared mailbox as seen");
     }
 }

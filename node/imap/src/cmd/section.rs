@@ -137,6 +137,8 @@ async fn stream(
 /// Returns the error that closes the connection. Closing is necessary because a literal cannot be withdrawn
 /// once its length was sent.
 pub(super) fn abort_literal(error: &Error) -> CommandError {
+    // Meaning: a message is damaged or its body is unavailable.
+    // Remedy: run `sterna bodies verify --read`.
     tracing::error!(%error, "reading a message failed within a literal, closing the connection");
     CommandError::Connection(std::io::Error::other("a message could not be read to its end"))
 }

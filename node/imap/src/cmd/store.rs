@@ -65,6 +65,8 @@ pub(super) async fn run(context: &mut CommandContext<'_>, store: &Store) -> Comm
     match newer {
         Ok(newer) => send_results(context, store, &uids, &before, &newer).await?,
         // The change is already stored, so the command succeeds despite the error.
+        // Meaning: storage or bucket did not answer.
+        // Remedy: see `error`.
         Err(error) => tracing::warn!(%error, "mailbox refresh failed after STORE, flags are reported later"),
     }
     if stored.modified.is_empty() {

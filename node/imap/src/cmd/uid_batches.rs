@@ -8,6 +8,9 @@ use crate::response::{CommandResult, StatusResponse};
 
 /// Minimum number of messages per batch in UIDBATCHES. The minimum prevents a client from using tiny batches
 /// as a substitute for sequence numbers (RFC 10022 §3.1.3.2).
+///
+/// Past the limit: UIDBATCHES with fewer messages: `NO [TOOFEW]`.
+/// Test: `rfc9586-uidonly.txt`.
 const IMAP_UID_BATCH_MIN: u32 = 500;
 
 pub(super) async fn run(context: &mut CommandContext<'_>, command: UidBatches) -> CommandResult {

@@ -6,6 +6,9 @@ use super::cursor::{Cursor, Parse, SyntaxError};
 use super::spaces::without_surplus;
 
 /// Maximum number of URLs between two TEXT parts in a CATENATE list.
+///
+/// Past the limit: `BAD`.
+/// No test: one comparison.
 const IMAP_CATENATE_URLS: usize = 1_000;
 
 const MISSING_LITERAL: SyntaxError = SyntaxError("the message must be a literal");

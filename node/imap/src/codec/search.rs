@@ -8,6 +8,9 @@ use super::list::IMAP_LIST_PATTERNS;
 
 /// Maximum nesting of search keys. The limit is needed because the parser and the matcher are recursive.
 /// Clients that search for one of many addresses or Message-IDs nest one OR per value.
+///
+/// Past the limit: `BAD`.
+/// Test: `commands_over_limit_are_rejected`.
 pub const IMAP_SEARCH_DEPTH: usize = 128;
 
 impl Cursor<'_> {

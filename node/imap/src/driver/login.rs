@@ -9,6 +9,9 @@ use crate::context::ImapContext;
 use crate::response::StatusResponse;
 
 /// Number of failed logins after which a session is closed.
+///
+/// Past the limit: `* BYE Too many failed logins`.
+/// Test: `password_guessing_does_not_block_other_logins`.
 const IMAP_FAILED_LOGINS: u32 = 5;
 
 impl ImapConnection {
@@ -109,6 +112,7 @@ impl ImapConnection {
             Ok(Accepted::Account(account, credential)) => {
                 if !self.connection.count_for_account(account.id) {
                     let peer = self.connection.peer;
+                    // Meaning: see the limit `ACCOUNT_CONNECTIONS`.
                     tracing::info!(%peer, account = %account.address, "IMAP login refused, too many connections");
                     self.finish_command(
                         tag,
@@ -129,6 +133,7 @@ impl ImapConnection {
             Err(error) => error,
         };
         let login = sasl::logged_login(login);
+        // Meaning: `login` is the name that was tried.
         tracing::info!(peer = %self.connection.peer, login, %error, "IMAP login refused");
         let status = match error {
             LoginError::Invalid => StatusResponse::no("AUTHENTICATIONFAILED", "Wrong login or password"),

@@ -18,6 +18,9 @@ use crate::source::Unreadable;
 use crate::{links, mbox, signature};
 
 /// Maximum depth of the folders that are searched.
+///
+/// Past the limit: `sterna import calendars` refuses folders that are nested more deeply.
+/// No test: a comparison.
 const COLLECTION_FOLDER_LEVELS: usize = 16;
 
 /// The file in which Radicale keeps the properties of a collection.

@@ -17,12 +17,25 @@ use super::source::{Part, Place, Source, SourceCollection};
 use crate::source::Unreadable;
 
 /// Maximum size of the list of a collection's objects. Most servers need about 300 octets for each.
+///
+/// Past the limit: `sterna import dav` reports a collection with a longer list of objects, and copies none of
+/// them.
+/// No test: works like the limit of an object.
 const DAV_IMPORT_LIST_OCTETS: usize = 96 << 20;
 /// Maximum size of any other answer to PROPFIND.
+///
+/// Past the limit: `sterna import dav` fails if the list of collections is longer.
+/// No test: works like the limit of an object.
 const DAV_IMPORT_ANSWER_OCTETS: usize = 8 << 20;
 /// Maximum homes of one kind that are read. Servers have one.
+///
+/// Past the limit: `sterna import dav` reads no further homes of a user.
+/// No test: servers have one.
 const DAV_IMPORT_HOMES: usize = 10;
 /// Maximum collections of a user.
+///
+/// Past the limit: `sterna import dav` fails if the user has more calendars or address books.
+/// No test: a comparison.
 const DAV_IMPORT_COLLECTIONS: usize = 1_000;
 
 const DISCOVERY: &str =

@@ -5,10 +5,15 @@ use sterna_node_api::{ImportOutcomeView, ImportTextView, ImportedMessageView, Ma
 use sterna_storage_mail::mailstore::MailboxName;
 use sterna_storage_types::ImportId;
 
-/// Maximum octets of messages in one request of an import. The server allows one message of maximum size on
-/// top of this.
+/// Maximum octets of messages in one request of an import.
+///
+/// Past the limit: `413` if the messages exceed this limit plus the maximum size of one message.
+/// Test: `messages_are_imported_once_and_exported`.
 pub const IMPORT_REQUEST_OCTETS: usize = 8 << 20;
 /// Maximum messages in one request of an import.
+///
+/// Past the limit: more messages in one import request: `400`.
+/// No test: `sterna import` sends several requests.
 pub const IMPORT_REQUEST_MESSAGES: usize = 1_000;
 
 /// A message to store.

@@ -11,7 +11,11 @@ use super::table::{Row, Table};
 /// Fields in which APIs return their list.
 const LISTS: [&str; 7] = ["users", "value", "data", "items", "accounts", "mailboxes", "aliases"];
 
-/// Maximum number of different fields. Each row has a value for all of them.
+/// Maximum number of different fields in a JSON file of accounts or aliases. Each row has a value for all of
+/// them.
+///
+/// Past the limit: `sterna account import` and `sterna alias import` refuse JSON with more different fields.
+/// Test: `objects_with_too_many_fields_are_refused`.
 const IMPORT_JSON_FIELDS: usize = 1_000;
 
 /// Returns whether a file with this first line has one object of the admin API on each line.

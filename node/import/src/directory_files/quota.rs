@@ -4,6 +4,10 @@ use super::words::value;
 
 /// Smallest quota that a file may set, in octets. A smaller number is nearly always meant in another unit,
 /// and would make the account reject all mail.
+///
+/// Past the limit: `sterna account import` rejects a line with a smaller quota, and `sterna apply` changes
+/// nothing.
+/// Test: `quotas_have_units_and_are_not_tiny`.
 pub const SMALLEST_QUOTA_OCTETS: u64 = 1_000_000;
 
 /// Names of columns with a quota, without their unit.

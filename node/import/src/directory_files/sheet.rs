@@ -10,6 +10,10 @@ use calamine::{
 };
 
 /// Maximum size of the values of a workbook, and of its sheet as CSV, in octets.
+///
+/// Past the limit: a workbook with more text is refused. A process with the limits of a
+/// [document](docs/operate/search.md#documents) reads it; a node runs one at a time.
+/// Test: `unusable_workbooks_name_their_cause`.
 const WORKBOOK_TABLE_OCTETS: usize = 32 << 20;
 
 /// Spreadsheets keep 15 digits of a number. They write a longer one with an exponent.

@@ -5,13 +5,19 @@ use std::time::Duration;
 /// Initial backoff of an import before it retries a request to the source server or to Sterna. It doubles
 /// each time.
 pub const IMPORT_FIRST_BACKOFF: Duration = Duration::from_secs(1);
-/// Maximum backoff of an import. If the attempt after this backoff fails too, the import ends, about two
-/// minutes after the first failure.
+/// Maximum backoff of an import.
+///
+/// Past the limit: `sterna import` ends if a server was unreachable for two minutes. The next run continues.
+/// No test: two minutes.
 pub const IMPORT_MAX_BACKOFF: Duration = Duration::from_secs(64);
 /// Maximum backoff of an import that keeps trying. Gmail's limit lasts for up to a day.
 const IMPORT_ENDLESS_BACKOFF: Duration = Duration::from_secs(15 * 60);
 /// Maximum sum of the pauses that a server asks for without returning a message. Microsoft 365 asks for up to
 /// five minutes at a time.
+///
+/// Past the limit: `sterna import imap` ends if a server asks for pauses for this long and returns no
+/// message, unless it has `--keep-trying`.
+/// Test: `requested_pauses_are_kept_for_an_hour`.
 const IMPORT_THROTTLED_TIMEOUT: Duration = Duration::from_secs(60 * 60);
 
 /// Microsoft 365 gives this reply to every command of a session that it has throttled.

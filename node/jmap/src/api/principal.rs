@@ -34,6 +34,10 @@ const PROPERTIES: [&str; 8] =
     ["id", "type", "name", "description", "email", "timeZone", "capabilities", "accounts"];
 
 /// Maximum accounts, and maximum groups, that a query searches. Others are found by their whole address.
+///
+/// Past the limit: `Principal/query` finds further accounts and groups of the domain only by their whole
+/// address.
+/// No test: ten thousand accounts.
 const SEARCHED_PRINCIPALS: usize = 10_000;
 /// Number of addresses that a query reads from the directory at once.
 const PAGE_ADDRESSES: usize = 500;

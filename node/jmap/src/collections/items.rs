@@ -11,7 +11,10 @@ use crate::protocol::json_size::memory_octets;
 use crate::protocol::request_budget::Held;
 use crate::request::Request;
 
-/// How often a patch is applied, if others change its object meanwhile.
+/// How often a patch of a card or an event is applied, if others change its object meanwhile.
+///
+/// Past the limit: `serverUnavailable`.
+/// No test: a counter.
 pub(crate) const PATCH_ATTEMPTS: usize = 8;
 
 /// Returns a UID or a name for a new object.

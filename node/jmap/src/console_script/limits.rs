@@ -7,8 +7,11 @@ use sterna_gateway_sieve::{SIEVE_ACTIONS, SIEVE_REDIRECTS};
 use super::rule::ActionKind;
 use super::script::ConsoleScript;
 
-/// Most folders and addresses for one message. The other two actions are the copy in INBOX, and the automatic reply,
-/// which JMAP can switch on at any time.
+/// Most folders and addresses to which a user's rules can send one message. The other two actions are the
+/// copy in INBOX, and the automatic reply, which JMAP can switch on at any time.
+///
+/// Past the limit: the [rules](docs/users/my-account.md#rules) are refused: `400`.
+/// Test: `accepted_filter_stays_within_limits_of_sieve`.
 const RULE_DESTINATIONS: usize = SIEVE_ACTIONS - 2;
 
 impl ConsoleScript {

@@ -18,6 +18,10 @@ use crate::store::emails::Mail;
 
 /// Maximum changes of the log that a call reads. The pages of `/changes` divide these between them, so that
 /// each object appears on one page, with the net effect of its changes.
+///
+/// Past the limit: `/changes` returns an intermediate state; `Email/queryChanges` fails with
+/// `cannotCalculateChanges`.
+/// No test: a comparison.
 pub(crate) const JMAP_LOGGED_CHANGES: u64 = 8_192;
 /// Memory for one change without its lists of mailboxes, and for its place in the tables of a call.
 const CHANGE_OCTETS: usize = 512;

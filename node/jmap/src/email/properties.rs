@@ -18,7 +18,10 @@ use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::json_size::{SMALL_OBJECT_OCTETS, names_octets};
 use crate::protocol::request_budget::Output;
 
-/// Maximum size of one text part in `bodyValues`, in octets. Longer parts are cut and marked as truncated.
+/// Maximum size of one text part in `bodyValues`, in octets.
+///
+/// Past the limit: the text is cut, with `isTruncated`.
+/// No test: a comparison.
 const JMAP_BODY_VALUE_OCTETS: u64 = 4 << 20;
 
 /// Properties that describe the Email's place in the account, as opposed to the content of the message.

@@ -54,6 +54,8 @@ impl DerivedList {
         if !state.is_empty()
             && let Err(error) = request.store().remember_state(request.id(), self.list, state).await
         {
+            // Meaning: a client may have to load a list again.
+            // Remedy: see the lines on storage.
             tracing::warn!(%error, account = %request.id(), "cannot remember a JMAP state");
         }
         state_of(state)

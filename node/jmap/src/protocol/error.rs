@@ -55,9 +55,13 @@ impl MethodError {
 impl From<Error> for MethodError {
     fn from(error: Error) -> Self {
         if error.is_temporary() {
+            // Meaning: storage or bucket did not answer.
+            // Remedy: see `error`.
             tracing::warn!(%error, "JMAP call failed temporarily, the client can retry");
             return Self::new(ErrorType::ServerUnavailable);
         }
+        // Meaning: the client got `serverFail`: damaged data or a bug.
+        // Remedy: see `error`, and report the log.
         tracing::error!(%error, "JMAP call failed");
         Self::new(ErrorType::ServerFail)
     }
@@ -145,10 +149,14 @@ impl From<Error> for SetError {
             Error::Exists(_) => Self::new(ErrorType::AlreadyExists, "the object already exists"),
             Error::Denied(why) => Self::new(ErrorType::Forbidden, why.to_string()),
             _ if error.is_temporary() => {
+                // Meaning: storage or bucket did not answer.
+                // Remedy: see `error`.
                 tracing::warn!(%error, "JMAP change failed temporarily, the client can retry");
                 Self::new(ErrorType::ServerUnavailable, "temporarily unavailable")
             }
             _ => {
+                // Meaning: the client got `serverFail`: damaged data or a bug.
+                // Remedy: see `error`, and report the log.
                 tracing::error!(%error, "JMAP change failed");
                 Self::new(ErrorType::ServerFail, "internal error")
             }

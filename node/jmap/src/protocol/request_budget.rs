@@ -19,8 +19,11 @@ use super::error::{MethodError, MethodResult};
 use super::error_type::ErrorType;
 use super::json_size::memory_octets;
 
-/// Maximum total size of the responses to a request, in octets. A method call fails if its response would
-/// take the total over this limit.
+/// Maximum total size of the responses to a request, in octets.
+///
+/// Past the limit: this call and all later ones fail with `requestTooLarge`. The limit applies to the memory
+/// of the responses, with the copies that references make, and to their text.
+/// Test: `references_count_towards_response_limit`.
 pub(crate) const JMAP_RESPONSE_OCTETS: usize = 64 << 20;
 /// Timeout for each of three waits in a request: for memory from the node's budget, for other requests of the
 /// same account to finish, and for the next piece of the HTTP body.

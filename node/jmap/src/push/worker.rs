@@ -23,8 +23,10 @@ use crate::web_push::PushClient;
 
 /// Maximum number of accounts whose states are read for push at the same time.
 const PUSH_CONCURRENT_READS: usize = 16;
-/// Maximum number of watches for push. A user needs three, and one for each shared account. What gets no watch is only
-/// polled, every `JMAP_PUSH_CHECK_INTERVAL`.
+/// Maximum number of watches for push. A user needs three, and one for each shared account.
+///
+/// Past the limit: changes of what gets no watch are polled, and pushed within a minute.
+/// No test: a semaphore.
 const PUSH_WATCHES: usize = 20_000;
 /// Page size for listing the accounts that have push subscriptions. Each page takes one transaction.
 const PUSH_PAGE_ACCOUNTS: usize = 5_000;

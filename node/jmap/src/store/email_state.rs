@@ -8,8 +8,12 @@ use super::state::{EMAIL, FORMER_EMAIL, Reader, SHARED_EMAIL, Writer, decode_tex
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 
-/// Another user's state follows the changes in the mailboxes that are hidden from it only in steps of this many.
-/// It thus hardly shows the owner's activity, and never lags so far that a call reads much of the log in vain.
+/// Number of changes in hidden mailboxes after which the state of a shared account changes for another user.
+/// The state thus hardly shows the owner's activity, and never lags so far that a call reads much of the log
+/// in vain.
+///
+/// Past the limit: the state of a shared account changes, although the user sees no change.
+/// No test: a comparison.
 const HIDDEN_CHANGES_STEP: u64 = 1_024;
 
 /// State of all Emails or Threads of an account, as one user sees them.

@@ -14,6 +14,9 @@ use crate::search::metrics;
 
 /// Maximum number of attachments per message that are read for the search index. Each is read by a separate
 /// process.
+///
+/// Past the limit: the text of further documents is not found.
+/// No test: one comparison.
 const DOCUMENTS: usize = 50;
 /// Timeout for reading all documents of a message. It is long enough even if the machine is busy with more
 /// urgent work.

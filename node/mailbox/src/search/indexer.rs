@@ -89,6 +89,8 @@ impl Indexer {
             Ok(Ok(uid_next)) => self.store.indexing_finished(due, uid_next).await,
             Ok(Err(Interruption::Slice)) => return Ok(false),
             Ok(Err(Interruption::Documents)) => {
+                // Meaning: searches in this mailbox take longer, and miss the text of its newest documents.
+                // If it repeats, look for a sender of crafted documents.
                 tracing::info!(mailbox = ?due.mailbox, "daily time for documents is used up, will index tomorrow");
                 self.store.postpone_indexing(due).await
             }
@@ -96,6 +98,8 @@ impl Indexer {
             Err(Error::Changed(_)) => Ok(()),
             Err(Error::NotFound(_)) => self.store.indexing_finished(due, 0).await,
             Err(error @ (Error::Corrupt(_) | Error::Invalid(_) | Error::TooLarge(_))) => {
+                // Meaning: searches in this mailbox take longer, but their results are still complete.
+                // Remedy: check the disk if it repeats.
                 tracing::warn!(%error, mailbox = ?due.mailbox, "cannot index the mailbox, will retry tomorrow");
                 self.store.postpone_indexing(due).await
             }

@@ -33,7 +33,11 @@ const DOCUMENTS_INTERVAL: Duration = Duration::from_secs(60 * 60);
 const BACKOFF_MAX: Duration = Duration::from_secs(30);
 /// Time slice of an account in the quick lane. A slice ends after a message or a merge.
 const QUICK_SLICE: Duration = Duration::from_secs(1);
-/// Time after which the quick lane abandons a mailbox, even within a message or a merge.
+/// Time after which the quick lane of the search index abandons a mailbox, even within a message or a merge.
+///
+/// Past the limit: the account's mailboxes are indexed in the slow lane, where they delay no ordinary
+/// account.
+/// Test: `slow_documents_do_not_delay_other_mailboxes`.
 const QUICK_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time slice of an account in the slow lane. It is long enough to fill index parts of a useful size.
 const SLOW_SLICE: Duration = Duration::from_secs(20);

@@ -8,8 +8,10 @@ use sterna_storage_types::Uid;
 
 use crate::columns::ThreadMessage;
 
-/// Before THREAD links two threads, it checks at most this many ancestors for a loop. If the chain of
-/// ancestors is longer, the threads stay separate.
+/// Maximum ancestors that THREAD checks for a loop before it links two threads.
+///
+/// Past the limit: the threads stay separate.
+/// Test: `long_chains_are_threaded_quickly`.
 const THREAD_DEPTH: usize = 1_000;
 
 /// A node number that means "no node".

@@ -6,10 +6,17 @@ use std::time::Duration;
 use sterna_storage_auxiliary::certificates::{CertificateId, CertificateStore, FailedOrder};
 use sterna_storage_types::{Result, Timestamp};
 
-/// First orders in an hour. As many renewals are allowed beside them, so that new names that fail delay no renewal.
-/// Let's Encrypt allows an account 100 orders.
+/// Maximum first orders of certificates for automatic names in an hour. As many renewals are allowed beside
+/// them, so that new names that fail delay no renewal. Let's Encrypt allows an account 100 orders.
+///
+/// Past the limit: further names wait.
+/// Test: `allowances_are_stored_and_separate`.
 const ACME_AUTOMATIC_ORDERS: u32 = 30;
-/// New certificates in a week below one registered domain. Let's Encrypt allows 50, for all its users together.
+/// Maximum new certificates for automatic names below one registered domain in a week. Let's Encrypt allows
+/// 50, for all its users together.
+///
+/// Past the limit: further names wait.
+/// Test: `allowances_are_stored_and_separate`.
 const ACME_AUTOMATIC_SIBLINGS: u32 = 20;
 
 const HOUR: Duration = Duration::from_secs(60 * 60);

@@ -87,6 +87,8 @@ impl<'a> PublishedChallenges<'a> {
         for (name, value) in self.records {
             let Some(dns) = &self.dns else { return };
             if let Err(error) = dns.delete_txt(&name, &value).await {
+                // Meaning: the leftover record does no harm.
+                // Remedy: delete the DNS record that `name` names.
                 tracing::warn!(%name, %error, "cannot delete the TXT record of a challenge: delete it by hand");
             }
         }

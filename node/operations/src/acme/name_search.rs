@@ -24,10 +24,17 @@ use super::schedule;
 use super::stored::StoredCertificates;
 use crate::doctor::addresses;
 
-/// Number of certificates of automatic names above which no further name gets one. A handshake may compare the
-/// requested name with each.
+/// Maximum certificates for the automatic names of autoconfig, autodiscover and MTA-STS. A handshake may
+/// compare the requested name with each.
+///
+/// Past the limit: further names get no certificate unless `[acme]` lists them.
+/// No test: hundreds of orders.
 const ACME_AUTOMATIC_NAMES: usize = 300;
-/// Number of domains, and of domain aliases, that one round looks at.
+/// Number of domains, and of domain aliases, that a node looks up for automatic names each minute, and after
+/// a change.
+///
+/// Past the limit: further ones wait for a later round.
+/// No test: only delays a certificate.
 const ACME_SEARCH_DOMAINS: usize = 32;
 /// Lets one round follow a series of changes of the directory.
 const ACME_SEARCH_DELAY: Duration = Duration::from_secs(1);

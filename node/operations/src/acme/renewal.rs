@@ -23,8 +23,10 @@ use super::renewal_info::{self, RenewalInfo};
 use super::schedule;
 use crate::doctor::OrderStates;
 
-/// Interval at which the certificate files are read. A renewed certificate is in use after this time at the
-/// latest.
+/// Interval at which the certificate files are read.
+///
+/// Past the limit: a renewed certificate is in use.
+/// Test: `renewed_certificates_are_used_without_restart`.
 pub const CERTIFICATES_INTERVAL: Duration = Duration::from_secs(60);
 /// Retry interval when the store does not answer.
 pub(super) const ACME_STORE_RETRY: Duration = Duration::from_secs(5);
@@ -115,6 +117,7 @@ impl Rounds {
             }
         } else if is_open {
             store.delete_certificate(CertificateId::of(names)).await?;
+            // Meaning: see [certificates by ACME](docs/start/installation.md#certificate).
             tracing::info!(?names, "certificate deleted: its name is no longer in use");
         }
         self.lease.release().await?;
@@ -197,6 +200,8 @@ impl Renewal {
         tokio::select! {
             ordered = Box::pin(self.order(names)) => ordered.map(|()| true),
             () = keep(lease) => {
+                // Meaning: the other node orders the certificate.
+                // Remedy: nothing.
                 tracing::warn!(?names, "certificate order cancelled: another node has taken over the lease");
                 Ok(false)
             }
@@ -223,6 +228,7 @@ impl Renewal {
         // that it cannot store.
         let failed = schedule::after_failure(before, None, self.store.now().await?);
         self.store.set_failed_order(id, failed).await?;
+        // Meaning: see [certificates by ACME](docs/start/installation.md#certificate).
         tracing::info!(?names, directory = %self.settings.directory, "ordering a certificate");
         self.states.begin(names, Timestamp::now());
         let pause = RequestedPause::default();
@@ -234,6 +240,7 @@ impl Renewal {
                 self.save(&certificate).await;
                 self.info.refresh(&self.settings, &certificate, true).await;
                 if self.until_renewal(&certificate).is_zero() {
+                    // Remedy: correct the clock.
                     tracing::warn!(?names, "the new certificate is due for renewal already: check the clock");
                     self.store.set_failed_order(id, failed).await?;
                 }
@@ -252,6 +259,8 @@ impl Renewal {
         let delay = failed.retry_at.since(now);
         self.states.fail(names, &error.to_string(), advice, Timestamp::now().plus(delay));
         let retry_s = delay.as_secs();
+        // Remedy: `error` has the cause, and `advice` says what to do. The next attempt follows after
+        // `retry_s` seconds, or at SIGHUP (`systemctl reload sterna`).
         tracing::warn!(?names, %error, advice, retry_s, "cannot get a certificate, retrying");
         Ok(())
     }
@@ -260,6 +269,7 @@ impl Renewal {
     /// authorities limit how many they issue for the same names.
     async fn save(&self, certificate: &IssuedCertificate) {
         while let Err(error) = self.store.put_certificate(certificate, Timestamp::now()).await {
+            // Remedy: see `error`: the disk is full, or there is no quorum.
             tracing::warn!(names = ?certificate.names, %error, "cannot store a new certificate, retrying");
             tokio::time::sleep(ACME_STORE_RETRY).await;
         }

@@ -51,6 +51,8 @@ impl ChallengeResponder for TlsResponder {
             let answer = self.0.challenge(Challenge::Tls(&name)).await;
             let answer = answer.inspect_err(|error| tracing::debug!(%error, "cannot read a challenge"));
             let config = tls_config(&answer.ok()??);
+            // Meaning: the authority cannot validate `name`, so the order fails.
+            // Remedy: see `error`.
             config.inspect_err(|error| tracing::warn!(%error, %name, "cannot answer a challenge")).ok()
         })
     }

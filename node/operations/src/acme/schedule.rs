@@ -11,11 +11,18 @@ use sterna_storage_auxiliary::certificates::FailedOrder;
 use sterna_storage_types::{Backoff, Timestamp};
 use x509_parser::prelude::{FromDer, X509Certificate};
 
-/// Delay before the first retry of a failed order. It doubles with each further failure, so that there are
-/// five attempts in the first hour. Let's Encrypt allows five failed validations of a name in an hour.
+/// Delay before the first retry of a failed order of a certificate. It doubles with each further failure, so
+/// that there are five attempts in the first hour. Let's Encrypt allows five failed validations of a name in
+/// an hour.
+///
+/// Past the limit: the order is repeated.
+/// Test: `failures_respect_common_rate_limit`.
 const ACME_RETRY_MIN: Duration = Duration::from_secs(4 * 60);
 /// Maximum delay before a failed order is retried. It must be short, because a six-day certificate is renewed
 /// only three days before it expires.
+///
+/// Past the limit: the delay grows no further, unless the authority asks for a longer one.
+/// Test: `failures_respect_common_rate_limit`.
 const ACME_RETRY_MAX: Duration = Duration::from_secs(6 * 60 * 60);
 /// If the authority asks this server to retry later, the requested delay is capped at this value.
 const ACME_PAUSE_MAX: Duration = Duration::from_secs(7 * 24 * 60 * 60);

@@ -59,6 +59,8 @@ impl Acme {
             tls.answer_challenges(Arc::new(TlsResponder(store.clone())));
         }
         if let Err(error) = stored.load().await {
+            // Meaning: the node starts without them.
+            // Remedy: nothing, unless it repeats.
             tracing::warn!(%error, "cannot read the stored certificates, retrying");
         }
         Some(Self { stored, renewal, search_retry: Arc::default() })

@@ -56,6 +56,7 @@ impl StoredCertificates {
         }
         let parse = |one: &&IssuedCertificate| {
             let key = certified_key(one.chain.as_bytes(), one.key.expose());
+            // Remedy: nothing: a new certificate is ordered.
             key.inspect_err(|error| tracing::error!(names = ?one.names, %error, "stored certificate ignored"))
                 .ok()
         };
@@ -73,6 +74,7 @@ impl StoredCertificates {
         {
             self.orders.end(names);
             let days_left = expires.since(Timestamp::now()).as_secs() / 86_400;
+            // Meaning: see [certificates by ACME](docs/start/installation.md#certificate).
             tracing::info!(?names, days_left, "using a certificate from the authority");
         }
         Ok(changed)

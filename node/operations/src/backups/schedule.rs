@@ -99,6 +99,9 @@ impl Schedule {
             Ok(PointOutcome::Busy) => {}
             Ok(PointOutcome::NeedsBackup) => {
                 if !std::mem::replace(&mut self.lacks_backup, true) {
+                    // Meaning: no backup can be continued, as after an upgrade.
+                    // Remedy: nothing: a backup starts once all nodes are upgraded, at most every ten
+                    // minutes. If `sterna_backup_points_stopped` stays 1, run `sterna backup run`.
                     tracing::warn!("restore points have stopped until a backup reads all metadata");
                 }
                 publish_points(true);
@@ -106,6 +109,9 @@ impl Schedule {
             }
             Err(Error::Overloaded(reason)) => tracing::debug!(%reason, "no restore point made by this node"),
             Err(error) => {
+                // Meaning: as for `backup failed`.
+                // Remedy: see `error`. The next [restore point](docs/operate/backup.md#restore-points)
+                // includes the changes of this one.
                 tracing::warn!(%error, "restore point failed");
                 publish_points(true);
             }

@@ -172,6 +172,10 @@ impl BackupService {
             Ok(Some(summary)) => tracing::info!(?summary, "backup complete"),
             Ok(None) => {}
             Err(error) => {
+                // Meaning: the bucket or folder for [backups](docs/operate/backup.md) is unavailable or full,
+                // or refuses writes.
+                // Remedy: see `error`. The next attempt follows after ten minutes, and continues where the
+                // failed one ended.
                 tracing::error!(%error, "backup failed");
                 BackupState::failed(&stores.mail_db, &error.to_string()).await?;
             }

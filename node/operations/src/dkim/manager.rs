@@ -22,13 +22,25 @@ use super::rules::{self, DKIM_SHORTEST_RETRY, Visibility};
 use crate::zone::Zones;
 
 /// Timeout for all DNS queries and updates of one look at a domain's DKIM keys.
+///
+/// Past the limit: the look at a domain's DKIM keys ends, and is repeated later.
+/// No test: a timeout.
 const DKIM_DNS_TIMEOUT: Duration = Duration::from_secs(600);
 /// Timeout for deleting the DKIM records of a deleted domain or domain alias.
+///
+/// Past the limit: the DKIM records of a deleted domain or domain alias stay, and this is logged.
+/// No test: a timeout.
 const DKIM_WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(20);
 /// Number of DKIM records that are looked up at authoritative name servers at the same time, once for the tasks and
 /// once for the API. One domain takes at most half of them.
+///
+/// Past the limit: further lookups of DKIM keys at authoritative name servers wait.
+/// No test: a semaphore.
 const DKIM_PARALLEL_LOOKUPS: usize = 8;
 /// Maximum number of missing DKIM records that are named for one domain.
+///
+/// Past the limit: further missing DKIM records of a domain are not named.
+/// No test: a comparison.
 const DKIM_MISSING_NAMES: usize = 20;
 
 /// Changes the states of keys.
@@ -183,6 +195,8 @@ impl KeyManager {
             Ok(Err(error)) => error.to_string(),
             Err(elapsed) => elapsed.to_string(),
         };
+        // Meaning: the name server of `dns.zone` failed or refused when a domain or domain alias was deleted.
+        // Remedy: delete the records below its `_domainkey`.
         tracing::warn!(error, domain = %domain.name, "cannot delete the DKIM records of a deleted name");
     }
 
@@ -212,6 +226,9 @@ impl KeyManager {
             Err(_) => Some(DKIM_SHORTEST_RETRY),
         };
         if let Some(error) = &next.update_error {
+            // Meaning: the name server of `dns.zone` failed or refused. The active keys go on signing. The
+            // server tries again.
+            // Remedy: check the TSIG key and the name server's log.
             tracing::warn!(error, domain = %domain.name, "cannot change the DNS record of a DKIM key");
         }
         next.missing.truncate(DKIM_MISSING_NAMES);

@@ -7,6 +7,9 @@ use sterna_storage_types::Timestamp;
 
 /// Longest wait of a published DKIM key for resolvers to forget its absence. Resolvers limit that time themselves
 /// (RFC 2308 §5).
+///
+/// Past the limit: a published DKIM key waits no longer for caches.
+/// No test: a comparison.
 const DKIM_NEGATIVE_CACHE: Duration = Duration::from_secs(24 * 60 * 60);
 /// Shortest interval between two looks for the record of a pending DKIM key. The interval is a hundredth of the
 /// key's age.

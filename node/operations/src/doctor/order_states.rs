@@ -11,12 +11,21 @@ use sterna_node_api::{Text, text};
 use sterna_storage_types::Timestamp;
 use x509_parser::time::ASN1Time;
 
-/// How long an order is still reported after it began, or after its next try was due. By then another node has
-/// taken it over, or its name is no longer in use.
+/// How long the doctor reports an order after it began, or after its next try was due. By then another node
+/// has taken it over, or its name is no longer in use.
+///
+/// Past the limit: an order that this node has not repeated is no longer reported.
+/// Test: `order_is_reported_until_certificate_is_in_use`.
 const DOCTOR_ORDER_AGE: Duration = Duration::from_secs(10 * 60);
-/// Number of orders that are reported.
+/// Number of certificate orders that the doctor reports.
+///
+/// Past the limit: further certificate orders are not reported; the log has them.
+/// No test: only shortens a list.
 const DOCTOR_ORDERS: usize = 20;
-/// Length at which an authority's error is cut.
+/// Length at which the doctor cuts the error of a certificate order.
+///
+/// Past the limit: the error of a certificate order is cut; the log has all of it.
+/// No test: only shortens a text.
 const DOCTOR_ORDER_CHARACTERS: usize = 500;
 
 /// Returns the name of the check of the order for the certificate with these names.

@@ -88,6 +88,8 @@ pub fn daily_workers(
     let running = Worker::new("doctor", DOCTOR_CHECK_INTERVAL, Box::new(daily))
         .waiting_first()
         .retrying_after(DOCTOR_RETRY_INTERVAL)
+        // Meaning: the storage did not answer; the node tries again in ten minutes.
+        // Remedy: see the lines on storage.
         .on_failure(FailureLog::Warn("cannot run doctor, will retry"));
     vec![publishing, running]
 }

@@ -169,6 +169,7 @@ impl Doctor {
         }
         self.store.finish(&LastRun { started, started_in_store, node: self.node, domains }).await?;
         let Tally { problems, unknown, accepted, alerts } = self.tally().await?;
+        // Meaning: a [stored run](docs/admin/doctor.md#daily-run) of the checks.
         tracing::info!(domains, problems, unknown, accepted, alerts, "doctor finished");
         Ok(())
     }
@@ -187,6 +188,9 @@ impl Doctor {
             let state = &one.state;
             let text = &one.text;
             let cure = &one.cure;
+            // Meaning: three runs of the [checks](docs/admin/doctor.md#daily-run) have had the same finding.
+            // The fields `subject`, `check` and `text` describe it.
+            // Remedy: do what `cure` says, or accept the finding by its `id`.
             tracing::warn!(id, subject, check, state, text, cure, "doctor finding persists");
         }
         self.store.replace(SubjectFindings { subject: subject.to_owned(), findings }, &outdated).await

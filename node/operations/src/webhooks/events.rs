@@ -81,6 +81,8 @@ impl WebhookEvents {
         Worker::new("webhook_events", Duration::MAX, Box::new(self))
             .on_duty(Duty::Webhooks)
             .in_background()
+            // Meaning: events are late, but not lost.
+            // Remedy: see the lines on storage.
             .on_failure(FailureLog::WarnUnlessTemporary("cannot create events of webhooks, retrying"))
     }
 
@@ -118,6 +120,8 @@ impl WebhookEvents {
         let dropped = match self.webhooks.store.add_events(&batch).await {
             // Only the last entry can be that large. It must not stop the feed.
             Err(Error::TooLarge(_)) => {
+                // Meaning: webhooks miss the events of the message `id`.
+                // Remedy: run `sterna trace ID` shows its steps.
                 tracing::warn!(id = %batch[last].entry.id, "too many events for webhooks, events dropped");
                 let lost = std::mem::take(&mut batch[last].events).len() as u64;
                 lost + self.webhooks.store.add_events(&batch).await?

@@ -24,6 +24,10 @@ const SEND_INTERVAL: Duration = Duration::from_secs(1);
 /// Concurrent requests to one webhook. After a failure there is only one, until it succeeds.
 const WEBHOOK_REQUESTS: usize = 8;
 /// Webhooks that a node serves at the same time. As many again are for those whose last attempt has failed.
+///
+/// Past the limit: further webhooks of a node wait for their turn. Failing ones have as many tasks of their
+/// own.
+/// No test: a counter.
 const WEBHOOK_TASKS: usize = 128;
 /// Time after which a task starts no further attempt, so that other webhooks get their turn.
 const TASK_DURATION: Duration = Duration::from_secs(5);
@@ -65,6 +69,8 @@ impl Webhooks {
         let sending = Sending { webhooks: self, owners, tasks: Tasks::default() };
         Worker::new("webhooks", Duration::MAX, Box::new(sending))
             .on_duty(Duty::Webhooks)
+            // Meaning: events are late, but not lost.
+            // Remedy: see the lines on storage.
             .on_failure(FailureLog::WarnUnlessTemporary("cannot read the events of webhooks, retrying"))
     }
 
@@ -96,6 +102,8 @@ impl Webhooks {
                 Ok(true) => {}
                 Ok(false) => return,
                 Err(error) => {
+                    // Meaning: events are late, but not lost.
+                    // Remedy: see the lines on storage.
                     tracing::warn!(webhook = shown_id::format(id.0), %error, "cannot update a webhook, retrying");
                     return;
                 }

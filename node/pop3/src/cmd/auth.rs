@@ -11,6 +11,9 @@ use crate::session::{LoginRefusal, Session, State, Step};
 
 /// Number of failed logins after which a POP3 session is closed. A few failures are allowed because users
 /// mistype. Password guessers have to reconnect, and are throttled.
+///
+/// Past the limit: the connection is closed.
+/// Test: `logins-refused.txt`.
 pub const POP3_FAILED_LOGINS: u32 = 5;
 
 impl Session {

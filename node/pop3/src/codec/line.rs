@@ -5,6 +5,9 @@ use bytes::{Buf, Bytes, BytesMut};
 /// Maximum length of a POP3 line in octets, without its line ending. RFC 2449 §4 requires only 255. The limit
 /// is higher because a response to AUTH, in base64, may be 4/3 as long as the gateway's
 /// `SASL_RESPONSE_OCTETS`.
+///
+/// Past the limit: `-ERR line too long`; the line is dropped.
+/// Test: `overlong_line_is_dropped_next_is_read`.
 pub const POP3_LINE_OCTETS: usize = 12 * 1024;
 
 /// One input line.

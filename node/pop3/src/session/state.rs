@@ -11,6 +11,9 @@ use crate::maildrop::Maildrop;
 
 /// Number of invalid commands after which a POP3 session is closed. A real client makes few mistakes, whereas
 /// a scanner makes thousands.
+///
+/// Past the limit: `-ERR too many errors`, and the connection is closed.
+/// Test: `repeated_unknown_commands_close_connection`.
 const POP3_ERRORS: u32 = 50;
 
 /// Server side of one POP3 connection.

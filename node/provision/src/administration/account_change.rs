@@ -15,6 +15,9 @@ use super::rights::check_setting_of_server;
 use super::services::Administration;
 
 /// How long a temporary password is valid.
+///
+/// Past the limit: a temporary password fails like any wrong one, and its sessions end.
+/// Test: `temporary_password_works_until_it_expires`.
 const TEMPORARY_PASSWORD_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 
 #[boxed]
@@ -70,6 +73,8 @@ impl Administration {
             && !actor.is_account(&account)
             && let Err(error) = outgoing_filter::lift_block(&self.queue, account.id).await
         {
+            // Meaning: the storage did not answer.
+            // Remedy: set the password again, or wait two hours.
             tracing::warn!(account = %account.address, %error, "cannot reset the account's spam counter");
         }
         if matches!(temporary_password, Some(Some(_))) {

@@ -133,6 +133,8 @@ impl Administration {
         settle(&self.directory, &self.mail, account.id, &account.address).await;
         self.mail.account_index().add_now(account.id).await;
         if !is_suspended && let Err(error) = self.directory.restore_places(&account, actor.domains()).await {
+            // Meaning: the account is restored without them.
+            // Remedy: add them again.
             tracing::warn!(account = %account.address, %error, "cannot restore the account's groups and aliases");
         }
         Ok(account)

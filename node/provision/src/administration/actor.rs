@@ -8,6 +8,10 @@ use sterna_storage_directory::{Account, AdminRole, WebSession};
 use sterna_storage_types::{DomainId, Timestamp};
 
 /// How long a confirmation lasts: the password that a user has entered again, or a login at a provider or by a link.
+///
+/// Past the limit: a new credential or another lasting change needs the password again, or another login at
+/// the provider: `403`.
+/// Test: `chromium_logs_in_through_oidc_provider`.
 const CONFIRMATION_LIFETIME: Duration = Duration::from_secs(5 * 60);
 
 /// The party that makes a change.

@@ -46,6 +46,8 @@ pub(crate) fn worker(stores: Stores, retention: RetentionSection, notices: MailF
     .on_duty(Duty::Upkeep)
     .in_background()
     .waiting_first()
+    // Meaning: old messages in Junk and Trash are still there.
+    // Remedy: see the lines on storage.
     .on_failure(FailureLog::Warn("mailbox upkeep failed, will be retried"))
 }
 
@@ -112,6 +114,8 @@ async fn look_after_all(
         for domain in &page.items {
             if let Err(error) = look_after(stores, domain, shards, expiry, notices).await {
                 let domain = &domain.name;
+                // Meaning: old messages in Junk and Trash are still there.
+                // Remedy: see the lines on storage.
                 tracing::warn!(%domain, %error, "mailbox upkeep failed, will continue tomorrow");
             }
         }
@@ -162,9 +166,14 @@ async fn look_after(
         }
     }
     if expired > 0 {
+        // Meaning: once a day, [if the domain has a retention
+        // period](docs/admin/retention.md#junk-and-trash).
         tracing::info!(domain = %domain.name, messages = expired, "old messages in Junk, Trash or folders with an age limit deleted");
     }
     if let Some((account, error)) = first_failure {
+        // Meaning: in some accounts of one domain, old messages were not deleted or a quota warning was not
+        // sent. `failed` is the number of these accounts; `account` and `error` describe the first failure.
+        // Remedy: see `error` and the lines on storage.
         tracing::warn!(%account, %error, failed, "mailbox upkeep skipped accounts, will retry tomorrow");
     }
     Ok(())

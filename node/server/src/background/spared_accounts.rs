@@ -41,6 +41,9 @@ impl SparedAccounts {
                 Ok(_) => continue,
                 // One customer's aliases may be nested too deeply, and must not stop the upkeep of the others.
                 Err(error) => {
+                    // Meaning: `address` gets a journal, but its accounts are unknown. Its domain keeps its
+                    // old mail today.
+                    // Remedy: see `error`. Usually aliases are nested too deeply.
                     tracing::warn!(%address, %error, "cannot resolve an archive, age limits spare its domain");
                     let domain = directory.receiving_domain(address.domain()).await?;
                     self.unresolved.extend(domain.map(|domain| domain.id));

@@ -276,6 +276,8 @@ impl MigrationRun<'_> {
         if let Some(problem) = here.iter().find(|problem| !there.contains(problem)) {
             bail!("a body is missing in the new location: {problem:?}");
         }
+        // Meaning: found during a migration, not caused by it.
+        // Remedy: run `sterna bodies verify` on the old installation.
         tracing::warn!(
             bodies = here.len(),
             "bodies were already missing in the old location: see `sterna bodies verify`"

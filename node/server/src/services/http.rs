@@ -17,13 +17,23 @@ use crate::context::{NodeContext, SessionResources};
 use crate::listeners::{BoundListener, ListenerOptions, Ports};
 
 /// Maximum lifetime of a connection to the public HTTP ports, unless the client logs in.
+///
+/// Past the limit: a connection without a login is closed, also during a reply.
+/// No test: minutes without reading.
 const PUBLIC_CONNECTION_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Maximum connections to the admin API.
+///
+/// Past the limit: `503`.
+/// No test: connection limits have tests of their own.
 const ADMIN_CONNECTIONS: usize = 256;
 
 /// Maximum connections to the admin API from one source. The limit prevents a faulty program from using up
 /// the connections that administrators and health checks need.
+///
+/// Past the limit: the source's oldest connection without the admin token or a login is closed, or its oldest
+/// event stream of the webmail; if it has neither: `503`.
+/// Test: `admin_api_rejects_floods_and_keeps_answering`.
 const ADMIN_CONNECTIONS_PER_SOURCE: usize = 128;
 
 const BUSY_HTTP: &[u8] =
@@ -119,6 +129,7 @@ pub(super) fn bind_admin(
     ports: &mut Ports,
 ) -> anyhow::Result<()> {
     for address in config.http.listen.iter().filter(|address| !address.ip().is_loopback()) {
+        // Remedy: set `http.listen` to loopback, or use a reverse proxy with TLS.
         tracing::warn!(%address, "admin API is reachable from other machines without TLS: use loopback or a reverse proxy with TLS");
     }
     if let Some(early) = early {

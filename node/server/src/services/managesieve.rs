@@ -26,6 +26,7 @@ pub(super) fn bind(config: &Config, context: &NodeContext, ports: &mut Ports) ->
         // Earlier releases did not use this port, so another program may be using it. Configurations from
         // those releases must keep working.
         Err(error) if *section == ManageSieveSection::default() && is_in_use(&error) => {
+            // Meaning: the server runs without ManageSieve.
             tracing::warn!("ManageSieve is off, another program uses its port: set managesieve.listen");
             Ok(())
         }

@@ -107,6 +107,8 @@ impl HttpClient for Collector {
         let problem = answer.as_ref().map_or_else(|error| Some(error.to_string()), refused);
         match (self.is_available.swap(problem.is_none(), Ordering::Relaxed), problem) {
             (true, Some(error)) => {
+                // Remedy: `error` has the cause. Mail is not affected. Check the endpoint in
+                // [`monitoring.opentelemetry`](docs/operate/monitoring.md#traces).
                 tracing::warn!(%error, "cannot send traces to the OpenTelemetry collector, dropping them")
             }
             (false, None) => tracing::info!("OpenTelemetry collector available again, sending traces"),

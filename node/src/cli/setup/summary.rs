@@ -15,7 +15,10 @@ use super::service::{Supervisor, foreground_command};
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::DomainCommand;
 
-/// How long the command waits for the first certificate. An order usually takes a few seconds.
+/// How long `sterna setup` waits for the first certificate. An order usually takes a few seconds.
+///
+/// Past the limit: the command warns, and goes on.
+/// No test: most of a minute of waiting.
 const SETUP_CERTIFICATE_TIMEOUT: Duration = Duration::from_secs(45);
 const SETUP_CERTIFICATE_INTERVAL: Duration = Duration::from_secs(1);
 

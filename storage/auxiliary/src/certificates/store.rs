@@ -62,6 +62,7 @@ impl CertificateStore {
             let CertificateRecord { names, chain, sealed_key, expires } = CertificateRecord::decode(&value)?;
             match self.cluster_key.open(KEY_CONTEXT, &sealed_key) {
                 Some(key) => certificates.push(IssuedCertificate { names, chain, key, expires }),
+                // Remedy: nothing: a new certificate is ordered.
                 None => tracing::warn!(
                     ?names,
                     "certificate ignored: its private key cannot be decrypted with this cluster key"

@@ -12,12 +12,19 @@ use super::tables::{
 };
 
 /// Maximum entries in an account's lists of allowed and blocked senders together.
+///
+/// Past the limit: `413`.
+/// Test: `lists_and_contacts_are_bounded`.
 pub const SENDER_LIST_ENTRIES: usize = 1000;
 /// Maximum size of these lists, in octets.
 const SENDER_LIST_OCTETS: usize = 64 * 1024;
 /// Number of records over which an account's contacts are spread, so that a sent message rewrites little.
 pub(super) const CONTACT_RECORDS: u8 = 16;
-/// Maximum marks in one of these records. The one that was used longest ago is dropped.
+/// Maximum addresses that an account has written to, and messages that it has sent, in each of its 16 records
+/// of contacts.
+///
+/// Past the limit: the one that was used longest ago is forgotten.
+/// Test: `lists_and_contacts_are_bounded`.
 const RECORD_CONTACTS: usize = 512;
 
 /// What an account or a domain has learned.

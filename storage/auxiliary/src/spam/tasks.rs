@@ -10,7 +10,10 @@ use super::sealing::decode;
 use super::store::SpamStore;
 use super::tables::{SPAM_MOVES, SPAM_TASKS};
 
-/// Maximum moved messages of one account that wait to be learned. The earlier ones are left out.
+/// Maximum moved, marked or uploaded messages of one account that wait for the spam filter to learn them.
+///
+/// Past the limit: the earlier ones are not learned, uploads first.
+/// Test: `one_user_cannot_poison_the_domain`.
 pub const PENDING_MOVES: usize = 500;
 /// Tasks that are read at once.
 const TASKS_PAGE: usize = 500;

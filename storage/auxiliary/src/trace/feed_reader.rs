@@ -93,6 +93,8 @@ impl TraceStore {
             let is_new = self.log.in_feed(&key).is_some_and(|row| entry.keys.contains(&row.key()));
             // A record that cannot be read must not stop the feed.
             let Ok(stored) = StoredSteps::decode(&value) else {
+                // Meaning: webhooks miss the events of the message `id`.
+                // Remedy: run `sterna trace ID` shows its steps.
                 tracing::warn!(id = %entry.id, "cannot decode steps of the trace, webhooks skip them");
                 continue;
             };

@@ -20,11 +20,20 @@ use super::tables::{
 use crate::subscribers::{STORED_WEBHOOKS, WebhookId};
 use crate::trace::FeedEntry;
 
-/// Maximum backlog of a webhook of the server, in octets: about 150,000 events. Further events are dropped.
+/// Maximum backlog of a webhook of the server, in octets: about 150,000 events.
+///
+/// Past the limit: further events are dropped and counted.
+/// No test: the same code.
 const SERVER_BACKLOG_OCTETS: u64 = 64 << 20;
 /// Maximum backlog of a webhook of a domain, in octets.
+///
+/// Past the limit: further events are dropped and counted.
+/// Test: `full_backlog_drops_and_deletion_purges`.
 pub(super) const DOMAIN_BACKLOG_OCTETS: u64 = 8 << 20;
-/// How long an event waits before it is dropped.
+/// How long an event waits for a webhook to accept it.
+///
+/// Past the limit: the event is dropped and counted.
+/// No test: days.
 const EVENT_LIFETIME: Duration = Duration::from_secs(3 * 24 * 60 * 60);
 
 /// An event for one webhook.

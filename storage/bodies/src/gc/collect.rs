@@ -55,6 +55,9 @@ impl BodyStore {
                         count += 1;
                         match remove_unreferenced(tx, *id, delay).await {
                             Err(error @ Error::Corrupt(_)) => {
+                                // Meaning: stored data is damaged.
+                                // Remedy: run `sterna bodies verify --read`, check the disk,
+                                // [restore](docs/operate/backup.md) what is lost.
                                 tracing::error!(body = %id, %error, "damaged body skipped by garbage collection");
                             }
                             gone => removed += u64::from(gone?),

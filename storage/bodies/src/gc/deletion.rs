@@ -62,6 +62,8 @@ impl BodyStore {
                 next.iter().zip(join_all(next.iter().map(|name| self.delete_object(*name))).await)
             {
                 if let Err(error) = &outcome {
+                    // Meaning: background work is late.
+                    // Remedy: nothing, unless it repeats.
                     tracing::warn!(object = %name.path(), %error, "deleting an unreferenced object failed, will be retried");
                 }
                 deleted.push(pass.record(outcome).is_ok());

@@ -36,6 +36,8 @@ impl BodyStore {
                 let last = memory.tidied.get(&name).copied();
                 let settled = self.process_pending(name, upload, last, pass).await;
                 let last = settled.unwrap_or_else(|error| {
+                    // Meaning: background work is late.
+                    // Remedy: nothing, unless it repeats.
                     tracing::warn!(object = %name.path(), %error, "processing a pending object failed, will be retried");
                     None
                 });
@@ -104,6 +106,9 @@ impl BodyStore {
 /// block the other objects.
 fn unsettled((key, value): &(Bytes, Bytes)) -> Option<(ObjectName, PendingObject)> {
     let read = PENDING_OBJECTS.parse(key).and_then(|name| Ok((name, PendingObject::decode(value)?)));
+    // Meaning: stored data is damaged.
+    // Remedy: run `sterna bodies verify --read`, check the disk, [restore](docs/operate/backup.md) what is
+    // lost.
     let told = |error: &Error| tracing::error!(key = %key.escape_ascii(), %error, "corrupt record of a pending object skipped");
     read.inspect_err(told).ok()
 }

@@ -93,6 +93,9 @@ impl BodyStore {
             for ((segment, counter), look) in changed.into_iter().zip(looks) {
                 let look = match look {
                     Err(error @ Error::Corrupt(_)) => {
+                        // Meaning: stored data is damaged.
+                        // Remedy: run `sterna bodies verify --read`, check the disk,
+                        // [restore](docs/operate/backup.md) what is lost.
                         tracing::error!(segment = %ObjectName::Segment(segment).path(), %error, "corrupt segment skipped by garbage collection");
                         continue;
                     }
@@ -143,6 +146,9 @@ impl BodyStore {
     async fn repack(&self, segment: SegmentId, bodies: &[BodyId], repacking: &mut Repacking) {
         repacking.replaced.push(segment);
         if let Err(error) = self.copy_live_bodies(segment, bodies, &mut repacking.draft).await {
+            // Meaning: stored data is damaged.
+            // Remedy: run `sterna bodies verify --read`, check the disk, [restore](docs/operate/backup.md)
+            // what is lost.
             tracing::error!(segment = %ObjectName::Segment(segment).path(), %error, "repacking a segment failed");
         }
     }
@@ -218,6 +224,9 @@ impl BodyStore {
             Err(error) => return Err(error),
         };
         if let Err(error) = &checked {
+            // Meaning: stored data is damaged.
+            // Remedy: run `sterna bodies verify --read`, check the disk, [restore](docs/operate/backup.md)
+            // what is lost.
             tracing::error!(body = %id, %error, "damaged body not repacked");
         }
         Ok(checked.is_ok())

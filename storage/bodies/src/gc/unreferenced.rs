@@ -57,6 +57,8 @@ impl BodyStore {
                         entries.push([key, UNREFERENCED_OBJECTS.key(name)]);
                     }
                     Err(error) => {
+                        // Meaning: background work is late.
+                        // Remedy: nothing, unless it repeats.
                         tracing::warn!(key = %key.escape_ascii(), %error, "corrupt key of an object skipped")
                     }
                 }

@@ -101,6 +101,8 @@ impl ReloadingKeyFile {
             Ok(Ok(pair)) => Arc::new(pair),
             // The file may be half-written. Keep the old key pair, which may still be valid.
             Ok(Err(error)) => {
+                // Meaning: `credentials_file` is missing or incomplete.
+                // Remedy: correct the file.
                 tracing::warn!(%error, "reloading the object store's credentials failed, using the old ones");
                 pair
             }

@@ -40,6 +40,8 @@ impl ObjectClient {
         }
         match self.verify_owner().await {
             Err(Error::Invalid(reason)) => {
+                // Meaning: the bucket belongs to another installation, or lacks a feature.
+                // Remedy: correct `[bodies]`.
                 tracing::error!(
                     bucket = self.bucket.name(),
                     %reason,

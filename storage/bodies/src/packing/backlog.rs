@@ -104,6 +104,9 @@ impl BodyStore {
             match self.found(&mut tx, *id, references.as_deref()).await {
                 // A corrupt body stays staged, and `verify` reports it. The other bodies are packed.
                 Err(error @ Error::Corrupt(_)) => {
+                    // Meaning: stored data is damaged.
+                    // Remedy: run `sterna bodies verify --read`, check the disk,
+                    // [restore](docs/operate/backup.md) what is lost.
                     tracing::error!(body = %id, %error, "body cannot be packed")
                 }
                 body => found.extend(body?),

@@ -69,6 +69,8 @@ impl BodyStore {
                 Ok(true) if begun.elapsed() < LONGEST_WAIT => tokio::time::sleep(LOOK_INTERVAL).await,
                 Ok(true) => {
                     if !self.inner.is_standby_slow.swap(true, Ordering::Relaxed) {
+                        // Meaning: the standby lags behind.
+                        // Remedy: check the link between the regions, and the standby's bucket.
                         tracing::warn!(
                             "a standby is slow to copy message bodies, packing continues without it"
                         );

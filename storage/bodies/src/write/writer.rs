@@ -241,6 +241,10 @@ impl BodyWriter {
     async fn fall_back_to_metadata(&mut self, sent: Result<()>) -> Result<()> {
         match (sent, &self.sink) {
             (Err(Error::Unavailable(reason)), Sink::Object(upload)) if !upload.has_begun() => {
+                // Meaning: the bucket does not answer or refuses writes. Mail is accepted and needs space on
+                // the disk.
+                // Remedy: read the reason: [outage or wrong
+                // setting](docs/operate/bucket.md#when-the-bucket-is-unavailable).
                 tracing::warn!(body = %self.id, %reason, "object store unavailable, storing long body in the metadata");
                 self.sink = Sink::Pieces(0);
                 Ok(())

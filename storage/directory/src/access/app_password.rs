@@ -15,6 +15,9 @@ use crate::store::{DIRECTORY_PAGE, Directory, encode_bounded};
 use crate::tables::{ACCOUNTS, APP_PASSWORD_HASHES};
 
 /// Maximum app passwords of an account: enough for one per device.
+///
+/// Past the limit: the admin API rejects a further app password: `413`.
+/// Test: `deleted_app_password_ends_sessions`.
 const APP_PASSWORDS: usize = 50;
 
 /// An additional password of an account, for use by one program.

@@ -13,8 +13,10 @@ use crate::records::{FACTOR_MARK, SecondFactorRecord, factor_context};
 use crate::store::{Directory, Shared, encode_bounded};
 use crate::tables::{ACCOUNTS, SECOND_FACTORS};
 
-/// After this many consecutive wrong codes of a second factor, no code is accepted for
-/// [`SECOND_FACTOR_LOCK`].
+/// Number of wrong codes of a second factor in a row that lock it for [`SECOND_FACTOR_LOCK`].
+///
+/// Past the limit: no code is accepted for 15 minutes: `429`.
+/// Test: `codes_work_once_and_lock_after_failures`.
 const SECOND_FACTOR_FAILURES: u32 = 5;
 /// Duration of the lockout after [`SECOND_FACTOR_FAILURES`] wrong codes. At this rate, guessing a code takes
 /// years.

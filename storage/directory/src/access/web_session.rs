@@ -13,7 +13,10 @@ use crate::records::{SingleSignOn, WebSessionRecord};
 use crate::store::{Directory, encode_bounded};
 use crate::tables::BROWSER_SESSIONS;
 
-/// Maximum concurrent browser sessions of an account. A further login ends the oldest session.
+/// Maximum concurrent browser sessions of an account.
+///
+/// Past the limit: a further login ends the oldest session.
+/// Test: `further_web_session_ends_oldest`.
 pub(crate) const WEB_SESSIONS: usize = 32;
 
 /// A browser session, created by a login.

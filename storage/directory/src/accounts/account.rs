@@ -22,6 +22,9 @@ use crate::tables::{
 
 /// Maximum targets of one alias, and maximum forward addresses of one account. Longer lists need mailing list
 /// software.
+///
+/// Past the limit: the admin API rejects the alias or the forwarding: `413`.
+/// Test: `alias_expansion_over_limit_is_rejected`.
 pub(crate) const ALIAS_TARGETS: usize = 500;
 
 /// Properties of a new account.

@@ -15,6 +15,10 @@ use crate::store::{DIRECTORY_IDS_TAKEN, Directory};
 use crate::tables::address_of;
 
 /// Maximum accounts created in one transaction. With their mailboxes, that is about 6,000 keys, or 0.5 MB.
+///
+/// Past the limit: the admin API rejects an import of more accounts in one request: `413`.
+/// `sterna account import` sends several requests.
+/// Test: `accounts_are_created_in_one_batch`.
 pub const ACCOUNTS_BATCH: usize = 256;
 
 /// Result for one of the new accounts.

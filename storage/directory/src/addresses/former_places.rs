@@ -92,6 +92,8 @@ impl Directory {
                     Ok(()) | Err(Error::NotFound(_)) => {}
                     Err(error) if error.is_temporary() => return Err(error),
                     Err(error) => {
+                        // Meaning: the account is restored without it.
+                        // Remedy: add it again.
                         tracing::warn!(account = %account.address, %error, "cannot restore an alias or a place in a group");
                     }
                 }

@@ -12,8 +12,14 @@ use crate::referrers::Candidates;
 use crate::store::Directory;
 use crate::tables::{ACCOUNTS, ADDRESSES, DOMAINS, PERSONAL_ALIASES_BY_OWNER};
 
-/// Records of each kind that are read in a search for references, which takes a few milliseconds. The
-/// addresses of the account's own domain count as a kind of their own. Groups are always read completely.
+/// Records of each kind that are read in a search for references to an account. That takes a few
+/// milliseconds. The addresses of the account's own domain count as a kind of their own. Groups are always
+/// read completely.
+///
+/// Past the limit: further aliases, forwards and domains that name its address are missing from the
+/// `references` of a created or deleted account. Until the directory is indexed after an upgrade or a
+/// restore, all records count, not only those.
+/// No test: needs a large directory.
 const SEARCHED_RECORDS: usize = 10_000;
 
 /// How an object refers to an address.

@@ -13,8 +13,14 @@ use crate::store::Directory;
 use crate::tables::folded;
 
 /// Maximum addresses in the expansion of one address, including nested aliases and their targets.
+///
+/// Past the limit: mail to an address that expands to more recipients: `451 4.3.0`.
+/// Test: `alias_expansion_over_limit_is_rejected`.
 pub(crate) const EXPANSION_RECIPIENTS: usize = 2000;
 /// Maximum nesting of aliases and forwards.
+///
+/// Past the limit: mail to an address whose expansion has more levels: `451 4.3.0`.
+/// Test: `alias_expansion_over_limit_is_rejected`.
 pub(crate) const EXPANSION_DEPTH: usize = 16;
 
 /// Destinations of mail to an address.
@@ -410,6 +416,8 @@ impl Expansion<'_> {
         let recipients = self.found.edges.len();
         if recipients >= EXPANSION_RECIPIENTS || depth > EXPANSION_DEPTH {
             let most = (EXPANSION_RECIPIENTS, EXPANSION_DEPTH);
+            // Meaning: an alias leads to more than 2,000 addresses or 16 levels; its mail gets `451`.
+            // Remedy: reduce the alias's targets or levels.
             tracing::warn!(?place, ?most, "address expansion exceeds the limits");
             return Err(Error::Unavailable(
                 "an address expands to too many recipients, or its aliases are nested too deeply".into(),

@@ -16,9 +16,11 @@ use crate::records::{AddressRecord, CacheKey};
 
 /// Memory of a node's directory cache, in octets: about 100,000 accounts with their addresses.
 const DIRECTORY_CACHE_OCTETS: u64 = 64 << 20;
-/// How long a node trusts its cache after the last successful poll for directory changes. After that, the
-/// node bypasses the cache and reads the store. This can happen if the node was suspended or the store is
-/// slow. Clients' timeouts are longer than this time.
+/// How long a node trusts its cache after the last successful poll for directory changes. The time can run
+/// out if the node was suspended or the store is slow. Clients' timeouts are longer than this time.
+///
+/// Past the limit: the node reads the database for each lookup; without quorum see `login.cut_off_seconds`.
+/// Test: `cache_is_bypassed_when_change_log_lags`.
 const DIRECTORY_CACHE_TRUSTED: Duration = Duration::from_secs(10);
 
 /// A cached result. Absence is cached too.
@@ -88,6 +90,7 @@ impl Cache {
     pub(crate) fn mark_synced(&self, at: Instant) {
         *self.current.write() = Some(at);
         if self.cut_off.swap(false, Ordering::Relaxed) {
+            // Meaning: the node no longer [runs without a quorum](docs/operate/cluster.md#without-a-quorum).
             tracing::info!("directory database available again");
         }
     }
@@ -95,6 +98,9 @@ impl Cache {
     /// Records that the database is unavailable.
     pub(crate) fn mark_unavailable(&self) {
         if !self.cut_off.swap(true, Ordering::Relaxed) {
+            // Meaning: too few voters can be reached.
+            // Remedy: start the other nodes, check the network ([without a
+            // quorum](docs/operate/cluster.md#without-a-quorum)).
             tracing::warn!("directory database unavailable");
         }
     }

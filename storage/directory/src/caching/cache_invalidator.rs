@@ -63,6 +63,8 @@ impl CacheInvalidator {
                     () = stop.cancelled() => return,
                 },
                 Err(error) => {
+                    // Meaning: this node learns of changes of the directory late.
+                    // Remedy: nothing, unless it repeats.
                     warn!(%error, "cannot read the directory's change log, will retry");
                     if let Error::Unavailable(_) = error {
                         self.cache.mark_unavailable();
@@ -80,6 +82,8 @@ impl CacheInvalidator {
             if trimmed.elapsed() >= DIRECTORY_TRIM_INTERVAL {
                 trimmed = tokio::time::Instant::now();
                 if let Err(error) = trim(&self.database, DIRECTORY_LOG_RETENTION).await {
+                    // Meaning: background work is late.
+                    // Remedy: nothing, unless it repeats.
                     warn!(%error, "cannot trim the directory's change log, will retry");
                 }
             }

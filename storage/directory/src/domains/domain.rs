@@ -24,13 +24,25 @@ use crate::tables::{
 
 /// Maximum DKIM keys of a domain: current and previous ones for two algorithms, and spare ones for a
 /// rotation.
+///
+/// Past the limit: the admin API rejects the key: `413`.
+/// Test: `oversized_domain_or_account_is_rejected`.
 pub const DKIM_KEYS: usize = 8;
 /// Time after the creation of a domain at which DNS is first asked for its DKIM keys.
+///
+/// Past the limit: the first lookup begins.
+/// Test: `task_follows_keys_settings_and_domain`.
 const DKIM_FIRST_LOOK: Duration = Duration::from_secs(60);
 /// Maximum rules of a domain for incoming mail. The rules and the domain's DKIM keys together fit into
 /// `DIRECTORY_RECORD_OCTETS`.
+///
+/// Past the limit: the admin API rejects the rules of the domain: `413`.
+/// Test: `oversized_domain_or_account_is_rejected`.
 pub(crate) const MAIL_RULES: usize = 100;
 /// Maximum alias domains of a domain. They are all deleted with it in one transaction.
+///
+/// Past the limit: the admin API rejects the domain alias: `413`.
+/// Test: `oversized_domain_or_account_is_rejected`.
 pub(crate) const ALIAS_DOMAINS: usize = 1000;
 
 /// Properties of a new domain.
@@ -209,6 +221,8 @@ impl Directory {
         // is safe: lookups no longer find these addresses, and no address can be added to the domain.
         let deleted = deleted.into_inner().expect("set by the transaction");
         if let Err(error) = self.clear_addresses(deleted).await {
+            // Meaning: background work is late.
+            // Remedy: nothing, unless it repeats.
             tracing::warn!(%error, domain = %name, "cannot delete addresses of a deleted domain, will retry");
         }
         Ok(())

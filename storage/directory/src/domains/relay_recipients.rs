@@ -16,6 +16,10 @@ use crate::tables::{ADDRESSES, address_of, folded};
 
 /// Maximum recipients of a relay domain that one transaction adds or removes. They all go into one entry of
 /// the change log.
+///
+/// Past the limit: the admin API rejects more recipients of a relay domain in one request: `413`. The command
+/// line sends several requests.
+/// Test: `relaying_domain_accepts_listed_recipients_only`.
 pub const RELAY_RECIPIENTS_BATCH: usize = 500;
 
 /// A change to the recipients of a domain.

@@ -23,6 +23,9 @@ use crate::{change_log, referrers, revision};
 
 /// Longest local part of a mailing list's address, in octets. The limit leaves room for the token that is
 /// added to the local part in the list's return paths.
+///
+/// Past the limit: the admin API rejects a mailing list with a longer local part: `400`.
+/// Test: `names_of_lists_are_limited`.
 pub(crate) const LIST_NAME_OCTETS: usize = 40;
 
 /// A group to create.

@@ -19,7 +19,11 @@ use crate::records::RememberedRecord;
 use crate::tables::{DELETED_COLLECTIONS, GROUPWARE_OBJECTS, OBJECT_CHANGES};
 use crate::write::Target;
 
-/// Largest version of a meeting that is combined. One transaction writes it, the result and the result's task.
+/// Largest version of a meeting that a merge of regions combines. One transaction writes it, the result and
+/// the result's task.
+///
+/// Past the limit: one version wins, and the report counts the other.
+/// No test: a comparison.
 const COMBINED_OCTETS: usize = OBJECT_OCTETS / 2;
 
 /// What has happened in this installation since the regions were separated.

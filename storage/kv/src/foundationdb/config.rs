@@ -7,6 +7,9 @@ use sterna_storage_types::{Error, Result};
 
 /// Longest prefix of a cluster's keys in FoundationDB, in octets. Each write contains the prefix up to three
 /// times: in its key and in both bounds of its conflict range.
+///
+/// Past the limit: `metadata.prefix` is rejected.
+/// Test: `prefixes_with_common_beginning_share_no_keys`.
 pub(super) const FOUNDATIONDB_PREFIX_OCTETS: usize = 32;
 
 /// Selects the FoundationDB database and the key prefix within it.

@@ -25,6 +25,9 @@ use crate::wal::{self, Log};
 use crate::watches::{WatchRegistry, watch_key};
 
 /// Free space needed to reopen a group after its disk was full, in log segments.
+///
+/// Past the limit: the node waits until this many log files of 32 MiB fit, then exits to be restarted.
+/// Test: `voter_with_disk_fault_stops_and_rejoins`.
 pub const REOPEN_FREE_SEGMENTS: u64 = 4;
 
 /// Settings of the local engine.
@@ -218,6 +221,8 @@ impl Engine for LocalEngine {
     async fn close(&self) {
         let parts = self.parts.clone();
         if spawn_blocking(move || parts.stop()).await.is_err() {
+            // Meaning: a bug.
+            // Remedy: restart the server if it does not end by itself, and report the log.
             tracing::error!("closing the store panicked");
         }
     }

@@ -123,6 +123,8 @@ impl CommitPipeline {
         });
         if let Err(error) = &applied {
             self.is_stopped |= matches!(error, Error::CommitUnknown);
+            // Meaning: the disk is full or reports errors; clients get temporary errors.
+            // Remedy: free space, check the disk.
             tracing::warn!(%error, index, "committing a log entry failed");
             self.failed = Some(error.clone());
         }

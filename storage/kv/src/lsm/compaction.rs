@@ -171,6 +171,8 @@ impl<E> Compactor<E> {
     }
 
     fn report(&self, state: &mut State, error: Error) {
+        // Meaning: the disk is full or reports errors; clients get temporary errors.
+        // Remedy: free space, check the disk.
         tracing::warn!(%error, "compaction failed, retrying");
         state.failed_at = Some(Instant::now());
         state.not_before = Instant::now() + state.backoff.next_delay();

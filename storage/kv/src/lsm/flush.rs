@@ -39,6 +39,8 @@ impl<E> FlushWorker<E> {
             let flushed = self.flush_sealed();
             let purged = if flushed.is_ok() { self.purge() } else { Ok(()) };
             if let Err(error) = flushed.as_ref().and(purged.as_ref()) {
+                // Meaning: the disk is full or reports errors; clients get temporary errors.
+                // Remedy: free space, check the disk.
                 tracing::warn!(%error, "flushing the store or purging its log failed, retrying");
             }
             self.inbox.set_maintenance_error(Maintenance::Flush, flushed.err());
@@ -73,6 +75,8 @@ impl<E> FlushWorker<E> {
             let watermark = self.store.watermark();
             let kept = tree.get_version_history_lock().maintenance(&tree.tree_config().path, watermark);
             if let Err(error) = kept {
+                // Meaning: the disk is full or reports errors; clients get temporary errors.
+                // Remedy: free space, check the disk.
                 tracing::warn!(?error, "removing old versions of the tree failed, retrying");
             }
         }

@@ -86,6 +86,8 @@ impl Drop for TreeWorkers {
 /// Waits until a thread ends.
 pub fn join(thread: JoinHandle<()>) {
     if thread.join().is_err() {
+        // Meaning: a bug.
+        // Remedy: restart the server if it does not end by itself, and report the log.
         tracing::error!("background thread of the store panicked");
     }
 }

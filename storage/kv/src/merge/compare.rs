@@ -119,6 +119,8 @@ pub trait Merger: Sync {
 pub fn unless_permanent(applied: Result<()>) -> Result<()> {
     match applied {
         Err(error) if !error.is_temporary() => {
+            // Meaning: a merge leaves this change out.
+            // Remedy: see `error`, and repeat the change.
             tracing::warn!(%error, "cannot apply a change of the former primary region");
             Ok(())
         }

@@ -123,6 +123,8 @@ impl Conversion {
         })
         .on_duty(Duty::Expiry)
         .in_background()
+        // Meaning: background work is late.
+        // Remedy: nothing, unless it repeats.
         .on_failure(FailureLog::Warn("cannot convert old data, will retry"))
     }
 

@@ -99,6 +99,8 @@ impl WorkSharing {
                 Ok(())
             });
             if let Err(error) = leave.await {
+                // Meaning: background work is late.
+                // Remedy: nothing, unless it repeats.
                 tracing::warn!(%error, "cannot release the lease for background work, it will expire");
             }
         }
@@ -110,6 +112,8 @@ impl WorkSharing {
             self.hold_during_upgrade(former).await;
             // After a failure the node keeps its shards: on a full disk, only deletions make room again.
             let changed = self.renew(&mut seen, Instant::now).await.unwrap_or_else(|error| {
+                // Meaning: background work is late.
+                // Remedy: nothing, unless it repeats.
                 tracing::warn!(%error, "cannot renew the lease for background work");
                 // The other nodes may not have reached the store either.
                 seen.clear();

@@ -52,6 +52,8 @@ impl Worker {
             changes: None,
             wake_delay: Duration::ZERO,
             backoff: Backoff::new(interval, interval),
+            // Meaning: background work is late.
+            // Remedy: nothing, unless it repeats.
             failure_log: FailureLog::WarnUnlessTemporary("background work failed, will retry"),
             finishes_round: false,
             shutdown_timeout: Duration::MAX,

@@ -49,6 +49,8 @@ pub struct OsFileSystem;
 pub(super) fn zero_tail(file: &dyn File, end: u64, length: u64) -> io::Result<()> {
     file.set_len(end)?;
     if let Err(error) = file.allocate(length) {
+        // Meaning: the disk is full or reports errors; clients get temporary errors.
+        // Remedy: free space, check the disk.
         tracing::warn!(%error, "cannot preallocate a log file");
         file.set_len(length)?;
     }

@@ -40,6 +40,8 @@ impl Config {
     /// Returns the settings for a server. With these settings, a failed sync aborts the process.
     pub fn new(folder: PathBuf) -> Self {
         let on_fatal: OnFatal = Arc::new(|error| {
+            // Meaning: the disk reported an error; the server exits and loses nothing acknowledged.
+            // Remedy: check the disk; systemd restarts the server.
             tracing::error!(%error, "sync of the log failed, its state on disk is unknown: aborting");
             std::process::abort();
         });
@@ -292,6 +294,8 @@ impl Log {
         // Fails only if the thread has stopped already.
         let _ = self.queue.push(Job::Close);
         if thread.join().is_err() {
+            // Meaning: a bug.
+            // Remedy: restart the server if it does not end by itself, and report the log.
             tracing::error!("the log's thread panicked");
         }
     }

@@ -154,6 +154,8 @@ impl Writer {
         let mut octets = Vec::with_capacity(HEADER_OCTETS);
         record::encode_sync_marker(&mut octets, current.synced);
         if let Err(error) = current.file.write_at(&octets, current.end) {
+            // Meaning: the disk is full or reports errors; clients get temporary errors.
+            // Remedy: free space, check the disk.
             tracing::warn!(%error, "cannot write the log's sync marker");
             return drop(self.erase_failed_write());
         }

@@ -36,6 +36,8 @@ impl AccountIndex {
         .in_background()
         .woken_by(changes)
         .with_wake_delay(LEAST_PAUSE)
+        // Meaning: background work is late.
+        // Remedy: nothing, unless it repeats.
         .on_failure(FailureLog::Warn("cannot update the index of accounts, will retry"));
         Some(worker)
     }

@@ -45,6 +45,8 @@ impl Queue {
             // No other worker will take the entries that were claimed before the error, so they must
             // still be returned to the caller.
             Err(error) => {
+                // Meaning: the storage did not answer; queued mail is late.
+                // Remedy: see the lines on storage.
                 tracing::warn!(
                     %error,
                     "cannot claim more queue entries, continuing with the entries already claimed"

@@ -88,5 +88,7 @@ impl Queue {
 }
 
 fn log_unreadable(id: QueueId, error: &Error) {
+    // Meaning: the entry `id` is damaged.
+    // Remedy: see `error`; check the disk.
     tracing::error!(%id, %error, "queue entry cannot be read, skipping it");
 }

@@ -21,8 +21,14 @@ use super::unreadable::UnreadableEntries;
 use crate::submissions::{scheduled, write};
 
 /// Maximum queue entries on one page of a listing.
+///
+/// Past the limit: the page ends; `next` leads to the rest.
+/// Test: `queue_listing_pages_are_limited`.
 pub(super) const QUEUE_LISTED_BATCH: usize = 1000;
-/// Size at which a page of a listing ends, in octets of payloads.
+/// Maximum size of the queue entries on one page of a listing, in octets.
+///
+/// Past the limit: the page ends; `next` leads to the rest.
+/// Test: `queue_listing_pages_are_limited`.
 pub(super) const QUEUE_LISTED_OCTETS: usize = 4 << 20;
 
 /// Settings for claims.

@@ -38,10 +38,14 @@ impl Queue {
             every.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
             while stop.run_until_cancelled(every.tick()).await.is_some() {
                 if let Err(error) = queue.beat_and_take_over(Instant::now).await {
+                    // Meaning: the storage did not answer; queued mail is late.
+                    // Remedy: see the lines on storage.
                     tracing::warn!(%error, "queue heartbeat or takeover of claims failed");
                 }
             }
             if let Err(error) = queue.release_claims().await {
+                // Meaning: the storage did not answer; queued mail is late.
+                // Remedy: see the lines on storage.
                 tracing::warn!(%error, "releasing queue claims failed, they are taken over when the heartbeat expires");
             }
         });

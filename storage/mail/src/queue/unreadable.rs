@@ -24,6 +24,9 @@ impl UnreadableEntries {
             entries.clear();
         }
         if entries.insert(id) {
+            // Meaning: the queue entry is damaged, or was written by a newer release; the rest of the queue
+            // is not affected.
+            // Remedy: run the newer release, or delete the message: `sterna queue cancel ID`.
             tracing::error!(%id, %error, "cannot decode header of queue entry, skipping it");
         }
     }

@@ -5,7 +5,10 @@ use sterna_storage_types::{QueueId, Result, boxed};
 use super::entry::{self, Entry};
 use super::store::Queue;
 
-/// Entries that one part reads.
+/// Queue entries whose age the statistics sample at a time.
+///
+/// Past the limit: further entries are sampled five seconds later.
+/// Test: `long_queue_hides_no_age_of_other_domains`.
 const SAMPLED_ENTRIES: usize = 2_000;
 /// Size of the payloads at which a part ends, in octets.
 const SAMPLED_OCTETS: usize = 16 << 20;

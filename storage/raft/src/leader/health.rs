@@ -9,7 +9,10 @@ use crate::group::Group;
 
 /// Interval at which a leader checks its own health.
 const RAFT_HEALTH_INTERVAL: Duration = Duration::from_secs(1);
-/// A leader transfers leadership if its disk confirms no write for this long. Longer than a usual disk stall.
+/// How long a leader's disk may confirm no write. Longer than a usual disk stall.
+///
+/// Past the limit: the leader transfers leadership.
+/// Test: `leader_with_stalled_disk_is_replaced`.
 const RAFT_DISK_TIMEOUT: Duration = Duration::from_secs(4);
 
 /// Transfers the leadership if this node is reachable but cannot work as a leader: its disk confirms no
@@ -37,6 +40,8 @@ pub(crate) async fn check_leader_health(group: Weak<Group>) {
             well_at = Instant::now();
         }
         if well_at.elapsed() >= RAFT_DISK_TIMEOUT && here.current_leader() == Some(here.config.node) {
+            // Meaning: this node's disk hangs (`is_silent`) or is full (`is_full`).
+            // Remedy: check the disk.
             tracing::warn!(
                 group = here.name(),
                 is_silent,

@@ -19,9 +19,15 @@ use crate::transport::NodeId;
 use crate::type_config::{MemberInfo, Types};
 
 /// Timeout of a membership change.
+///
+/// Past the limit: `sterna cluster` commands fail: check `sterna cluster status`, then repeat.
+/// No test: takes a minute.
 const MEMBERSHIP_TIMEOUT: Duration = Duration::from_secs(60);
 /// How long a membership change waits for a new voter to catch up, or for a concurrent change to end. The
-/// wait counts towards [`MEMBERSHIP_TIMEOUT`]. If the wait times out, the caller has to repeat its request.
+/// wait counts towards [`MEMBERSHIP_TIMEOUT`].
+///
+/// Past the limit: `sterna cluster add` reports that the node is still copying: repeat the command.
+/// Test: `voter_still_copying_must_be_added_again`.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 3 } else { 20 });
 /// Maximum entries that a learner may lag when it is promoted to a voter.
 const PROMOTION_LAG_ENTRIES: u64 = 64;
@@ -217,6 +223,8 @@ impl Group {
         // A member that does not answer stays in the group.
         let Ok(replica) = self.identify(NodeId(node)).await else { return Ok(()) };
         if has_replaced(member.incarnation, replica.incarnation) {
+            // Meaning: the leader logs this for a node with an old copy of its data.
+            // Remedy: nothing.
             tracing::warn!(
                 node,
                 group = self.name(),

@@ -31,6 +31,9 @@ use crate::type_config::{
 const RAFT_APPEND_TIMEOUT: Duration = Duration::from_secs(2);
 /// Lowest assumed bandwidth between voters, in octets per second. It determines the time allowed for
 /// transferring entries.
+///
+/// Past the limit: a voter behind a slower link receives snapshots instead of the log.
+/// No test: depends on the network.
 const RAFT_MIN_OCTETS_PER_SECOND: u64 = 256 * 1024;
 /// Delay before an unreachable voter is contacted again.
 pub(crate) const RAFT_BACKOFF: Duration = Duration::from_millis(100);

@@ -77,6 +77,8 @@ impl Peer {
                 let (reader, part) =
                     reading.await.map_err(|error| StreamingError::from(NetworkError::new(&error)))?;
                 let part = part.map_err(|error| {
+                    // Meaning: this node has a disk or network problem.
+                    // Remedy: nothing, unless it repeats.
                     tracing::error!(%error, "cannot read the snapshot to send");
                     StreamingError::Unreachable(Unreachable::from_string(error))
                 })?;

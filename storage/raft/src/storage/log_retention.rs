@@ -14,7 +14,11 @@ use super::snapshot::transfers::SnapshotTransfers;
 use super::state_machine::{ReplicaState, StateMachine};
 use crate::type_config::{Types, wal_index};
 
-/// More log than usual is kept only while the disk has this many times the usual size free.
+/// Free disk space that the leader needs to keep more log for a lagging voter, as a multiple of the log's
+/// usual size.
+///
+/// Past the limit: with less space, a snapshot may start again.
+/// Test: `slow_snapshot_is_sent_only_once`.
 const FREE_SPACE_FACTOR: u64 = 4;
 /// The log for a lagging member may grow to this part of the tree's size. Beyond it, a snapshot is faster.
 const LAGGING_TREE_DIVISOR: u64 = 4;
@@ -70,6 +74,8 @@ impl LogRetention {
             state.replaced.remove_unread();
         });
         if removed.await.is_err() {
+            // Meaning: a bug.
+            // Remedy: restart the server if it does not end by itself, and report the log.
             tracing::error!("removing a replaced tree panicked");
         }
     }

@@ -54,6 +54,8 @@ impl Drop for OpenFolder {
         if let Some(open) = self.0.take()
             && let Err(error) = spawn("raft-end", move || open.end())
         {
+            // Meaning: a bug.
+            // Remedy: restart the server if it does not end by itself, and report the log.
             tracing::error!(%error, "cannot close a dropped group, its threads continue");
         }
     }

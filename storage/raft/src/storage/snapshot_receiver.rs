@@ -67,6 +67,8 @@ impl SnapshotReceiver {
                     let _pass = pass;
                     receiving.incoming = None;
                     if let Err(error) = remove_folder(&path) {
+                        // Meaning: this node has a disk or network problem.
+                        // Remedy: nothing, unless it repeats.
                         tracing::warn!(%error, ?path, "cannot remove an abandoned snapshot, will retry");
                     }
                 });
@@ -86,6 +88,8 @@ impl SnapshotReceiver {
         };
         // Run in a separate task, so that the part is stored even if the caller stops waiting.
         let received = tokio::spawn(handler.receive(part)).await.unwrap_or(Err(Error::Closed));
+        // Meaning: this node has a disk or network problem.
+        // Remedy: nothing, unless it repeats.
         received.inspect_err(|error| tracing::warn!(%error, "cannot receive a snapshot part"))
     }
 }

@@ -94,6 +94,8 @@ impl RetiredTrees {
             if store.strong_count() == 0 {
                 match remove_folder(&path) {
                     Ok(()) => continue,
+                    // Meaning: this node has a disk or network problem.
+                    // Remedy: nothing, unless it repeats.
                     Err(error) => tracing::warn!(%error, ?path, "cannot remove a replaced tree, will retry"),
                 }
             }

@@ -251,6 +251,7 @@ async fn read_lists(
 pub(super) fn skip_damage<T>(read: Result<T>) -> Result<Option<T>> {
     match read {
         Err(error) if is_damage(&error) => {
+            // Meaning: this backup copies again what it cannot reuse.
             tracing::warn!(%error, "earlier backup is damaged, run `sterna backup verify`");
             Ok(None)
         }

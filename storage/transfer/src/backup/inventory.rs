@@ -30,6 +30,9 @@ impl Inventory {
                 Ok(None) => {}
                 // The corrupt record is still copied to the backup, unchanged.
                 Err(error) => {
+                    // Meaning: found while a backup was made.
+                    // Remedy: run `sterna bodies verify`, then restore the mail from an [earlier
+                    // backup](docs/operate/backup.md#restore-mail).
                     tracing::error!(
                         key = %key.escape_ascii(), %error,
                         "corrupt metadata record found during a backup, copied unchanged"

@@ -98,6 +98,9 @@ impl RecordedCopier {
     pub(super) async fn repair(&self, name: ObjectName, copied: CopiedObject) -> Result<bool> {
         let source = self.copier.hash(CopySide::Source, name, copied.octets).await;
         if !source.is_ok_and(|hash| *hash.as_bytes() == copied.hash) {
+            // Meaning: the object is damaged in the backup, and deleted, damaged or unreadable on the server.
+            // Remedy: run `sterna bodies verify`; see
+            // [repair](docs/operate/backup.md#repair-a-damaged-backup).
             tracing::warn!(object = %name.path(), "cannot repair a backup object, no intact source");
             return Ok(false);
         }

@@ -261,6 +261,10 @@ impl AccountRestore<'_> {
         let predecessor = self.directory.predecessor_of(account.id).await?;
         match self.spam.restore(&self.backup.spam, old, learner, predecessor).await {
             Err(error) if is_damage(&error) => {
+                // Meaning: found by a restore, which continues. The account may lack its lists of senders,
+                // contacts or examples.
+                // Remedy: run `sterna backup verify`; let the user check the lists, and run
+                // `sterna spam learn`.
                 tracing::error!(account = %account.address, %error, "spam filter cannot be read in the backup");
                 Ok(())
             }
@@ -465,6 +469,8 @@ impl Messages<'_> {
                     continue;
                 }
                 Err(error) if is_damage(&error) => {
+                    // Meaning: found by a restore, which skips the message and continues.
+                    // Remedy: run `sterna backup verify`; use another backup.
                     tracing::error!(mailbox = %folder.old.name, uid = %copy.uid, %error, "message cannot be read in the backup");
                     result.unreadable += 1;
                     continue;

@@ -85,6 +85,8 @@ impl BackupRun<'_> {
             expired = delete_unneeded(target).await;
         }
         if let Err(error) = expired {
+            // Meaning: the old backups still use space.
+            // Remedy: see `error`; `sterna backup verify` lists damaged backups.
             tracing::warn!(%error, "deleting old backups failed, will be retried after the next backup");
         }
         Ok(summary)
@@ -198,6 +200,9 @@ async fn take_snapshot(
         // it. Garbage collection cannot be the cause, because it deletes only unreferenced objects.
         if snapshot.gone.is_subset(&missing) && !may_become_exact || snapshots == BACKUP_SNAPSHOTS {
             for name in &snapshot.gone {
+                // Meaning: found while a backup was made.
+                // Remedy: run `sterna bodies verify`, then restore the mail from an [earlier
+                // backup](docs/operate/backup.md#restore-mail).
                 tracing::error!(object = %name.path(), "object with message bodies is missing, its mail is lost");
             }
             return Ok(Some(snapshot));

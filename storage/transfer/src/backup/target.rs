@@ -254,6 +254,8 @@ impl BackupTarget {
         if !self.is_read_only
             && let Err(error) = self.objects.put_named(&damaged_path(object), Bytes::new()).await
         {
+            // Meaning: the target refused a write, so the next backup reuses the damaged object.
+            // Remedy: see `error`, then repeat `sterna backup verify`.
             tracing::warn!(%object, %error, "cannot mark a damaged backup object for repair");
         }
     }

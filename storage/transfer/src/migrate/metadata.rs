@@ -22,8 +22,10 @@ use super::objects::{identity, set_placed};
 use super::page::Page;
 use super::retry::Side;
 
-/// Maximum passes of a migration. The migration gives up if the source is still changing in the last pass. If
-/// the source is idle, the second pass finds no differences.
+/// Maximum passes of a migration. If the source is idle, the second pass finds no differences.
+///
+/// Past the limit: `sterna migrate` gives up, because a server is still changing the old installation.
+/// Test: `constantly_changing_source_aborts_migration`.
 const MIGRATION_PASSES: u32 = 5;
 
 /// Databases of an installation. If the installation has a single database, both fields refer to it.

@@ -7,8 +7,11 @@ use std::time::Duration;
 use sterna_storage_types::{Backoff, Error, Result};
 use tokio::time::Instant;
 
-/// How long a migration retries an unavailable database before it gives up. This is longer than an election
-/// or a recovery takes.
+/// How long a migration retries an unavailable database. This is longer than an election or a recovery takes.
+///
+/// Past the limit: `sterna migrate` ends because a database is unavailable; the next run resumes the
+/// migration.
+/// Test: `unavailable_target_is_retried_then_aborts_migration`.
 pub(crate) const MIGRATION_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 2 } else { 60 });
 
 /// Longest delay before a retry. Delays double until they reach this value.

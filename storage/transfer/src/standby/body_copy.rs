@@ -411,6 +411,8 @@ impl BodyCopy {
                         }
                         Ok(_) => {}
                         Err(error) => {
+                            // Meaning: the standby skips this body.
+                            // Remedy: run `sterna bodies verify` in the primary region.
                             tracing::error!(key = %key.escape_ascii(), %error, "corrupt record of a body");
                             self.queue.skipped_record();
                         }
@@ -475,6 +477,8 @@ impl BodyCopy {
         let text = error.to_string();
         let mut problem = self.problem.lock();
         if problem.as_ref() != Some(&text) {
+            // Meaning: this standby falls behind.
+            // Remedy: see `error`; check both buckets.
             tracing::warn!(%error, "cannot copy message bodies to this region, retrying");
             *problem = Some(text);
         }

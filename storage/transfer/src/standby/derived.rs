@@ -43,6 +43,8 @@ pub async fn record_derived(metadata: &Database, source: BodyText<'_>, body: Bod
     let tail_octets = origin.tail_octets.min(common_tail(source.text, body.text) as u64);
     let front = &body.text[..body.text.len() - tail_octets as usize];
     if front.len() > DERIVED_HEADER_OCTETS {
+        // Meaning: a promotion loses this copy unless the standby has copied its body.
+        // Remedy: nothing.
         tracing::warn!(body = %body.id, "changed header is too long, the backup region cannot protect this copy");
         return Ok(());
     }

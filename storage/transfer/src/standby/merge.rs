@@ -239,6 +239,8 @@ impl AccountMerge<'_> {
                 Ok(one) => prepared.push(one),
                 Err(error) if is_damage(&error) => {
                     let uid = copy.record.uid;
+                    // Meaning: a merge leaves the message out, and counts it as failed.
+                    // Remedy: see `error`, and the report of the merge.
                     tracing::error!(%account, mailbox = %merged.name, %uid, %error, "message of the former primary region cannot be read");
                     merged.failed += 1;
                 }
@@ -250,6 +252,8 @@ impl AccountMerge<'_> {
                 Ok(ImportOutcome::Stored) => merged.new += 1,
                 Ok(ImportOutcome::Existed | ImportOutcome::TextNeeded) => merged.known += 1,
                 Err(error) => {
+                    // Meaning: a merge leaves the message out, and counts it as failed.
+                    // Remedy: see `error`, and the report of the merge.
                     tracing::error!(
                         %account, mailbox = %merged.name, %error,
                         "cannot import a message from the former primary region"

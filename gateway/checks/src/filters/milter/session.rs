@@ -27,6 +27,9 @@ use crate::filters::config::{FilterAddress, FilterConfig, UnavailableAction};
 const MILTER_EDIT_OCTETS: usize = 256;
 /// Maximum time that a milter may take for a message. It is shorter than the ten minutes that clients wait
 /// for the reply (RFC 5321 §4.5.3.2.6).
+///
+/// Past the limit: the milter counts as not available.
+/// No test: five minutes.
 const MILTER_MESSAGE_TIMEOUT: Duration = Duration::from_secs(5 * 60);
 
 /// The configured milters. Cheap to clone.
@@ -351,8 +354,12 @@ impl Milter {
     /// without this milter.
     fn failed(&self, link: &mut Link, error: &io::Error) -> Result<(), Reply> {
         *link = Link::Closed;
+        // Meaning: `milter` timed out, or sent an invalid response.
+        // Remedy: check the milter.
         tracing::warn!(milter = %self.address, %error, "milter has failed");
         if self.breaker.failed(Instant::now()) {
+            // Meaning: `milter` timed out, or sent an invalid response.
+            // Remedy: check the milter.
             tracing::warn!(milter = %self.address, "milter unavailable, circuit breaker open");
         }
         self.unavailable()

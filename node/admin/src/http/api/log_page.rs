@@ -12,8 +12,10 @@ use super::account::ADMIN_PAGE_ITEMS;
 /// Maximum messages on one page of the message trace.
 const ADMIN_TRACE_ITEMS: usize = 1000;
 
-/// Entries of the caller's scope that one page examines. If none of them matches, the page is empty although
-/// more pages may follow.
+/// Entries of the caller's scope that one page of the trace or the audit log examines.
+///
+/// Past the limit: the page is short or empty, and has `next`.
+/// No test: needs a long trace.
 const EXAMINED_ENTRIES: usize = 5_000;
 /// Size of its entries in memory at which a page ends, in octets.
 const PAGE_OCTETS: usize = 4 << 20;

@@ -7,12 +7,18 @@ use sterna_storage_types::Result;
 use crate::http::caller::Caller;
 
 /// Most references in a reply.
+///
+/// Past the limit: further `references` are left out of the reply.
+/// No test: needs 1,000 groups.
 const LISTED_REFERENCES: usize = 1000;
 
 /// Adds the references in the caller's domains to a reply. The account has already been created or deleted,
 /// so an error of the search is only logged.
 pub(super) fn with<T>(what: T, caller: &Caller, found: Result<Vec<Reference>>) -> WithReferences<T> {
     let found =
+        // Meaning: an account was created or deleted, but the reply lacks `references`. After a deletion,
+        // groups may still name the address.
+        // Remedy: check the groups, or see the warnings of `sterna account add`.
         found.inspect_err(|error| tracing::warn!(%error, "cannot go through the references to an account"));
     let is_visible =
         |one: &Reference| one.domain.map_or(caller.is_server_admin(), |domain| caller.administers(domain));

@@ -24,6 +24,8 @@ pub(in crate::http) async fn forget_domain(state: &ApiState, name: &DomainName) 
         state.sync.store().forget(&source).await
     };
     if let Err(error) = Box::pin(forget()).await {
+        // Meaning: an unused record stays.
+        // Remedy: nothing.
         tracing::warn!(domain = %name, %error, "cannot delete the SCIM status of a deleted domain");
     }
 }
@@ -73,6 +75,8 @@ impl Endpoint {
             return Ok(());
         }
         let waiting = self.show_waiting(None).await?;
+        // Meaning: a provider has [suspended too many users](docs/admin/scim.md#too-many-suspensions).
+        // Remedy: check them on the page Directory.
         tracing::warn!(source = name, waiting, "SCIM suspensions wait for approval");
         let text = "too many users were suspended within an hour, so this one stays active until an administrator of \
                     the server approves the suspensions on the console's page Directory";

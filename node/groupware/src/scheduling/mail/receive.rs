@@ -26,15 +26,30 @@ use crate::service::{GROUPWARE_WAIT, Groupware};
 
 /// The pauses after failed attempts.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(600));
-/// Attempts after which a message is left to its reader, because later ones wait for it. They take about two hours.
+/// Maximum attempts to apply an invitation, cancellation or answer. Later ones wait for it. The attempts take
+/// about two hours.
+///
+/// Past the limit: it arrives only as mail.
+/// No test: a counter.
 const INVITATION_ATTEMPTS: u32 = 20;
 /// The same for what a sender can cause: a lack of memory, and a name server that does not answer.
 const FEW_ATTEMPTS: u32 = 3;
 /// Invitations and updates that one address may apply to one account within one to two hours.
+///
+/// Past the limit: further invitations arrive only as mail.
+/// Test: `invitations_of_one_sender_are_limited`.
 const INVITATIONS_PER_SENDER: i64 = 100;
-/// The same for all addresses of a domain, since its owner can make up any number of them.
+/// Invitations and updates that all addresses of a domain may apply to one account within one to two hours.
+/// The domain's owner can make up any number of addresses.
+///
+/// Past the limit: further invitations arrive only as mail.
+/// No test: works like the limit before.
 const INVITATIONS_PER_DOMAIN: i64 = 500;
-/// An invitation counts once more for each time that it has this many octets.
+/// Size for which an invitation counts once, in octets.
+///
+/// Past the limit: it counts once more against `INVITATIONS_PER_SENDER` and `INVITATIONS_PER_DOMAIN` for each
+/// such size.
+/// Test: `invitations_of_one_sender_are_limited`.
 const INVITATION_UNIT_OCTETS: usize = 64 << 10;
 
 /// Whether a part has changed the calendar, or why not.
@@ -54,6 +69,8 @@ impl Groupware {
     #[boxed]
     pub(crate) async fn read_mail(&self, claim: &Claim) -> Result<Option<Duration>> {
         let (Ok(note), Some((mailbox, uid))) = (InvitationNote::decode(&claim.payload), claim.message) else {
+            // Meaning: a task of `account` is damaged, or was written by a newer release.
+            // Remedy: ask the user to send the invitation again.
             warn!(account = %claim.account, "dropping a message about a meeting that cannot be read");
             return Ok(self.store.finish_task(claim).await.map(|()| None)?);
         };

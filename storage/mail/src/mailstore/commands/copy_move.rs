@@ -167,6 +167,8 @@ impl MailStore {
         copied.target = (first..).take(copied.source.len()).filter_map(Uid::new).collect();
         // The copies exist already, so the command must not fail.
         if let Err(error) = Box::pin(self.copy_own_seen(cursor.mailbox, to.mailbox, &copied)).await {
+            // Meaning: the copies are unread for the other users.
+            // Remedy: see the lines on storage.
             tracing::warn!(%error, "cannot copy the seen flags of other users");
         }
         Ok(copied)

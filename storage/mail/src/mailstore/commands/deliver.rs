@@ -28,7 +28,13 @@ use crate::mailstore::{
 
 /// How long a delivery's result is kept under its operation id. The time counts from the delivery's commit,
 /// not from the message's arrival. The result must be kept until the queue has recorded the recipient as
-/// delivered, which normally takes seconds. A delivery that is repeated after this time stores a second copy.
+/// delivered, which normally takes seconds.
+///
+/// Past the limit: a recipient gets a second copy if the queue repeats a delivery this long after the copy
+/// was stored. This happens in two cases: a crash interrupts the delivery and the entry is then not retried
+/// for this long, for example because it is on hold; or some of the copies that a script files keep failing
+/// for this long.
+/// No test: seven days.
 const DELIVERY_RETENTION: Duration = Duration::from_secs(7 * 24 * 60 * 60);
 
 // The task that commits the batches of one queue. If the task ends early, dropping this value removes the

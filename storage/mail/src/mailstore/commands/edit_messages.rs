@@ -29,6 +29,9 @@ use crate::mailstore::{BodyRef, BodySource, MailStore, MessageMetadata, NewMessa
 
 /// Maximum age of a replaced draft that is not kept for a restore. Any message can get `\Draft`, so without this
 /// limit a stolen login could delete an account's mail beyond restore.
+///
+/// Past the limit: an older draft that a JMAP client replaces can be restored, like other deleted mail.
+/// Test: `replaced_drafts_are_not_deleted_mail`.
 const REPLACED_DRAFT_AGE: Duration = Duration::from_secs(60 * 60);
 
 /// The account whose messages change, and the user that changes them.

@@ -12,6 +12,9 @@ use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::{ImportOutcome, ImportedMessage, MailStore, NewMessage, Quota};
 
 /// Maximum ids of imported messages that one call looks up.
+///
+/// Past the limit: `POST /accounts/{address}/import/lookup`: `413`.
+/// No test: `sterna import` sends several requests.
 pub const IMPORT_LOOKUPS: usize = 1_000;
 
 /// Result of each message in a transaction.

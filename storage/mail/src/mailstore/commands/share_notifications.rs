@@ -10,9 +10,15 @@ use crate::mailstore::sharing::notifications::ShareNotification;
 use crate::mailstore::sharing::tables::{LAST_SHARE_NOTIFICATIONS, SHARE_NOTIFICATION_LOG};
 use crate::mailstore::{Acl, Grantee, MailStore, Rights};
 
-/// Number of its newest notifications that a user keeps.
+/// Number of notifications of shares that a user keeps.
+///
+/// Past the limit: the oldest is removed.
+/// Test: `share_with_changes_rights_and_notifies`.
 const SHARE_NOTIFICATIONS: u64 = 100;
-/// Maximum users that one change of a list notifies. Each takes a few reads.
+/// Maximum users that one change of an access control list notifies. Each takes a few reads.
+///
+/// Past the limit: further users are not notified.
+/// No test: a comparison.
 const NOTIFIED_USERS: usize = 100;
 
 #[boxed]

@@ -9,6 +9,9 @@ use crate::mailstore::records::mailbox::{SUBSCRIPTIONS, check_key_count, read_ac
 use crate::mailstore::{MailStore, MailboxName};
 
 /// Maximum subscriptions of an account, including names without a mailbox.
+///
+/// Past the limit: SUBSCRIBE: `NO [LIMIT]`.
+/// Test: `mailboxes_and_subscriptions_are_limited`.
 pub(crate) const SUBSCRIPTIONS_PER_ACCOUNT: usize = 10_000;
 
 #[boxed]

@@ -31,6 +31,8 @@ pub(super) fn step(limit: usize) -> RangeOptions {
 pub(super) fn unless_damaged<T>(key: &Bytes, record: Result<T>) -> Result<Option<T>> {
     match record {
         Err(Error::Corrupt(what)) => {
+            // Meaning: the body goes on using space.
+            // Remedy: check the disk.
             tracing::error!(?key, %what, "a deleted message has a damaged record, its body is kept");
             Ok(None)
         }

@@ -61,6 +61,8 @@ impl MailStore {
         };
         if let Some((new, true)) = new {
             self.inner.views.invalidate(old);
+            // Meaning: mail programs download the mailbox again. The server moves the messages to a new
+            // mailbox with the same name. Until a message is moved, it is in a mailbox named `Renumbering …`.
             tracing::info!(account = %old.account, mailbox = %old.mailbox, %new, "mailbox renumbered, it had few UIDs left");
         }
         Ok(new.map(|(new, _)| new))

@@ -45,6 +45,8 @@ impl MailStore {
             .on_duty(duty)
             .in_background()
             .waiting_first()
+            // Meaning: background work is late.
+            // Remedy: nothing, unless it repeats.
             .on_failure(FailureLog::Warn("cannot run deferred mail store tasks, will retry"))
         };
         let workers = [("purges", Duty::Purges), ("mailbox_tasks", Duty::MailboxTasks)].map(of_tasks);
@@ -118,6 +120,8 @@ impl MailStore {
                         by_account.entry(task.account()).or_default().push(task)
                     }
                     Ok(_) => {}
+                    // Meaning: background work is late.
+                    // Remedy: nothing, unless it repeats.
                     Err(error) => tracing::warn!(%error, ?key, "deferred task failed"),
                 }
             }

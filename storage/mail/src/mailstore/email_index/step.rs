@@ -240,6 +240,8 @@ impl Step<'_> {
             Ok(beginning) => beginning,
             // One lost body must not stop the index of the account.
             Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => {
+                // Meaning: JMAP cannot list the message fully.
+                // Remedy: run `sterna bodies verify --read`.
                 tracing::warn!(%error, account = %message.account, uid = %message.uid, "cannot read a message to index it");
                 Bytes::new()
             }

@@ -30,6 +30,8 @@ impl MailStore {
         .on_duty(Duty::MailboxTasks)
         .in_background()
         .waiting_first()
+        // Meaning: JMAP clients see changes late.
+        // Remedy: nothing, unless it repeats.
         .on_failure(FailureLog::Warn(
             "cannot list the accounts whose Emails are due for indexing, will retry",
         ));
@@ -59,6 +61,8 @@ impl MailStore {
                         Ok(is_current) => has_more |= !is_current,
                         Err(error) => {
                             has_failed = true;
+                            // Meaning: JMAP clients of `account` see changes late.
+                            // Remedy: nothing, unless it repeats.
                             tracing::warn!(%error, %account, "cannot index Emails, will retry");
                         }
                     }

@@ -4,9 +4,11 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{ModSeq, SystemFlag, SystemFlags};
 
-/// A mailbox with fewer unused UIDs than this gets a new UIDVALIDITY. A background task renumbers the
-/// mailbox. This margin is far larger than the number of UIDs that the mailbox can use up before that task
-/// has finished.
+/// Minimum number of unused UIDs of a mailbox. A background task renumbers the mailbox. This margin is far
+/// larger than the number of UIDs that the mailbox can use up before that task has finished.
+///
+/// Past the limit: the mailbox gets a new UIDVALIDITY, and mail programs read it again.
+/// Test: `mailbox_short_of_uids_is_renumbered`.
 const UIDS_LEFT: u32 = 1 << 24;
 
 /// What STATUS returns (RFC 9051 §6.3.11), as one record, so that a single read suffices.

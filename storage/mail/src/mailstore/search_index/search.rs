@@ -122,11 +122,16 @@ impl MailStore {
                 }
                 Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => {
                     metrics::index_part_damaged();
+                    // Meaning: searches in this mailbox take longer, but their results are still complete.
+                    // Remedy: check the disk if it repeats.
                     tracing::warn!(
                         %error, mailbox = ?part.mailbox,
                         "part of the search index is damaged, it will be rebuilt"
                     );
                     if let Err(error) = self.remove_index_part(part).await {
+                        // Meaning: searches in this mailbox take longer, but their results are still
+                        // complete.
+                        // Remedy: check the disk if it repeats.
                         tracing::warn!(%error, "cannot remove a damaged part of the search index");
                     }
                 }

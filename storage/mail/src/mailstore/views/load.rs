@@ -41,6 +41,8 @@ pub(in crate::mailstore) async fn load(db: &Database, mailbox: MailboxKey) -> Re
         Ok(Some(snapshot)) => return Ok(snapshot),
         Ok(None) => {}
         Err(Error::Corrupt(reason)) => {
+            // Meaning: opening the mailbox takes longer this one time.
+            // Remedy: check the disk if it repeats.
             tracing::warn!(%reason, account = %mailbox.account, mailbox = %mailbox.mailbox, "ignoring unusable checkpoint");
         }
         Err(error) => return Err(error),

@@ -234,6 +234,8 @@ fn counted(mailbox: MailboxKey, copies: u64, outcome: Result<u64>) -> Result<Cop
         Err(Error::NotFound(_)) => Ok(CopyCounts::default()),
         Err(error @ (Error::Closed | Error::Unavailable(_) | Error::DiskFull(_))) => Err(error),
         Err(error) => {
+            // Meaning: these copies count as failed.
+            // Remedy: see `error`, and repeat the command.
             tracing::warn!(%error, account = %mailbox.account, "cannot recall or release the copies in a mailbox");
             Ok(CopyCounts { failed: copies, ..CopyCounts::default() })
         }

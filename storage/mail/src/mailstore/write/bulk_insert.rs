@@ -31,7 +31,11 @@ pub(crate) const BATCH_MESSAGES: usize = 10_000;
 pub(crate) const BULK_INSERT_UID_GAP: u32 = 1 << 16;
 /// MODSEQs (of 2^63) reserved for commits that happen during a bulk insert.
 const BULK_INSERT_MODSEQ_GAP: u64 = 1 << 20;
-/// Age at which an unfinished bulk insert is rolled back.
+/// Time limit for a COPY or APPEND that is too large for one transaction (2,000 messages or 4 MB of writes).
+/// At this age an unfinished bulk insert is rolled back.
+///
+/// Past the limit: `NO [UNAVAILABLE]`, and nothing is stored.
+/// Test: `abandoned_bulk_insert_is_rolled_back`.
 const BULK_INSERT_LIFE: Duration = Duration::from_secs(15 * 60);
 
 /// A bulk insert in progress.
@@ -199,6 +203,8 @@ impl MailStore {
             && let Err(clearing) = self.roll_back_bulk_insert(insert.mailbox_key(), insert.reservation).await
         {
             // The deferred task will retry the rollback.
+            // Meaning: background work is late.
+            // Remedy: nothing, unless it repeats.
             tracing::warn!(%error, %clearing, account = %insert.mailbox.account, "bulk insert rollback failed");
         }
         published

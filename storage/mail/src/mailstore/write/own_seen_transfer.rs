@@ -7,7 +7,11 @@ use super::mailbox_edit::MailboxEdit;
 use super::own_seen_edit::OwnSeenEdit;
 use crate::mailstore::records::own_seen::{self, BLOCK_UIDS, OWN_SEEN_BLOCKS, OWN_SEEN_STATES};
 
-/// Maximum users whose flags follow a message. Each takes a round trip, and up to 30 KB of the transaction.
+/// Maximum other users whose separate read status follows a message that is moved or copied. Each takes a
+/// round trip, and up to 30 KB of the transaction.
+///
+/// Past the limit: the copy lacks the read status of further users.
+/// No test: 101 accounts.
 const SEEN_TRANSFER_USERS: usize = 100;
 
 /// Announces the first read of [`transfer`], which is its only one unless the mailbox is shared.

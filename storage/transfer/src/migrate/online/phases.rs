@@ -62,6 +62,8 @@ impl OnlineMove {
     /// See [`MovingEngine::switch_if_arrived`]. If the new engine does not answer, the old one decides.
     pub async fn switch_if_arrived(&self) {
         if let Err(error) = tokio::try_join!(self.mail.switch_if_arrived(), self.config.switch_if_arrived()) {
+            // Meaning: the move of the metadata cannot go on.
+            // Remedy: check the new database.
             tracing::warn!(%error, "the database of metadata.move_to does not answer");
         }
     }

@@ -71,12 +71,16 @@ impl OnlineMove {
 
     async fn work(&self, heartbeat: Bytes, node: Option<u64>, may_copy: bool) {
         while let Err(error) = self.register(&heartbeat, node).await {
+            // Meaning: the move of the metadata waits.
+            // Remedy: check the new database.
             tracing::warn!(%error, "the database of metadata.move_to does not answer, retrying");
             sleep(MOVE_RETRY_INTERVAL).await;
         }
         let mut lease = Lease::new(self.mail.source(), MOVE_LEASE.key(), node, false);
         loop {
             if may_copy && let Err(error) = self.copy_and_switch(&mut lease).await {
+                // Meaning: the move of the metadata waits.
+                // Remedy: nothing, unless it repeats.
                 tracing::warn!(%error, "the move is interrupted, retrying");
                 // The old database may be the one that has failed.
                 let _ = self.set_problem(Some(reason(error))).await;

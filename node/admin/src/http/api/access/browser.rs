@@ -92,6 +92,7 @@ impl Browser<'_> {
         }
         let new = NewSession { entry, secret, lifetime, source: peer, client: client_name(headers) };
         let signed_in = session::start(state, account, new).await?;
+        // Meaning: an account uses the [admin API](docs/reference/admin-api.md#access) or the console.
         tracing::info!(%peer, account = %signed_in.account.address, "http login");
         if let Some(audit) = &state.logs.audit {
             let actor = signed_in.account.address.to_string();

@@ -26,6 +26,9 @@ use crate::http::session::{Entry, enabled_account};
 use crate::http::state::{Context, ListenerKind};
 
 /// How long a login link is valid.
+///
+/// Past the limit: the link is refused: `401`.
+/// No test: ten minutes.
 const LOGIN_LINK_LIFETIME: Duration = Duration::from_secs(10 * 60);
 
 /// Creates a link. It needs neither a password nor a second factor, so only the admin token may create it.
@@ -61,6 +64,8 @@ pub(in crate::http) async fn log_in(
         return Err(ApiError::forbidden("this port does not serve administrators"));
     }
     let refused = || {
+        // Meaning: a login to the [console without a
+        // password](docs/admin/external-logins.md#single-sign-on-for-the-console).
         tracing::info!(%peer, "login link refused");
         metrics::count_login("http", "refused");
         let text = "the link has expired, was used before, or does not work from this network";

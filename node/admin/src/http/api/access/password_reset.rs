@@ -76,6 +76,8 @@ pub(in crate::http) async fn request(
         let _permit = permit;
         tokio::time::sleep(delay).await;
         if let Err(error) = send_link(&shared, &address, peer).await {
+            // Meaning: a user does not get that message.
+            // Remedy: see `error`.
             tracing::warn!(%peer, %error, "cannot send a link that resets a password");
         }
     });
@@ -87,6 +89,7 @@ async fn send_link(state: &ApiState, address: &Address, peer: IpAddr) -> ApiResu
         Some(account) => send_link_of(state, &account, peer).await?,
         None => false,
     };
+    // Meaning: see [forgotten passwords](docs/admin/logins.md#forgotten-passwords).
     tracing::info!(%peer, account = %address, sent = is_sent, "password reset requested");
     Ok(())
 }

@@ -68,6 +68,7 @@ pub(in crate::http) async fn login(
         &verified.clone().map(|(account, credential)| Accepted::Account(account, credential)),
     );
     let (account, credential) = verified.map_err(|error| {
+        // Meaning: an account uses the [admin API](docs/reference/admin-api.md#access) or the console.
         tracing::info!(%peer, login = logged_login(&login), %error, "http login refused");
         refusal(error)
     })?;

@@ -124,6 +124,9 @@ pub(in crate::http) async fn finish(
             change.values = Box::pin(change_role(&state, &account, flow.provider(), &stored, &role)).await?
         }
         Err(reason) => {
+            // Meaning: the provider has sent no claim with groups (see `reason`).
+            // Remedy: [add the claim](docs/admin/external-logins.md#roles-from-groups), or set
+            // `groups_claim_optional`.
             tracing::warn!(account = %account.address, reason, "groups unknown, session has no role from them");
             change.values.insert("groups".into(), (None, Some(reason)));
         }
@@ -156,6 +159,9 @@ async fn change_role(
     new: &AdminRole,
 ) -> ApiResult<BTreeMap<String, (Option<String>, Option<String>)>> {
     if !state.directory.set_provider_role(account.id, provider, new).await? {
+        // Meaning: a user has logged in at an identity provider during an upgrade, and lacks the role of
+        // their groups.
+        // Remedy: [finish the upgrade](docs/operate/upgrade.md#the-data-format); the user then logs in again.
         tracing::warn!(account = %account.address, "role from groups needs all nodes to run this release");
         return Ok(BTreeMap::new());
     }
@@ -168,6 +174,8 @@ async fn change_role(
 
 fn refusal(peer: IpAddr, error: &SignOnError) -> ApiError {
     let reason = error.to_string();
+    // Meaning: a login to the [console without a
+    // password](docs/admin/external-logins.md#single-sign-on-for-the-console).
     tracing::info!(%peer, reason, "single sign-on refused");
     match error {
         SignOnError::Refused(_) => {

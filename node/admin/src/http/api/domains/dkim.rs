@@ -202,6 +202,8 @@ pub(in crate::http) async fn delete(
     state.directory.only_if(if_match.0).update_domain(&name, remove).await?;
     tracing::info!(domain = %name, selector, "DKIM key deleted");
     if has_zone && let Err(error) = state.dkim.advance(domain.id).await {
+        // Meaning: the storage did not answer, or another node has changed the same keys.
+        // Remedy: nothing, unless it repeats.
         tracing::warn!(%error, domain = %name, "cannot work on DKIM keys, will retry");
     }
     let domain = Arc::new(load_work(&state, &name).await?.domain);

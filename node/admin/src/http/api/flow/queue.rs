@@ -185,6 +185,9 @@ pub(in crate::http::api) fn view(listed: &ListedEntry, people: DisplayClock) -> 
     let entry = &listed.entry;
     let envelope = Envelope::decode(&entry.payload);
     if let Err(error) = &envelope {
+        // Meaning: the queue entry is damaged.
+        // Remedy: run `sterna queue cancel ID`, or install a version that can read the entry and run
+        // `sterna queue release ID`.
         tracing::error!(id = %entry.id, %error, "cannot decode a queue entry");
     }
     let sender = |envelope: &Envelope| envelope.sender.as_ref().map(ToString::to_string);

@@ -175,6 +175,7 @@ async fn change_selected(
                 progress.done(reported).await;
             }
         }
+        // Meaning: an administrator's command.
         tracing::info!(?change, changed, "bulk queue action finished");
         Ok(QueueActionResult { changed })
     }))

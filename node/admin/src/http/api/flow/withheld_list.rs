@@ -11,7 +11,12 @@ use sterna_storage_types::{CompactSort, DomainId, QueueId, Result};
 use super::withheld::{MESSAGES_CONCURRENCY, Reach, Window};
 use crate::http::state::ApiState;
 
-/// Maximum messages or requests that are counted, and maximum requests of a domain that are listed.
+/// Maximum quarantined messages or requests for a release that are counted, and maximum requests of a domain
+/// that are listed.
+///
+/// Past the limit: the console shows `999+` as the size of the quarantine. The list of a domain's requests
+/// has only the oldest.
+/// No test: 1,000 messages.
 pub(in crate::http::api) const COUNTED_MESSAGES: usize = 1_000;
 
 /// A message that is withheld in a domain.

@@ -18,6 +18,10 @@ use crate::http::state::{ApiState, Context};
 const LOOKUP_RESULTS: usize = 6;
 /// Number of domains in which aliases, groups and deleted accounts are searched, and whose names are searched for a
 /// part. Other domains are reached by the beginning of their name.
+///
+/// Past the limit: in further domains, the search box finds aliases, groups and deleted accounts only once
+/// the beginning of the domain is typed.
+/// No test: a hundred domains need a hundred RSA keys.
 const LOOKUP_DOMAINS: usize = 100;
 
 /// A name of a domain or a domain alias, with the id of the domain.

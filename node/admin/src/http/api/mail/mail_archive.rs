@@ -100,6 +100,9 @@ pub(in crate::http) async fn export(
         state: state.0,
     };
     let pieces = stream::try_unfold(Some(export), |export| budget::long_work(next_piece(export)));
+    // Meaning: a download from the console was cut off, because its session had ended (`permission denied`),
+    // or a store or memory was unavailable.
+    // Remedy: download it again.
     let pieces = pieces.inspect_err(|error| tracing::warn!(%error, "export of mail failed"));
     let is_plain = |one: char| one.is_ascii_alphanumeric() || "@.-".contains(one);
     let name = account.address.to_string().replace(|one: char| !is_plain(one), "_");
@@ -172,6 +175,8 @@ impl Export {
                 Err(io::Error::other(error))
             }
             Err(error) => {
+                // Meaning: the export skips the message, and names its mailbox and UID.
+                // Remedy: run `sterna bodies verify`.
                 tracing::warn!(account = %record.account, uid = %record.uid, %error, "cannot read a message to export");
                 self.unreadable +=
                     &format!("{}, UID {}: the message cannot be read\r\n", self.name, record.uid);

@@ -20,6 +20,9 @@ use crate::http::state::Context;
 
 /// Imports into one domain that may fail to log in at their source within one to two hours. Otherwise a customer
 /// could guess passwords, or probe hosts, from this server's address.
+///
+/// Past the limit: further imports from IMAP servers get `429`.
+/// Test: `imap_imports_are_limited`.
 const IMPORT_FAILED_LOGINS: i64 = 60;
 
 #[async_trait]
