@@ -85,7 +85,7 @@ impl OutgoingFilter {
             && counts.iter().any(|count| *count >= OUTGOING_SPAM)
         {
             // Meaning: the filters found spam or malware in five of the account's messages within an hour.
-            // Remedy: see [what to do](docs/admin/spam-filtering.md#outgoing-mail).
+            // Remedy: see [what to do](docs/admin/external-filters.md#outgoing-mail).
             tracing::error!(
                 account = %login,
                 "account blocked from sending because of spam, queued mail put on hold"

@@ -65,7 +65,7 @@ pub(in crate::http) async fn log_in(
     }
     let refused = || {
         // Meaning: a login to the [console without a
-        // password](docs/admin/external-logins.md#single-sign-on-for-the-console).
+        // password](docs/admin/single-sign-on.md#single-sign-on-for-the-console).
         tracing::info!(%peer, "login link refused");
         metrics::count_login("http", "refused");
         let text = "the link has expired, was used before, or does not work from this network";

@@ -125,7 +125,7 @@ pub(in crate::http) async fn finish(
         }
         Err(reason) => {
             // Meaning: the provider has sent no claim with groups (see `reason`).
-            // Remedy: [add the claim](docs/admin/external-logins.md#roles-from-groups), or set
+            // Remedy: [add the claim](docs/admin/single-sign-on.md#roles-from-groups), or set
             // `groups_claim_optional`.
             tracing::warn!(account = %account.address, reason, "groups unknown, session has no role from them");
             change.values.insert("groups".into(), (None, Some(reason)));
@@ -175,7 +175,7 @@ async fn change_role(
 fn refusal(peer: IpAddr, error: &SignOnError) -> ApiError {
     let reason = error.to_string();
     // Meaning: a login to the [console without a
-    // password](docs/admin/external-logins.md#single-sign-on-for-the-console).
+    // password](docs/admin/single-sign-on.md#single-sign-on-for-the-console).
     tracing::info!(%peer, reason, "single sign-on refused");
     match error {
         SignOnError::Refused(_) => {
