@@ -5,6 +5,18 @@
 //! The right `mail_access` is not checked here, since it depends on the request as a whole: the table of routes and
 //! SCIM check it, and ask [`Administration::is_in_use`] about a new account.
 //!
+//! These differences between the callers are intended:
+//!
+//! | | admin API | imported file | sync and SCIM |
+//! | --- | --- | --- | --- |
+//! | a password | needs `login.password_characters` (`hash_password`) | may be shorter (`keep_password`) | is never set |
+//! | an account at the address | is an error | stays as it is | is adopted |
+//! | a reserved address, such as `postmaster@` | is allowed | is allowed | is refused (`SyncSource::reserved_names`) |
+//! | a suspension | ends the sessions | only for new accounts | also deletes credentials and pauses forwarding (`SyncSource::revokes`) |
+//! | a target in another administrator's domain | may stay (`before` of `check_targets`) | is refused | does not occur |
+//! | `mail_access` | by route and field | always | SCIM: by step of the plan |
+//! | a change of an account with more rights | is refused | is refused | SCIM refuses it; the sync waits for approval of a rename, suspension or adoption |
+//!
 //! Reading order: `error`, `actor` (the caller), `services`, `rights` (checks that several changes share), `passwords`,
 //! `login_networks`, `changed_fields`; then the changes: `accounts`, `account_change`, `roles`, `aliases`, `groups`,
 //! `import`.
