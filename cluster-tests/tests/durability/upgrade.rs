@@ -6,7 +6,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use sterna_cluster_tests::cluster::TestCluster;
+use sterna_cluster_tests::cluster::{self, TestCluster};
 use sterna_cluster_tests::host::{wait_for, wait_within};
 use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::{binary, needs, require};
@@ -59,6 +59,30 @@ fn downgrade_and_leader_last_upgrade_lose_no_mail() {
             .expect("the leader runs the old release");
         upgrade.restart(trio, last, binary::sterna());
     });
+}
+
+#[test]
+fn earlier_releases_cannot_join_newer_data_format() {
+    require!(needs::first_release(), needs::earlier_release(), needs::last_release());
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let options =
+        Options { settings: format!("[bodies]\nfolder = {:?}\n", bodies.path()), ..Options::default() };
+    let mut first = cluster::node(&options);
+    first.cli(&["cluster", "init"]);
+    first.run();
+    let join = cluster::join_command(&first, 1);
+    let join: Vec<&str> = join.iter().map(String::as_str).collect();
+    let own = concat!("this node runs Sterna ", env!("CARGO_PKG_VERSION"));
+    for (old, name) in [
+        (binary::first_release(), "it runs Sterna 0.1,"),
+        (binary::earlier_release(), "it runs Sterna 0.2,"),
+        (binary::last_release(), "it runs Sterna 0.3,"),
+    ] {
+        let told = cluster::refused(&cluster::node(&Options { binary: old, ..options.clone() }), &join);
+        assert!(told.contains(name) && told.contains(own), "{told}");
+    }
+    // The refusals have not used up the token.
+    cluster::node(&options).cli(&join);
 }
 
 /// An upgrade from one earlier release.

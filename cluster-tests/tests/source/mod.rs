@@ -10,3 +10,4 @@ mod qualify;
 mod source_rules;
 mod stored_keys;
 mod translations;
+mod versions;

@@ -12,7 +12,7 @@ use rustls_pki_types::pem::PemObject;
 use rustls_pki_types::{CertificateDer, PrivateKeyDer};
 use serde::{Deserialize, Serialize};
 use sterna_node_config::data_folder;
-use sterna_storage_kv::durable_fs;
+use sterna_storage_kv::{DataFormat, durable_fs, release};
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{ClusterId, Fingerprint, NodeAddress, RegionName};
 use sterna_storage_types::{Error, Secret, Timestamp};
@@ -39,6 +39,12 @@ struct StoredNodes {
     removed: Vec<u64>,
     #[serde(default)]
     primary_region: Option<RegionName>,
+    /// The highest data format that all nodes read. Releases before 1.0 do not write it.
+    #[serde(default)]
+    data_format: DataFormat,
+    /// Version of the program that wrote the file, for error messages.
+    #[serde(default)]
+    release: Option<String>,
 }
 
 impl ClusterFolder {
@@ -241,22 +247,26 @@ impl ClusterFolder {
         let keys = members.keys.iter().map(|(node, key)| (node.0, key.to_string())).collect();
         let removed = members.removed.iter().map(|node| node.0).collect();
         let primary_region = members.primary_region.clone();
-        let stored = StoredNodes { addresses, keys, removed, primary_region };
+        let (data_format, release) = (members.data_format, Some(release::VERSION.to_owned()));
+        let stored = StoredNodes { addresses, keys, removed, primary_region, data_format, release };
         let text = serde_json::to_vec_pretty(&stored)?;
         data_folder::create(&self.peers(), &text)
     }
 
-    /// Loads the saved nodes. The list may be outdated, so it counts as incomplete.
+    /// Loads the saved nodes. The list may be outdated, so it counts as incomplete. Fails if the cluster has a data
+    /// format that this release cannot read.
     pub fn members(&self) -> anyhow::Result<NodeList> {
         let Some(text) = read(&self.peers())? else { return Ok(NodeList::default()) };
         let within = || format!("reading {}", self.peers().display());
         let written: StoredNodes = serde_json::from_slice(&text).with_context(within)?;
+        let data_format = written.data_format;
+        release::check_readable("the data folder", data_format, written.release.as_deref())?;
         let addresses =
             written.addresses.into_iter().map(|(node, address)| (NodeId(node), address)).collect();
         let keys = read_keys(&written.keys).with_context(within)?;
         let removed = written.removed.into_iter().map(NodeId).collect();
         let primary_region = written.primary_region;
-        Ok(NodeList { addresses, keys, removed, primary_region, is_complete: false })
+        Ok(NodeList { addresses, keys, removed, primary_region, data_format, is_complete: false })
     }
 }
 

@@ -25,6 +25,8 @@ pub struct NodeList {
     pub removed: BTreeSet<NodeId>,
     /// Region of the voters; `None` if the voters have no region.
     pub primary_region: Option<RegionName>,
+    /// The highest data format that all nodes read. A node that cannot read it is refused.
+    pub data_format: DataFormat,
     /// Whether this list was read from the database, and the database is still available. If so, the cluster
     /// has no nodes besides the listed ones.
     pub is_complete: bool,
@@ -48,7 +50,9 @@ pub enum Exclusion {
 impl NodeList {
     /// Converts the stored node list.
     pub fn of(nodes: &[Node], primary_region: Option<RegionName>) -> Self {
-        let mut members = Self { primary_region, is_complete: true, ..Self::default() };
+        let formats = nodes.iter().filter(|node| node.removed.is_none()).map(|node| node.data_format);
+        let data_format = formats.min().unwrap_or_default();
+        let mut members = Self { primary_region, data_format, is_complete: true, ..Self::default() };
         for node in nodes {
             if node.removed.is_some() {
                 members.removed.insert(node.id);

@@ -212,7 +212,7 @@ pub(crate) fn webhooks(config: &Config, stores: &Stores) -> anyhow::Result<Webho
     Webhooks::new(config, WebhookStore::new(stores.mail_db.clone(), stores.cluster_key.clone()))
 }
 
-/// Returns the leases under which releases up to eec89f5c do this work.
+/// Returns the leases under which releases up to Sterna 0.2 do this work.
 pub(crate) fn former_leases(stores: &Stores) -> Vec<(Duty, Lease)> {
     vec![
         (Duty::Packing, stores.bodies.former_lease()),

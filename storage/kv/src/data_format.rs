@@ -1,4 +1,4 @@
-//! Data formats. During an upgrade, consecutive releases run side by side. A new form of stored data is
+//! Data formats. During an upgrade, two releases run side by side. A new form of stored data is
 //! therefore not written until every node can read it
 //! ([`Transaction::may_write`](super::Transaction::may_write)).
 
@@ -139,27 +139,35 @@ struct Lowest {
     listed: AtomicU8,
     /// Lowest format of the running processes, according to their heartbeats.
     running: AtomicU8,
+    /// Whether several processes use the database without a node list.
+    is_unlisted: bool,
 }
 
 impl CommonFormat {
     /// Creates the value for a database that only this process uses.
     pub fn single_node() -> Self {
-        Self::new(DataFormat::CURRENT, DataFormat::CURRENT)
+        Self::new(DataFormat::CURRENT, DataFormat::CURRENT, false)
     }
 
     /// Creates the value for a database that other nodes use too. Allows only the first format until both the
     /// node list and the heartbeats have been read.
     pub fn of_cluster() -> Self {
-        Self::new(DataFormat::FIRST, DataFormat::FIRST)
+        Self::new(DataFormat::FIRST, DataFormat::FIRST, false)
     }
 
     /// Like [`Self::of_cluster`], for a database without a node list. Only running nodes count.
     pub fn without_node_list() -> Self {
-        Self::new(DataFormat::CURRENT, DataFormat::FIRST)
+        Self::new(DataFormat::CURRENT, DataFormat::FIRST, true)
     }
 
-    fn new(listed: DataFormat, running: DataFormat) -> Self {
-        Self(Arc::new(Lowest { listed: AtomicU8::new(listed.0), running: AtomicU8::new(running.0) }))
+    fn new(listed: DataFormat, running: DataFormat, is_unlisted: bool) -> Self {
+        let (listed, running) = (AtomicU8::new(listed.0), AtomicU8::new(running.0));
+        Self(Arc::new(Lowest { listed, running, is_unlisted }))
+    }
+
+    /// Returns whether only running nodes count, so that the format can change while a node is stopped.
+    pub fn is_without_node_list(&self) -> bool {
+        self.0.is_unlisted
     }
 
     /// Records the formats of all nodes in the node list, except nodes that were removed from the cluster.
@@ -189,7 +197,7 @@ impl CommonFormat {
     }
 
     fn highest(&self) -> DataFormat {
-        let Lowest { listed, running } = &*self.0;
+        let Lowest { listed, running, .. } = &*self.0;
         DataFormat(listed.load(Ordering::Relaxed).min(running.load(Ordering::Relaxed)))
     }
 }

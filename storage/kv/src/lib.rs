@@ -9,7 +9,7 @@
 //!    `command_version` save round trips.
 //! 4. [`clock`] decides when stored data expires, and `data_loss` skips ids after a data loss.
 //! 5. [`idempotency`] stores results under operation ids.
-//! 6. [`data_format`] says which formats of stored data all nodes can read.
+//! 6. [`data_format`] says which formats of stored data all nodes can read. [`release`] names their releases.
 //! 7. [`database`] and `retry` run transaction closures. `commit_activity` tracks whether commits succeed.
 //! 8. [`shards`] runs background work and divides it among the nodes.
 //!    [`lease`] elects a node for undivided work.
@@ -69,6 +69,7 @@ pub mod metrics;
 pub mod moving;
 pub mod priority;
 pub mod range_reader;
+pub mod release;
 pub mod shards;
 pub mod transaction;
 

@@ -76,7 +76,7 @@ pub(crate) fn virus_scan(local_header: &[u8]) -> VirusScan {
 }
 
 /// Returns the envelope with which a released copy is delivered as good mail. The key of `body_domain` encrypts its
-/// body. Returns `None` if its scripts have run on arrival, as they did up to release 6efe6cf2.
+/// body. Returns `None` if its scripts have run on arrival, as they did up to Sterna 0.3.
 pub(crate) fn envelope(copy: &QuarantinedCopy, body_domain: DomainId, due: Timestamp) -> Option<Envelope> {
     let mut fields = header::fields(&copy.local_header);
     let mut next = |name: &str| {

@@ -4,7 +4,7 @@
 use anyhow::Context;
 use sterna_node_config::{Config, cluster_key};
 use sterna_storage_bodies::BodyStore;
-use sterna_storage_kv::{DataFormat, Database};
+use sterna_storage_kv::{DataFormat, Database, release};
 use sterna_storage_raft::cluster::{ClusterId, ClusterIdentity, Roster};
 use sterna_storage_transfer::migrate::{MigrationState, identity, standing};
 use sterna_storage_types::{ClusterKey, Error, Result, Timestamp};
@@ -13,6 +13,7 @@ use super::key_deposit::{self, Deposit};
 use super::secret::ClusterSecret;
 use crate::join::admission::{NewMember, Registrar};
 use crate::join::candidate::Candidate;
+use crate::node_table::NodeList;
 use crate::pki::certificate::Authority;
 
 /// Makes one attempt.
@@ -52,6 +53,7 @@ pub(super) async fn join(config: &Config, database: &Database, secret: &ClusterS
             created => created?,
         }
     }
+    release::check_readable("the database", NodeList::of(&roster.nodes().await?, None).data_format, None)?;
     let candidate = Candidate::prepare(data)?;
     let address = config.cluster.address.as_ref().context("cluster.address is not set")?;
     let member = NewMember { frontend: config.cluster.frontend, ..candidate.describe(address)? };

@@ -133,6 +133,7 @@ impl Registrar {
         // The token is checked before the request's signature, because verifying a signature costs more.
         let claimed = CertificateRequest::claimed_fingerprint(&request).map_err(unreadable)?;
         self.roster.check_token(&token, &claimed, now).await?;
+        self.check_format(&asking.hello).await?;
         let request = CertificateRequest::read(&request).map_err(unreadable)?;
         let admission = NewNode {
             token,
@@ -167,6 +168,12 @@ impl Registrar {
         };
         let node = self.roster.add_trusted_node(&admission, now).await?;
         self.certify(node, &request, now, life).await
+    }
+
+    /// Fails with `Invalid` if the new node cannot read the cluster's data format.
+    pub(crate) async fn check_format(&self, hello: &Hello) -> Result<(), Error> {
+        let common = NodeList::of(&self.roster.nodes().await?, None).data_format;
+        hello.check_format(common).map_err(|reason| Error::Invalid(reason.into()))
     }
 
     /// Fails if the new node has a cluster key that this cluster has never had.

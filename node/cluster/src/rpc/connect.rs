@@ -145,7 +145,7 @@ impl Dialer {
             return Err(told);
         }
         let theirs = Hello::read(&octets)?;
-        theirs.check_version()?;
+        theirs.check(self.peers.current().data_format)?;
         self.peers.report_data_format(to, theirs.data_format);
         self.peers.stated().heard(to, theirs.data);
         Ok(sender)

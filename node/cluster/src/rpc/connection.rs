@@ -74,13 +74,14 @@ impl NodeConnection {
         let invalid = |reason: String| (StatusCode::BAD_REQUEST, reason);
         let octets = read(request, HELLO_OCTETS).await?;
         let theirs = Hello::read(&octets).map_err(invalid)?;
-        theirs.check_version().map_err(|reason| {
-            // Meaning: the releases are too far apart.
-            // Remedy: [upgrade](docs/operate/upgrade.md#a-cluster) one release at a time.
+        theirs.check(self.peers.current().data_format).map_err(|reason| {
+            // Meaning: the two releases cannot run side by side, or the other node cannot read the cluster's data
+            // format. `reason` names both releases.
+            // Remedy: [upgrade](docs/operate/upgrade.md#releases-side-by-side) the older node.
             tracing::warn!(node = %self.from.node, peer = %self.peer, reason, "incompatible protocol version");
             // The calling node shows this text. `reason` is worded from the called node's point of view, so
             // the text says which node is speaking.
-            (StatusCode::UPGRADE_REQUIRED, format!("incompatible protocol versions; the called node says about node {}: {reason}", self.from.node))
+            (StatusCode::UPGRADE_REQUIRED, format!("incompatible releases; the called node says about node {}: {reason}", self.from.node))
         })?;
         match self.connected.register(self.from.node, theirs.incarnation, self.peer.ip(), Instant::now()) {
             Ok(presence) => {

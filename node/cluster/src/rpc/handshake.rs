@@ -6,18 +6,18 @@ use std::ops::RangeInclusive;
 
 use hyper::StatusCode;
 use serde::{Deserialize, Deserializer, Serialize};
-use sterna_storage_kv::DataFormat;
+use sterna_storage_kv::{DataFormat, release};
 use sterna_storage_raft::Channel;
 use sterna_storage_raft::cluster::NodeAddress;
 
+use super::releases::{OLDEST_PEER, Release};
 use crate::pki::identity::{Identity, Incarnation};
 use crate::stated_data::DataStatement;
 
 /// An error message from another node is truncated to this many characters.
 const REFUSAL_CHARACTERS: usize = 500;
 
-/// Protocol versions of this release. Each release also supports the protocol versions of the previous
-/// release.
+/// Protocol versions of this release. They must include one of each release from [`OLDEST_PEER`] on.
 pub(crate) const PROTOCOL_VERSIONS: RangeInclusive<u32> = 1..=1;
 
 /// Path of the handshake.
@@ -71,9 +71,12 @@ pub(crate) struct Hello {
     wire_lowest: u32,
     /// Highest supported protocol version.
     wire_highest: u32,
-    /// Release, for error messages.
+    /// Version of the program.
     #[serde(deserialize_with = "printable")]
     release: String,
+    /// The oldest release that it works with. Releases before 1.0 do not send this field.
+    #[serde(default, deserialize_with = "printable")]
+    oldest_peer: String,
     /// Id of the process run.
     pub(crate) incarnation: Incarnation,
     /// Address of the node, if it reports one.
@@ -90,11 +93,11 @@ pub(crate) struct Hello {
 impl Hello {
     /// Creates the handshake message of this node.
     pub(crate) fn new(incarnation: Incarnation) -> Self {
-        let release = env!("CARGO_PKG_VERSION").to_owned();
         Self {
             wire_lowest: *PROTOCOL_VERSIONS.start(),
             wire_highest: *PROTOCOL_VERSIONS.end(),
-            release,
+            release: release::VERSION.to_owned(),
+            oldest_peer: OLDEST_PEER.to_owned(),
             incarnation,
             address: None,
             data_format: DataFormat::CURRENT,
@@ -121,20 +124,35 @@ impl Hello {
         serde_json::to_vec(self).expect("a handshake message serializes to JSON")
     }
 
-    /// Checks for a common protocol version. The error names the versions of both sides.
+    fn release(&self) -> Release<'_> {
+        Release { version: &self.release, oldest_peer: &self.oldest_peer, format: self.data_format }
+    }
+
+    /// Checks that the other side's release can run beside this one. The error names both.
     pub(crate) fn check_version(&self) -> Result<(), String> {
         if self.wire_lowest <= *PROTOCOL_VERSIONS.end() && *PROTOCOL_VERSIONS.start() <= self.wire_highest {
-            return Ok(());
+            return Release::own().check_beside(self.release());
         }
         Err(format!(
-            "it runs release {} with protocol versions {} to {}, this node runs release {} with {} to {}: upgrade one release at a time",
-            self.release,
+            "it runs {} with protocol versions {} to {}, this node runs {} with {} to {}: upgrade through the releases between them",
+            self.release().name(),
             self.wire_lowest,
             self.wire_highest,
-            env!("CARGO_PKG_VERSION"),
+            Release::own().name(),
             PROTOCOL_VERSIONS.start(),
             PROTOCOL_VERSIONS.end(),
         ))
+    }
+
+    /// Checks that the other side can read the data of a cluster whose nodes all read the format `common`.
+    pub(crate) fn check_format(&self, common: DataFormat) -> Result<(), String> {
+        release::check_node(&self.release().name(), self.data_format, common)
+    }
+
+    /// Checks the other side's release and its data format.
+    pub(crate) fn check(&self, common: DataFormat) -> Result<(), String> {
+        self.check_version()?;
+        self.check_format(common)
     }
 
     #[cfg(test)]
@@ -201,9 +219,17 @@ mod tests {
         let newer = Hello::of_release("9.1.0\r\n!", 8..=9);
         let told =
             Hello::read(&newer.write()).expect("well-formed").check_version().expect_err("no common version");
-        assert!(told.contains("release 9.1.0 with protocol versions 8 to 9"), "{told}");
+        assert!(told.contains("Sterna 9.1.0 with protocol versions 8 to 9"), "{told}");
         let upgraded = Hello::of_release("0.2.0", 1..=2);
         assert_eq!(upgraded.check_version(), Ok(()));
+    }
+
+    #[test]
+    fn handshake_rejects_release_that_needs_later_peer() {
+        let next = Hello { oldest_peer: "8.2.0".into(), ..Hello::of_release("9.0.0", PROTOCOL_VERSIONS) };
+        let told = Hello::read(&next.write()).expect("well-formed").check_version().expect_err("too new");
+        let expected = format!("it runs Sterna 9.0.0 and this node runs Sterna {}", release::VERSION);
+        assert!(told.contains(&expected), "{told}");
     }
 
     #[test]

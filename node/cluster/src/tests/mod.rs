@@ -4,6 +4,7 @@ mod calls;
 mod frontends;
 mod in_force;
 mod joining;
+mod releases;
 mod silence;
 mod trust;
 

@@ -2,6 +2,7 @@
 
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{ClusterView, CountsView, Text, text};
+use sterna_storage_kv::release;
 use sterna_storage_raft::cluster::Node;
 use sterna_storage_types::Timestamp;
 
@@ -62,7 +63,7 @@ pub fn check_versions(nodes: &[Node]) -> Finding {
     let members = || nodes.iter().filter(|node| node.removed.is_none());
     let newest = members().map(|node| node.data_format).max();
     let older = members().filter(|node| Some(node.data_format) < newest);
-    let older: Vec<String> = older.map(|node| node.id.0.to_string()).collect();
+    let older: Vec<String> = older.map(|node| format!("{} ({})", node.id.0, release::of_format(node.data_format))).collect();
     if older.is_empty() {
         return Finding::new(
             SERVER,
@@ -127,6 +128,6 @@ mod tests {
             ])
         };
         assert_eq!((check(None).state, check(Some(time)).state), (State::Problem, State::Ok));
-        assert!(check(None).text.contains("older release: 2;"));
+        assert!(check(None).text.contains("older release: 2 (Sterna 0.1);"));
     }
 }

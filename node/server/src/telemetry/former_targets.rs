@@ -1,7 +1,7 @@
 //! Log filters name modules by their paths. A filter that was written for an earlier release, such as
 //! `sterna_gateway::outbound=debug`, still selects the same code. All paths in the tables omit `sterna_`.
 
-/// The path of a module when each layer was one crate, and its path in release 6efe6cf2.
+/// The path of a module when each layer was one crate, and its path in Sterna 0.3.
 const FIRST_LAYOUT: &[(&str, &str)] = &[
     ("storage::wal", "storage_kv::wal"),
     ("storage::kv", "storage_kv"),
@@ -69,7 +69,7 @@ const FIRST_LAYOUT: &[(&str, &str)] = &[
     ("node::telemetry", "node_server::telemetry"),
 ];
 
-/// A path in release 6efe6cf2, and a path at which some of its code logs now.
+/// A path in Sterna 0.3, and a path at which some of its code logs now.
 const MOVED: &[(&str, &str)] = &[
     ("storage_stores", "storage_mail"),
     ("storage_stores::directory", "storage_directory"),
@@ -95,7 +95,7 @@ const MOVED: &[(&str, &str)] = &[
 
 const API: &str = "node_admin::http::api";
 
-/// Modules that log and have moved into a folder: their parent in release 6efe6cf2, the folder, and their names.
+/// Modules that log and have moved into a folder: their parent in Sterna 0.3, the folder, and their names.
 const GROUPED: &[(&str, &str, &str)] = &[
     ("storage_stores::directory", "storage_directory::addresses", "former_places resolve"),
     ("storage_stores::directory", "storage_directory::caching", "cache cache_invalidator"),

@@ -99,8 +99,11 @@ impl FoundationDbEngine {
 
         let found = found.map_err(|error| of_file(self.cluster_file.as_deref(), error))?;
         sterna_fdb_client::stop_before_exit_functions_of_library();
-        let found =
-            found.ok_or_else(|| Error::Corrupt("a later release has written this database".into()))?;
+        let found = found.ok_or_else(|| {
+            let version = crate::release::VERSION;
+            let text = format!("a release after Sterna {version} has written this database: install it");
+            Error::Corrupt(text.into())
+        })?;
         Ok(self.layout.get_or_init(|| found))
     }
 

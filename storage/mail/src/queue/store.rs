@@ -118,6 +118,9 @@ impl Queue {
             late_entries: Mutex::default(),
         };
         let queue = Self { inner: Arc::new(inner) };
+        if queue.inner.db.formats().is_without_node_list() {
+            queue.check_running_format().await?;
+        }
         let register = queue.inner.db.run(async |tx| {
             beat(tx, incarnation, None);
             Ok(())

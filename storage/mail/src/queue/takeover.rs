@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use sterna_storage_kv::liveness::LastSeen;
-use sterna_storage_kv::{KeyRange, RangeOptions, Transaction};
+use sterna_storage_kv::{KeyRange, RangeOptions, Transaction, release};
 use sterna_storage_types::{Error, QueueId, Result, boxed};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -90,6 +90,14 @@ impl Queue {
         let own = self.inner.incarnation;
         let seen = self.inner.db.begin().get_snapshot(&HEARTBEATS.key(own)).await?;
         self.take_over(own, seen).await.map(|_| ())
+    }
+
+    /// Fails if all running processes write a data format that this release cannot read. Call this before the first
+    /// heartbeat, which would lower their common format.
+    pub(super) async fn check_running_format(&self) -> Result<()> {
+        let running = self.inner.db.run(async |tx| heartbeats(tx).await).await?;
+        let common = running.values().flatten().map(|value| heartbeat::data_format(value)).min();
+        release::check_readable("the database", common.unwrap_or_default(), None)
     }
 
     /// Reads all heartbeats, and records the data formats that they state.

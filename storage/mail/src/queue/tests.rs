@@ -10,10 +10,12 @@ use proptest::prelude::*;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Owner};
 use sterna_storage_kv::testing::faulty::{CommitFault, FaultyEngine};
 use sterna_storage_kv::testing::intercepted::InterceptedEngine;
-use sterna_storage_kv::{Database, MemoryEngine};
+use sterna_storage_kv::{CommonFormat, Database, MemoryEngine};
 use sterna_storage_types::{DomainId, Error, QueueId, Secret, Timestamp};
 use tokio::time::Instant;
 
+use super::entry::Incarnation;
+use super::heartbeat::HEARTBEATS;
 use super::store::QUEUE_LISTED_OCTETS;
 use super::{Claim, Counts, Entry, ListedEntry, Queue, QueueConfig};
 
@@ -61,6 +63,22 @@ impl Fixture {
         put.await.expect("committed");
         entry
     }
+}
+
+#[tokio::test]
+async fn later_format_without_node_list_refuses_start() {
+    let fixture = Fixture::over(Database::shared(MemoryEngine::new(), CommonFormat::without_node_list())).await;
+    let own = fixture.queue(false).await;
+    let mut tx = fixture.db.begin();
+    // Eight random bytes, then the data format.
+    tx.set(HEARTBEATS.key(Incarnation(rand::random())), vec![u8::MAX; 9]);
+    tx.commit().await.expect("commits");
+    // While a process of this release runs, the later one keeps to its format.
+    fixture.queue(false).await.release_claims().await.expect("released");
+    own.release_claims().await.expect("released");
+    let opened = Queue::open(fixture.db.clone(), fixture.bodies.clone(), QueueConfig::default()).await;
+    let Err(error) = opened else { panic!("opened a database of a later format") };
+    assert!(error.to_string().contains("data format 255 of a later release"), "{error}");
 }
 
 fn at(millis: i64) -> Timestamp {

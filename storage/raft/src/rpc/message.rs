@@ -63,10 +63,10 @@ pub(crate) enum Request {
     /// Waits until the key may have changed, but at most for `WATCH_POLL_TIMEOUT`.
     Watch(Get),
     Manage(AdminCommand),
-    /// Unknown to releases up to eec89f5c.
+    /// Unknown to releases up to Sterna 0.2.
     Read(ReadBatch),
     /// Waits for changes after this version, but at most for `WATCH_POLL_TIMEOUT`. Unknown to releases up to
-    /// eec89f5c.
+    /// Sterna 0.2.
     Changes(Version),
     /// Like `ReadIndex`; the caller's vote counts towards the majority. Unknown to releases before data
     /// format 14.

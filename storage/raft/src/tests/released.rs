@@ -21,7 +21,7 @@ use crate::storage::member_history::MemberHistory;
 use crate::storage::snapshot::message::{PartReply, SnapshotPart, SnapshotTrailer};
 use crate::type_config::{GroupMembership, LogEntry, MemberInfo, Proposal, Vote, log_id};
 
-/// Requests, then responses: each as commit caaaab9 encodes it, in hexadecimal digits.
+/// Requests, then responses: each as Sterna 0.1 encodes it, in hexadecimal digits.
 const RELEASED: &str = include_str!("released_messages.txt");
 
 fn members() -> GroupMembership {

@@ -4,7 +4,7 @@ use sterna_storage_auxiliary::spam::SpamStore;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig};
 use sterna_storage_directory::Directory;
 use sterna_storage_groupware::GroupwareStore;
-use sterna_storage_kv::{DataFormat, Database};
+use sterna_storage_kv::{Database, release};
 use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
@@ -81,9 +81,7 @@ impl BackupTarget {
 
     async fn open_moment(&self, found: Moment) -> Result<BackupContents> {
         let mut manifest = self.manifest_of(found).await?;
-        if manifest.data_format > DataFormat::CURRENT {
-            return Err(Error::Invalid("the backup was made by a newer release: use that release".into()));
-        }
+        release::check_readable("the backup", manifest.data_format, None)?;
         if found.is_point {
             // Its writer has not counted them. Damage in the counters must not keep other mail from returning.
             let counted = BackupEngine::count_messages(self, &manifest).await;

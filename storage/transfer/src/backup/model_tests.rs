@@ -233,6 +233,17 @@ async fn backup_of_other_format_is_not_continued() {
 }
 
 #[tokio::test]
+async fn backup_of_later_format_is_refused() {
+    let model = Model::new().await;
+    let at = model.back_up(Kind::Backup).await.0.expect("a backup");
+    let mut manifest = model.target.manifest(at).await.expect("reads");
+    manifest.data_format = DataFormat::stated(Some(&u8::MAX));
+    model.target.put_manifest(&manifest, false).await.expect("written");
+    let Err(error) = model.target.open(None).await else { panic!("opened a backup of a later format") };
+    assert!(error.to_string().contains("the backup has data format 255 of a later release"), "{error}");
+}
+
+#[tokio::test]
 async fn other_history_is_read_whole() {
     let mut random = StdRng::seed_from_u64(44);
     let mut model = Model::new().await;
