@@ -69,7 +69,8 @@ mod tests {
         assert!(check_readable("the backup", DataFormat::CURRENT, None).is_ok());
         let later = DataFormat::stated(Some(&u8::MAX));
         let told = check_readable("the folder", later, Some("9.1.0")).expect_err("too new").to_string();
-        let expected = format!("the folder has data format 255 of Sterna 9.1.0, but this is Sterna {VERSION}");
+        let expected =
+            format!("the folder has data format 255 of Sterna 9.1.0, but this is Sterna {VERSION}");
         assert!(told.contains(&expected), "{told}");
     }
 }

@@ -161,7 +161,9 @@ impl FormationServer {
                 let busy = |_| (StatusCode::SERVICE_UNAVAILABLE, "too many concurrent join requests".into());
                 let _admission = self.admissions.try_acquire().map_err(busy)?;
                 let joined = match registrar.check_format(&question.hello).await {
-                    Ok(()) => registrar.admit_trusted(new, question.hello.data_format, Timestamp::now()).await,
+                    Ok(()) => {
+                        registrar.admit_trusted(new, question.hello.data_format, Timestamp::now()).await
+                    }
                     Err(error) => Err(error),
                 };
                 answer.joined = Some(joined.map_err(|error| match error {

@@ -89,7 +89,8 @@ mod tests {
     #[test]
     fn refusal_names_both_releases() {
         let told = declaring("2.0.0", "1.2.0").check_beside(declaring("0.1.0", "")).expect_err("too old");
-        let expected = "it runs Sterna 0.3 and this node runs Sterna 2.0.0, but Sterna 2.0.0 works only beside 1.2.0";
+        let expected =
+            "it runs Sterna 0.3 and this node runs Sterna 2.0.0, but Sterna 2.0.0 works only beside 1.2.0";
         assert!(told.starts_with(expected), "{told}");
     }
 

@@ -63,7 +63,8 @@ pub fn check_versions(nodes: &[Node]) -> Finding {
     let members = || nodes.iter().filter(|node| node.removed.is_none());
     let newest = members().map(|node| node.data_format).max();
     let older = members().filter(|node| Some(node.data_format) < newest);
-    let older: Vec<String> = older.map(|node| format!("{} ({})", node.id.0, release::of_format(node.data_format))).collect();
+    let older: Vec<String> =
+        older.map(|node| format!("{} ({})", node.id.0, release::of_format(node.data_format))).collect();
     if older.is_empty() {
         return Finding::new(
             SERVER,

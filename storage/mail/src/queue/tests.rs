@@ -67,7 +67,8 @@ impl Fixture {
 
 #[tokio::test]
 async fn later_format_without_node_list_refuses_start() {
-    let fixture = Fixture::over(Database::shared(MemoryEngine::new(), CommonFormat::without_node_list())).await;
+    let fixture =
+        Fixture::over(Database::shared(MemoryEngine::new(), CommonFormat::without_node_list())).await;
     let own = fixture.queue(false).await;
     let mut tx = fixture.db.begin();
     // Eight random bytes, then the data format.
