@@ -170,7 +170,7 @@ def prepare(program: pathlib.Path) -> None:
     """Provides the images and buckets that the manual names."""
     with tempfile.TemporaryDirectory() as folder:
         site = Site("none", pathlib.Path(folder))
-        image = printed(START, TUTORIAL)[0].split()[-1]
+        image = printed(START, TUTORIAL)[0].split()[-1].removeprefix("docker://")
         site.run(f"{HERE}/cluster image {image} {program}",
                  "apt-get download busybox-static && dpkg-deb --extract busybox-static*.deb package",
                  "install -D $(find package -path '*bin/busybox') tools/bin/busybox",
