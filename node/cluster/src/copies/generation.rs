@@ -240,7 +240,7 @@ fn replace_or_raise(folders: &[ReplicaFolder], witnessed: u64) -> Result<u64> {
         }
         // Meaning: a snapshot or backup of the data folder was put back.
         // Remedy: nothing, provided that the other nodes are running: they [copy their
-        // state](docs/operate/cluster.md#old-copies-of-a-data-folder) to this one.
+        // state](docs/operate/recovery.md#old-copies-of-a-data-folder) to this one.
         tracing::error!(
             folder = %folder.old_copy().display(), ?generation, expected = witnessed,
             "old copy of this node's data found and moved aside: the other nodes have to copy their state to this one. \

@@ -60,7 +60,7 @@ pub async fn ensure_member(config: &Config, readiness: &Readiness) -> anyhow::Re
         if !joins_itself {
             // Remedy: to use the machine again, [join it](docs/operate/cluster.md#replace-a-node) with an
             // empty data folder. After a promotion, let it
-            // [return](docs/operate/regions.md#return-of-the-old-primary-region) with its data.
+            // [return](docs/operate/merge.md#return-of-the-old-primary-region) with its data.
             bail!(
                 "this node was removed from the cluster: to join again, use an empty data folder, or `sterna region \
                  rejoin` after a promotion"

@@ -166,7 +166,7 @@ impl ClusterNode {
         {
             if said.allow(std::time::Instant::now()).is_some() {
                 // Meaning: a node with a witness starts, and the primary region has no lease or no quorum.
-                // Remedy: start the [witness or the standby](docs/operate/failover.md#what-happens).
+                // Remedy: start the [witness or the standby](docs/operate/regions.md#automatic-failover).
                 tracing::warn!(%error, "cannot commit yet, retrying");
             }
             self.readiness.set_startup_phase(format!("waiting for the primary region: {error}"));

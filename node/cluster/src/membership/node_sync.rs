@@ -98,7 +98,7 @@ impl NodeSync {
             if members.removed.contains(&self.node) {
                 // Remedy: to use the machine again, [join it](docs/operate/cluster.md#replace-a-node) with an
                 // empty data folder. After a promotion, let it
-                // [return](docs/operate/regions.md#return-of-the-old-primary-region) with its data.
+                // [return](docs/operate/merge.md#return-of-the-old-primary-region) with its data.
                 tracing::error!("this node was removed from the cluster");
             }
         }

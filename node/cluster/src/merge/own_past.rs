@@ -144,7 +144,7 @@ impl OwnPast {
         // Users read mail in every gap, and go on here. So flags neither need a confirmation nor outdate one.
         if lines.is_empty() && !merged.flags.is_empty() {
             // Meaning: messages were read or flagged only in the former primary region, whose state [is
-            // deleted all the same](docs/operate/failover.md#the-merge).
+            // deleted all the same](docs/operate/merge.md#the-merge).
             tracing::info!(accounts = merged.flags.len(), "the gap's flags of older messages are not merged");
         }
         if lines.is_empty() || self.reports.is_confirmed(&report).await? {
@@ -165,7 +165,7 @@ impl OwnPast {
             .publish(&UnfinishedMerge { report: Some(report.clone()), loses_mail, ..merge }, &lines)
             .await?;
         // Meaning: some changes of the former primary region are only in `report`.
-        // Remedy: read [the report](docs/operate/failover.md#the-merge).
+        // Remedy: read [the report](docs/operate/merge.md#the-merge).
         tracing::warn!(
             report,
             loses_mail,
@@ -211,7 +211,7 @@ impl OwnPast {
         self.reports.withdraw(former_node).await?;
         ClusterFolder::below(data).delete_returning()?;
         tokio::fs::remove_dir_all(data).await?;
-        // Meaning: the regions [change their roles](docs/operate/regions.md#switch-the-primary-region).
+        // Meaning: the regions [change their roles](docs/operate/failover.md#switch-the-primary-region).
         tracing::info!("this node's former state is merged and deleted");
         Ok(())
     }

@@ -150,7 +150,7 @@ impl RegionMerge {
         if !is_dry_run {
             let messages: u64 = report.mailboxes.iter().map(|(_, mailbox)| mailbox.new).sum();
             let (queued, objects) = (report.queue.new, report.objects.copied);
-            // Meaning: the regions [change their roles](docs/operate/regions.md#switch-the-primary-region).
+            // Meaning: the regions [change their roles](docs/operate/failover.md#switch-the-primary-region).
             tracing::info!(messages, queued, objects, "mail of the former primary region merged");
         }
         Ok(report)

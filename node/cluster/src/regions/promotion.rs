@@ -114,7 +114,7 @@ impl ClusterNode {
                 Ok(false) => {}
                 // Meaning: a node does not answer, or the standby cannot copy the last bodies.
                 // Remedy: start all nodes of the region; check both buckets. If too many standbys are lost,
-                // [promote a stopped one](docs/operate/regions.md#promote-a-standby).
+                // [promote a stopped one](docs/operate/failover.md#promote-a-standby).
                 Err(error) => tracing::warn!(%error, "cannot continue the promotion, retrying"),
             }
             sleep(PROMOTION_INTERVAL).await;
@@ -125,7 +125,7 @@ impl ClusterNode {
     async fn freeze(&self, promotion: &Promotion) -> Result<()> {
         // Meaning: a [failover](docs/operate/failover.md) or a promotion. `lag_seconds` is the longest period
         // of mail that may be missing.
-        // Remedy: let the old region [return](docs/operate/regions.md#return-of-the-old-primary-region).
+        // Remedy: let the old region [return](docs/operate/merge.md#return-of-the-old-primary-region).
         tracing::warn!(epoch = promotion.epoch, coordinator = promotion.coordinator, "promoting this region");
         // The next start reads the topology from the tree's files.
         if let Some(group) = self.config_group()
@@ -258,7 +258,7 @@ impl ClusterNode {
             if !matches!(timeout(FENCE_TIMEOUT, fence).await, Ok(Ok(()))) {
                 // Meaning: the former primary region could start again as a second one.
                 // Remedy: keep its nodes off until they
-                // [return](docs/operate/regions.md#return-of-the-old-primary-region).
+                // [return](docs/operate/merge.md#return-of-the-old-primary-region).
                 tracing::warn!("cannot mark the lost nodes in their bucket: keep them switched off");
             }
         }
@@ -302,7 +302,7 @@ impl ClusterNode {
         self.folder.save_promotion(&finished)?;
         // Meaning: a [failover](docs/operate/failover.md) or a promotion. `lag_seconds` is the longest period
         // of mail that may be missing.
-        // Remedy: let the old region [return](docs/operate/regions.md#return-of-the-old-primary-region).
+        // Remedy: let the old region [return](docs/operate/merge.md#return-of-the-old-primary-region).
         tracing::warn!(epoch = finished.epoch, "this region is the primary one now");
         self.placement.promotion.send_replace(Some(finished));
         Ok(())
