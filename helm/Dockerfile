@@ -2,9 +2,13 @@
 # writes only to /var/lib/sterna and /tmp.
 #
 #   docker build --tag sterna --file helm/Dockerfile .      # compiles the program
-#   helm/package                                            # uses a compiled one, by the target "compiled"
+#
+# helm/package needs no container engine: it reads the stages "base" and "compiled", and follows them itself.
 
 FROM scratch AS base
+LABEL org.opencontainers.image.title="Sterna" \
+      org.opencontainers.image.description="Clustered mail server" \
+      org.opencontainers.image.licenses="Apache-2.0"
 ENV PATH=/usr/bin
 USER 10001:10001
 VOLUME /var/lib/sterna
@@ -17,10 +21,11 @@ COPY --chown=0:0 image/ /
 COPY --chown=10001:10001 data/ /var/lib/sterna/
 
 FROM rust:1.95-slim-bookworm AS build
-RUN apt-get update && apt-get install --yes --no-install-recommends build-essential ca-certificates liblzma5 zlib1g
+RUN apt-get update && apt-get install --yes --no-install-recommends build-essential ca-certificates liblzma5 python3 zlib1g
 WORKDIR /source
 COPY . .
-RUN cargo build --locked --profile dist --package sterna-node && helm/image-files target/dist/sterna /image
+RUN cargo build --locked --profile dist --package sterna-node && helm/image-files target/dist/sterna /image \
+    && helm/image-notices /image
 
 FROM base
 COPY --from=build --chown=0:0 /image/image/ /

@@ -1,0 +1,44 @@
+#!/bin/bash
+# package_setup.sh PACKAGE PROGRAM: installs the Debian package, and runs the README's `sterna setup` with PROGRAM in
+# place of the packaged one. .ci/check-package starts it as the first process of new mount, network and process
+# namespaces. All changes to /etc, /usr and /var go to memory.
+set -euo pipefail
+[ $$ = 1 ] || { echo 'this script must run in namespaces of its own' >&2 && exit 1; }
+trap 'echo "package_setup.sh: line $LINENO has failed: $BASH_COMMAND" >&2' ERR
+
+mount -t tmpfs -o mode=755 scratch /run
+cp "$1" /run/sterna.deb
+touch /run/program
+mount --bind "$2" /run/program
+for folder in etc usr var; do
+    mkdir -p /run/changes /run/work/$folder
+    mkdir -m 755 /run/changes/$folder
+    mount -t overlay -o lowerdir=/$folder,upperdir=/run/changes/$folder,workdir=/run/work/$folder scratch /$folder
+done
+ip link set lo up
+rm -f /etc/resolv.conf
+echo 'nameserver 127.0.0.1' >/etc/resolv.conf
+cat >/run/unbound.conf <<'END'
+server:
+    username: ""
+    chroot: ""
+    do-ip6: no
+    local-zone: "." static
+    local-data: "mail.example.org. A 127.0.0.1"
+END
+# It returns when the name server listens.
+unbound -c /run/unbound.conf
+
+dpkg --install /run/sterna.deb >/dev/null
+mount --bind /run/program /usr/bin/sterna
+read -ra setup < <(sed -n 's/^sudo \(sterna setup .*\)/\1/p' README.md)
+"${setup[@]}" --no-acme --generate >/run/setup.txt
+grep --quiet 'keep.* /usr/bin/sterna' /run/setup.txt
+[ ! -e /usr/local/bin/sterna ]
+[ ! -e /etc/systemd/system/sterna.service ]
+sterna account list >/run/accounts.txt
+grep --quiet ann@example.org /run/accounts.txt
+
+umount --lazy /usr/bin/sterna
+dpkg --install /run/sterna.deb >/dev/null </dev/null
+grep --quiet '^host_name = "mail.example.org"' /etc/sterna/sterna.toml
