@@ -63,7 +63,7 @@ fn downgrade_and_leader_last_upgrade_lose_no_mail() {
 
 #[test]
 fn earlier_releases_cannot_join_newer_data_format() {
-    require!(needs::first_release(), needs::earlier_release(), needs::last_release());
+    require!(needs::old_release());
     let bodies = tempfile::tempdir().expect("a temporary folder");
     let options =
         Options { settings: format!("[bodies]\nfolder = {:?}\n", bodies.path()), ..Options::default() };
@@ -73,11 +73,12 @@ fn earlier_releases_cannot_join_newer_data_format() {
     let join = cluster::join_command(&first, 1);
     let join: Vec<&str> = join.iter().map(String::as_str).collect();
     let own = concat!("this node runs Sterna ", env!("CARGO_PKG_VERSION"));
-    for (old, name) in [
+    let releases = [
         (binary::first_release(), "it runs Sterna 0.1,"),
         (binary::earlier_release(), "it runs Sterna 0.2,"),
         (binary::last_release(), "it runs Sterna 0.3,"),
-    ] {
+    ];
+    for (old, name) in releases.into_iter().filter(|(old, _)| old.is_some()) {
         let told = cluster::refused(&cluster::node(&Options { binary: old, ..options.clone() }), &join);
         assert!(told.contains(name) && told.contains(own), "{told}");
     }
