@@ -1,5 +1,5 @@
 //! Attacks on the real binary. An ordinary client must be served throughout each attack.
-//! `docs/reference/limits.md` lists which limit each attack exceeds.
+//! The comment of each limit names the test that exceeds it.
 
 mod connections;
 mod descriptors;

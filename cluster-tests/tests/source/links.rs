@@ -28,7 +28,7 @@ fn collect_files(folder: &Path, found: &mut Vec<PathBuf>) {
 }
 
 /// Returns path and text of the text files at the top of the repository and below the folders.
-fn text_files(folders: &[&str]) -> Vec<(String, String)> {
+pub(super) fn text_files(folders: &[&str]) -> Vec<(String, String)> {
     let mut found: Vec<PathBuf> = entries(&root()).filter(|path| path.is_file()).collect();
     for folder in folders {
         collect_files(&root().join(folder), &mut found);

@@ -1,6 +1,5 @@
 //! Rules for the source tree that no compiler checks. They cover module documentation, logic in `mod.rs`, and
-//! dependencies between the layers. Two lists must also be complete: the limits in
-//! `docs/reference/limits.md`, and the files that read the wall clock.
+//! dependencies between the layers. The list of the files that read the wall clock must also be complete.
 
 use std::collections::HashSet;
 use std::fs;
@@ -318,66 +317,4 @@ fn wall_clock_is_read_only_where_listed() {
     offenders(unknown.map(|path| format!("{path}: reads the wall clock and is not listed in WALL_CLOCK")));
     let idle = WALL_CLOCK.iter().filter(|(known, _)| !found.iter().any(|path| path.starts_with(known)));
     offenders(idle.map(|(known, _)| format!("{known}: no longer reads the wall clock")));
-}
-
-/// Returns the constants at the top level of the server's files: name and expression.
-fn constants() -> Vec<(String, String)> {
-    let text: String = sources(&["storage", "gateway", "node"]).into_iter().map(|(_, text)| text).collect();
-    let lines = text.lines().map(|line| {
-        line.split_once(" const ")
-            .filter(|_| line.starts_with("pub"))
-            .map_or_else(|| line.to_owned(), |(_, rest)| format!("const {rest}"))
-    });
-    let text = lines.collect::<Vec<_>>().join("\n");
-    let whole = text.split("\nconst ").skip(1).filter(|rest| !rest.starts_with("fn "));
-    let whole = whole.filter_map(|rest| rest.split_once(": "));
-    whole
-        .map(|(name, rest)| {
-            let value = rest.split_once(" =").and_then(|(_, rest)| rest.split_once(';'));
-            (name.to_owned(), value.expect("a value").0.split_whitespace().collect::<Vec<_>>().join(" "))
-        })
-        .collect()
-}
-
-/// Returns the rows of the package's table in `docs/reference/limits.md`: name, value, and the last cell.
-fn rows(package: &str) -> Vec<(String, String, String)> {
-    let page = fs::read_to_string(root().join("docs/reference/limits.md")).expect("the page of limits");
-    let section =
-        page.split("\n## ").find(|section| section.lines().next() == Some(package)).expect("a heading");
-    let cells = |line: &str| -> Vec<String> {
-        line.trim_matches('|').split('|').map(|cell| cell.trim().trim_matches('`').to_owned()).collect()
-    };
-    let row = |line: &str| match cells(line).as_slice() {
-        [name, value, _, test] => (name.clone(), value.clone(), test.clone()),
-        other => panic!("a row has four cells: {other:?}"),
-    };
-    section.lines().filter(|line| line.starts_with("| `")).map(row).collect()
-}
-
-#[test]
-fn limits_page_matches_constants_and_tests() {
-    let functions = function_names();
-    let transcript = |name: &str| {
-        let folders =
-            ["gateway/smtp/tests/transcripts", "node/imap/tests/transcripts", "node/pop3/tests/transcripts"];
-        folders.iter().any(|folder| root().join(folder).join(name).is_file())
-    };
-    let mut wrong = Vec::new();
-    let constants = constants();
-    for package in ["storage", "gateway", "node"] {
-        let rows = rows(package);
-        for (name, value, test) in &rows {
-            if rows.iter().filter(|row| row.0 == *name).count() != 1 {
-                wrong.push(format!("{package}: {name} is listed twice"));
-            }
-            if !constants.iter().any(|constant| constant.0 == *name && constant.1 == *value) {
-                wrong.push(format!("{package}: {name} = {value} is not a constant in the code"));
-            }
-            let has_test = functions.contains(test) || transcript(test);
-            if !has_test && !test.starts_with("none: ") {
-                wrong.push(format!("{package}: {name}: no test {test:?}"));
-            }
-        }
-    }
-    offenders(wrong.into_iter());
 }

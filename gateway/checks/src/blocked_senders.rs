@@ -43,8 +43,8 @@ impl BlockedSenders {
                 }
                 Err(error) if error.is_temporary() => return Err(error),
                 Err(error) => {
-                    // Meaning: the lists of blocked senders cannot be read, so they do not apply to this
-                    // message.
+                    // Meaning: the message is judged without the blocked senders or the learned examples that
+                    // cannot be read.
                     // Remedy: see `error`.
                     tracing::warn!(%error, "cannot read the spam filter, judging without it");
                     break;

@@ -27,7 +27,7 @@ const CONCURRENT_SOURCE_LOGINS: usize = 4;
 /// Past the limit: `503`.
 /// No test: a timeout.
 const SIGN_ON_WAIT: Duration = Duration::from_secs(20);
-/// Number of codes that a provider may refuse for one source in a [`REFUSAL_PERIOD`].
+/// Number of codes that a provider may refuse for one source. They are counted for a [`REFUSAL_PERIOD`].
 ///
 /// Past the limit: logins of the source at that provider and node get `429` for up to 15 minutes. Networks
 /// count as for `CONCURRENT_SOURCE_LOGINS`.

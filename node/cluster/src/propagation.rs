@@ -18,8 +18,7 @@ use super::node_table::NodeList;
 
 /// How long a command that changed the directory waits until all nodes have applied the change.
 ///
-/// Past the limit: a command that changed the directory names the nodes that may not have applied the change
-/// yet.
+/// Past the limit: the command names the nodes that may not have applied the change yet.
 /// Test: `change_reports_nodes_that_applied_it`.
 pub const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(2);
 /// When a node is asked whether it has applied a directory change, it waits up to this long for the change.

@@ -40,8 +40,8 @@ section_with_bucket! {
         /// Maximum total size of the long bodies that are stored with the metadata while the bucket is
         /// unavailable, in octets. A body is long if it exceeds `staging_octets`.
         ///
-        /// Past the limit: while the bucket is unavailable, a message longer than `bodies.staging_octets`
-        /// gets `452 4.3.1`, APPEND `NO [UNAVAILABLE]`. Shorter ones are accepted.
+        /// Past the limit: a message longer than `bodies.staging_octets` gets `452 4.3.1`, APPEND
+        /// `NO [UNAVAILABLE]`. Shorter ones are accepted.
         /// Test: `bucket_outage_accepts_mail_and_rejects_reads`.
         pub away_octets: u64 = BodyStoreConfig::default().max_fallback_octets,
         /// Bodies up to this size are staged: they are committed with the metadata and packed into segments

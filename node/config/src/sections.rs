@@ -336,8 +336,7 @@ pub struct LoginSection {
     pub password_characters: usize,
     /// How long a node without quorum accepts logins from its local replica of the directory.
     ///
-    /// Past the limit: a node without quorum rejects logins: `454 4.7.0`, `NO [UNAVAILABLE]`,
-    /// `-ERR [SYS/TEMP]`.
+    /// Past the limit: the node rejects logins: `454 4.7.0`, `NO [UNAVAILABLE]`, `-ERR [SYS/TEMP]`.
     /// Test: `replica_logins_expire_before_mail_acceptance`.
     pub cut_off_seconds: u64,
     /// Whether SCRAM may be offered. It is offered only when all accounts can log in with it.

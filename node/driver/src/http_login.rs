@@ -70,6 +70,7 @@ impl HttpLogin<'_> {
             Err(error) => error,
         };
         let protocol = self.protocol.name().to_ascii_uppercase();
+        // Meaning: a login for JMAP or DAV has failed. `login` is the name that was tried.
         tracing::info!(%peer, login = credentials.logged_login(), %error, "{protocol} login refused");
         Err(match &error {
             LoginError::Invalid => self.challenge("wrong login or password"),

@@ -34,7 +34,7 @@ pub(crate) const JMAP_QUERY_IDS: usize = 100_000;
 /// Maximum different names in `properties` and in `bodyProperties`. An Email has 26 besides its header
 /// fields.
 ///
-/// Past the limit: `invalidArguments` for more different names in `properties` or `bodyProperties`.
+/// Past the limit: `invalidArguments`.
 /// Test: `properties_are_limited_and_charged`.
 const PROPERTIES_IN_LIST: usize = 256;
 /// Maximum comparators in `sort`. There are nine properties to sort by.

@@ -103,7 +103,7 @@ impl ManageSieveHandler<'_> {
                 result
             }
             Err(error) => {
-                // Meaning: a mail program edits [mail filters](docs/users/sieve.md).
+                // Meaning: `login` is the name that was tried.
                 tracing::info!(%peer, login = credentials.logged_login(), %error, "managesieve login refused");
                 Err(error.into())
             }

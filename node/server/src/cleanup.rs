@@ -26,7 +26,7 @@ pub(super) const OPERATIONS_TRIM_INTERVAL: Duration = Duration::from_secs(10 * 6
 /// How long the key of a deleted domain is kept. This is longer than a message from one of the domain's users
 /// can wait in the queue, so that such a message can still be delivered or bounced.
 ///
-/// Past the limit: the key of a deleted domain is destroyed: its mail cannot be read any more.
+/// Past the limit: the key is destroyed: the domain's mail cannot be read any more.
 /// Test: `cleanup_removes_deleted_accounts_and_domains`.
 const DOMAIN_KEY_RETENTION: Duration = Duration::from_secs(31 * 24 * 60 * 60);
 

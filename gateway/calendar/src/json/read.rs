@@ -13,10 +13,10 @@ use crate::content::{self, Component};
 use crate::time::{Duration, Time};
 use crate::{Object, Occurrence};
 
-/// Unknown properties of a series times its exceptions. Each override may need an entry to remove each of them.
+/// Unknown properties of a series times its exceptions. Each override may need an entry to remove each of
+/// them.
 ///
-/// Past the limit: if a series' unknown JSON properties times its exceptions are more, JMAP shows the
-/// exceptions as inheriting them.
+/// Past the limit: JMAP shows the exceptions as inheriting these properties.
 /// Test: `unknown_properties_do_not_multiply_with_exceptions`.
 const MAX_JSON_REMOVALS: usize = 1_000;
 

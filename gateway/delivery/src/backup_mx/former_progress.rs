@@ -72,7 +72,7 @@ pub(super) async fn follow_queue(former: &FormerPrimary, here: &PrimaryStores, s
                 // The entry has left this queue meanwhile.
                 Err(Error::NotFound(_)) => {}
                 Err(error @ Error::Corrupt(_)) => {
-                    // Meaning: a merge cannot tell how far the former region had delivered the message `id`.
+                    // Meaning: a merge leaves out the message `id`, or the state of its delivery.
                     // Remedy: see `error`, and the report of the merge.
                     tracing::error!(%id, %error, "queued message of the former primary region cannot be read");
                 }

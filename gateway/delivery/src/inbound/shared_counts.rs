@@ -13,7 +13,7 @@ use sterna_storage_types::{Cache, OperationId};
 /// Maximum number of keys (clients, networks or senders) for which a node keeps counts, per rate limit. Each
 /// key takes about 300 octets.
 ///
-/// Past the limit: for each rate limit, a node forgets the counts of the least frequent clients or senders.
+/// Past the limit: the node forgets the counts of the least frequent clients or senders.
 /// No test: the size of a cache.
 const COUNTED_KEYS: u64 = 20_000;
 /// Interval at which nodes share the counts of their rate limits.

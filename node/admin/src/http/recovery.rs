@@ -15,9 +15,10 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 
 use super::error::{ApiError, ApiResult};
 
-/// Requests for a reset that a node accepts from one source in an hour. The limit of an account is in the directory.
+/// Requests for a password reset that a node accepts from one source in an hour. The limit of an account is
+/// in the directory.
 ///
-/// Past the limit: a further request for a password reset from that source in the hour gets `429`.
+/// Past the limit: a further one gets `429`.
 /// Test: `reset_reveals_nothing_and_spares_privileged_accounts`.
 const RESET_REQUESTS: usize = 30;
 /// Number of sources for which a node counts these requests.

@@ -30,8 +30,7 @@ use crate::readiness::Readiness;
 /// Maximum unauthenticated connections to the cluster port: enough for all channels of forty nodes that
 /// reconnect at once.
 ///
-/// Past the limit: connections to the cluster port without a node certificate: the oldest connection of the
-/// busiest source is closed.
+/// Past the limit: the oldest connection of the busiest source is closed.
 /// Test: `silent_connections_do_not_block_nodes`.
 pub(crate) const PENDING_CONNECTIONS: usize = 256;
 /// How often a node without a cluster asks the other nodes again which cluster they belong to. Nodes start at

@@ -117,7 +117,7 @@ impl ClusterNode {
     pub(super) fn set_obstacle(&self, obstacle: Option<String>) {
         let before = std::mem::replace(&mut *self.placement.obstacle.lock(), obstacle.clone());
         if let (None, Some(reason)) = (before, obstacle) {
-            // Meaning: `reason` or `problem` says why.
+            // Meaning: `reason` says why.
             // Remedy: see [the reasons](docs/operate/failover.md#when-failover-is-not-possible).
             tracing::warn!(reason, "automatic failover is not possible");
         }

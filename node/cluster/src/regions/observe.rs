@@ -151,6 +151,7 @@ impl ClusterNode {
             None if self.placement.paused_turn().is_some() => "waiting for the switch of the primary region",
             _ => return,
         };
+        // Meaning: this node is waiting for the promotion of its region, or for a switch of the primary one.
         tracing::info!("{phase}");
         self.readiness.set_startup_phase(phase);
         std::future::pending().await

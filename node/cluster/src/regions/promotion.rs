@@ -123,8 +123,7 @@ impl ClusterNode {
 
     /// Waits until no lease of this node is valid, and makes the next start freeze the groups.
     async fn freeze(&self, promotion: &Promotion) -> Result<()> {
-        // Meaning: a [failover](docs/operate/failover.md) or a promotion. `lag_seconds` is the longest period
-        // of mail that may be missing.
+        // Meaning: a [failover](docs/operate/failover.md) or a promotion.
         // Remedy: let the old region [return](docs/operate/merge.md#return-of-the-old-primary-region).
         tracing::warn!(epoch = promotion.epoch, coordinator = promotion.coordinator, "promoting this region");
         // The next start reads the topology from the tree's files.
@@ -300,8 +299,7 @@ impl ClusterNode {
         // An observation from before the change must not be applied after it.
         let _observing = self.placement.observing.lock().await;
         self.folder.save_promotion(&finished)?;
-        // Meaning: a [failover](docs/operate/failover.md) or a promotion. `lag_seconds` is the longest period
-        // of mail that may be missing.
+        // Meaning: a [failover](docs/operate/failover.md) or a promotion.
         // Remedy: let the old region [return](docs/operate/merge.md#return-of-the-old-primary-region).
         tracing::warn!(epoch = finished.epoch, "this region is the primary one now");
         self.placement.promotion.send_replace(Some(finished));

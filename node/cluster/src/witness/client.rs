@@ -48,7 +48,7 @@ impl WitnessClient {
         });
         let witness = &self.address;
         match (std::mem::replace(&mut *self.problem.lock(), problem.clone()), problem) {
-            // Meaning: `reason` or `problem` says why.
+            // Meaning: `problem` says why.
             // Remedy: see [the reasons](docs/operate/failover.md#when-failover-is-not-possible).
             (None, Some(problem)) => tracing::warn!(%witness, problem, "cannot reach the witness, retrying"),
             (Some(_), None) => tracing::info!(%witness, "the witness answers again"),

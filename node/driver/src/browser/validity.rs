@@ -10,12 +10,12 @@ use super::secret::{SessionId, short_hash};
 
 /// How long an account stays logged in to the admin API, and by default to the webmail.
 ///
-/// Past the limit: an account that uses the admin API or the console must log in again.
+/// Past the limit: the user must log in again.
 /// Test: `only_mail_stays_logged_in`.
 pub const WEB_SESSION_LIFETIME: Duration = Duration::from_secs(12 * 60 * 60);
 /// How long a user that has asked for it stays logged in to the webmail.
 ///
-/// Past the limit: a user who has chosen to stay logged in to the webmail must log in again.
+/// Past the limit: the user must log in again.
 /// Test: `only_mail_stays_logged_in`.
 pub const MAIL_SESSION_LIFETIME: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 

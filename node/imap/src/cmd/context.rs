@@ -94,7 +94,7 @@ impl<'c> CommandContext<'c> {
         match self.refresh_and_send(expunges).await {
             Err(CommandError::Refused(status)) => {
                 // Meaning: storage or bucket did not answer.
-                // Remedy: see `error`.
+                // Remedy: see `status`.
                 tracing::warn!(?status, "mailbox refresh failed, updates follow later");
                 Ok(())
             }

@@ -22,7 +22,7 @@ use crate::source::Unreadable;
 /// them.
 /// No test: works like the limit of an object.
 const DAV_IMPORT_LIST_OCTETS: usize = 96 << 20;
-/// Maximum size of any other answer to PROPFIND.
+/// Maximum size of an answer to PROPFIND other than a list of objects.
 ///
 /// Past the limit: `sterna import dav` fails if the list of collections is longer.
 /// No test: works like the limit of an object.

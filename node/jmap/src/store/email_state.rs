@@ -12,7 +12,7 @@ use crate::protocol::error_type::ErrorType;
 /// The state thus hardly shows the owner's activity, and never lags so far that a call reads much of the log
 /// in vain.
 ///
-/// Past the limit: the state of a shared account changes, although the user sees no change.
+/// Past the limit: the state changes, although the user sees no change.
 /// No test: a comparison.
 const HIDDEN_CHANGES_STEP: u64 = 1_024;
 

@@ -121,7 +121,7 @@ impl WebhookEvents {
             // Only the last entry can be that large. It must not stop the feed.
             Err(Error::TooLarge(_)) => {
                 // Meaning: webhooks miss the events of the message `id`.
-                // Remedy: run `sterna trace ID` shows its steps.
+                // Remedy: run `sterna trace ID` to see its steps.
                 tracing::warn!(id = %batch[last].entry.id, "too many events for webhooks, events dropped");
                 let lost = std::mem::take(&mut batch[last].events).len() as u64;
                 lost + self.webhooks.store.add_events(&batch).await?

@@ -7,7 +7,8 @@ use std::time::Duration;
 use sterna_storage_directory::{Account, AdminRole, WebSession};
 use sterna_storage_types::{DomainId, Timestamp};
 
-/// How long a confirmation lasts: the password that a user has entered again, or a login at a provider or by a link.
+/// How long the confirmation of a session lasts: the password that a user has entered again, or a login at a
+/// provider or by a link.
 ///
 /// Past the limit: a new credential or another lasting change needs the password again, or another login at
 /// the provider: `403`.

@@ -94,7 +94,7 @@ impl TraceStore {
             // A record that cannot be read must not stop the feed.
             let Ok(stored) = StoredSteps::decode(&value) else {
                 // Meaning: webhooks miss the events of the message `id`.
-                // Remedy: run `sterna trace ID` shows its steps.
+                // Remedy: run `sterna trace ID` to see its steps.
                 tracing::warn!(id = %entry.id, "cannot decode steps of the trace, webhooks skip them");
                 continue;
             };

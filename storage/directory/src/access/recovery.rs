@@ -23,7 +23,7 @@ use crate::tables::RECOVERY_ADDRESSES;
 const RECOVERY_CODE_LIFETIME: Duration = Duration::from_hours(24);
 /// How long a link that resets a password is valid.
 ///
-/// Past the limit: a link that resets a password gets `404`.
+/// Past the limit: the link gets `404`.
 /// Test: `reset_links_are_limited_and_expire`.
 const RESET_LINK_LIFETIME: Duration = Duration::from_hours(1);
 /// Number of unused links that reset a password, in a row. With the limit, strangers cannot flood the

@@ -13,7 +13,7 @@ use crate::records::{FACTOR_MARK, SecondFactorRecord, factor_context};
 use crate::store::{Directory, Shared, encode_bounded};
 use crate::tables::{ACCOUNTS, SECOND_FACTORS};
 
-/// Number of wrong codes of a second factor in a row that lock it for [`SECOND_FACTOR_LOCK`].
+/// Number of wrong codes of a second factor in a row that lock it. The lock lasts for [`SECOND_FACTOR_LOCK`].
 ///
 /// Past the limit: no code is accepted for 15 minutes: `429`.
 /// Test: `codes_work_once_and_lock_after_failures`.

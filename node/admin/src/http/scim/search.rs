@@ -91,8 +91,8 @@ impl Endpoint {
                 if members >= most_members {
                     if query.has_count {
                         // Meaning: the groups on one page have [too many
-                        // members](docs/reference/limits.md#node). A provider that does not read
-                        // `itemsPerPage`, such as Okta, misses the rest of that page.
+                        // members](docs/reference/limits.md#directory-sync-and-scim). A provider that does
+                        // not read `itemsPerPage`, such as Okta, misses the rest of that page.
                         // Remedy: send it fewer large groups, or let it ask with
                         // `excludedAttributes=members`.
                         tracing::warn!(

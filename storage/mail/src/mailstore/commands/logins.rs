@@ -33,7 +33,8 @@ pub const RECENT_LOGINS: usize = 50;
 /// How long a login stays in the list of recent logins.
 pub(crate) const RECENT_LOGIN_RETENTION: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
-/// Number of keys that one batch of [`MailStore::remove_password_hints`] reads. An account has up to ten.
+/// Number of password hints that are removed in one batch. [`MailStore::remove_password_hints`] reads this
+/// many keys. An account has up to ten.
 ///
 /// Past the limit: stored password hints are removed in further batches.
 /// Test: `removal_of_hints_spans_batches_and_keeps_logins`.

@@ -68,7 +68,7 @@ pub(in crate::http) async fn login(
         &verified.clone().map(|(account, credential)| Accepted::Account(account, credential)),
     );
     let (account, credential) = verified.map_err(|error| {
-        // Meaning: an account uses the [admin API](docs/reference/admin-api.md#access) or the console.
+        // Meaning: a login to the admin API or the console has failed. `login` is the name that was tried.
         tracing::info!(%peer, login = logged_login(&login), %error, "http login refused");
         refusal(error)
     })?;

@@ -21,7 +21,7 @@ use crate::http::state::Context;
 /// Maximum length of each text field in an operator's request to accept a doctor finding, in octets. These
 /// fields are the subject (such as a domain or host), the name of the check, and the note.
 ///
-/// Past the limit: the note of an accepted finding is refused: 400.
+/// Past the limit: the request is refused: `400`.
 /// Test: `checks_are_stored_accepted_and_deleted_with_domain`.
 pub(crate) const DOCTOR_TEXT_OCTETS: usize = 400;
 
