@@ -27,5 +27,6 @@ mod scim;
 mod set_up;
 mod setup_command;
 mod statistics;
+mod tour;
 mod trial_restore;
 mod webhooks;
