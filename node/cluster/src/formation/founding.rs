@@ -40,7 +40,7 @@ impl Founding<'_> {
         if let Some(owner) = owner.filter(|owner| Some(*owner) != saved) {
             anyhow::bail!(
                 "{} belongs to the cluster {owner}, and no node that answers has its data. Start the nodes that have \
-                the data. If the data is permanently lost, see \"All disks are lost\" in docs/operate/cluster.md",
+                the data. If the data is permanently lost, see \"All disks are lost\" in docs/operate/recovery.md",
                 self.bucket.name()
             );
         }

@@ -165,7 +165,7 @@ impl OwnPast {
             .publish(&UnfinishedMerge { report: Some(report.clone()), loses_mail, ..merge }, &lines)
             .await?;
         // Meaning: some changes of the former primary region are only in `report`.
-        // Remedy: read [the report](docs/operate/merge.md#the-merge).
+        // Remedy: read [the report](docs/operate/merge.md#confirm-the-report).
         tracing::warn!(
             report,
             loses_mail,

@@ -114,7 +114,7 @@ impl ClusterNode {
                 Ok(false) => {}
                 // Meaning: a node does not answer, or the standby cannot copy the last bodies.
                 // Remedy: start all nodes of the region; check both buckets. If too many standbys are lost,
-                // [promote a stopped one](docs/operate/failover.md#promote-a-standby).
+                // [promote a stopped one](docs/operate/failover.md#promote-a-stopped-standby).
                 Err(error) => tracing::warn!(%error, "cannot continue the promotion, retrying"),
             }
             sleep(PROMOTION_INTERVAL).await;

@@ -177,7 +177,7 @@ impl ClusterNode {
             } else if begun.elapsed() > SWITCH_TIMEOUT || all_paused.elapsed() > PAUSE_TIMEOUT {
                 // Meaning: a node does not answer, or the standby cannot copy the last bodies.
                 // Remedy: start all nodes of the region; check both buckets. If too many standbys are lost,
-                // [promote a stopped one](docs/operate/failover.md#promote-a-standby).
+                // [promote a stopped one](docs/operate/failover.md#promote-a-stopped-standby).
                 tracing::error!(not_paused = ?missing, "switch timed out, calling it off");
                 self.call_off_switch(turn).await
             } else if missing.is_empty() {
