@@ -6,7 +6,7 @@ cache="${XDG_CACHE_HOME:-$HOME/.cache}/sterna"
 export PATH="$PATH:/usr/sbin:/sbin:$cache/garage/bin"
 export PYTHONPATH="$cache/clients/python${PYTHONPATH:+:$PYTHONPATH}" NODE_PATH="$cache/clients/node_modules"
 
-# The upgrade tests start from these releases, where .ci/old-release has built them.
+# The upgrade tests start from the releases 0.3, 0.2 and 0.1, where .ci/old-release has built them.
 last_release=6efe6cf2
 earlier_release=eec89f5c
 first_release=caaaab9
@@ -28,4 +28,12 @@ use_test_profile() {
     # Debug information is not needed: a panic names its file and line without it.
     export CARGO_PROFILE_DEV_DEBUG="${CARGO_PROFILE_DEV_DEBUG:-false}"
     export RUSTC_WORKSPACE_WRAPPER="${RUSTC_WORKSPACE_WRAPPER:-$PWD/.ci/compile}"
+}
+
+# Builds the tests that these options of `cargo test` select, and prints the list of their binaries for .ci/pool.
+build_tests() {
+    cargo test "$@" --no-run --message-format=json-render-diagnostics |
+        jq --raw-output --arg root "$(pwd -P)/" 'select(.profile.test and .executable)
+            | [(.manifest_path | ltrimstr($root) | rtrimstr("/Cargo.toml")), .executable] | @tsv' |
+        sort
 }
