@@ -134,7 +134,11 @@ def soak(steps: Steps) -> list[Part]:
 def upgrades(steps: Steps) -> list[Part]:
     tests = {
         "single": [UPGRADE_OF_ONE_SERVER],
-        "raft": ["upgrade_of_leader_first_loses_no_mail", "downgrade_and_leader_last_upgrade_lose_no_mail"],
+        "raft": [
+            "upgrade_of_leader_first_loses_no_mail",
+            "downgrade_and_leader_last_upgrade_lose_no_mail",
+            "earlier_releases_cannot_join_newer_data_format",
+        ],
         "foundationdb": [UPGRADE_OF_ONE_SERVER, "database_of_earlier_release_opens_and_gets_stripes"],
     }
     parts = []

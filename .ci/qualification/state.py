@@ -15,6 +15,11 @@ def is_documentation(path: str) -> bool:
     return path.startswith("docs/") or path.endswith(".md")
 
 
+def may_be_same(program: str, other: str) -> bool:
+    """Compares two programs. An empty name stands for any."""
+    return program == other or not program or not other
+
+
 class Checkout:
     """A clone, and the commit at which the call has found it."""
 
@@ -83,10 +88,7 @@ class State:
 
     def holds(self, result: Result) -> bool:
         origins = [(result.commit, result.program), (result.kept_for_commit, result.kept_for_program)]
-        return any(
-            commit and self.checkout.has_code_of(commit) and (program == self.program or not program or not self.program)
-            for commit, program in origins
-        )
+        return any(commit and self.checkout.has_code_of(commit) and may_be_same(program, self.program) for commit, program in origins)
 
     @contextmanager
     def editing(self) -> Iterator[dict[str, Result]]:
@@ -101,7 +103,7 @@ class State:
         """Saves a result. Failures of the same code are counted, so that a repetition hides none."""
         with self.editing() as results:
             before = results.get(name)
-            if before and self.checkout.has_code_of(before.commit) and before.program in ("", result.program):
+            if before and self.checkout.has_code_of(before.commit) and may_be_same(before.program, result.program):
                 result.failures = before.failures
             result.failures += result.outcome == "failed"
             results[name] = result
