@@ -80,7 +80,7 @@ class Command:
 
     def run_to_end(self, arguments: Sequence[str | Path], seconds: float, is_interruptible: bool = True) -> int:
         defaults = (signal.SIGPIPE, signal.SIGXFSZ, *STOP_SIGNALS)
-        child = os.posix_spawnp(arguments[0], list(arguments), self.environment, setpgroup=0, setsigmask=(), setsigdef=defaults)
+        child = os.posix_spawnp(arguments[0], tuple(arguments), self.environment, setpgroup=0, setsigmask=(), setsigdef=defaults)
         try:
             status = wait(child, seconds, STOP_SIGNALS if is_interruptible else set())
             if status is not None:

@@ -75,7 +75,7 @@ class Resuming(unittest.TestCase):
     def test_new_code_or_program_voids_results(self) -> None:
         self.call()
         self.commit("README.md")
-        self.commit("docs/picture.svg")
+        self.commit("docs/NAME.svg")
         self.assertEqual(self.call(), "")
         self.commit("code.rs")
         self.assertEqual(self.cells()[:2], ["not run", "not run"])
