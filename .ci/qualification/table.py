@@ -61,7 +61,7 @@ class Table:
         notes = self.origin("Commit", lambda result: result.commit[:8])
         notes += self.origin("Program", lambda result: result.program)
         notes += self.origin("Database", lambda result: result.database)
-        notes += [f"Date: {days[0]}{f' to {days[-1]}' if days[1:] else ''}. The parts took {minutes:.0f} minutes, without builds."]
+        notes += [f"Date: {days[0]}{f' to {days[-1]}' if days[1:] else ''}. Minutes of all parts, without builds: {minutes:.0f}."]
         notes += self.origin("Seed", lambda result: str(result.seed))
         if lengths := [f"`{name}` {describe(result.amounts)}" for name, result in ran.items() if result.amounts]:
             notes += [f"Lengths: {'; '.join(lengths)}."]
