@@ -74,7 +74,7 @@ impl StoredCertificates {
         {
             self.orders.end(names);
             let days_left = expires.since(Timestamp::now()).as_secs() / 86_400;
-            // Meaning: see [certificates by ACME](docs/start/installation.md#certificate).
+            // Meaning: see [certificates by ACME](docs/start/certificates.md).
             tracing::info!(?names, days_left, "using a certificate from the authority");
         }
         Ok(changed)
