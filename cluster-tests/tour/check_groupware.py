@@ -50,7 +50,8 @@ def meetings(installation: Installation) -> None:
     organizer = User.add(installation, "organizer")
     attendee = User.add(installation, "attendee")
     path = calendar_of(organizer) + "review.ics"
-    put(organizer, 0, path, event("review", "SUMMARY:Review", *people(organizer.address, attendee.address, f"guest@{FAR}"))).expect(201)
+    meeting = event("review", "SUMMARY:Review", *people(organizer.address, attendee.address, f"guest@{FAR}"))
+    put(organizer, 0, path, meeting).expect(201)
     assert b"method=request" in installation.peers.mail_host.mail_for(f"guest@{FAR}")[0].lower()
     [copy] = wait_for("the invitation", lambda: members(attendee, 1, calendar_of(attendee)))
     line = f"(ATTENDEE.*PARTSTAT=)%s(.*:mailto:{attendee.address})"

@@ -92,7 +92,7 @@ def key_rotation(installation: Installation) -> None:
 
 
 def killed_node(installation: Installation) -> None:
-    """Kills the node that has just acknowledged mail. In a new Raft cluster, that node is also the leader."""
+    """Kills the node that has just acknowledged mail."""
     user = User.add(installation, "killed-node")
     contents = {"first": long_message("first"), "second": message("second")}
     for content in contents.values():
@@ -100,10 +100,9 @@ def killed_node(installation: Installation) -> None:
     installation.kill(0)
     try:
         if len(installation.addresses) > 1:
-            contents["third"] = message("third")
             # Clients retry while the others elect a leader. SMTP's errors are a kind of OSError.
-            wait_for("another node", lambda: installation.deliver([user.address], contents["third"], node=1), (OSError,))
-            wait_for("all mail", lambda: set(user.subjects(node=2)) == set(contents), (imaplib.IMAP4.error,), pause=1)
+            wait_for("another node", lambda: installation.deliver([user.address], message("third"), node=1), (OSError,))
+            wait_for("all mail", lambda: set(user.subjects(node=2)) == {*contents, "third"}, (imaplib.IMAP4.error,), pause=1)
     finally:
         installation.revive(0)
     for subject, content in contents.items():

@@ -7,8 +7,8 @@ from installation import DOMAIN, Installation
 from programs import CommandFailed, same, wait_for
 from users import Mail, User, message, ok
 
-GOOD = "meeting agenda minutes budget review draft thanks tomorrow project".split()
-JUNK = "winner casino bonus cheap pills lottery prize claim jackpot".split()
+GOOD = "meeting agenda minutes budget review draft thanks tomorrow project"
+JUNK = "winner casino bonus cheap pills lottery prize claim jackpot"
 PROBES = count()
 
 
@@ -28,13 +28,14 @@ def spam(installation: Installation) -> None:
     user = User.add(installation, "spam")
     generator = random.Random(5321)
 
-    def text(words: list[str]) -> str:
-        return " ".join(generator.choices(words, k=30))
+    def text(words: str) -> str:
+        return " ".join(generator.choices(words.split(), k=30))
 
     same(probe(User.add(installation, "spam-untrained"), "first@unknown.test", text(JUNK))[0], "INBOX")
     # The classifier is silent with fewer examples.
     for mailbox, words, examples in (("Archive", GOOD, 200), ("Junk", JUNK, 50)):
-        user.append(mailbox, *(message("note", text(words), author=f"x@d{n % 40}.test") for n in range(examples)), flags=r"\Seen")
+        contents = (message("note", text(words), author=f"x@d{number % 40}.test") for number in range(examples))
+        user.append(mailbox, *contents, flags=r"\Seen")
     [learned] = installation.sterna(f"spam learn {user.address}", node=2)
     assert learned["classifying"], learned
     wait_for("a verdict of junk", lambda: probe(user, "second@unknown.test", text(JUNK))[0] == "Junk", pause=2)

@@ -139,10 +139,10 @@ class Post(http.server.BaseHTTPRequestHandler):
 
 def make_certificates(files: Path, address: str) -> None:
     """Writes a CA, and one certificate for both the installation and its peers."""
-    request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30".split()
-    run(*request, "-subj", "/CN=Tour CA", "-keyout", files / "ca.key", "-out", files / "ca.crt",
+    request = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30"
+    run(*request.split(), "-subj", "/CN=Tour CA", "-keyout", files / "ca.key", "-out", files / "ca.crt",
         "-addext", "keyUsage=keyCertSign")
-    run(*request, "-subj", f"/CN={HOST_NAME}", "-keyout", files / "tls.key", "-out", files / "tls.crt",
+    run(*request.split(), "-subj", f"/CN={HOST_NAME}", "-keyout", files / "tls.key", "-out", files / "tls.crt",
         "-CA", files / "ca.crt", "-CAkey", files / "ca.key", "-addext", "basicConstraints=CA:FALSE",
         "-addext", f"subjectAltName=DNS:{HOST_NAME},IP:{address}")
 

@@ -18,7 +18,7 @@ class CommandFailed(Exception):
 
 def run(*command: str | Path, text: str = "", seconds: float = TIMEOUT_SECONDS) -> str:
     """Runs a program with `text` as its input, and returns its output."""
-    done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=seconds)
+    done = subprocess.run(command, input=text, capture_output=True, text=True, timeout=seconds, check=False)
     if done.returncode:
         raise CommandFailed(f"{done.stderr}{done.stdout}in: {' '.join(map(str, command))}")
     return done.stdout

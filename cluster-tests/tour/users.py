@@ -9,7 +9,16 @@ from email.message import Message
 from email.utils import formatdate, make_msgid
 from typing import Any
 
-from installation import DOMAIN, PASSWORD, PORTS, STRANGER, Installation, Json, Response, transfer
+from installation import (
+    DOMAIN,
+    PASSWORD,
+    PORTS,
+    STRANGER,
+    Installation,
+    Json,
+    Response,
+    transfer,
+)
 from programs import TIMEOUT_SECONDS, wait_for
 
 
