@@ -27,30 +27,30 @@ fn copy_of_running_node_loses_no_mail() {
     });
 }
 
-/// An operator upgrades a cluster, and then rolls it back node by node with copies of the data folders. Both
-/// releases detect old copies.
+/// An operator upgrades nodes, and then rolls them back one by one with copies of the data folders.
 #[test]
 fn going_back_to_copies_one_by_one_loses_no_mail() {
     require!(needs::program("smtp-sink"));
-    let old = binary::sterna();
-    let new = binary::other_release();
-    keeps_all_mail(old, |trio, world| {
-        let copies = [0, 1, 2].map(|place| {
+    let old = binary::other_release();
+    let new = binary::sterna();
+    // One node of an earlier release keeps the data format from changing, after which that release is refused.
+    let upgraded = if old.as_path() == new { 3 } else { 2 };
+    keeps_all_mail(&old, |trio, world| {
+        let mut copies = Vec::new();
+        for node in &mut trio.nodes[..upgraded] {
             world.fault_started("an upgrade");
-            let node = &mut trio.nodes[place];
             node.stop();
-            let copy = DataCopy::of(node);
-            node.install(&new);
+            copies.push(DataCopy::of(node));
+            node.install(new);
             node.run();
             world.recovered();
-            copy
-        });
+        }
         for (node, copy) in trio.nodes.iter_mut().zip(&copies) {
             world.after_steps(STEPS);
             world.fault_started("an old copy");
             node.stop();
             copy.put_back(node);
-            node.install(old);
+            node.install(&old);
             node.run();
             assert!(node.log().contains(OLD_COPY), "{}", node.log());
             world.recovered();
