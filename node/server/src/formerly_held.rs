@@ -85,8 +85,9 @@ async fn emptied(mx: &BackupMx) -> bool {
         match counted.await {
             Ok((held, 0)) if held.messages == held.refused => {
                 if held.refused > 0 {
-                    // Meaning: this former backup node still holds `messages`.
-                    // Remedy: create the domains again, if the mail is wanted.
+                    // Meaning: this former backup node has mail that the primary region has refused.
+                    // `messages` is the number of messages. They are not tried again.
+                    // Remedy: keep the data folder if the mail is wanted.
                     tracing::error!(
                         messages = held.refused,
                         "held messages for deleted domains cannot be delivered, keeping them in the data \

@@ -37,8 +37,9 @@ pub async fn sign_with_fields(
         Ok(_) => return Ok(String::new()),
         Err(error) if error.is_temporary() => return Err(error),
         Err(error) => {
-            // Meaning: mail leaves without a signature.
-            // Remedy: [replace the key](docs/admin/dkim.md).
+            // Meaning: mail leaves without a signature, because the storage did not answer or the domain's
+            // record cannot be read.
+            // Remedy: see `error` and the lines on storage.
             tracing::warn!(%error, "cannot read the domain's DKIM keys, message not signed");
             return Ok(String::new());
         }

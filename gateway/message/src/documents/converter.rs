@@ -88,8 +88,9 @@ impl DocumentConverter {
         let mut child = match self.command().spawn() {
             Ok(child) => child,
             Err(error) => {
-                // Meaning: the text of that document is not found.
-                // Remedy: see `error`; check the limits of memory and processes.
+                // Meaning: searches do not find the text of that document.
+                // Remedy: see `error`; check the limits of memory and processes. Then run `sterna search
+                // rebuild`.
                 tracing::warn!(%error, "cannot start a process that reads a document for the search index");
                 return Ok(Conversion::Unreadable);
             }

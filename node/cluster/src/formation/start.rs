@@ -278,7 +278,8 @@ impl Waiting<'_> {
         let reason = format!("cannot create the cluster: {error:#}");
         if self.last.as_ref().is_none_or(|(known, _)| *known != reason) {
             // Meaning: `error` has the reason, such as a bucket that belongs to another cluster.
-            // Remedy: empty the bucket, choose another prefix, or join that cluster.
+            // Remedy: choose another bucket or prefix, or join that cluster. Empty the bucket only if the
+            // mail of that cluster is no longer needed.
             tracing::error!(error = format!("{error:#}"), "cannot create the cluster, retrying");
         }
         reason

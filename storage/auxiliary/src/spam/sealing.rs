@@ -116,8 +116,9 @@ impl Sealer {
         let octets = self.open(&self.config, key, &value).await?;
         let record = octets.map(|octets| decode(octets.expose())).transpose()?.flatten();
         Ok(record.unwrap_or_else(|| {
-            // Meaning: the filter has lost some lists, contacts or examples.
-            // Remedy: run `sterna spam learn`.
+            // Meaning: the filter has lost some lists of senders, contacts or examples.
+            // Remedy: run `sterna spam learn`. It does not bring back allowed and blocked senders: let the
+            // user check these lists.
             tracing::warn!(key = %key.escape_ascii(), "record of the spam filter is damaged, treated as empty");
             R::default()
         }))

@@ -57,8 +57,8 @@ impl BodyStore {
                         entries.push([key, UNREFERENCED_OBJECTS.key(name)]);
                     }
                     Err(error) => {
-                        // Meaning: background work is late.
-                        // Remedy: nothing, unless it repeats.
+                        // Meaning: stored data is damaged. An unused object may stay in the bucket.
+                        // Remedy: check the disk.
                         tracing::warn!(key = %key.escape_ascii(), %error, "corrupt key of an object skipped")
                     }
                 }

@@ -71,8 +71,8 @@ async fn refill_object(copier: Arc<ObjectCopier>, database: Database, name: Obje
     Ok(match Box::pin(copy).await {
         Ok(copied) => Refill { copied, failed: 0 },
         Err(error) => {
-            // Meaning: a returned node lacks an account or its old bucket.
-            // Remedy: create the account that `error` names, or restore the bucket.
+            // Meaning: the message bodies in `object` are still missing in this region.
+            // Remedy: see `error`; check the buckets of both regions.
             tracing::error!(object = %name.path(), %error, "cannot copy an object of the former primary region");
             Refill { copied: 0, failed: 1 }
         }
