@@ -86,7 +86,8 @@ async fn emptied(mx: &BackupMx) -> bool {
             Ok((held, 0)) if held.messages == held.refused => {
                 if held.refused > 0 {
                     // Meaning: this former backup node has mail that the primary region has refused.
-                    // `messages` is the number of messages. They are not tried again.
+                    // `messages` is the number of messages. Known defect: no command retries them on this
+                    // node.
                     // Remedy: keep the data folder if the mail is wanted.
                     tracing::error!(
                         messages = held.refused,
