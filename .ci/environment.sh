@@ -23,8 +23,8 @@ say() { printf '\n== %s (%d s)\n' "$1" $((EPOCHSECONDS - STERNA_STARTED)); }
 use_test_profile() {
     CARGO_TARGET_DIR="$(realpath -m "${CARGO_TARGET_DIR:-target}")"
     export CARGO_TARGET_DIR
-    # Everything is compiled only once, so incremental compilation would only cost time and gigabytes.
-    export CARGO_INCREMENTAL=0
+    # CI compiles everything only once, so incremental compilation would only cost time and gigabytes.
+    export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
     # Debug information is not needed: a panic names its file and line without it.
     export CARGO_PROFILE_DEV_DEBUG="${CARGO_PROFILE_DEV_DEBUG:-false}"
     export RUSTC_WORKSPACE_WRAPPER="${RUSTC_WORKSPACE_WRAPPER:-$PWD/.ci/compile}"
