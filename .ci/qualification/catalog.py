@@ -1,5 +1,6 @@
 """All parts, and the cells of the table that each one fills. Tests are named as for .ci/pool."""
 
+import os
 from dataclasses import replace
 
 from .model import FORMS, Amount, Part
@@ -26,8 +27,11 @@ NOT_APPLICABLE = {
 }
 
 CLUSTER_FAULTS = "cluster_faults_lose_no_acknowledged_mail"
+DATABASE_FAULTS = "foundationdb_faults_lose_no_acknowledged_mail"
 UPGRADE_OF_ONE_SERVER = "upgrade_of_one_server_loses_no_mail"
 IMAP_MODEL = Amount("STERNA_IMAP_MODEL_SECONDS", "s of IMAP", 30, 120)
+JMAP_MODEL = Amount("STERNA_JMAP_MODEL_SECONDS", "s of JMAP", 30, 120)
+KILLS = Amount("STERNA_KILLS", "kills", 20, 50)
 GROUPWARE_MODEL = Amount("STERNA_GROUPWARE_MODEL_SECONDS", "s of calendars", 15, 60)
 IMPORT_MESSAGES = Amount("STERNA_IMPORT_MESSAGES", "messages", 2000, 10_000)
 LAST_RELEASE = list(RELEASES)[-1]
@@ -111,16 +115,16 @@ def soak(steps: Steps) -> list[Part]:
     merges = steps.tests("random_gaps_lose_no_mail_or_revocation", "random_destructions_lose_no_acknowledged_mail")
     return [
         Part("soak-kills", "one server is killed under load", steps.tests("durability::kills::"), 1,
-             cells("single", FAULTS), (Amount("STERNA_KILLS", "kills", 20, 50),)),
+             cells("single", FAULTS), (KILLS,)),
         Part("soak-disk", "one data folder loses its power", steps.tests("disk::power_loss::"), 1,
              cells("single", POWER_LOSS), (Amount("STERNA_POWER_LOSS_SEEDS", "seeds", 240, 1000),)),
-        Part("soak-faults", "three voters under load, with all kinds of faults", steps.tests(CLUSTER_FAULTS), 5,
+        Part("soak-faults", "three voters under load, with random faults", steps.tests(CLUSTER_FAULTS), 5,
              cells("raft", FAULTS), fault_seconds(240, 1800)),
         Part("soak-power", "three voters lose their power", power_loss, 1.5, cells("raft", POWER_LOSS), fault_seconds(40, 300)),
         Part("soak-partitions", "three voters are cut off from each other", partitions, 2.5,
              cells("raft", PARTITIONS), fault_seconds(100, 600)),
         Part("soak-models", "IMAP, JMAP and calendars against models", models, 1, cells("raft", MODELS),
-             (IMAP_MODEL, Amount("STERNA_JMAP_MODEL_SECONDS", "s of JMAP", 30, 120), GROUPWARE_MODEL)),
+             (IMAP_MODEL, JMAP_MODEL, GROUPWARE_MODEL)),
         Part("soak-imports", "imports from Dovecot and hMailServer", steps.tests("import::mail::", "import::hmailserver::"), 2,
              cells("single", IMPORTS) + cells("raft", IMPORTS), (IMPORT_MESSAGES,)),
         Part("soak-takeover", "a region is lost, with and without a witness", takeovers, 5, cells("raft", TAKEOVER),
@@ -186,7 +190,7 @@ def foundationdb(steps: Steps) -> list[Part]:
              moved, (Amount("STERNA_MOVE_ACCOUNTS", "accounts", 4, 200),)),
     ]
     faults = Part("foundationdb-faults", "three nodes under load, with faults of nodes and of the database",
-                  steps.tests("foundationdb_faults_lose_no_acknowledged_mail"), 4, cells(form, FAULTS), fault_seconds(180, 1800))
+                  steps.tests(DATABASE_FAULTS), 4, cells(form, FAULTS), fault_seconds(180, 1800))
     return [*(on_database(steps, part) for part in parts), on_database(steps, faults, is_disturbed=True)]
 
 
@@ -204,13 +208,31 @@ def with_builds(steps: Steps) -> list[Part]:
     return [
         Part("fuzz", "fuzzing", steps.fuzz, 2, amounts=(Amount("STERNA_FUZZ_SECONDS", "s for each target", 20, 120),)),
         Part("doc", "the links in the code's documentation", steps.documentation, 5),
-        Part("openraft-units", "Raft's unit tests with openraft's checks", steps.checked_raft_tests, 2),
-        Part("openraft-faults", "faults under load with openraft's checks", steps.checked_tests(CLUSTER_FAULTS), 3,
-             amounts=fault_seconds(120, 600)),
+    ]
+
+
+def with_checks(steps: Steps) -> list[Part]:
+    """Returns the parts that use a debug build with openraft's checks of its own state."""
+    def at_full_load(test: str) -> Step:
+        return steps.tests(test, variables={"STERNA_ZERO_LOSS_PACE_MS": os.environ.get("STERNA_ZERO_LOSS_PACE_MS", "0")}, is_checked=True)
+
+    modules = [f"durability::{module}::" for module in ("clocks", "kills", "moving", "old_copies", "released", "restart")]
+    modules += ["import::mail::", "import::hmailserver::", "access::jmap_model::", "groupware::model::"]
+    upgrade = steps.tests("durability::upgrade", is_checked=True)
+    for release in RELEASES:
+        upgrade = steps.from_release(release, upgrade)
+    return [
+        Part("openraft-units", "openraft's checks: unit tests", steps.checked_raft_tests, 2),
+        Part("openraft-faults", "openraft's checks: faults at full load", at_full_load(CLUSTER_FAULTS), 3, amounts=fault_seconds(60, 600)),
+        Part("openraft-double", "faults at full load on FoundationDB's test double", at_full_load(DATABASE_FAULTS), 3,
+             amounts=fault_seconds(60, 600)),
+        Part("openraft-others", "openraft's checks: restarts, imports and models", steps.tests(*modules, is_checked=True), 6,
+             amounts=(KILLS, IMPORT_MESSAGES, JMAP_MODEL, GROUPWARE_MODEL)),
+        Part("openraft-upgrades", "openraft's checks: upgrades", upgrade, 8),
     ]
 
 
 def all_parts(steps: Steps) -> list[Part]:
     """Returns the parts in the order in which they run."""
-    groups = (tours, upgrades, helm, foundationdb, soak, simulations, with_builds)
+    groups = (tours, upgrades, helm, foundationdb, soak, simulations, with_builds, with_checks)
     return [part for group in groups for part in group(steps)]

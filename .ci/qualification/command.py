@@ -24,7 +24,7 @@ from .table import Table, markdown
 from .workspace import Workspace
 
 EPILOG = """\
-The builds honour CARGO_TARGET_DIR and RUSTC_WORKSPACE_WRAPPER, as .ci/test does. The variables of the tests
+The builds honour CARGO_TARGET_DIR, CARGO_INCREMENTAL and RUSTC_WORKSPACE_WRAPPER, as .ci/test does. The variables of the tests
 (cluster-tests/tests/README.md), STERNA_SIMULATION_SECONDS and STERNA_FUZZ_SECONDS take precedence over --length."""
 
 
@@ -58,7 +58,7 @@ def parse_arguments() -> argparse.Namespace:
     add("--write", action="store_true", help=f"also write the table into {PAGE}")
     add("--length", type=length, default="full", help="`short`, `full` (default), or a number that multiplies `short`")
     add("--seed", type=int, default=1, help="the first seed of the simulator, the fuzzers and the tests (default: 1)")
-    add("--program", type=existing_file, metavar="FILE", help="the release binary of this commit (default: build it)")
+    add("--program", type=existing_file, metavar="FILE", help="a release or debug binary of this commit (default: build a release)")
     add("--keep", action="store_true", help="keep the saved results, although the commit or the program has changed")
     add("--again", action="store_true", help="forget the results of the chosen parts")
     add("--trial", action="store_true", help="accept uncommitted changes, and neither use nor save results")
@@ -126,6 +126,7 @@ def qualify(arguments: argparse.Namespace) -> int:
         return 0
     prepare(arguments, state, chosen)
     if not arguments.table:
+        workspace.copy_debug_program()
         print(f"The logs are in {workspace.folder / 'logs'}.", flush=True)
         schedule.run(chosen)
     table = Table(parts, state.valid(), [*steps.features().values(), *ROWS], NOT_APPLICABLE)

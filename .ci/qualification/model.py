@@ -55,7 +55,7 @@ class Result:
     outcome: Outcome = "not run"
     reason: str = ""
     commit: str = ""
-    # Version and checksum of the release binary, if the part has used it.
+    # Version, kind of build and checksum of the binary under test, if the part has used it.
     program: str = ""
     # The commit and the program for which `--keep` has declared the result valid. An empty program stands for any.
     kept_for_commit: str = ""

@@ -103,12 +103,15 @@ class Steps:
         if status:
             raise Failed(f".ci/pool has ended with status {status}")
 
-    def tests(self, *filters: str, variables: Mapping[str, str] | None = None) -> Step:
-        """Runs tests with the release binary, so none of them may need STERNA_TEST_INTERVALS."""
+    def tests(self, *filters: str, variables: Mapping[str, str] | None = None, is_checked: bool = False) -> Step:
+        """Runs tests with the program, or with a debug binary that has openraft's checks. The program may be a release
+        binary, so its tests must not need STERNA_TEST_INTERVALS."""
 
         def run(attempt: Attempt) -> None:
-            attempt.variables |= {"STERNA_BIN": str(self.workspace.program(attempt)), **(variables or {})}
-            self.pool(attempt, self.workspace.test_binaries(), filters)
+            binaries = self.workspace.test_binaries()
+            program = self.workspace.checked_program() if is_checked else self.workspace.program(attempt)
+            attempt.variables |= {"STERNA_BIN": str(program), **(variables or {})}
+            self.pool(attempt, binaries, filters)
 
         return run
 
@@ -148,14 +151,6 @@ class Steps:
 
     def checked_raft_tests(self, attempt: Attempt) -> None:
         self.pool(attempt, self.workspace.checked_raft_tests(), ["storage/raft "])
-
-    def checked_tests(self, *filters: str) -> Step:
-        def run(attempt: Attempt) -> None:
-            binaries = self.workspace.test_binaries()
-            attempt.variables["STERNA_BIN"] = str(self.workspace.checked_program())
-            self.pool(attempt, binaries, filters)
-
-        return run
 
     def simulation(self, topology: str) -> Step:
         def run(attempt: Attempt) -> None:

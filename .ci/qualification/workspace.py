@@ -1,7 +1,9 @@
 """The environment of all parts, and the builds that they share. A call makes each build once, when a part needs it."""
 
 import hashlib
+import mmap
 import os
+import shutil
 import subprocess
 import time
 from collections.abc import Mapping, Sequence
@@ -20,6 +22,8 @@ NOT_INHERITED = {*RELEASES.values(), "STERNA_OTHER_BIN", "STERNA_BIN", "FDB_CLUS
 # Set before a command that must be compiled by the plain compiler, without the wrapper of the tests.
 WITHOUT_WRAPPER = ("env", "--unset=RUSTC_WORKSPACE_WRAPPER")
 OPENRAFT_CHECKS = ("--config", "profile.dev.package.validit.debug-assertions=true")
+# A message of the checks that Rust's standard library makes only in programs with debug assertions.
+DEBUG_MARK = b"unsafe precondition(s) violated"
 
 
 def in_shell(script: str, *arguments: str | Path) -> list[str | Path]:
@@ -34,15 +38,16 @@ def environment_of_tests() -> dict[str, str]:
 
 
 def identify(program: Path) -> str:
-    """Returns the version and the beginning of the SHA-256 checksum."""
+    """Returns the version, the kind of build, and the beginning of the SHA-256 checksum."""
     version = subprocess.run([program, "--version"], check=True, text=True, stdout=subprocess.PIPE).stdout
-    with program.open("rb") as file:
-        checksum = hashlib.file_digest(file, "sha256").hexdigest()
-    return f"{version.splitlines()[0]}, SHA-256 {checksum[:12]}"
+    with program.open("rb") as file, mmap.mmap(file.fileno(), 0, access=mmap.ACCESS_READ) as content:
+        checksum = hashlib.sha256(content).hexdigest()
+        kind = "debug" if content.find(DEBUG_MARK) >= 0 else "release"
+    return f"{version.splitlines()[0]}, {kind} build, SHA-256 {checksum[:12]}"
 
 
 class Workspace:
-    """`folder` takes the files of the parts. `given_program` is the release binary, if the user has named one."""
+    """`folder` takes the files of the parts. `given_program` is the binary under test, if the user has named one."""
 
     def __init__(self, folder: Path | None, given_program: Path | None) -> None:
         self.environment = {name: value for name, value in environment_of_tests().items() if name not in NOT_INHERITED}
@@ -56,6 +61,16 @@ class Workspace:
     @cached_property
     def program_identity(self) -> str:
         return identify(self.program_path)
+
+    def copy_debug_program(self) -> None:
+        """Uses a copy of the program if it is Cargo's debug binary, which the builds of the parts can replace."""
+        if self.program_path.resolve() == self.target / "debug/sterna":
+            copy = self.folder / f"sterna-{self.program_identity.split()[-1]}"
+            with lock(self.folder / "locks/program"):
+                if not copy.exists():
+                    shutil.copy(self.program_path, copy.with_suffix(".new"))
+                    copy.with_suffix(".new").replace(copy)
+            self.program_path = copy
 
     def status_of(self, attempt: Attempt, arguments: Sequence[str | Path], clean_up: Sequence[str | Path] = ()) -> int:
         """Runs a command of a part. Its time counts towards the part's duration and limit."""
@@ -94,9 +109,10 @@ class Workspace:
             raise NotRun(f"a build has failed: {log}")
 
     def program(self, attempt: Attempt) -> Path:
-        """Returns the release binary, and notes it in the result."""
+        """Returns the binary under test, and notes it in the result."""
         if not self.given_program:
-            self.build("program", [*WITHOUT_WRAPPER, "cargo", "build", "--locked", "--profile", "dist", "--package", "sterna-node"])
+            cargo = ("cargo", "build", "--locked", "--profile", "dist", "--package", "sterna-node")
+            self.build("program", [*WITHOUT_WRAPPER, "CARGO_INCREMENTAL=0", *cargo])
         attempt.result.program = self.program_identity
         return self.program_path
 
@@ -120,10 +136,11 @@ class Workspace:
         return binaries
 
     def checked_program(self) -> Path:
-        """Builds a debug binary with openraft's checks. It is copied, because the next build replaces it."""
+        """Builds a debug binary with openraft's checks. It is copied, because Cargo gives it the usual path."""
         program = self.folder / "sterna-checked"
         cargo = ("cargo", "build", "--locked", "--workspace", "--bin", "sterna", "--example", "same-features", *OPENRAFT_CHECKS)
-        script = '"${@:2}"; install "$CARGO_TARGET_DIR/debug/sterna" "$1"'
+        # Tests of another call may be using the copy. The second build puts the usual binary back.
+        script = '"${@:2}"; install "$CARGO_TARGET_DIR/debug/sterna" "$1.new"; mv "$1.new" "$1"; build_tests --workspace >/dev/null'
         # The build of the tests in another call would put its own binary there.
         with lock(self.folder / "locks/build-tests"):
             self.build("checked-program", in_shell(script, program, *cargo))

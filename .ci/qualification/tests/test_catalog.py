@@ -18,9 +18,9 @@ FILTERS: set[str] = set()
 
 
 class RecordingSteps(Steps):
-    def tests(self, *filters: str, variables: Mapping[str, str] | None = None) -> Step:
+    def tests(self, *filters: str, variables: Mapping[str, str] | None = None, is_checked: bool = False) -> Step:
         FILTERS.update(filters)
-        return super().tests(*filters, variables=variables)
+        return super().tests(*filters, variables=variables, is_checked=is_checked)
 
 
 def rust_tests() -> dict[str, str]:
