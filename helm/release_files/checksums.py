@@ -4,6 +4,7 @@ import pathlib
 import shutil
 import subprocess
 import sys
+import tempfile
 
 from .source import ROOT
 
@@ -15,11 +16,13 @@ NAMESPACE = "sterna-release"
 
 def sign(content: bytes, key: pathlib.Path) -> bytes:
     """Returns the signature. ssh-keygen asks for the key's passphrase, or uses ssh-agent."""
-    done = subprocess.run(["ssh-keygen", "-q", "-Y", "sign", "-n", NAMESPACE, "-f", key], input=content,
-                          stdout=subprocess.PIPE, check=False)
-    if done.returncode:
-        sys.exit(f"cannot sign with {key}: --key takes a private SSH key, or the public key of one in ssh-agent")
-    return done.stdout
+    with tempfile.TemporaryDirectory() as folder:
+        # With the content on its standard input, ssh-keygen may not ask on the terminal.
+        file = pathlib.Path(folder, CHECKSUMS)
+        file.write_bytes(content)
+        if subprocess.run(["ssh-keygen", "-q", "-Y", "sign", "-n", NAMESPACE, "-f", key, file], check=False).returncode:
+            sys.exit(f"cannot sign with {key}: --key takes a private SSH key, or the public key of one in ssh-agent")
+        return pathlib.Path(folder, SIGNATURE).read_bytes()
 
 
 def check_key(key: pathlib.Path, published: pathlib.Path | None) -> None:
