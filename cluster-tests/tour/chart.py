@@ -35,8 +35,9 @@ class Chart(Installation):
 
     def __init__(self, options: Namespace, folder: Path, cleanup: ExitStack) -> None:
         run(CLUSTER, "check")
-        [tools] = re.findall(r"PATH=(.*):", run(CLUSTER, "tools", seconds=INSTALL_SECONDS))
-        os.environ.update(PATH=f"{tools}:{os.environ['PATH']}", KUBECONFIG=str(STATE / "kubeconfig"))
+        [tools] = re.findall(r"PATH=(.*)/bin:", run(CLUSTER, "tools", seconds=INSTALL_SECONDS))
+        os.environ["PATH"] = f"{tools}/bin:{tools}/debian/usr/bin:{os.environ['PATH']}"
+        os.environ["KUBECONFIG"] = str(STATE / "kubeconfig")
         self.name = f"tour-{secrets.token_hex(4)}"
         self.s3 = dict(line.split("=", 1) for line in run(CLUSTER, "s3").splitlines())
         if is_cluster_up():
@@ -105,7 +106,12 @@ class Chart(Installation):
         return self.kubectl("exec", "--stdin", PODS[node], "--", "sterna", *arguments, text=text)
 
     def kill(self, node: int) -> None:
+        """Kills the container first, because even a forced deletion begins with SIGTERM."""
         self.save_logs([PODS[node]])
+        pod = self.get("pod", PODS[node])
+        container = pod["status"]["containerStatuses"][0]["containerID"].removeprefix("containerd://")
+        runtime = STATE / pod["spec"]["nodeName"] / "run/containerd/containerd.sock"
+        run("ctr", "--address", runtime, "--namespace", "k8s.io", "tasks", "kill", "--signal", "SIGKILL", container)
         self.kubectl("delete", "pod", PODS[node], "--grace-period=0", "--force")
 
     def revive(self, node: int) -> None:
