@@ -5,7 +5,7 @@ import smtplib
 import time
 from base64 import b32decode
 
-from installation import DOMAIN, PASSWORD, Installation, NotApplicable
+from installation import DOMAIN, PASSWORD, Installation, NotRun
 from peers import FAR, LDAP_DOMAIN, LDAP_PASSWORD
 from programs import same, wait_for
 from users import Browser, User, long_message, message, ok
@@ -35,8 +35,8 @@ def sharing(installation: Installation) -> None:
         ok(client.setacl("Plans", guest.address, "lr"))
         same(guest.subjects(shared), ["plan"])
         with guest.imap(node=2) as reader:
-            ok(reader.select(f'"{shared}"', readonly=True))
-            same(reader.copy("1", f'"{shared}"')[0], "NO")
+            status, text = reader.append(f'"{shared}"', "", "", message("not allowed"))
+            assert status == "NO" and b"NOPERM" in text[0], text
         ok(client.deleteacl("Plans", guest.address))
     with guest.imap(node=1) as reader:
         same(reader.select(f'"{shared}"', readonly=True)[0], "NO")
@@ -61,11 +61,11 @@ def quotas(installation: Installation) -> None:
     same(user.subjects(), ["fits", "fits again"])
 
 
-def one_time_code(secret: str) -> str:
-    """Returns the code that an authenticator app shows now (RFC 6238)."""
+def one_time_code(secret: str, steps: int = 0) -> str:
+    """Returns the code that an authenticator app shows now, or `steps` codes later (RFC 6238)."""
     secret = secret.replace(" ", "")
     key = b32decode(secret + "=" * (-len(secret) % 8), casefold=True)
-    digest = hmac.digest(key, int(time.time() // 30).to_bytes(8, "big"), "sha1")
+    digest = hmac.digest(key, (int(time.time() // 30) + steps).to_bytes(8, "big"), "sha1")
     return f"{(int.from_bytes(digest[digest[-1] & 15 :][:4], 'big') & 0x7FFFFFFF) % 10**6:06}"
 
 
@@ -78,7 +78,10 @@ def logins(installation: Installation) -> None:
     codes = browser.http(2, f"PUT {path}/second-factor", {"code": one_time_code(secret)}).json()["recovery_codes"]
     refusal = installation.http(1, "POST /v1/session", {"login": user.address, "password": PASSWORD}).expect(401)
     assert "code_needed" in refusal.text, refusal.text
+    # A code counts only once. The server accepts the next one already.
+    Browser(user, code=one_time_code(secret, steps=1))
     browser = Browser(user, code=codes[0])
+    installation.http(2, "POST /v1/session", {"login": user.address, "password": PASSWORD, "code": codes[0]}).expect(401)
     phone = User(installation, user.address, app["password"])
     same([user.can_log_in(), phone.can_log_in()], [False, True])
     browser.http(2, f"DELETE {path}/app-passwords/{app['id']}").expect(200)
@@ -118,7 +121,7 @@ def scim(installation: Installation) -> None:
 
 def directory_sync(installation: Installation) -> None:
     if not installation.peers.has_ldap:
-        raise NotApplicable("slapd, the server of OpenLDAP, is not on the PATH")
+        raise NotRun("slapd, the server of OpenLDAP, is not on the PATH")
     installation.sterna(f"domain add {LDAP_DOMAIN}")
     installation.sterna("sync run", node=2)
     user = User(installation, f"lea@{LDAP_DOMAIN}", LDAP_PASSWORD)

@@ -143,7 +143,8 @@ def jmap(installation: Installation) -> None:
 def search(installation: Installation) -> None:
     user = User.add(installation, "search")
     fields = "Content-Type: application/rtf\r\nContent-Disposition: attachment\r\n"
-    user.append("INBOX", message("text", "A tern has landed."), message("document", r"{\rtf1 The albatross}", fields))
+    # With the escape for "t", only a reader of RTF finds the word.
+    user.append("INBOX", message("text", "A tern has landed."), message("document", r"{\rtf1 The alba\'74ross}", fields))
     same(user.subjects(criteria="BODY landed"), ["text"])
     # Only the index has the text of documents. Without the command, it takes up to an hour.
     installation.sterna(f"search rebuild {user.address}", node=2)

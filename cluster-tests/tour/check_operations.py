@@ -14,10 +14,15 @@ from users import Browser, User, long_message, message, ok
 def trace(installation: Installation) -> None:
     user = User.add(installation, "trace")
     queued = installation.deliver([user.address], message("traced"))
-    found = wait_for("the trace", lambda: installation.sterna(f"trace --recipient {user.address} --outcome delivered", node=1))
-    same([one["id"] for one in found], [queued])
-    steps = {step["step"]: step["details"] for step in found[0]["steps"]}
-    assert "accepted" in steps and steps["filed"]["folder"] == "INBOX", steps
+
+    def all_steps() -> Json:
+        """Each node stores its steps after a delay, so they can appear in any order."""
+        found = installation.sterna(f"trace --recipient {user.address} --outcome delivered", node=1)
+        assert [one["id"] for one in found] in ([], [queued]), found
+        steps = {step["step"]: step["details"] for one in found for step in one["steps"]}
+        return steps if {"accepted", "filed"} <= steps.keys() else None
+
+    same(wait_for("the trace", all_steps)["filed"]["folder"], "INBOX")
 
 
 def statistics(installation: Installation) -> None:

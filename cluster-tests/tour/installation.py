@@ -31,8 +31,8 @@ PORTS = {
 Json = Any
 
 
-class NotApplicable(Exception):
-    """The feature cannot be checked here. The text says why."""
+class NotRun(Exception):
+    """This machine lacks something that the check needs. The text says what."""
 
 
 @dataclass
