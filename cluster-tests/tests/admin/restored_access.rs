@@ -16,6 +16,8 @@ use crate::support::many_accounts::QUICK_LOGINS;
 use crate::support::spam::{OFFERS, OFFICE, fill_enough};
 
 const NEW_PASSWORD: &str = "a newer and longer password";
+const IMPORTED_PASSWORD: &str = "correct horse";
+const IMPORTED_HASH: &str = "{SSHA}gVo0yCOuyMbdYUdEQLBgnpwPTl2nALep";
 
 fn start(accounts: &[&str]) -> (TestServer, TempDir) {
     let folder = tempfile::tempdir().expect("a temporary folder");
@@ -228,4 +230,59 @@ fn recalled_message_is_not_restored() {
     assert_eq!([&restored["restored"], &restored["recalled"]], [1, 0]);
     server.cli(&["recall", &id]);
     assert_eq!(mail::count(&server, "purged"), 1);
+}
+
+/// Imports accounts with a hash that their first login replaces.
+fn import(server: &TestServer, names: &[&str]) {
+    let lines: Vec<_> =
+        names.iter().map(|name| format!("{}:{IMPORTED_HASH}::::::\n", address(name))).collect();
+    run_with(&mut server.command(&["account", "import", "-"]), lines.concat().as_bytes()).succeeded();
+}
+
+#[test]
+fn replaced_hash_is_no_changed_password() {
+    let (server, _folder) = start(&[]);
+    let names = ["closed", "purged", "purged-changed"];
+    import(&server, &names);
+    server.cli(&["backup", "run"]);
+    for name in names {
+        assert!(logs_in(&server, name, IMPORTED_PASSWORD), "{name}");
+    }
+    let mut change = server.command(&["account", "password", &address("purged-changed"), "--password-stdin"]);
+    run_with(&mut change, format!("{NEW_PASSWORD}\n").as_bytes()).succeeded();
+    // The second round restores accounts that were restored, and whose hashes were replaced again.
+    for round in 0..2 {
+        for name in names {
+            let is_changed = name == "purged-changed";
+            delete(&server, name);
+            assert_eq!(restore(&server, name)["password_removed"], is_changed, "{name} {round}");
+            assert_eq!(logs_in(&server, name, IMPORTED_PASSWORD), !is_changed, "{name} {round}");
+        }
+    }
+}
+
+#[test]
+fn replaced_hash_ends_no_session() {
+    let (server, _folder) = start(&[]);
+    import(&server, &["ann"]);
+    let ann = address("ann");
+    let made = json(&server, &["account", "temporary-password", &ann]);
+    let temporary = made["temporary_password"].as_str().expect("a password");
+    let browser = ApiCaller::log_in_with(&server, &ann, temporary);
+    let mut program = LineClient::connect_tls(server.port(Service::Imaps), server.authority());
+    program.expect("* OK");
+    program.send_line(&format!("t LOGIN {ann} \"{temporary}\""));
+    program.expect_after("t OK");
+
+    assert!(logs_in(&server, "ann", IMPORTED_PASSWORD));
+    wait_for("the new hash", || server.log().contains("password hash replaced").then_some(()));
+    assert_eq!(browser.call("GET", "/session", &Value::Null).0, 200);
+    program.send_line("u NOOP");
+    program.expect("u OK");
+
+    let mut change = server.command(&["account", "password", &ann, "--password-stdin"]);
+    run_with(&mut change, format!("{NEW_PASSWORD}\n").as_bytes()).succeeded();
+    assert_eq!(browser.call("GET", "/session", &Value::Null).0, 401);
+    program.send_line("v NOOP");
+    program.expect("* BYE");
 }
