@@ -17,8 +17,8 @@ use sterna_gateway_message::date;
 use sterna_gateway_net::TlsError;
 use sterna_gateway_net::budget::{self, Payer};
 use sterna_gateway_net::ip_network::{Network, source_key, source_networks};
-use sterna_storage_directory::{Account, Directory};
-use sterna_storage_types::{Cache, Credential, DomainName, Secret, Timestamp, boxed};
+use sterna_storage_directory::{Account, Directory, Rehash};
+use sterna_storage_types::{Cache, Credential, DomainName, Login, Secret, Timestamp, boxed};
 use tokio::time::timeout;
 
 use super::app_password;
@@ -30,6 +30,7 @@ use super::password::{CheckPriority, HashCost, PasswordError, PasswordPool, norm
 use super::protocol::Protocol;
 use super::recent_logins::RecentLogins;
 use super::sasl::{Accepted, Credentials, Mechanisms, Proof};
+use super::session_validity::SessionKind;
 use super::single_sign_on::ConsoleProvider;
 use super::sql::SqlConfig;
 use super::throttle::{AttemptKeys, Decision, Key, Throttle, Verification};
@@ -539,21 +540,17 @@ impl Shared {
             return self.add_scram_keys(account, &old, password);
         }
         let Ok(new) = self.passwords.hash(password.expose()).await else { return };
-        let keys = self.scram_keys(&account.address, password, new.expose().as_bytes()).await;
-        let replace = |account: &mut Account| {
-            // An administrator may have set another password meanwhile.
-            if account.password_hash.as_ref().is_some_and(|hash| hash.expose() == old.expose()) {
-                account.password_hash = Some(new.clone());
-                account.scram.extend(keys.clone());
-            }
-            Ok(())
-        };
+        let scram = self.scram_keys(&account.address, password, new.expose().as_bytes()).await;
         let replaced = Box::pin(async {
-            self.directory.note_rehash(&old, &new).await?;
-            self.directory.update_account(account.id, replace).await
+            let domain = self.directory.domain_by_id(account.domain).await?;
+            let renew = |login: Login, after: &Account| match &domain {
+                Some(domain) => SessionKind::Browser.after_rehash(login, account, after, domain),
+                None => login,
+            };
+            self.directory.rehash(account.id, &Rehash { old: &old, new: &new, scram, renew: &renew }).await
         });
         let reason = match timeout(HASH_REPLACEMENT_TIMEOUT, replaced).await {
-            Ok(Ok(_)) => {
+            Ok(Ok(())) => {
                 tracing::info!(account = %account.address, "password hash replaced");
                 return;
             }

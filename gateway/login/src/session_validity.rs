@@ -12,6 +12,7 @@
 //! | an app password is deleted | mail programs |
 //! | an app password expires | sessions that it opened |
 //! | the login networks change | sessions from other networks |
+//! | a login replaces the hash of the password | none |
 
 use std::net::IpAddr;
 use std::sync::Arc;
@@ -61,6 +62,20 @@ impl SessionKind {
         }
         let mark = *hasher.finalize().as_bytes().first_chunk().expect("a hash has 32 octets");
         Login { credential, mark, expires: temporary.map(|password| password.expires) }
+    }
+
+    /// Returns the login for `after`, which has another hash of the password of `before`. A login that is invalid for
+    /// any other reason stays so.
+    pub(crate) fn after_rehash(
+        self,
+        login: Login,
+        before: &Account,
+        after: &Account,
+        domain: &Domain,
+    ) -> Login {
+        let mark = |account: &Account| self.login(account, domain, login.credential).mark;
+        let with_old_hash = Account { password_hash: before.password_hash.clone(), ..after.clone() };
+        if login.mark == mark(&with_old_hash) { Login { mark: mark(after), ..login } } else { login }
     }
 
     /// Returns whether a session with this login may continue.
@@ -121,7 +136,10 @@ pub async fn check(directory: &Directory, known: &Arc<Account>) -> SessionValidi
         }
     };
     let valid = found.and_then(|(found, domain)| {
-        let login = known.login.unwrap_or_else(|| KIND.login(known, &domain, Credential::Password));
+        let mut login = known.login.unwrap_or_else(|| KIND.login(known, &domain, Credential::Password));
+        if directory.is_rehashed(known, &found) {
+            login = KIND.after_rehash(login, known, &found, &domain);
+        }
         let is_inside =
             known.login_source.is_none_or(|source| login_networks::allows(&found, &domain, source));
         (is_inside && KIND.is_valid(&login, &found, &domain)).then_some((found, login))

@@ -34,6 +34,7 @@ impl Revised for Account {
         of_record(&AccountRecord::from(&Self {
             password_hash: self.password_hash.as_ref().map(|_| hidden()),
             temporary_password: temporary.map(|old| TemporaryPassword { hash: hidden(), ..old.clone() }),
+            password_forms: Vec::new(),
             scram: Vec::new(),
             session_epoch: 0,
             revocations: 0,

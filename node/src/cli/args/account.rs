@@ -164,7 +164,7 @@ pub enum AccountCommand {
     Delete {
         /// Address of the account
         address: Address,
-        /// Do not ask for confirmation
+        /// Do not ask for confirmation. Without a terminal, as in a script, the command never asks
         #[arg(long)]
         yes: bool,
     },
@@ -175,7 +175,7 @@ pub enum AccountCommand {
         /// Id of the account, from `sterna account list --deleted`. Default: the one deleted last
         #[arg(long)]
         id: Option<u64>,
-        /// Do not ask for confirmation
+        /// Do not ask for confirmation. Without a terminal, as in a script, the command never asks
         #[arg(long)]
         yes: bool,
     },

@@ -191,6 +191,7 @@ impl ApiCommands {
         if field!(report, password_removed).or_default() {
             self.output
                 .say("It has no password, because the one in the backup was changed or removed since.")?;
+            self.output.say("Set one with `sterna account password ADDRESS`.")?;
         }
         if field!(report, script_inactive).or_default() {
             self.output

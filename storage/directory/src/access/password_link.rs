@@ -92,6 +92,7 @@ impl Directory {
 
 pub(super) fn set_password(account: &mut Account, hash: &Secret<String>, scram: Option<&ScramKeys>) {
     account.password_hash = Some(hash.clone());
+    account.password_forms.clear();
     account.scram.extend(scram.cloned());
     account.drop_old_scram_keys();
 }

@@ -179,9 +179,8 @@ impl Directory {
             account.created = before.created;
             account.address_since = before.address_since;
             account.session_epoch = before.session_epoch;
-            let [old, new] = [&before.password_hash, &account.password_hash]
-                .map(|hash| hash.as_ref().map(|hash| hash.expose()));
-            account.revocations = before.revocations + u32::from(ends_sessions || old != new);
+            let has_new_password = self.follow_password(&before, &mut account);
+            account.revocations = before.revocations + u32::from(ends_sessions || has_new_password);
             if ends_sessions {
                 account.session_epoch += 1;
                 tx.clear_range(BROWSER_SESSIONS.of(id).range());

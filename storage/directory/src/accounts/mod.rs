@@ -5,6 +5,7 @@ pub(crate) mod changed_accounts;
 pub(crate) mod create_accounts;
 mod identity;
 pub(crate) mod recent_changes;
+pub(crate) mod rehash;
 pub(crate) mod revocation;
 pub(crate) mod tenure;
 pub(crate) mod unsettled;

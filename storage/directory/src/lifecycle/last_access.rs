@@ -10,6 +10,7 @@ use sterna_storage_kv::{RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Address, Result, boxed};
 
 use crate::access::second_factor::SecondFactor;
+use crate::accounts::rehash::form_of;
 use crate::links;
 use crate::model::{Account, Alias, ExternalIdentity};
 use crate::records::{AddressRecord, Digest, FactorState, Fate, LastAccess, ScriptRecord};
@@ -49,16 +50,25 @@ impl LastAccess {
             scripts: scripts_digest(tx, account.id).await?,
             aliases: None,
             hidden: account.hidden,
+            password_forms: account.password_forms.clone(),
         })
     }
 
     /// Takes away from the account and the second factor in a backup what the account has lost since. A
     /// password that has changed is removed. A second factor or an identity that the backup lacks cannot
     /// protect the account, which is therefore suspended.
-    pub(crate) fn restrict(&self, account: &mut Account, factor: &mut Option<SecondFactor>) {
+    pub(crate) fn restrict(
+        &self,
+        directory: &Directory,
+        account: &mut Account,
+        factor: &mut Option<SecondFactor>,
+    ) {
         self.restrict_settings(account);
-        if password_digest(account) != self.password {
+        if self.password.is_some() && directory.open_forms(&self.password_forms).contains(&form_of(account)) {
+            account.password_forms.clone_from(&self.password_forms);
+        } else if password_digest(account) != self.password {
             account.password_hash = None;
+            account.password_forms.clear();
         }
         if account.identity.as_ref().map(identity_digest) != self.identity {
             account.identity = None;
@@ -95,6 +105,7 @@ impl LastAccess {
     pub(crate) fn distrust(&mut self) {
         self.enabled = false;
         self.password = None;
+        self.password_forms.clear();
         self.forward.clear();
     }
 

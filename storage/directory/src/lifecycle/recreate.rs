@@ -56,6 +56,7 @@ impl Directory {
         };
         let mut account = self.prepare_account(new, init_mailboxes).await?;
         account.copy_settings(old);
+        account.password_forms.clone_from(&old.password_forms);
         account.has_left = old.has_left;
         account.is_forward_paused = old.is_forward_paused;
         account.second_factor = old.second_factor;
@@ -112,6 +113,7 @@ impl Directory {
                 last.aliases = stored.and_then(|stored| stored.aliases);
                 last.restrict_settings(&mut account);
                 account.password_hash = closed.password_hash.clone().filter(|_| !account.shared);
+                account.password_forms.clone_from(&closed.password_forms);
                 account.identity.clone_from(&closed.identity);
                 account.second_factor = closed.second_factor;
                 factor = self.second_factor(closed.id).await?.filter(|factor| factor.is_confirmed);
@@ -121,7 +123,7 @@ impl Directory {
                 // With another fate, a node of an earlier release has removed the account.
                 let last = stored.filter(|stored| stored.fate == Fate::Purged);
                 match &last {
-                    Some(last) => last.restrict(&mut account, &mut factor),
+                    Some(last) => last.restrict(self, &mut account, &mut factor),
                     None => account.enabled = false,
                 }
                 last

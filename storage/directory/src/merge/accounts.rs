@@ -1,15 +1,15 @@
 //! Applies what the former primary region has taken from accounts and domains. A field that was also changed here
 //! keeps its value, and is reported.
 
-use sterna_storage_kv::merge::baseline::{earlier_forms, note_new_form};
+use sterna_storage_kv::merge::baseline::earlier_forms;
 use sterna_storage_kv::merge::compare::Change;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::table::facts::digest;
 use sterna_storage_kv::{Database, Transaction};
-use sterna_storage_types::{AccountId, Error, OperationId, Result, Secret, Timestamp, boxed};
+use sterna_storage_types::{AccountId, Error, OperationId, Result, Timestamp};
 
 use super::closed;
 use super::credentials::confirmed;
+use crate::accounts::rehash::form_of;
 use crate::accounts::tenure;
 use crate::lifecycle::last_access;
 use crate::model::{Account, Domain, QuarantineDigest};
@@ -17,8 +17,8 @@ use crate::records::{AccountRecord, CacheKey, DomainRecord, Fate, Link};
 use crate::store::Directory;
 use crate::tables::facts::{
     DIGEST, ENABLED, FORWARD, FORWARD_PAUSED, HAS_LEFT, HIDDEN, IDENTITY, NEEDS_SECOND_FACTOR, NETWORKS,
-    PASSWORD, PASSWORD_RESET, REVOCATIONS, SESSIONS, SHARED, STATE, TEMPORARY_PASSWORD, WITHDRAWN,
-    password_of, state_of, temporary_password_of,
+    PASSWORD_RESET, REVOCATIONS, SESSIONS, SHARED, STATE, TEMPORARY_PASSWORD, WITHDRAWN, state_of,
+    temporary_password_of,
 };
 use crate::tables::{ACCOUNTS, BROWSER_SESSIONS, SECOND_FACTORS};
 use crate::{change_log, links};
@@ -28,24 +28,11 @@ fn is_narrower(former: &[String], here: &[String]) -> bool {
     !former.is_empty() && (here.is_empty() || former.iter().all(|network| here.contains(network)))
 }
 
-fn password_digest(hash: Option<&String>) -> u64 {
-    digest(PASSWORD, &hash)
-}
-
-#[boxed]
-impl Directory {
-    /// Records that two hashes are of the same password, so that a merge does not take the replacement for a change
-    /// of the password. Must be called before `new` is stored.
-    pub async fn note_rehash(&self, old: &Secret<String>, new: &Secret<String>) -> Result<()> {
-        let [old, new] = [old, new].map(|hash| password_digest(Some(hash.expose())));
-        self.shared.database.run_idempotent(async |tx| note_new_form(tx, old, new).await).await
-    }
-}
-
 /// `revoked` is the digest of a password hash here, if only the former region has changed that password.
 fn restrict_account(account: &mut Account, former: &Account, change: &Change, revoked: Option<u64>) {
-    if revoked == Some(password_digest(password_of(account))) {
+    if revoked == Some(form_of(account)) {
         account.password_hash.clone_from(&former.password_hash);
+        account.password_forms.clone_from(&former.password_forms);
         // SCRAM keys depend on the address.
         if account.address == former.address {
             account.scram.extend(former.scram.iter().cloned());
@@ -73,10 +60,11 @@ fn restrict_account(account: &mut Account, former: &Account, change: &Change, re
 }
 
 /// Returns the digest of the account's password hash, if only the former region has changed that password.
-async fn revoked_password(database: &Database, here: &Account, change: &Change) -> Result<Option<u64>> {
-    let password = password_digest(password_of(here));
-    let mut forms = earlier_forms(&mut database.begin(), password).await?;
-    forms.insert(password);
+async fn revoked_password(directory: &Directory, here: &Account, change: &Change) -> Result<Option<u64>> {
+    let password = form_of(here);
+    let mut forms = earlier_forms(&mut directory.shared.database.begin(), password).await?;
+    // A restore may have brought back an earlier hash than the one in the baseline.
+    forms.extend(directory.password_forms(here));
     Ok(forms.into_iter().any(|form| change.removes_digest(form)).then_some(password))
 }
 
@@ -145,10 +133,10 @@ async fn restrict(directory: &Directory, id: AccountId, former: &Account, change
     let database = &directory.shared.database;
     let value = database.begin().get_snapshot(&ACCOUNTS.key(id)).await?;
     let Some(value) = value else {
-        return restrict_closed(database, id, former, change).await.map(|()| false);
+        return restrict_closed(directory, id, former, change).await.map(|()| false);
     };
     let here = Account::from(AccountRecord::decode(&value)?);
-    let revoked = revoked_password(database, &here, change).await?;
+    let revoked = revoked_password(directory, &here, change).await?;
     let update = |account: &mut Account| {
         restrict_account(account, former, change, revoked);
         Ok(())
@@ -161,14 +149,15 @@ async fn restrict(directory: &Directory, id: AccountId, former: &Account, change
 }
 
 async fn restrict_closed(
-    database: &Database,
+    directory: &Directory,
     id: AccountId,
     former: &Account,
     change: &Change,
 ) -> Result<()> {
+    let database = &directory.shared.database;
     let Some(key) = closed::key_of(database, id).await? else { return Ok(()) };
     let here = closed::read(&mut database.begin(), &key).await?;
-    let revoked = revoked_password(database, &here, change).await?;
+    let revoked = revoked_password(directory, &here, change).await?;
     let write = database.run_idempotent(async |tx| {
         let mut account = closed::read(tx, &key).await?;
         restrict_account(&mut account, former, change, revoked);

@@ -152,6 +152,8 @@ macro_rules! declare_account {
                 created: Timestamp = created,
                 /// Password hash in PHC string format; `None`: no login by password.
                 password_hash: Option<Secret<String>> = None,
+                /// Encrypted digests of the hashes that this password has had. Empty until a login replaces its hash.
+                password_forms: Vec<u8> = Vec::new(),
                 /// The Raft group that stores its mail.
                 mail_group: MailGroup = MailGroup::default(),
                 /// A second password, which an administrator has created.

@@ -64,6 +64,9 @@ pub(crate) struct AccountRecord {
     hidden: bool,
     #[serde(default)]
     room: bool,
+    /// An older release drops the field when it changes the record. A replaced hash then counts as a changed password.
+    #[serde(default)]
+    password_forms: Vec<u8>,
 }
 
 impl Record for AccountRecord {
@@ -112,6 +115,7 @@ impl From<&Account> for AccountRecord {
             department: account.department.clone(),
             hidden: account.hidden,
             room: account.room,
+            password_forms: account.password_forms.clone(),
             identity: account.identity.clone().map(|identity| (identity.issuer, identity.subject)),
         }
     }
@@ -151,6 +155,7 @@ impl From<AccountRecord> for Account {
             department: record.department,
             hidden: record.hidden,
             room: record.room,
+            password_forms: record.password_forms,
             login_source: None,
             identity: record.identity.map(|(issuer, subject)| ExternalIdentity { issuer, subject }),
             login: None,

@@ -44,6 +44,9 @@ pub struct LastAccess {
     pub(crate) aliases: Option<Vec<Digest>>,
     #[serde(default)]
     pub(crate) hidden: bool,
+    /// The encrypted forms of `password`. An older release drops the field when it changes the record.
+    #[serde(default)]
+    pub(crate) password_forms: Vec<u8>,
 }
 
 impl Record for LastAccess {
