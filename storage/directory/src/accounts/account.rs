@@ -168,6 +168,7 @@ impl Directory {
             let mut account = before.clone();
             update(&mut account)?;
             let ends_sessions = revocation::ends_sessions(&before, &account);
+            let has_new_password = self.follow_password(&before, &mut account);
             account.is_forward_paused &= account.forward == before.forward;
             if account.enabled {
                 account.set_left(false);
@@ -179,7 +180,6 @@ impl Directory {
             account.created = before.created;
             account.address_since = before.address_since;
             account.session_epoch = before.session_epoch;
-            let has_new_password = self.follow_password(&before, &mut account);
             account.revocations = before.revocations + u32::from(ends_sessions || has_new_password);
             if ends_sessions {
                 account.session_epoch += 1;
