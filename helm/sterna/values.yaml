@@ -116,6 +116,7 @@ backup:
   bucket: ""
   prefix: ""
   region: ""
+  # URL of the service. It is not taken from `bodies`. Default: the cloud provider's endpoint.
   endpoint: ""
   plainHttp: false
   account: ""
