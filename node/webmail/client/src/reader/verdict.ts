@@ -11,7 +11,7 @@ export interface Field {
 export interface Verdict {
   /** Whether the server has judged the message as junk. */
   isJunk: boolean;
-  /** The codes of docs/admin/spam-filtering.md, the weightiest first. */
+  /** The codes of docs/reference/verdicts.md, the weightiest first. */
   reasons: string[];
   /** Whether a login, SPF or DKIM confirms the domain in From. */
   isAuthenticated: boolean;
