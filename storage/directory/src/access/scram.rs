@@ -139,7 +139,7 @@ fn context(address: &Address) -> Vec<u8> {
     [MARK, canonical_address(address).as_bytes()].concat()
 }
 
-pub(crate) fn short_hash(stored_hash: &[u8]) -> [u8; 16] {
+fn short_hash(stored_hash: &[u8]) -> [u8; 16] {
     first_half(blake3::hash(stored_hash))
 }
 

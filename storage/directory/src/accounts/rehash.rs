@@ -11,7 +11,6 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::table::facts::digest;
 use sterna_storage_types::{AccountId, Login, Result, Secret, boxed, sealed};
 
-use crate::access::scram::short_hash;
 use crate::change_log;
 use crate::model::{Account, ScramKeys};
 use crate::records::{AccountRecord, CacheKey, WebSessionRecord};
@@ -41,12 +40,17 @@ pub(crate) fn form_of(account: &Account) -> u64 {
     digest(PASSWORD, &password_of(account))
 }
 
+/// Returns the [`password_mark`](crate::WebSession::password_mark) of the sessions that began under this hash.
+fn password_mark(hash: &Secret<String>) -> [u8; 16] {
+    *blake3::hash(hash.expose().as_bytes()).as_bytes().first_chunk().expect("a hash has 32 octets")
+}
+
 #[boxed]
 impl Directory {
     /// Replaces the hash of a password, and keeps the account's browser sessions valid. Does nothing if the account
     /// has another hash by now.
     pub async fn rehash(&self, id: AccountId, rehash: &Rehash<'_>) -> Result<()> {
-        let [old_mark, new_mark] = [rehash.old, rehash.new].map(|hash| short_hash(hash.expose().as_bytes()));
+        let [old_mark, new_mark] = [rehash.old, rehash.new].map(password_mark);
         self.change(async |tx| {
             let account = ACCOUNTS.at(id).get(tx).await?.map(Account::from);
             let account = account.filter(|account| password_of(account) == Some(rehash.old.expose()));
