@@ -295,6 +295,13 @@ def meet(command):
     wait_for("the answer", lambda: answers() == 2)
 
 
+def move_in(command):
+    """Imports an account with the password "correct horse". Its first login replaces the hash."""
+    command("account", "import", "-", text="imported@example.org:{SSHA}gVo0yCOuyMbdYUdEQLBgnpwPTl2nALep::::::\n")
+    with imaplib.IMAP4("127.0.0.1", IMAP) as client:
+        client.login("imported@example.org", "correct horse")
+
+
 def make(sterna, target, engine, bodies):
     with tempfile.TemporaryDirectory() as folder:
         folder = pathlib.Path(folder)
@@ -321,6 +328,7 @@ def make(sterna, target, engine, bodies):
             filter_mail(command)
             administer(command)
             meet(command)
+            move_in(command)
             command("backup", "run")
             help_themselves(command, folder)
             (folder / "logo.png").write_bytes(base64.b64decode(LOGO))
