@@ -23,7 +23,9 @@ fn upgrade_of_one_server_loses_no_mail() {
         let ((), editors) = CROWD.around(&world, || {
             world.after_steps(2 * STEPS);
             world.fault_started("an upgrade");
-            server.stop();
+            // On a real FoundationDB, 0.1 crashes after its shutdown, so the exit status is not checked.
+            server.terminate();
+            server.wait();
             server.install(binary::sterna());
             server.run();
             world.recovered();

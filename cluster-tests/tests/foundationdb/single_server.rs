@@ -28,8 +28,12 @@ fn database_of_earlier_release_opens_and_gets_stripes() {
         let before = (mail::messages(&server, "ann"), mail::numbers(&server, "ann"));
         let prefix = &shared.database.prefix;
         let prepared = format!("move_to = \"foundationdb\"\nnew_prefix = \"{prefix}2\"\nprefix = {prefix:?}");
+        // On a real FoundationDB, 0.1 crashes after its shutdown, so the exit status is not checked.
+        server.terminate();
+        server.wait();
         server.install(binary::sterna());
-        server.restart_with(&format!("prefix = {prefix:?}"), &prepared);
+        server.reconfigure(&format!("prefix = {prefix:?}"), &prepared);
+        server.run();
         moving::run(&server);
         server.restart_with(&prepared, &format!("prefix = \"{prefix}2\""));
         server.stop();
