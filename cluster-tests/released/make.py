@@ -296,8 +296,12 @@ def meet(command):
 
 
 def move_in(command):
-    """Imports an account with the password "correct horse". Its first login replaces the hash."""
+    """Imports an account with a hash of the password "correct horse"."""
     command("account", "import", "-", text="imported@example.org:{SSHA}gVo0yCOuyMbdYUdEQLBgnpwPTl2nALep::::::\n")
+
+
+def replace_hash():
+    """The first login replaces the imported hash, which the backups keep."""
     with imaplib.IMAP4("127.0.0.1", IMAP) as client:
         client.login("imported@example.org", "correct horse")
 
@@ -340,6 +344,7 @@ def make(sterna, target, engine, bodies):
             wait_for("garbage collection", lambda: "garbage collected" in log.read_text())
             # This one is a layer above the first.
             command("backup", "run")
+            replace_hash()
             state = [sys.executable, HERE / "state.py", "127.0.0.1", str(IMAP)]
             state = subprocess.run(state, check=True, stdout=subprocess.PIPE).stdout
             calendars = [sys.executable, HERE / "calendars.py", str(HTTP)]

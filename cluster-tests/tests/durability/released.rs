@@ -87,17 +87,27 @@ fn released_single_server_opens_unchanged() {
     }
 }
 
+fn with_backups(folder: &Path) -> String {
+    format!("[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n", folder.join("backup"))
+}
+
+/// The sample's backups have the imported hash, and its directory has the one that a login has stored since.
+#[test]
+fn released_password_stays_the_same_after_its_rehash() {
+    let address = "imported@example.org";
+    let (_folder, mut server, _) = unpack(&samples().join("eed8553"), "local", with_backups);
+    server.run();
+    server.cli(&["account", "delete", address, "--yes"]);
+    server.cli(&["account", "purge", address, "--yes"]);
+    let report = server.cli(&["backup", "restore", "--account", address, "--json"]).stdout;
+    assert_eq!(serde_json::from_str::<Value>(&report).expect("JSON")["password_removed"], false);
+}
+
 #[test]
 fn released_backups_are_verified_and_continued() {
     let mut found = 0;
     for version in versions("local") {
-        let settings = |folder: &Path| {
-            format!(
-                "[backup]\nstore = \"folder\"\nfolder = {:?}\ninterval_seconds = 0\n",
-                folder.join("backup")
-            )
-        };
-        let (folder, mut server, _) = unpack(&version, "local", settings);
+        let (folder, mut server, _) = unpack(&version, "local", with_backups);
         if !folder.path().join("backup").exists() {
             continue;
         }

@@ -4,6 +4,7 @@
 use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::test_env::print_uncaptured;
 use sterna_cluster_tests::{binary, needs, require};
+use sterna_fdb_server::TestDatabase;
 
 use super::audit;
 use super::message::ACCOUNTS;
@@ -23,9 +24,9 @@ fn upgrade_of_one_server_loses_no_mail() {
         let ((), editors) = CROWD.around(&world, || {
             world.after_steps(2 * STEPS);
             world.fault_started("an upgrade");
-            // On a real FoundationDB, 0.1 crashes after its shutdown, so the exit status is not checked.
+            // On a real FoundationDB, 0.1 crashes after its shutdown.
             server.terminate();
-            server.wait();
+            assert!(server.wait().success() || TestDatabase::is_real());
             server.install(binary::sterna());
             server.run();
             world.recovered();
