@@ -7,13 +7,20 @@ Argo CD use for upgrades too. At the first installation it has only `isNew`.
 {{- $installed := dict -}}
 {{- $namespace := include "sterna.namespace" . -}}
 {{- $name := include "sterna.fullname" . -}}
+{{- $volumes := list -}}
 {{- with lookup "apps/v1" "StatefulSet" $namespace $name -}}
 {{- $frontends := lookup "apps/v1" "Deployment" $namespace (printf "%s-frontend" $name) -}}
 {{- $installed = dict "spec" .spec "isServing" (or (.status).readyReplicas ($frontends.status).readyReplicas) -}}
-{{- range .spec.template.spec.volumes -}}
+{{- $volumes = .spec.template.spec.volumes -}}
+{{- else -}}
+{{- /* For larger volumes, the StatefulSet is deleted while its pods run. */ -}}
+{{- if $.Release.IsUpgrade -}}
+{{- $volumes = lookup "v1" "Pod" $namespace (printf "%s-0" $name) | dig "spec" "volumes" list -}}
+{{- end -}}
+{{- end -}}
+{{- range $volumes -}}
 {{- if eq .name "config" -}}
 {{- $_ := set $installed "toml" (lookup "v1" "ConfigMap" $namespace .configMap.name | dig "data" "sterna.toml" "") -}}
-{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- /* A cluster answers with a list even if it is empty. */ -}}

@@ -2,7 +2,7 @@
 {{- define "sterna.upgradeChecks" -}}
 {{- $wrong := list -}}
 {{- $installed := include "sterna.installed" . | fromJson -}}
-{{- if and $installed.toml (not .Values.skipUpgradeChecks) -}}
+{{- if and $installed.spec $installed.toml (not .Values.skipUpgradeChecks) -}}
 {{- $old := include "sterna.readToml" $installed.toml | fromJson -}}
 {{- $new := include "sterna.config" . | fromYaml -}}
 {{- $recovery := .Values.recovery -}}
