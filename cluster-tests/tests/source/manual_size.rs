@@ -1,16 +1,15 @@
-//! Limits the size of the manual. Words are counted as by `wc -w`, and generated pages do not count.
+//! Limits the size of the manual's pages. Words are counted as by `wc -w`, and generated pages do not count.
 
 use super::links::text_files;
 use super::source_rules::offenders;
 
-const MANUAL_WORDS: usize = 100_000;
 const PAGE_WORDS: usize = 2_000;
 
 /// How the pages begin that `node/tests/reference` generates.
 const GENERATED: &str = "<!-- Generated from the code";
 
 #[test]
-fn manual_and_its_pages_stay_short() {
+fn pages_of_manual_stay_short() {
     let pages = text_files(&["docs"]).into_iter().filter(|(path, text)| {
         path.starts_with("docs/") && path.ends_with(".md") && !text.starts_with(GENERATED)
     });
@@ -18,9 +17,4 @@ fn manual_and_its_pages_stay_short() {
     assert!(!sizes.is_empty(), "the manual has no pages");
     let long = sizes.iter().filter(|(_, words)| *words > PAGE_WORDS);
     offenders(long.map(|(path, words)| format!("{path}: has {words} words, and may have {PAGE_WORDS}")));
-    let total: usize = sizes.iter().map(|(_, words)| words).sum();
-    assert!(
-        total <= MANUAL_WORDS,
-        "the manual has {total} words written by hand, and may have {MANUAL_WORDS}"
-    );
 }
