@@ -105,8 +105,10 @@ impl DataFormat {
     pub const GROUPWARE: Self = Self(15);
     /// Domains can have a display name, and a logo, which must be deleted with them.
     pub const BRANDS: Self = Self(16);
+    /// Records state where they come from, such as the password with which a credential was made.
+    pub const ORIGINS: Self = Self(17);
     /// Highest format that this release reads.
-    pub const CURRENT: Self = Self::BRANDS;
+    pub const CURRENT: Self = Self::ORIGINS;
 
     /// Encodes this format as one octet. A node announces its format by appending this octet to other data.
     pub fn octet(self) -> u8 {
