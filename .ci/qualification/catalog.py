@@ -39,9 +39,10 @@ LAST_RELEASE = list(RELEASES)[-1]
 OF_RELEASE = {
     ("0.1", "raft"): ["first_release_keeps_objects_for_upgraded_node"],
     ("0.2", "raft"): ["groups_grant_no_role_beside_older_nodes", "rolling_upgrade_holds_mail_and_copies_it"],
-    (LAST_RELEASE, "raft"): ["documents_stay_searchable_during_rolling_upgrade", "going_back_to_copies_one_by_one_loses_no_mail"],
+    ("0.3", "raft"): ["documents_stay_searchable_during_rolling_upgrade"],
+    ("0.3", "single"): ["command_imports_alike_into_older_server"],
+    (LAST_RELEASE, "raft"): ["going_back_to_copies_one_by_one_loses_no_mail"],
     (LAST_RELEASE, "single"): [
-        "command_imports_alike_into_last_release",
         "entries_of_other_release_stay_findable",
         "owner_deleted_by_other_release_leaves_no_rights",
     ],

@@ -15,14 +15,19 @@ pub fn last_release() -> Option<PathBuf> {
     named_by("STERNA_OLD_BIN")
 }
 
-/// Returns the path of a binary of the release before the last, if `STERNA_EARLIER_BIN` names one.
+/// Returns the path of a binary of Sterna 0.3, if `STERNA_THIRD_BIN` names one.
+pub fn third_release() -> Option<PathBuf> {
+    named_by("STERNA_THIRD_BIN")
+}
+
+/// Returns the path of a binary of Sterna 0.2, if `STERNA_EARLIER_BIN` names one.
 pub fn earlier_release() -> Option<PathBuf> {
     named_by("STERNA_EARLIER_BIN")
 }
 
-/// Returns the binaries from which the tests upgrade: those of the three releases that are named.
+/// Returns the binaries from which the tests upgrade: those of the releases that are named.
 pub fn old_releases() -> Vec<PathBuf> {
-    last_release().into_iter().chain(earlier_release()).chain(first_release()).collect()
+    [last_release(), third_release(), earlier_release(), first_release()].into_iter().flatten().collect()
 }
 
 fn named_by(variable: &str) -> Option<PathBuf> {

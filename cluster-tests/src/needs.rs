@@ -23,7 +23,13 @@ pub fn last_release() -> Need {
     binary::last_release().map(drop).ok_or_else(missing)
 }
 
-/// For the tests of upgrades: a binary of the release before the last.
+/// For the tests of upgrades: a binary of Sterna 0.3.
+pub fn third_release() -> Need {
+    let missing = || Missing::old_release("STERNA_THIRD_BIN names no binary; .ci/old-release 0.3 builds it");
+    binary::third_release().map(drop).ok_or_else(missing)
+}
+
+/// For the tests of upgrades: a binary of Sterna 0.2.
 pub fn earlier_release() -> Need {
     let missing =
         || Missing::old_release("STERNA_EARLIER_BIN names no binary; .ci/old-release 0.2 builds it");

@@ -157,8 +157,8 @@ fn text_of_documents_is_found_once_indexed() {
 
 #[test]
 fn documents_stay_searchable_during_rolling_upgrade() {
-    require!(needs::last_release());
-    let old = binary::last_release().expect("required");
+    require!(needs::third_release());
+    let old = binary::third_release().expect("required");
     let bodies = tempfile::tempdir().expect("a temporary folder");
     let mut trio = TestCluster::start_each(&["ann"], |_| Options {
         settings: format!("[bodies]\nfolder = {:?}\n", bodies.path()),

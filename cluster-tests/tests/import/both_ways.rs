@@ -101,10 +101,10 @@ fn command_and_upload_import_alike() {
 }
 
 #[test]
-fn command_imports_alike_into_last_release() {
-    require!(needs::last_release());
-    let mut server = TestServer::start_with(&[], &Options { binary: binary::last_release(), ..options() });
-    // The server goes on running the last release until it is started again.
+fn command_imports_alike_into_older_server() {
+    require!(needs::third_release());
+    let mut server = TestServer::start_with(&[], &Options { binary: binary::third_release(), ..options() });
+    // The server goes on running 0.3 until it is started again.
     server.install(binary::sterna());
     check(&mut server, by_command);
 }

@@ -14,7 +14,8 @@ fn chart_compose_file_and_changelog_have_this_version() {
         ("CHANGELOG.md", "## ", version.to_owned()),
     ] {
         let text = fs::read_to_string(root().join(path)).expect("a file of the repository");
-        let stated = text.lines().find_map(|line| line.trim_start().strip_prefix(start));
+        let mut lines = text.lines().filter(|line| *line != "## Unreleased");
+        let stated = lines.find_map(|line| line.trim_start().strip_prefix(start));
         assert_eq!(stated, Some(expected.as_str()), "{path}: {start}");
     }
 }
