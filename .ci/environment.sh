@@ -21,6 +21,13 @@ first_release=caaaab9
 say() { printf '\n== %s (%d s)\n' "$1" $((EPOCHSECONDS - STERNA_STARTED)); }
 [[ $- == *i* ]] || export STERNA_STARTED="${STERNA_STARTED:-$EPOCHSECONDS}"
 
+# Puts cargo-deny on the PATH. Installs it from conda-forge if it is missing.
+install_cargo_deny() {
+    PATH="$PATH:$cache/cargo-deny/bin"
+    command -v cargo-deny >/dev/null ||
+        micromamba create --yes --quiet --prefix "$cache/cargo-deny" --override-channels --channel conda-forge cargo-deny
+}
+
 # Sets how .ci/run and .ci/test compile. Dependencies are not affected, so those of `cargo run` are reused.
 use_test_profile() {
     CARGO_TARGET_DIR="$(realpath -m "${CARGO_TARGET_DIR:-target}")"

@@ -195,6 +195,13 @@ def foundationdb(steps: Steps) -> list[Part]:
     return [*(on_database(steps, part) for part in parts), on_database(steps, faults, is_disturbed=True)]
 
 
+def advisories(steps: Steps) -> list[Part]:
+    return [
+        Part("advisories-crates", "security advisories on crates", steps.advisories("crates"), 0.5),
+        Part("advisories-npm", "security advisories on the pages' libraries", steps.advisories("npm"), 0.5),
+    ]
+
+
 def tours(steps: Steps) -> list[Part]:
     features = steps.features().values()
     single, raft, database, chart = (
@@ -235,5 +242,5 @@ def with_checks(steps: Steps) -> list[Part]:
 
 def all_parts(steps: Steps) -> list[Part]:
     """Returns the parts in the order in which they run."""
-    groups = (tours, upgrades, helm, foundationdb, soak, simulations, with_builds, with_checks)
+    groups = (advisories, tours, upgrades, helm, foundationdb, soak, simulations, with_builds, with_checks)
     return [part for group in groups for part in group(steps)]

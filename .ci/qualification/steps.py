@@ -17,6 +17,8 @@ Step = Callable[[Attempt], None]
 TOUR = ROOT / "cluster-tests/tour/run"
 KUBERNETES = ROOT / "cluster-tests/kubernetes"
 REMOVE_KUBERNETES = (KUBERNETES / "cluster", "down")
+# The exit status of .ci/check-advisories without its database.
+UNREACHABLE = 77
 SEED_VARIABLES = (
     "STERNA_KILL_SEED", "STERNA_POWER_LOSS_FIRST", "STERNA_ZERO_LOSS_SEED", "STERNA_IMAP_MODEL_SEED", "STERNA_JMAP_MODEL_SEED",
     "STERNA_GROUPWARE_MODEL_SEED", "STERNA_FAILOVER_SEED", "STERNA_DESTRUCTION_SEED", "STERNA_MERGE_SEED", "PROPTEST_RNG_SEED",
@@ -177,6 +179,16 @@ class Steps:
             arguments += ["--previous", self.workspace.old_release(previous)] if previous else []
             self.check_kubernetes()
             self.workspace.run(attempt, [KUBERNETES / "chart-test", *arguments], REMOVE_KUBERNETES)
+
+        return run
+
+    def advisories(self, kind: str) -> Step:
+        def run(attempt: Attempt) -> None:
+            status = self.workspace.status_of(attempt, [".ci/check-advisories", kind])
+            if status == UNREACHABLE:
+                raise NotRun("the database of advisories cannot be reached")
+            if status:
+                raise Failed(f"check-advisories has ended with status {status}")
 
         return run
 

@@ -10,7 +10,7 @@ use super::source_rules::root;
 
 #[test]
 fn qualification_resumes_and_reports_only_what_ran() {
-    require!(needs::program("python3"), needs::program("git"));
+    require!(needs::program("python3"), needs::program("git"), needs::program("npm"), needs::program("jq"));
     let mut command = Command::new("python3");
     command.args(["-B", "-m", "unittest", "discover", "--start-directory", "qualification/tests"]);
     command.args(["--top-level-directory", "."]).current_dir(root().join(".ci"));
