@@ -28,20 +28,21 @@ install_cargo_deny() {
         micromamba create --yes --quiet --prefix "$cache/cargo-deny" --override-channels --channel conda-forge cargo-deny
 }
 
-# Sets how .ci/run and .ci/test compile. Dependencies are not affected, so those of `cargo run` are reused.
+# The option of Cargo with which the full tests are built.
+optimized=--config=.ci/optimized.toml
+
+# Sets how .ci/run and .ci/test compile the packages of this workspace.
 use_test_profile() {
     CARGO_TARGET_DIR="$(realpath -m "${CARGO_TARGET_DIR:-target}")"
     export CARGO_TARGET_DIR
     # CI compiles everything only once, so incremental compilation would only cost time and gigabytes.
     export CARGO_INCREMENTAL="${CARGO_INCREMENTAL:-0}"
-    # Debug information is not needed: a panic names its file and line without it.
-    export CARGO_PROFILE_DEV_DEBUG="${CARGO_PROFILE_DEV_DEBUG:-false}"
     export RUSTC_WORKSPACE_WRAPPER="${RUSTC_WORKSPACE_WRAPPER:-$PWD/.ci/compile}"
 }
 
 # Builds the tests that these options of `cargo test` select, and prints the list of their binaries for .ci/pool.
 build_tests() {
-    cargo test "$@" --no-run --message-format=json-render-diagnostics |
+    cargo test "$optimized" "$@" --no-run --message-format=json-render-diagnostics |
         jq --raw-output --arg root "$(pwd -P)/" 'select(.profile.test and .executable)
             | [(.manifest_path | ltrimstr($root) | rtrimstr("/Cargo.toml")), .executable] | @tsv' |
         sort

@@ -138,7 +138,7 @@ class Workspace:
     def checked_program(self) -> Path:
         """Builds a debug binary with openraft's checks. It is copied, because Cargo gives it the usual path."""
         program = self.folder / "sterna-checked"
-        cargo = ("cargo", "build", "--locked", "--workspace", "--bin", "sterna", "--example", "same-features", *OPENRAFT_CHECKS)
+        cargo = ("cargo", "build", "--config=.ci/optimized.toml", "--locked", "--workspace", "--bin", "sterna", *OPENRAFT_CHECKS)
         # Tests of another call may be using the copy. The second build puts the usual binary back.
         script = '"${@:2}"; install "$CARGO_TARGET_DIR/debug/sterna" "$1.new"; mv "$1.new" "$1"; build_tests --workspace >/dev/null'
         # The build of the tests in another call would put its own binary there.

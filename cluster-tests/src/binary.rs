@@ -42,9 +42,6 @@ pub fn other_release() -> PathBuf {
 
 /// Returns the path of the binary under test. If `STERNA_BIN` is not set, the binary is built first (once per
 /// process), in the same profile and target folder as the tests.
-///
-/// The binary is built with `cargo test --workspace --no-run`, which reuses what `cargo test` has already
-/// built. `cargo build` would enable a different set of features, and so compile every dependency again.
 pub fn sterna() -> &'static Path {
     static BINARY: OnceLock<PathBuf> = OnceLock::new();
     BINARY.get_or_init(|| match env::var_os("STERNA_BIN") {
@@ -59,11 +56,10 @@ fn build() -> PathBuf {
     let profile_folder = test.parent().and_then(Path::parent).expect("tests are in target/<profile>/deps");
     let target_folder = profile_folder.parent().expect("a profile's folder is in the target folder");
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    match profile_folder.file_name().is_some_and(|name| name == "release") {
-        // Benchmarks need no optimized build of the tests.
-        true => cargo.args(["build", "--workspace", "--bin", "sterna", "--release"]),
-        false => cargo.args(["test", "--workspace", "--no-run"]),
-    };
+    cargo.args(["build", "--workspace", "--bin", "sterna"]);
+    if profile_folder.file_name().is_some_and(|name| name == "release") {
+        cargo.arg("--release");
+    }
     cargo.args(["--quiet", "--target-dir"]).arg(target_folder).current_dir(env!("CARGO_MANIFEST_DIR"));
     let status = cargo.status().expect("cargo runs");
     assert!(status.success(), "building the binary failed");

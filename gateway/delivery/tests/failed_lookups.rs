@@ -91,6 +91,7 @@ async fn group_gets_mail_whichever_lookup_fails() {
 }
 
 #[tokio::test]
+#[ignore = "slow: .ci/test runs it"]
 async fn relay_domain_gets_mail_whichever_lookup_fails() {
     for good_reads in 0..READS {
         let bounces = bounces_with_relay_domain("eve@relay.test", good_reads).await;

@@ -564,6 +564,7 @@ async fn delivery_results_are_stored_before_report_is_sent() {
 }
 
 #[tokio::test]
+#[ignore = "slow: .ci/test runs it"]
 async fn sender_receives_report_for_missing_message() {
     let queue = TestQueue::new(1, &[]).await;
     let put = async |to: Recipient, created: Timestamp| {
@@ -691,6 +692,7 @@ async fn failed_claim_check_does_not_abort_delivery() {
 }
 
 #[tokio::test]
+#[ignore = "slow: .ci/test runs it"]
 async fn sender_receives_report_for_unreadable_message() {
     let queue = TestQueue::new(1, &[]).await;
     let envelope = queue.envelope(remote_recipient());

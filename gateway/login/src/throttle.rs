@@ -515,6 +515,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow: .ci/test runs it"]
     fn throttle_memory_stays_within_limit() {
         let mut throttle = Throttle::new();
         let start = Instant::now();

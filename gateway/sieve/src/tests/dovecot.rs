@@ -139,6 +139,7 @@ fn own_actions(case: &Case, script: &str) -> Result<BTreeSet<String>, String> {
 }
 
 #[test]
+#[ignore = "slow: .ci/test runs it"]
 fn random_scripts_act_as_in_dovecot() {
     require!(needs::program("sieve-test"));
     let setting =

@@ -13,6 +13,7 @@ use crate::rpc::connect::{PING_INTERVAL, PING_TIMEOUT};
 use crate::rpc::reach::CONNECT_TIMEOUT;
 
 #[tokio::test]
+#[ignore = "slow: .ci/test runs it"]
 async fn silent_peer_delays_only_its_own_calls() {
     let realm = TestPki::new().await;
     let node = realm.start(1, Arc::new(EchoWithSender));
@@ -102,6 +103,7 @@ async fn stalling(node: SocketAddr) -> Stalling {
 }
 
 #[tokio::test]
+#[ignore = "slow: .ci/test runs it"]
 async fn incomplete_handshake_is_closed_in_time() {
     let realm = TestPki::new().await;
     let node = realm.start(1, Arc::new(EchoWithSender));

@@ -125,11 +125,13 @@ async fn single_voter_conforms() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn three_voters_conform_at_leader() {
     run_from(3, Place::Leader).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn three_voters_conform_at_follower() {
     run_from(3, Place::Follower).await;
 }
@@ -140,6 +142,7 @@ async fn learner_conforms() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn three_voters_conform_from_outside() {
     run_from(3, Place::Outside).await;
 }
@@ -198,6 +201,7 @@ async fn histories_stay_serializable_during_leadership_transfers() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn histories_stay_serializable_during_network_faults() {
     for seed in 0..3 {
         let cluster = Cluster::of(3, seed).await;

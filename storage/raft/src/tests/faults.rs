@@ -83,6 +83,7 @@ async fn assert_there(database: &Database, numbers: &[u64]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn majority_power_loss_keeps_acknowledged_commits() {
     for seed in 0..6 {
         let mut all = Disks::of(3, seed).await;
@@ -163,6 +164,7 @@ async fn step_aside_and_come_back(befall: Trouble, told: &str, seed: u64) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn voter_with_disk_fault_stops_and_rejoins() {
     for seed in 0..2 {
         for (befall, told) in TROUBLES {
@@ -280,6 +282,7 @@ async fn watch_ends_when_voter_stops() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn lost_majority_recovers_only_with_confirmation() {
     let mut cluster = Cluster::of(3, 9).await;
     for number in 0..10 {
@@ -318,6 +321,7 @@ async fn lost_majority_recovers_only_with_confirmation() {
 
 /// Checks two kinds of commits: those in the tree's files, and those that are only in the log.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn repeated_recovery_keeps_later_commits() {
     let mut cluster = Cluster::of(3, 9).await;
     count_surely(&cluster.database(NodeId(1)), 0).await;

@@ -106,6 +106,7 @@ async fn calls_do_not_grow_with_watches() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn feed_leaves_voter_that_is_cut_off() {
     let cluster = Cluster::of(3, 3).await;
     let (database, recorder) = frontend(&cluster, false).await;
@@ -120,6 +121,7 @@ async fn feed_leaves_voter_that_is_cut_off() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn old_voters_get_single_reads_and_watches() {
     let cluster = Cluster::of(1, 4).await;
     let (database, _) = frontend(&cluster, true).await;

@@ -85,6 +85,7 @@ async fn unneeded_raft_log_files_are_deleted() {
 /// An open snapshot blocks the deletion of log files. The leader repeatedly tries to send a snapshot to the
 /// absent voter, so it must close the snapshot between attempts.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn log_files_are_deleted_during_voter_outage() {
     let cluster = Cluster::of(3, 1).await;
     leave_behind(&cluster, 60).await;
@@ -104,6 +105,7 @@ async fn log_files_are_deleted_during_voter_outage() {
 
 /// The voter behaves as if its disk had no room for a second copy of the state.
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn log_files_are_deleted_while_voter_refuses_snapshots() {
     let cluster = Cluster::of(3, 9).await;
     let behind = leave_behind(&cluster, 60).await;
@@ -213,6 +215,7 @@ async fn voter_still_copying_must_be_added_again() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn interrupted_snapshot_transfer_resumes() {
     let cluster = Cluster::of(3, 2).await;
     let behind = leave_behind(&cluster, 200).await;

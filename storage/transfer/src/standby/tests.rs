@@ -212,6 +212,7 @@ async fn copy_follows_commits_and_deletions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn packing_waits_again_when_standby_returns() {
     let region = Region::new().await;
     // The link between the regions is cut right after an announcement.

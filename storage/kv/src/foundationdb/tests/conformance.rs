@@ -16,6 +16,7 @@ const LEAST_COMMITTED: usize = 40;
 const FAULTS: &str = "conflict=4 old=2 busy=2 unknown-applied=5 unknown-lost=5 behind=1";
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn conforms() {
     let clusters = parking_lot::Mutex::new(Vec::new());
     let make = |_: Duration| -> BoxFuture<'static, Arc<dyn Engine>> {
@@ -34,6 +35,7 @@ async fn conforms() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+#[ignore = "slow: .ci/test runs it"]
 async fn histories_with_faults_are_serializable() {
     require!(super::needs_double());
     for seed in 0..12 {

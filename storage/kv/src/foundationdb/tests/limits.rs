@@ -68,6 +68,7 @@ async fn expired_read_version_returns_too_old() {
 }
 
 #[tokio::test]
+#[ignore = "slow: .ci/test runs it"]
 async fn foundationdb_errors_map_to_storage_errors() {
     require!(super::needs_double());
     let script = "commits=conflict,old,too-large,unknown-lost,busy,busy,ok";
@@ -103,6 +104,7 @@ async fn read_waits_for_lagging_storage_server() {
 }
 
 #[tokio::test]
+#[ignore = "slow: .ci/test runs it"]
 async fn unreachable_cluster_causes_timeouts_not_hangs() {
     require!(super::needs_double());
     let cluster = Cluster::double("").await;
@@ -127,6 +129,7 @@ async fn unreachable_cluster_causes_timeouts_not_hangs() {
 }
 
 #[tokio::test]
+#[ignore = "slow: .ci/test runs it"]
 async fn unanswered_commit_returns_commit_unknown() {
     require!(super::needs_double());
     let cluster = Cluster::double("commits=hangs-applied").await;

@@ -186,6 +186,7 @@ async fn deferred_work_of_any_length_completes() {
 
 /// The purges of all mailboxes become due at the same midnight, so many purges can be waiting at once.
 #[tokio::test]
+#[ignore = "slow: .ci/test runs it"]
 async fn purges_do_not_delay_other_tasks() {
     let engine = InterceptedEngine::new(MemoryEngine::new(), |call| {
         Box::pin(async move {
