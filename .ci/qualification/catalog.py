@@ -195,8 +195,10 @@ def foundationdb(steps: Steps) -> list[Part]:
     return [*(on_database(steps, part) for part in parts), on_database(steps, faults, is_disturbed=True)]
 
 
-def advisories(steps: Steps) -> list[Part]:
+def contents(steps: Steps) -> list[Part]:
+    """Returns the parts that check what the program consists of."""
     return [
+        Part("code-size", "the size of the machine code", steps.code_size, 0.1),
         Part("advisories-crates", "security advisories on crates", steps.advisories("crates"), 0.5),
         Part("advisories-npm", "security advisories on the pages' libraries", steps.advisories("npm"), 0.5),
     ]
@@ -242,5 +244,5 @@ def with_checks(steps: Steps) -> list[Part]:
 
 def all_parts(steps: Steps) -> list[Part]:
     """Returns the parts in the order in which they run."""
-    groups = (advisories, tours, upgrades, helm, foundationdb, soak, simulations, with_builds, with_checks)
+    groups = (contents, tours, upgrades, helm, foundationdb, soak, simulations, with_builds, with_checks)
     return [part for group in groups for part in group(steps)]

@@ -192,6 +192,12 @@ class Steps:
 
         return run
 
+    def code_size(self, attempt: Attempt) -> None:
+        program = self.workspace.program(attempt)
+        if "release build" not in attempt.result.program:
+            raise NotRun("it needs a release build")
+        self.workspace.run(attempt, [".ci/code-size", "release", program])
+
     def fuzz(self, attempt: Attempt) -> None:
         self.workspace.build("fuzz", [".ci/fuzz", "--build"])
         self.workspace.run(attempt, [".ci/fuzz", attempt.variables["STERNA_FUZZ_SECONDS"], str(attempt.result.seed)])
