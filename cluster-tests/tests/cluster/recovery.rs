@@ -167,9 +167,7 @@ fn voter_with_empty_disk_cannot_vote() {
     wait_for("the node to report that its folder is empty", || {
         let groups = cluster.status(2)["groups"].clone();
         let told = |group: &serde_json::Value| {
-            group["trouble"]
-                .as_str()
-                .is_some_and(|told| told.contains("start with an empty folder under a new id"))
+            group["trouble"].as_str().is_some_and(|told| told.contains("with a different data folder"))
         };
         groups.as_array().is_some_and(|groups| groups.iter().all(told)).then_some(())
     });

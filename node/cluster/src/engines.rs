@@ -72,7 +72,9 @@ impl Engines {
                     groups.ok_or(Error::Invalid("this machine is not a node of a cluster".into()))?;
                 Self { config: groups.config.clone(), ..both(groups.mail.clone()) }
             }
-            MetadataEngine::Local => both(LocalEngine::open(local_config(section, data)).await?),
+            MetadataEngine::Local => {
+                both(LocalEngine::open_single_server(local_config(section, data)).await?)
+            }
             MetadataEngine::FoundationDb => {
                 let engine = connect(section).await?;
                 Self { external: vec![(section.prefix.clone(), engine.clone())], ..both(engine) }

@@ -73,6 +73,8 @@ pub mod release;
 pub mod shards;
 pub mod transaction;
 
+pub mod checked_file;
+pub mod damage;
 pub mod durable_fs;
 pub mod simulation;
 pub mod wal;

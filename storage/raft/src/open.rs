@@ -22,6 +22,7 @@ use super::rpc::client::GroupClient;
 use super::rpc::commit_notices::AwaitedCommits;
 use super::rpc::openraft_network::PeerFactory;
 use super::rpc::router::Router;
+use super::storage::folder_check;
 use super::storage::identity::{self, ReplicaIdentity};
 use super::storage::log_retention::LogRetention;
 use super::storage::log_store::LogStore;
@@ -38,8 +39,8 @@ impl Group {
     /// Opens the folder. The node takes part in the group once the members contact it.
     ///
     /// Fails with `Unavailable` if another process has opened the folder, and with `Invalid` if the folder
-    /// belongs to another group or node. Fails with `Corrupt` if durable data is lost. After `Corrupt` the
-    /// node must not vote again, and has to rejoin with an empty folder under a new id.
+    /// belongs to another group or node. Fails with `Corrupt` if durable data is lost. The node must then
+    /// not vote with this folder, of which nothing was deleted.
     // The future is boxed so that openraft is compiled here. Otherwise each calling crate would compile it.
     pub fn open(config: GroupConfig, transport: Arc<dyn Transport>) -> BoxFuture<'static, Result<Arc<Self>>> {
         let log = wal::Config::new(config.path.join("log"));
@@ -171,7 +172,6 @@ impl OpenedGroup {
         }
         let identity = identity::open(&config.path, &config.name, config.node)?;
         let log = wal::Config { segment_octets: config.log_segment_octets, ..log };
-        let log = LogStore::open(&config.path, log)?;
         let care = WorkerConfig {
             life: config.transaction_life,
             value_scan_interval: config.value_look,
@@ -184,6 +184,7 @@ impl OpenedGroup {
             reserve_octets: config.log_segment_octets * REOPEN_FREE_SEGMENTS,
             care,
         };
+        let log = folder_check::open_log(&trees, log)?;
         let state = ReplicaState::open(trees, &log)?;
         let ending = OpenFolder::new(state.clone(), log.clone(), lock);
         Ok(Self { identity, log, state, ending })

@@ -222,7 +222,7 @@ impl Group {
             tracing::error!(
                 group = self.name(),
                 "this node's id is registered in the group with a different data folder, so this folder \
-                 cannot be used: start with an empty folder under a new id"
+                 cannot be used: put the registered folder back, or replace the node if the others have a quorum"
             );
         }
         false

@@ -133,7 +133,7 @@ impl Group {
     fn stopped_reason(&self, failure: &Option<String>) -> Option<String> {
         if self.is_superseded.load(Ordering::Acquire) {
             let text = "this node's id is registered in the group with a different data folder: \
-                        start with an empty folder under a new id";
+                        put the registered folder back, or replace the node if the others have a quorum";
             return Some(text.into());
         }
         failure.clone()

@@ -4,8 +4,10 @@
 use std::sync::Weak;
 
 use openraft::async_runtime::WatchReceiver;
+use sterna_storage_types::spawn_blocking;
 
 use crate::group::Group;
+use crate::storage::replica_folder::ReplicaFolder;
 use crate::transport::NodeId;
 
 /// Reports the current voters to the router and the remote engine. The task ends when the group does.
@@ -23,11 +25,22 @@ pub(crate) async fn watch_membership(group: Weak<Group>) {
             here.raft.runtime_config().elect(true);
         }
         let voters: Vec<NodeId> = members.voter_ids().map(NodeId).collect();
+        let count = if voters.contains(&here.config.node) { voters.len() as u64 } else { 0 };
+        let count = here.is_in(&members).then_some(count);
         // A node that is not a member yet knows no voters and keeps sending requests to its seed nodes.
         if !voters.is_empty() {
             here.set_voters(voters);
         }
+        let folder = ReplicaFolder::of(&here.config);
+        let Ok(pass) = here.log.enter() else { return };
         drop(here);
+        let saved = spawn_blocking(move || {
+            let _pass = pass;
+            count.map_or(Ok(()), |count| folder.set_voters(count))
+        });
+        if let Ok(Err(error)) = saved.await {
+            tracing::debug!(%error, "cannot save whether this replica votes");
+        }
         if metrics.changed().await.is_err() {
             return;
         }

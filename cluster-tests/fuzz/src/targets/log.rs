@@ -110,6 +110,7 @@ impl Story {
             first_required: self.purged + 1,
             files: Arc::new(self.disk.clone()),
             on_fatal: Arc::new(|_| {}),
+            tolerates_lost_end: false,
         }
     }
 

@@ -12,17 +12,19 @@ use parking_lot::Mutex;
 use sterna_storage_types::{Error, Result, boxed, spawn_blocking};
 
 use super::pipeline::{AppendResult, CommitPipeline};
-use crate::durable_fs;
+use crate::data_format::DataFormat;
 use crate::engine::{
     Chunk, ChunkLimit, CommitRequest, Committed, Engine, PairScan, TRANSACTION_LIFETIME, Version, Watch,
 };
 use crate::lsm::commit_queue::{CommitError, CommitQueue, PendingCommit};
 use crate::lsm::store::{LsmStore, TreeConfig};
+use crate::lsm::stored_tree::StoredTree;
 use crate::lsm::workers::{TreeWorkers, WorkerConfig, join, spawn};
 use crate::range::KeyRange;
 use crate::wal::log::LOG_SEGMENT_OCTETS;
 use crate::wal::{self, Log};
 use crate::watches::{WatchRegistry, watch_key};
+use crate::{checked_file, damage, durable_fs, release};
 
 /// Free space needed to reopen a group after its disk was full, in log segments.
 ///
@@ -93,15 +95,47 @@ struct Inner {
 impl LocalEngine {
     /// Opens the folder and recovers: reads the tree, then replays the log entries that the tree lacks.
     /// Fails with `Unavailable` if another process has the folder open, and with `Corrupt` if acknowledged
-    /// data is missing.
+    /// data is missing. It has then deleted nothing.
     pub async fn open(config: LocalConfig) -> Result<Arc<Self>> {
-        let opened = spawn_blocking(move || Self::open_blocking(config)).await;
-        opened.map_err(|error| Error::Unavailable(format!("opening the store: {error}").into()))?
+        in_blocking_pool(move || Self::open_blocking(config, false)).await
     }
 
-    fn open_blocking(config: LocalConfig) -> Result<Arc<Self>> {
+    /// Like [`Self::open`], for the metadata of a single server, which writes the newest data format at once.
+    /// Records that format in the folder. Fails with `Invalid` if the folder has a later one.
+    pub async fn open_single_server(config: LocalConfig) -> Result<Arc<Self>> {
+        in_blocking_pool(move || Self::open_with_format(config)).await
+    }
+
+    /// Like [`Self::open`], with [`wal::Config::tolerates_lost_end`].
+    pub async fn open_shortened(config: LocalConfig) -> Result<Arc<Self>> {
+        in_blocking_pool(move || Self::open_blocking(config, true)).await
+    }
+
+    fn open_with_format(config: LocalConfig) -> Result<Arc<Self>> {
+        // The file has the format's octet, then the version of the program.
+        let path = config.path.join("format");
+        let stored = checked_file::read(&path)?.unwrap_or_default();
+        let format = DataFormat::stated(stored.first());
+        let writer = stored.get(1..).map(String::from_utf8_lossy);
+        release::check_readable(&path.display().to_string(), format, writer.as_deref())?;
+        let log = config.path.join("log");
+        if !stored.is_empty() && !log.try_exists()? {
+            return Err(damage::refusal(&log, "the folder is missing"));
+        }
+        let engine = Self::open_blocking(config, false)?;
+        if format < DataFormat::CURRENT {
+            checked_file::write(
+                &path,
+                &[&[DataFormat::CURRENT.octet()][..], release::VERSION.as_bytes()].concat(),
+            )?;
+        }
+        Ok(engine)
+    }
+
+    fn open_blocking(config: LocalConfig, tolerates_lost_end: bool) -> Result<Arc<Self>> {
         let log = wal::Config {
             segment_octets: config.log_segment_octets,
+            tolerates_lost_end,
             ..wal::Config::new(config.path.join("log"))
         };
         Self::open_with(config, log)
@@ -113,10 +147,13 @@ impl LocalEngine {
         durable_fs::create_folder(&config.path)?;
         let lock = durable_fs::lock_folder(&config.path)?;
         let settings = TreeConfig { cache_octets: config.cache_octets, compresses: true };
-        let tree = LsmStore::open_tree(&config.path.join("tree"), settings)?;
-        let first_needed = tree.applied.index + 1;
+        let stored = StoredTree::read(&config.path.join("tree"))?;
         let on_fatal = log.on_fatal.clone();
-        let log = Arc::new(Log::open(wal::Config { first_required: first_needed, ..log })?);
+        let log = wal::Config { first_required: stored.applied + 1, ..log };
+        let log =
+            Arc::new(Log::open_checked(log, &|log| stored.check_log(log, |entry| Ok(Some(entry.payload))))?);
+        drop(stored);
+        let tree = LsmStore::open_tree(&config.path.join("tree"), settings)?;
         let memtable_bounds = config.memtable_octets..=config.max_memtable_octets;
         let store = Arc::new(LsmStore::new(tree, log, on_fatal, memtable_bounds));
         let inbox = Arc::<CommitQueue<AppendResult>>::default();
@@ -156,6 +193,13 @@ impl LocalEngine {
     pub(super) fn persisted_tables(&self) -> usize {
         lsm_tree::AbstractTree::table_count(&self.parts.workers.store.tree)
     }
+}
+
+async fn in_blocking_pool(
+    open: impl FnOnce() -> Result<Arc<LocalEngine>> + Send + 'static,
+) -> Result<Arc<LocalEngine>> {
+    let opened = spawn_blocking(open).await;
+    opened.map_err(|error| Error::Unavailable(format!("opening the store: {error}").into()))?
 }
 
 impl Inner {

@@ -12,6 +12,7 @@ use super::*;
 use crate::engine::{Engine, TRANSACTION_LIFETIME};
 use crate::lsm::read::CLEAR_RANGE_KEYS;
 use crate::simulation::disk::SimulatedDisk;
+use crate::testing::damaged_files::FolderImage;
 use crate::{Database, KeyRange, RangeOptions, Transaction, conformance, wal};
 
 fn config(path: &Path) -> LocalConfig {
@@ -241,4 +242,50 @@ async fn oversized_clear_range_is_rejected() -> Result<()> {
     tx.clear_range(KeyRange::prefix(b"k"));
     assert!(matches!(tx.commit().await, Err(Error::TooLarge(_))));
     Ok(())
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn damaged_store_opens_whole_or_refuses() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let config = LocalConfig { log_segment_octets: 8 * 1024, ..config(folder.path()) };
+    let mut images = Vec::new();
+    // Some files of the log are needed only for their values, and the last two for their entries.
+    for numbers in [0..4, 4..8, 8..13] {
+        let engine = LocalEngine::open_single_server(config.clone()).await.expect("opens");
+        engine.seal();
+        wait_until(|| engine.store().persisted().0 == engine.store().applied().index).await;
+        fill(&Database::new(engine.clone()), numbers, 2100).await;
+        engine.close().await;
+        images.push(FolderImage::of(folder.path()));
+    }
+    for (path, damage) in images[2].damages() {
+        let damaged = images[2].inflict(&path, damage, &images[1]);
+        match LocalEngine::open_single_server(config.clone()).await {
+            Ok(engine) => assert_filled(&Database::new(engine), 13, 2100).await,
+            Err(error) => damaged.assert_refused(&path, damage, &error),
+        }
+    }
+}
+
+/// The tables still point into the files that are deleted, because the deletion of the values is only in the log.
+#[tokio::test(flavor = "multi_thread")]
+async fn purged_files_of_cleared_values_are_no_damage() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let config = LocalConfig { log_segment_octets: 8 * 1024, ..config(folder.path()) };
+    let (engine, database) = open(&config).await;
+    fill(&database, 0..7, 2100).await;
+    engine.seal();
+    wait_until(|| engine.persisted_tables() > 0).await;
+    let clear = async |tx: &mut Transaction| {
+        tx.clear("k00000");
+        tx.clear_range(KeyRange::new("k00001", "k00005"));
+        Ok(())
+    };
+    database.run(clear).await.expect("commits");
+    drop((engine, database));
+    let remove = |first| std::fs::remove_file(wal::segment::path(&folder.path().join("log"), first));
+    remove(1).expect("removes");
+    drop(open(&config).await);
+    remove(4).expect("removes");
+    assert!(matches!(LocalEngine::open(config).await, Err(Error::Corrupt(_))), "k00005 is lost");
 }

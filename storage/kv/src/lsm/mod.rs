@@ -6,7 +6,8 @@
 //! [`commit_queue`] and [`resolver`] (turn queued transactions into a log entry), `conflict_window` with
 //! `written_keys` (finds conflicts), `flush` with `value_gc` (maintenance), `compaction` with
 //! `compaction_plan`, `reclaim` and `interrupt`, [`workers`] (the maintenance threads), [`bulk_load`] (fills a
-//! tree from another store), [`resources`] (sizes for a machine), [`scan`] with `key_journal` (for backups).
+//! tree from another store), [`resources`] (sizes for a machine), [`scan`] with `key_journal` (for backups),
+//! [`manifest`] and [`stored_tree`] (the checks before a store opens).
 
 pub mod bulk_load;
 pub mod commit_queue;
@@ -19,12 +20,14 @@ mod flush;
 pub mod fuzzing;
 mod interrupt;
 mod key_journal;
+pub mod manifest;
 pub mod read;
 mod reclaim;
 pub mod resolver;
 pub mod resources;
 pub mod scan;
 pub mod store;
+pub mod stored_tree;
 mod value_cache;
 mod value_gc;
 pub(crate) mod values;

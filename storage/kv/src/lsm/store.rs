@@ -31,10 +31,10 @@ use super::commit_queue::{Maintenance, WRITE_BATCH_OCTETS};
 use super::disk_waits::DiskWaits;
 use super::interrupt::Interrupt;
 use super::key_journal::KeyJournal;
-use super::resources;
 use super::value_cache::ValueCache;
 use super::values::{self, ValuePointer};
 use super::write_batch::{WriteBatch, WriteOp};
+use super::{manifest, resources};
 use crate::bookmark::Bookmark;
 use crate::durable_fs;
 use crate::table::Value;
@@ -186,9 +186,12 @@ impl LsmStore {
     /// list. The folder is synced first, so that a crash cannot bring back an older manifest that lists the
     /// deleted tables. If this process had the tree open before, readers of that earlier instance may still
     /// exist, and may delete unlisted tables concurrently. Opening is therefore retried if a file is missing.
+    ///
+    /// If the tree has a log, check both with `StoredTree` first.
     pub fn open_tree(path: &Path, settings: TreeConfig) -> Result<OpenedTree> {
         durable_fs::create_folder(path)?;
         durable_fs::sync_folder(path)?;
+        manifest::read(path)?;
         let mut tries = 1..OPENINGS;
         let interrupt = Interrupt::default();
         let (tree, counter) = loop {
@@ -415,7 +418,7 @@ impl LsmStore {
     /// manifest, so a retry would overwrite the new one. In that case the process must abort, as after a
     /// failed sync.
     pub(crate) fn maintenance_failed(&self, error: lsm_tree::Error) -> Error {
-        let named = fs::read(self.tree.tree_config().path.join("current"));
+        let named = fs::read(self.tree.tree_config().path.join(manifest::CURRENT));
         let named = named.ok().and_then(|octets| octets.first_chunk().map(|id| u64::from_le_bytes(*id)));
         let error = tree_error(error);
         if named.is_none_or(|id| id > self.tree.current_version().id()) {
@@ -518,7 +521,7 @@ pub(crate) fn encode_applied(applied: &AppliedPosition) -> [u8; 24] {
     marker
 }
 
-fn decode_applied(octets: &[u8]) -> Result<AppliedPosition> {
+pub(super) fn decode_applied(octets: &[u8]) -> Result<AppliedPosition> {
     let number =
         |at: usize| octets.get(at..).and_then(|rest| rest.first_chunk()).map(|n| u64::from_le_bytes(*n));
     let (Some(index), Some(version)) = (number(0), number(8)) else {

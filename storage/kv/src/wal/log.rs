@@ -13,9 +13,11 @@ use sterna_storage_types::{Error, Result};
 use super::file_system::{FileSystem, OsFileSystem};
 use super::record::{Entry, HEADER_OCTETS, Position};
 use super::segment_list::{RecordLocation, Segment, SegmentList};
+use super::synced_end::EndFile;
 use super::write_queue::{Job, WriteQueue};
 use super::writer::{self, OnFatal, SharedWriter, Writer};
 use super::{recovery, scan, segment};
+use crate::damage;
 
 /// Preallocated size of a log segment, in octets. Small enough that purging soon frees space, large enough
 /// that preallocation is rare. A larger entry gets a segment of its own size.
@@ -34,6 +36,8 @@ pub struct Config {
     pub files: Arc<dyn FileSystem>,
     /// Called after a failed sync. It is then unknown what is on disk, and the process must end.
     pub on_fatal: OnFatal,
+    /// Whether a log that has lost its end opens, for recovery. It is then marked until [`super::accept_lost_end`].
+    pub tolerates_lost_end: bool,
 }
 
 impl Config {
@@ -47,7 +51,7 @@ impl Config {
         });
         let files = Arc::new(OsFileSystem);
         let segment_octets = LOG_SEGMENT_OCTETS;
-        Self { folder, segment_octets, first_required: 1, files, on_fatal }
+        Self { folder, segment_octets, first_required: 1, files, on_fatal, tolerates_lost_end: false }
     }
 }
 
@@ -76,31 +80,79 @@ impl Log {
     /// Opens and recovers the log. Cuts off a torn tail. Fails with `Corrupt` if synced data of the last
     /// entries' file is lost. Damage in an earlier file makes the reads of that file fail with `Corrupt`.
     pub fn open(config: Config) -> Result<Self> {
-        let Config { folder, segment_octets, first_required: first_needed, files, on_fatal } = config;
+        Self::open_checked(config, &|_| Ok(()))
+    }
+
+    /// Like [`Self::open`], but lets `check` read the log first. If any check fails, the files stay as they are.
+    pub fn open_checked(config: Config, check: &dyn Fn(&Self) -> Result<()>) -> Result<Self> {
+        let Config {
+            folder,
+            segment_octets,
+            first_required: first_needed,
+            files,
+            on_fatal,
+            tolerates_lost_end,
+        } = config;
         files.create_folder(&folder)?;
         // Files removed before a crash must not reappear after new appends.
         files.sync_folder(&folder)?;
-        let mut segments = recovery::recover_all(&*files, &folder, first_needed)?;
-        let current = recovery::reopen_last(&*files, &folder, segment_octets, &mut segments)?;
+        let mut end_file = EndFile::read(files.clone(), &folder, segment_octets)?;
+        let refused = |error| damage::within(&folder, error);
+        let segments = recovery::recover_all(&*files, &folder, first_needed).map_err(refused)?;
+        let is_shortened = match end_file.check(&segments) {
+            Ok(()) => false,
+            Err(Error::Corrupt(_)) if tolerates_lost_end => true,
+            Err(error) => return Err(refused(error)),
+        };
         let segments = Arc::new(RwLock::new(segments));
         let queue = Arc::new(WriteQueue::default());
-        let writer = Writer {
+        let log = Self {
             folder: folder.clone(),
-            segment_octets,
             files: files.clone(),
             queue: queue.clone(),
             segments: segments.clone(),
+            writer: Arc::default(),
+            thread: Mutex::default(),
+        };
+        check(&log).map_err(refused)?;
+        recovery::check_reaches(&segments.read(), first_needed).map_err(refused)?;
+        if is_shortened {
+            end_file.mark_lost()?;
+        }
+        let current =
+            recovery::reopen_last(&*files, &folder, segment_octets, &mut segments.write(), &mut end_file)?;
+        let mut writer = Writer {
+            folder,
+            segment_octets,
+            files,
+            queue: queue.clone(),
+            segments,
             on_fatal,
+            end_file,
             current,
             written: Vec::new(),
             has_failed: false,
         };
-        let writer = Arc::new(Mutex::new(Some(writer)));
-        let shared = writer.clone();
-        let jobs = queue.clone();
+        writer.save_end();
+        *log.writer.lock() = Some(writer);
+        let shared = log.writer.clone();
         let thread =
-            std::thread::Builder::new().name("log".into()).spawn(move || writer::run(&shared, &jobs))?;
-        Ok(Self { folder, files, queue, segments, writer, thread: Mutex::new(Some(thread)) })
+            std::thread::Builder::new().name("log".into()).spawn(move || writer::run(&shared, &queue))?;
+        *log.thread.lock() = Some(thread);
+        Ok(log)
+    }
+
+    /// Fails with `Corrupt` unless the log contains the entry, or ends directly before it.
+    pub fn check_reaches(&self, index: u64) -> Result<()> {
+        recovery::check_reaches(&self.segments.read(), index)
+    }
+
+    /// Fails with `Corrupt` unless the log has all entries from `index` on, without damage.
+    pub(crate) fn check_from(&self, index: u64) -> Result<()> {
+        self.check_reaches(index)?;
+        self.segments()
+            .iter()
+            .try_for_each(|file| scan::scan_segment_of(&self.segments, file.first_index.max(index)))
     }
 
     /// Appends entries after the last one. Once they are durable, the writer thread calls `done` with the
@@ -236,13 +288,16 @@ impl Log {
         let file = {
             let segments = self.segments.read();
             let found = segments.list.binary_search_by_key(&position.segment, |segment| segment.first_index);
-            let at = found
-                .map_err(|_| Error::Corrupt(format!("log file {} is missing", position.segment).into()))?;
+            let at = found.map_err(|_| {
+                Error::Corrupt(format!("log file {} is missing", segment::name(position.segment)).into())
+            })?;
             segments.list[at].file.clone()
         };
         let mut octets = vec![0; length];
         if file.read_at(&mut octets, position.offset)? < length {
-            return Err(Error::Corrupt(format!("log file {} is too short", position.segment).into()));
+            return Err(Error::Corrupt(
+                format!("log file {} is too short", segment::name(position.segment)).into(),
+            ));
         }
         Ok(octets.into())
     }

@@ -2,8 +2,8 @@
 //! not wait for an entry to be applied: applying the entries is the caller's job.
 //!
 //! Reading order: `FileSystem` and `File`, the record format, the format and recovery of a segment,
-//! `SegmentList`, the scan of a file, recovery of the whole log, `WriteQueue`, `Writer` (which appends and syncs),
-//! `Log`.
+//! `SegmentList`, the scan of a file, `EndFile`, recovery of the whole log, `WriteQueue`, `Writer` (which appends
+//! and syncs), `Log`.
 
 pub mod file_system;
 pub mod log;
@@ -15,9 +15,11 @@ mod tests;
 mod recovery;
 mod scan;
 mod segment_list;
+mod synced_end;
 mod write_queue;
 mod writer;
 
 pub use log::{Config, Log};
 pub use record::{Entry, Position};
+pub use synced_end::{accept_lost_end, is_lost_end, is_marked_lost};
 pub use writer::OnFatal;

@@ -20,9 +20,8 @@
 //!   whole sectors unwritten, and those still contain zeros. So the record is a torn tail if one of its
 //!   sectors contains only zeros; otherwise it is damaged. The header has its own checksum, so recovery can
 //!   trust the length of a record even if its payload is damaged.
-//! - One case is not detected. If damage fills a whole sector of the last record with zeros, recovery
-//!   mistakes that record for a torn tail. This risk ends once a later record is on disk, or once the idle
-//!   writer has written a sync marker.
+//! - Damage that cuts off the last records, or fills their sectors with zeros, looks like a torn tail here.
+//!   The module `synced_end` detects it.
 
 use std::ops::Range;
 

@@ -4,23 +4,19 @@ use std::path::Path;
 
 use sterna_storage_types::{Error, Result};
 
-use super::file_system::{self, FileSystem};
+use super::file_system::FileSystem;
 use super::scan::{first_record, recover};
 use super::segment::{self, Recovered, SEGMENT_HEADER_OCTETS};
 use super::segment_list::{Segment, SegmentList};
+use super::synced_end::EndFile;
 use super::writer::ActiveSegment;
 
 /// Opens all segments, and recovers the last one that has entries and any that follows it. Segments that end
-/// before the first required entry are not read.
+/// before the first required entry are not read. Changes no content.
 pub(super) fn recover_all(files: &dyn FileSystem, folder: &Path, first_needed: u64) -> Result<SegmentList> {
     let names = files.list(folder)?;
     let mut firsts: Vec<u64> = names.iter().filter_map(|name| segment::first_index_of(name)).collect();
     firsts.sort_unstable();
-    if firsts.is_empty() && first_needed > 1 {
-        return Err(Error::Corrupt(
-            format!("the log is empty, but must begin at entry {first_needed}").into(),
-        ));
-    }
     let live_from = firsts.partition_point(|first| *first <= first_needed).saturating_sub(1);
     let mut segments = SegmentList {
         list: Vec::with_capacity(firsts.len()),
@@ -54,14 +50,22 @@ pub(super) fn recover_all(files: &dyn FileSystem, folder: &Path, first_needed: u
         next = Some(first_index);
     }
     segments.list.reverse();
-    if segments.first_index > first_needed || segments.last_index + 1 < first_needed {
-        let text = format!(
-            "the log has entries {}..={}, but must contain entry {first_needed} or end directly before it",
-            segments.first_index, segments.last_index
-        );
-        return Err(Error::Corrupt(text.into()));
-    }
     Ok(segments)
+}
+
+/// Fails with `Corrupt` unless the log contains the entry, or ends directly before it.
+pub(super) fn check_reaches(segments: &SegmentList, index: u64) -> Result<()> {
+    let text = match segments.list.last() {
+        None if index > 1 => format!("the log is empty, but must begin at entry {index}"),
+        _ if segments.first_index > index => {
+            format!("the file with entry {index} is missing before {}", segment::name(segments.first_index))
+        }
+        Some(last) if segments.last_index + 1 < index => {
+            format!("{} ends before entry {}", segment::name(last.first_index), index - 1)
+        }
+        _ => return Ok(()),
+    };
+    Err(Error::Corrupt(text.into()))
 }
 
 /// Reopens the last segment. Before anything is appended, durably clears everything after the last record, so
@@ -71,16 +75,17 @@ pub(super) fn reopen_last(
     folder: &Path,
     segment_octets: u64,
     segments: &mut SegmentList,
+    end_file: &mut EndFile,
 ) -> Result<Option<ActiveSegment>> {
     let Some(last) = segments.list.last().filter(|last| !last.is_retained).cloned() else { return Ok(None) };
     if last.end < SEGMENT_HEADER_OCTETS as u64 {
         segments.list.pop();
         system.remove(&segment::path(folder, last.first_index))?;
         system.sync_folder(folder)?;
-        return reopen_last(system, folder, segment_octets, segments);
+        return reopen_last(system, folder, segment_octets, segments, end_file);
     }
     let allocated = segment_octets.max(last.end);
-    file_system::zero_tail(&*last.file, last.end, allocated)?;
+    end_file.zero_tail(&*last.file, last.end, allocated)?;
     let Segment { first_index, file, end, .. } = last;
     Ok(Some(ActiveSegment { first_index, file, end, synced: end, allocated, needs_sync_marker: true }))
 }

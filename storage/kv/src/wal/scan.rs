@@ -50,7 +50,9 @@ pub(super) fn recover(file: &Arc<dyn File>, first_index: u64, next: Option<u64>)
         }
         Some(next) if next == after => {}
         Some(next) => {
-            let gap = format!("gap in the log: entry {next} follows {}", after.saturating_sub(1));
+            let [short, missing] = [first_index, after].map(segment::name);
+            let gap =
+                format!("gap in the log before entry {next}: {short} ends early, or {missing} is missing");
             return Err(Error::Corrupt(gap.into()));
         }
     }

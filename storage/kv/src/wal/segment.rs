@@ -33,7 +33,12 @@ pub fn header(first_index: u64) -> [u8; SEGMENT_HEADER_OCTETS] {
 
 /// Returns a segment's path.
 pub fn path(folder: &Path, first_index: u64) -> PathBuf {
-    folder.join(format!("{first_index:020}{SUFFIX}"))
+    folder.join(name(first_index))
+}
+
+/// Returns the name of a segment's file.
+pub fn name(first_index: u64) -> String {
+    format!("{first_index:020}{SUFFIX}")
 }
 
 /// Returns the index of the first entry from a file name, or `None` if the name is not that of a segment.
@@ -180,5 +185,5 @@ fn whole(header: &Header, octets: &[u8]) -> bool {
 }
 
 fn corrupt(first_index: u64, at: usize, what: &str) -> Error {
-    Error::Corrupt(format!("log file {first_index}, offset {at}: {what}").into())
+    Error::Corrupt(format!("log file {}, offset {at}: {what}", name(first_index)).into())
 }

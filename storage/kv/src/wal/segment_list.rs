@@ -7,6 +7,7 @@ use sterna_storage_types::{Error, Result};
 
 use super::file_system::File;
 use super::record::{Entry, HEADER_OCTETS, Header};
+use super::segment::name;
 
 /// The log's files, shared with readers.
 pub(super) struct SegmentList {
@@ -98,7 +99,7 @@ impl RecordLocation {
                 octets.truncate(HEADER_OCTETS + length);
                 Ok(Entry { index, term, payload: Bytes::from(octets).slice(HEADER_OCTETS..) })
             }
-            _ => Err(Error::Corrupt(format!("log entry {index}").into())),
+            _ => Err(Error::Corrupt(format!("log entry {index} in {}", name(self.segment)).into())),
         }
     }
 }

@@ -14,6 +14,7 @@ use super::record::{self, Entry, HEADER_OCTETS, Position};
 use super::scan;
 use super::segment::{self, LOG_ENTRY_OCTETS, SEGMENT_HEADER_OCTETS};
 use super::segment_list::{Segment, SegmentList};
+use super::synced_end::{EndFile, SyncedEnd};
 use super::write_queue::{Callback, Job, WriteQueue};
 
 /// Called when a sync failed, so that the state on disk is unknown.
@@ -27,6 +28,7 @@ pub(super) struct Writer {
     pub(super) queue: Arc<WriteQueue>,
     pub(super) segments: Arc<RwLock<SegmentList>>,
     pub(super) on_fatal: OnFatal,
+    pub(super) end_file: EndFile,
     /// The active file; `None` before the first entry.
     pub(super) current: Option<ActiveSegment>,
     /// Appends that wait for the sync.
@@ -65,7 +67,8 @@ pub(super) fn run(shared: &SharedWriter, queue: &WriteQueue) {
         let jobs = queue.take_all(needs_marker.then_some(SYNC_MARKER_DELAY));
         let mut writer = shared.lock();
         if let Some(mut closed) = writer.take_if(|writer| !writer.process(jobs)) {
-            return closed.write_sync_marker();
+            closed.write_sync_marker();
+            return closed.end_file.sync();
         }
     }
 }
@@ -124,9 +127,26 @@ impl Writer {
             }
             current.synced = current.end;
             current.needs_sync_marker = true;
+            self.record_end();
         }
         self.written.drain(..).for_each(|append| (append.done)(Ok(append.positions)));
         Ok(())
+    }
+
+    /// Records the end of the log, all of which must be synced.
+    fn record_end(&mut self) {
+        let Some(ActiveSegment { first_index: segment, allocated, .. }) = self.current else { return };
+        let segments = self.segments.read();
+        let end = SyncedEnd { index: segments.last_index, term: segments.last_term, segment, allocated };
+        drop(segments);
+        self.end_file.raise(end);
+    }
+
+    /// Like [`Self::record_end`], but durably. Called when the active file has changed, so that its loss is
+    /// noticed even after a power loss.
+    pub(super) fn save_end(&mut self) {
+        self.record_end();
+        self.end_file.sync();
     }
 
     /// Closes the log, since it is unknown what is on disk.
@@ -204,8 +224,10 @@ impl Writer {
     /// entry or for a damaged one.
     fn erase_failed_write(&mut self) -> Result<()> {
         let Some(current) = &self.current else { return Ok(()) };
-        file_system::zero_tail(&*current.file, current.end, current.allocated)
-            .map_err(|error| self.fail(&error))
+        let erased = self.end_file.zero_tail(&*current.file, current.end, current.allocated);
+        erased.map_err(|error| self.fail(&error))?;
+        self.save_end();
+        Ok(())
     }
 
     /// Returns the active file, or creates the next one if the octets do not fit.
@@ -224,7 +246,9 @@ impl Writer {
             let created = create(&*self.files, &self.folder, next_index, size)?;
             let mut segments = self.segments.write();
             segments.list.push(Segment::new(next_index, created.file.clone(), Vec::new(), created.end));
+            drop(segments);
             self.current = Some(created);
+            self.save_end();
         }
         Ok(self.current.as_mut().expect("just created"))
     }
@@ -239,8 +263,12 @@ impl Writer {
         let new_last = index.max(segments.first_index);
         drop(segments);
         scan::scan_segment_of(&self.segments, new_last)?;
+        let term = self.segments.read().term_of(index)?;
+        let lowered = self.end_file.lower(SyncedEnd { index, term, ..SyncedEnd::default() });
+        lowered.map_err(|error| self.fail(&error))?;
         self.current = None;
         self.current = self.truncate_segments(index).map_err(|error| self.fail(&error))?;
+        self.save_end();
         Ok(())
     }
 
@@ -291,7 +319,9 @@ impl Writer {
         segments.list.iter_mut().for_each(Segment::keep_for_values);
         segments.list.push(Segment::new(index + 1, created.file.clone(), Vec::new(), created.end));
         (segments.first_index, segments.last_index, segments.last_term) = (index + 1, index, term);
+        drop(segments);
         self.current = Some(created);
+        self.save_end();
         Ok(())
     }
 

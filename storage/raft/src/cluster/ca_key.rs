@@ -26,6 +26,8 @@ pub(super) fn reseal(cluster_key: &ClusterKey, id: ClusterId, sealed: &mut Vec<u
 /// another cluster.
 pub(super) fn open(cluster_key: &ClusterKey, id: ClusterId, sealed: &[u8]) -> Result<Secret<Vec<u8>>> {
     cluster_key.open(&context(id), sealed).ok_or_else(|| {
-        Error::Corrupt("CA key of the cluster: altered, or encrypted with another cluster key".into())
+        Error::Corrupt(
+            "CA key of the cluster: altered, or encrypted with another key than cluster.key".into(),
+        )
     })
 }

@@ -23,7 +23,7 @@ pub(super) struct OfflineGroup {
 }
 
 impl OfflineGroup {
-    /// Opens the folder. Fails with `NotFound` if there is none.
+    /// Opens the folder, even if its log has lost its end. Fails with `NotFound` if there is none.
     pub(super) async fn open(config: &GroupConfig) -> Result<Self> {
         let folder = ReplicaFolder::of(config);
         let config = config.clone();
@@ -31,7 +31,8 @@ impl OfflineGroup {
             if !config.path.join("identity").exists() {
                 return Err(Error::NotFound(format!("a group in {}", config.path.display()).into()));
             }
-            OpenedGroup::open(&config, wal::Config::new(config.path.join("log")))
+            let log = wal::Config { tolerates_lost_end: true, ..wal::Config::new(config.path.join("log")) };
+            OpenedGroup::open(&config, log)
         });
         let OpenedGroup { identity, log, state, ending } = opened.await.unwrap_or(Err(Error::Closed))?;
         if let Some(received) = log.held().received {

@@ -131,7 +131,8 @@ impl OfflineGroup {
         let entries = entries.map(|(index, payload)| LogEntry { log_id: log_id(term, index), payload });
         self.log.save_vote(&Vote::new(term, node)).await?;
         let appended = self.log.blocking_append(entries.collect::<Vec<_>>()).await;
-        appended.map_err(|error| Error::Unavailable(error.to_string().into()))
+        appended.map_err(|error| Error::Unavailable(error.to_string().into()))?;
+        self.folder.accept_lost_end()
     }
 
     /// Returns a proposal that records the data loss, at a version that no client has seen.

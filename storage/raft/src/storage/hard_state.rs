@@ -9,6 +9,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use sterna_storage_kv::damage;
 use sterna_storage_kv::wal::OnFatal;
 use sterna_storage_kv::wal::file_system::{File, FileSystem};
 use sterna_storage_types::{Error, Result};
@@ -54,7 +55,7 @@ pub(crate) struct HardStateFile {
     has_failed: bool,
 }
 
-fn path(folder: &Path) -> PathBuf {
+pub(super) fn path(folder: &Path) -> PathBuf {
     folder.join("anchor")
 }
 
@@ -79,7 +80,7 @@ impl HardStateFile {
         for (half, at) in halves.iter_mut().zip([0, HALF_OCTETS as u64]) {
             file.read_at(half, at)?;
         }
-        let held = read_halves(&halves, is_new)?;
+        let held = read_halves(&halves, is_new).map_err(|error| damage::within(&path(folder), error))?;
         let mut anchor = Self { file, held, on_fatal, has_failed: false };
         // Write even if both halves are equal, because after a failed sync one half may exist only in the
         // page cache.
@@ -129,11 +130,7 @@ fn open_file(files: &dyn FileSystem, folder: &Path, is_new: bool) -> Result<Arc<
         }
         Err(error) if error.kind() == ErrorKind::NotFound && is_new => make(files, folder),
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error.into()),
-        _ => Err(Error::Corrupt(
-            "the Raft state file \"anchor\" is missing or has the wrong size: start this node with an empty \
-             data folder, and it joins under a new node id"
-                .into(),
-        )),
+        _ => Err(damage::refusal(&path, "the file is missing or has the wrong size")),
     }
 }
 
@@ -178,11 +175,10 @@ fn read_halves(halves: &[Vec<u8>; 2], is_new: bool) -> Result<HardState> {
     // If a record has a valid checksum but cannot be decoded, it is not damaged but was written by another
     // release.
     let whole = whole.map(|record| wire::decode(FORMAT, &record)).collect::<Result<Vec<HardState>>>()?;
-    whole.into_iter().max_by_key(|held| held.change).ok_or_else(|| {
-        Error::Corrupt(
-            "the Raft state file \"anchor\" is damaged: start this node with an empty data folder, and it joins under a new node id".into(),
-        )
-    })
+    whole
+        .into_iter()
+        .max_by_key(|held| held.change)
+        .ok_or_else(|| Error::Corrupt("both copies of the Raft state are damaged".into()))
 }
 
 #[cfg(test)]
@@ -236,6 +232,18 @@ mod tests {
             assert_eq!(open(&disk).held().tree, 7);
             disk.damage(|files| (0..2).for_each(|half| files[0][half * HALF_OCTETS + 9] ^= 1));
             assert!(matches!(open_any(&disk), Err(Error::Corrupt(_))));
+        }
+    }
+
+    #[test]
+    fn vote_file_survives_change_of_each_byte() {
+        let disk = SimulatedDisk::default();
+        open(&disk).change(|held| held.vote = Some(Vote::new(3, 2))).expect("changes");
+        make_log(&disk);
+        let held = open(&disk).held().clone();
+        for at in 0..2 * HALF_OCTETS {
+            disk.damage(|files| files[0][at] ^= 4);
+            assert_eq!(*open(&disk).held(), held, "offset {at}");
         }
     }
 

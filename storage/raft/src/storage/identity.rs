@@ -7,6 +7,7 @@
 
 use std::path::Path;
 
+use sterna_storage_kv::damage;
 use sterna_storage_types::{Error, Result};
 
 use super::small_file;
@@ -79,7 +80,7 @@ pub(crate) fn open(path: &Path, group: &str, node: NodeId) -> Result<ReplicaIden
 
 fn make(path: &Path, group: &str, node: NodeId) -> Result<ReplicaIdentity> {
     if path.join("log").exists() || path.join("anchor").exists() {
-        return Err(Error::Corrupt(format!("{} has data but no file \"identity\"", path.display()).into()));
+        return Err(damage::refusal(&path.join(NAME), "the file is missing, but the folder has data"));
     }
     // Avoid incarnation 0, which means that there is no folder.
     let incarnation = rand::random::<u64>().max(1);

@@ -3,7 +3,6 @@
 //! durable. Indexes in the write-ahead log are one higher than openraft's indexes.
 
 use std::io;
-use std::path::Path;
 use std::sync::Arc;
 
 use openraft::storage::IOFlushed;
@@ -52,11 +51,14 @@ pub(crate) fn io_error(error: Error) -> io::Error {
 }
 
 impl LogStore {
-    /// Opens the log and the hard state. Fails with `Corrupt` if durable data is lost.
-    pub(crate) fn open(folder: &Path, log: wal::Config) -> Result<Self> {
+    /// Opens the log, if it passes `check`. Fails with `Corrupt` if durable data is lost.
+    pub(crate) fn open(
+        mut anchor: HardStateFile,
+        log: wal::Config,
+        check: &dyn Fn(&Log) -> Result<()>,
+    ) -> Result<Self> {
         let files = log.files.clone();
         let on_fatal = log.on_fatal.clone();
-        let mut anchor = HardStateFile::open(&*files, folder, &log.folder, on_fatal.clone())?;
         let held = anchor.held().clone();
         let open = |gone| {
             let on_fatal = on_fatal.clone();
@@ -64,7 +66,15 @@ impl LogStore {
             let files = files.clone();
             let first_needed = first_required(gone);
             let segment_octets = log.segment_octets;
-            Log::open(wal::Config { folder, segment_octets, first_required: first_needed, files, on_fatal })
+            let config = wal::Config {
+                folder,
+                segment_octets,
+                first_required: first_needed,
+                files,
+                on_fatal,
+                tolerates_lost_end: log.tolerates_lost_end,
+            };
+            Log::open_checked(config, check)
         };
         let mut behind_received = None;
         if let Some(received) = held.received

@@ -66,9 +66,7 @@ impl MemberHistory {
     pub(crate) fn check(&self, node: u64, incarnation: u64) -> Result<()> {
         match self.known.get(&node) {
             Some(known) if *known != incarnation && !has_replaced(*known, incarnation) => {
-                let text = format!(
-                    "node {node} must join with an empty folder under a new id: another folder with its id"
-                );
+                let text = format!("node {node} can join only as a new node: another folder with its id");
                 Err(Error::Exists(text.into()))
             }
             _ => Ok(()),

@@ -2,6 +2,7 @@
 
 pub(crate) mod entry_cache;
 pub(super) mod event;
+pub(crate) mod folder_check;
 pub(crate) mod gate;
 pub(crate) mod hard_state;
 pub(crate) mod identity;

@@ -7,6 +7,7 @@ use std::thread::JoinHandle;
 
 use bytes::Bytes;
 use sterna_storage_kv::lsm::bulk_load::BulkLoader;
+use sterna_storage_kv::lsm::manifest::CURRENT;
 use sterna_storage_kv::{Version, validation};
 use sterna_storage_types::{Error, Result};
 
@@ -89,7 +90,8 @@ impl PartialSnapshot {
         let path = trees.path(tree);
         let stored = if part.number == 0 { None } else { small_file::read::<Progress>(&path, PROGRESS)? };
         let received = match stored {
-            Some(stored) if stored.transfer == part.transfer => stored,
+            // Without its manifest, the tree would continue as an empty one.
+            Some(stored) if stored.transfer == part.transfer && path.join(CURRENT).exists() => stored,
             None if part.number == 0 => {
                 remove_folder(&path)?;
                 Progress { transfer: part.transfer, version: part.version, parts: 0 }

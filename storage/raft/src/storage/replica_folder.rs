@@ -17,7 +17,7 @@ use std::fs;
 use std::io::{self, ErrorKind};
 use std::path::{Path, PathBuf};
 
-use sterna_storage_kv::durable_fs;
+use sterna_storage_kv::{durable_fs, wal};
 use sterna_storage_types::{Error, Result};
 
 use super::identity::ReplicaIdentity;
@@ -26,6 +26,8 @@ use crate::config::GroupConfig;
 
 const GENERATION: &str = "generation";
 const LOSSES: &str = "losses";
+/// The file with the number of voters if the replica is one of them, and 0 otherwise.
+const VOTERS: &str = "voters";
 
 /// A group's folder. Only [`ReplicaFolder::set_generation`], [`ReplicaFolder::versions_at_losses`] and
 /// [`ReplicaFolder::delete_old_copy`] may be
@@ -80,6 +82,36 @@ impl ReplicaFolder {
         let mut versions = self.versions_at_losses()?;
         versions.push(version);
         small_file::write(&self.0, LOSSES, &versions)
+    }
+
+    /// Returns whether the replica was last a voter, if that is known. A damaged log could not tell it.
+    pub fn was_voter(&self) -> Option<bool> {
+        self.voters().map(|voters| voters > 0)
+    }
+
+    /// Returns whether the replica was last a voter whose fellow voters have a majority without it, and no
+    /// earlier replacement is under way.
+    pub fn is_rebuildable(&self) -> bool {
+        self.voters() > Some(2) && !self.old_copy().exists()
+    }
+
+    fn voters(&self) -> Option<u64> {
+        small_file::read(&self.0, VOTERS).ok().flatten()
+    }
+
+    /// Saves the number of voters, or 0 if the replica is none of them. The open group calls this.
+    pub(crate) fn set_voters(&self, voters: u64) -> Result<()> {
+        if self.voters() == Some(voters) { Ok(()) } else { small_file::write(&self.0, VOTERS, &voters) }
+    }
+
+    /// Returns whether offline access has found that the log of the replica or of its old copy has lost its end.
+    pub fn is_shortened(&self) -> bool {
+        wal::is_marked_lost(&self.0.join("log")) || wal::is_marked_lost(&self.old_copy().join("log"))
+    }
+
+    /// Lets the group open with a shortened log, once a data loss is recorded in it.
+    pub(crate) fn accept_lost_end(&self) -> Result<()> {
+        wal::accept_lost_end(&self.0.join("log"))
     }
 
     /// Moves an old copy aside and puts an empty replica in its place. The new replica has the generation

@@ -71,19 +71,13 @@ struct AppliedState {
 }
 
 impl ReplicaState {
-    /// Opens the current tree. Fails with `Corrupt` if it has applied more entries than the log contains.
+    /// Opens the current tree. Removes replaced trees, so the folder must have passed its check.
     pub(crate) fn open(trees: TreeOpener, log: &LogStore) -> Result<Arc<Self>> {
         let held = log.held();
         trees.remove_others(held.tree)?;
         let inbox = Arc::<CommitQueue<Event>>::default();
         let workers = trees.open(held.tree, log, &inbox)?;
         let applied = workers.store.applied();
-        let reaches = held.received.map_or(0, |received| wal_index(&received)).max(log.log().last_index());
-        if applied.index > reaches {
-            let text =
-                format!("log ends at entry {reaches}, but the tree has applied entry {}", applied.index);
-            return Err(Error::Corrupt(text.into()));
-        }
         let roster = match workers.store.get_internal(member_history::KEY)? {
             Some(octets) => MemberHistory::decode(&octets)?,
             None => MemberHistory::default(),

@@ -10,6 +10,7 @@ use sterna_storage_kv::simulation::disk::SimulatedDisk;
 use sterna_storage_kv::wal;
 use sterna_storage_types::Result;
 
+use crate::storage::hard_state::HardStateFile;
 use crate::storage::log_store::LogStore;
 use crate::type_config::{LogEntry, LogId, log_id};
 
@@ -22,7 +23,8 @@ fn open(disk: &SimulatedDisk) -> Result<LogStore> {
         on_fatal: Arc::new(|_| {}),
         ..wal::Config::new(PathBuf::from("/group/log"))
     };
-    LogStore::open(Path::new("/group"), log)
+    let anchor = HardStateFile::open(disk, Path::new("/group"), &log.folder, log.on_fatal.clone())?;
+    LogStore::open(anchor, log, &|_| Ok(()))
 }
 
 async fn append(store: &mut LogStore, indices: std::ops::Range<u64>) {

@@ -3,6 +3,7 @@
 mod codec;
 mod commit_notices;
 mod conformance;
+mod damage;
 mod faults;
 mod frontend;
 mod leader_loss;

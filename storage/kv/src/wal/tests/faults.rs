@@ -287,6 +287,7 @@ fn removed_file_stays_absent_after_reopen() {
         (1..=3).for_each(|index| drop(append(&log, vec![entry(index, 5000)]).expect("appends")));
         let killed = disk.kill_process();
         drop(log);
+        killed.lose_file(Path::new("/log.end"));
         killed.remove(&segment::path(Path::new("/log"), 3)).expect("is there");
         let log = open(&killed).expect("opens");
         (3..=5).for_each(|index| drop(append(&log, vec![entry(index, 500)]).expect("appends")));
@@ -346,6 +347,59 @@ fn damage_in_old_file_fails_its_reads() {
     assert_eq!(log.read(firsts[3]..=200, usize::MAX).expect("reads").last(), Some(&entry(200, 200)));
 }
 
+/// A power loss can take the latest records of the end, but not the name and the length of the newest file.
+#[test]
+fn cut_after_power_loss_is_noticed() {
+    for seed in 0..100 {
+        let disk = SimulatedDisk::default();
+        let log = open(&disk).expect("opens");
+        (1..=10).for_each(|index| drop(append(&log, vec![entry(index, 1000)]).expect("appends")));
+        let record = log.position(8 + seed % 3).expect("exists").offset as usize - HEADER_OCTETS;
+        let disk = disk.lose_power(seed);
+        drop(log);
+        disk.damage(|files| files[1].truncate([0, record, record + 1, record + 99][seed as usize % 4]));
+        assert!(open(&disk).is_err_and(|error| is_lost_end(&error)), "seed {seed}");
+    }
+}
+
+#[test]
+fn zeroed_tail_after_kill_is_noticed() {
+    for append in BOTH_APPENDS {
+        let disk = written(3);
+        let log = open(&disk).expect("opens");
+        let position = append(&log, vec![entry(4, 100)]).expect("appends")[0];
+        let disk = disk.kill_process();
+        disk.damage(|files| files[0][position.offset as usize - HEADER_OCTETS..].fill(0));
+        assert!(open(&disk).is_err_and(|error| is_lost_end(&error)));
+    }
+}
+
+#[test]
+fn power_loss_while_shortening_is_no_damage() {
+    for seed in 0..800 {
+        let disk = written(40);
+        disk.die_after(seed as usize / 8);
+        let _ =
+            open(&disk).and_then(|log| truncate(&log, 5).and_then(|()| append(&log, vec![entry(6, 9000)])));
+        let log = open(&disk.lose_power(seed)).unwrap_or_else(|error| panic!("seed {seed}: {error}"));
+        assert!(log.last_index() >= 5, "seed {seed}");
+    }
+}
+
+/// Release 1.0 leaves `log.end` as it is when a new leader replaces entries.
+#[test]
+fn entries_replaced_by_earlier_release_are_no_damage() {
+    let disk = written(40);
+    let mut end = Vec::new();
+    disk.damage(|files| end.clone_from(&files[2]));
+    let log = open(&disk).expect("opens");
+    truncate(&log, 5).expect("truncates");
+    append(&log, vec![Entry { term: 2, ..entry(6, 10) }]).expect("appends");
+    drop(log);
+    disk.damage(|files| files[1] = end);
+    assert_eq!(open(&disk).expect("opens").last_index(), 6);
+}
+
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
 
@@ -383,13 +437,13 @@ proptest! {
     }
 
     #[test]
-    fn truncated_file_returns_prefix_or_is_corrupt(at in 0usize..8192) {
+    fn truncated_file_never_silently_loses_entries(at in 0usize..8192) {
         let disk = written(80);
-        disk.damage(|files| files.last_mut().expect("a file").truncate(at));
+        disk.damage(|files| files.iter_mut().nth_back(1).expect("the newest segment").truncate(at));
         match open(&disk) {
             Err(error) => prop_assert!(matches!(error, Error::Corrupt(_)), "{error}"),
             Ok(log) => {
-                prop_assert!(log.last_index() <= 80);
+                prop_assert_eq!(log.last_index(), 80);
                 prop_assert!(read_all(&log).iter().all(|entry| entry.payload == payload(entry.index, 200)));
             }
         }

@@ -29,6 +29,7 @@ pub(super) fn open_from(disk: &SimulatedDisk, first_needed: u64, on_fatal: OnFat
         first_required: first_needed,
         files,
         on_fatal,
+        tolerates_lost_end: false,
     })
 }
 
@@ -108,7 +109,7 @@ fn opening_reads_only_tail_of_log() {
     drop(log);
     disk.take_read_octets();
     let log = open(&disk).expect("opens");
-    assert_eq!(disk.take_read_octets(), SEGMENT_OCTETS as usize + 512 * (files - 1));
+    assert_eq!(disk.take_read_octets(), SEGMENT_OCTETS as usize + 512 * (files - 1) + synced_end::END_OCTETS);
     assert_eq!(log.read(1..=1, 1).expect("reads"), entries[..1]);
     assert!(disk.take_read_octets() < 1100, "the first entry of a file needs no scan");
     truncate(&log, 40).expect("truncates in a file that was not scanned");
