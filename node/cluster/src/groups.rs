@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use anyhow::Context;
 use sterna_node_config::Config;
-use sterna_storage_kv::Database;
 use sterna_storage_kv::lsm::resources;
-use sterna_storage_raft::{Group, GroupConfig, GroupRegistry, NodeId};
+use sterna_storage_kv::{Database, wal};
+use sterna_storage_raft::{Group, GroupConfig, GroupRegistry, NodeId, ReplicaFolder};
 
 use super::rpc::client::RpcClient;
 use crate::machine::memory_octets;
@@ -68,7 +68,22 @@ async fn open_group(
     transport: &Arc<RpcClient>,
     answers: &GroupRegistry,
 ) -> anyhow::Result<Arc<Group>> {
-    let group = Group::open(group_config(config, name, node), transport.clone()).await;
+    let settings = group_config(config, name, node);
+    let folder = ReplicaFolder::of(&settings);
+    let group = match Group::open(settings.clone(), transport.clone()).await {
+        Err(error) if wal::is_lost_end(&error) && folder.is_rebuildable() => {
+            // Meaning: a [file of the log](docs/operate/damaged-files.md) was cut off, emptied or deleted. The
+            // node does not vote until it has the group's state again.
+            // Remedy: check the disk, and let the other voters run.
+            tracing::error!(
+                %error, folder = %folder.old_copy().display(),
+                "replica with a shortened log moved aside: the other voters have to copy their state to this one"
+            );
+            tokio::task::spawn_blocking(move || folder.replace()).await??;
+            Group::open(settings, transport.clone()).await
+        }
+        opened => opened,
+    };
     let group = group.with_context(|| format!("opening the Raft group {name}"))?;
     answers.add(group.clone());
     Ok(group)

@@ -79,7 +79,12 @@ async fn delete(folder: ReplicaFolder) -> Result<(), Error> {
 
 async fn former_place(config: &GroupConfig) -> Place {
     let old = GroupConfig { path: ReplicaFolder::of(config).old_copy(), ..config.clone() };
-    match quorum_loss::inspect(&old).await {
+    let inspected = quorum_loss::inspect(&old).await;
+    let folder = ReplicaFolder::of(&old);
+    if let Some(was_voter) = folder.was_voter().filter(|_| inspected.is_err() || folder.is_shortened()) {
+        return if was_voter { Place::Voter } else { Place::Learner };
+    }
+    match inspected {
         Ok(old) if old.voters.is_empty() => Place::None,
         Ok(old) if !old.voters.contains(&config.node) => Place::Learner,
         // An unreadable old copy is not an error, because its data is not needed. The node then rejoins as a

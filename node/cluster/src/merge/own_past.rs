@@ -10,6 +10,7 @@ use sterna_node_config::Config;
 use sterna_storage_kv::merge::{MergeReports, UnfinishedMerge, Unmerged};
 use sterna_storage_kv::read_replica;
 use sterna_storage_raft::NodeId;
+use sterna_storage_raft::ReplicaFolder;
 use sterna_storage_types::{Address, Result, boxed};
 use tokio::time::{Instant, sleep};
 
@@ -135,11 +136,17 @@ impl OwnPast {
         let former_node = merge.former_node;
         let mut config = self.config.clone();
         config.server.data.clone_from(&data);
-        if recovery_state(&config).await?.iter().any(|(_, state)| state.voters.is_empty()) {
+        let states = recovery_state(&config).await?;
+        let is_shortened = states.iter().any(|(group, _)| ReplicaFolder::of(group).is_shortened());
+        if !is_shortened && states.iter().any(|(_, state)| state.voters.is_empty()) {
             return self.delete(&data, former_node).await.map(|()| None);
         }
         let merged = self.merge.run(&data, false, &|_| {}).await?;
         let mut lines = merged.lines();
+        if is_shortened {
+            let change = "its log has lost its end, so the last changes of the gap may be missing";
+            lines.push(Unmerged::change(format!("node {former_node}"), change));
+        }
         let report = MergeReports::id(ClusterFolder::below(&data).epoch()?, &lines);
         // Users read mail in every gap, and go on here. So flags neither need a confirmation nor outdate one.
         if lines.is_empty() && !merged.flags.is_empty() {

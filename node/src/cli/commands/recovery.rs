@@ -6,8 +6,8 @@ use serde_json::json;
 use sterna_node_cluster::recovery;
 use sterna_node_cluster::regions::record_promotion;
 use sterna_node_config::{Config, MetadataEngine};
-use sterna_storage_raft::GroupConfig;
 use sterna_storage_raft::membership::quorum_loss::SurvivorState;
+use sterna_storage_raft::{GroupConfig, ReplicaFolder};
 use sterna_storage_transfer::standby::MissingBodies;
 use sterna_storage_types::Timestamp;
 
@@ -124,6 +124,12 @@ async fn shown_remains(
         bail!("a cluster on FoundationDB has no voters to recover: start any node");
     }
     let remains = recovery::recovery_state(config).await?;
+    for (group, _) in remains.iter().filter(|(group, _)| ReplicaFolder::of(group).is_shortened()) {
+        output.warn(format!(
+            "The log of the group {} has lost its end. Another node may have it.",
+            group.name
+        ))?;
+    }
     if let Some((group, _)) = remains.iter().find(|(_, remains)| remains.voters.is_empty()) {
         bail!("this node has no data of the Raft group {}: {advice}", group.name);
     }
