@@ -18,6 +18,7 @@ use sterna_storage_raft::cluster::{ClusterId, Fingerprint, NodeAddress, RegionNa
 use sterna_storage_types::{Error, Secret, Timestamp};
 use zeroize::Zeroizing;
 
+use super::checked_json;
 use super::node_table::NodeList;
 use super::pki::credentials::NodeCertificate;
 
@@ -135,7 +136,8 @@ impl ClusterFolder {
         let authority = authority.with_context(|| format!("{} is missing", self.authority().display()))?;
         let authority = CertificateDer::from_pem_slice(&authority)
             .with_context(|| format!("reading {}", self.authority().display()))?;
-        Ok(Some(NodeCertificate::new(certificate, key, authority).with_context(within)?))
+        let checking = || format!("checking {} against {}", path.display(), self.authority().display());
+        Ok(Some(NodeCertificate::new(certificate, key, authority).with_context(checking)?))
     }
 
     /// Saves the node certificate with its key, replacing the current one.
@@ -249,7 +251,7 @@ impl ClusterFolder {
         let primary_region = members.primary_region.clone();
         let (data_format, release) = (members.data_format, Some(release::VERSION.to_owned()));
         let stored = StoredNodes { addresses, keys, removed, primary_region, data_format, release };
-        let text = serde_json::to_vec_pretty(&stored)?;
+        let text = checked_json::encode(&stored)?;
         data_folder::create(&self.peers(), &text)
     }
 
@@ -258,7 +260,7 @@ impl ClusterFolder {
     pub fn members(&self) -> anyhow::Result<NodeList> {
         let Some(text) = read(&self.peers())? else { return Ok(NodeList::default()) };
         let within = || format!("reading {}", self.peers().display());
-        let written: StoredNodes = serde_json::from_slice(&text).with_context(within)?;
+        let written: StoredNodes = checked_json::decode(&text).with_context(within)?;
         let data_format = written.data_format;
         release::check_readable("the data folder", data_format, written.release.as_deref())?;
         let addresses =

@@ -28,6 +28,7 @@
 //! - [`ClusterNode`]: assembles these parts for one process; `workers` contains its background tasks.
 //!   [`OfflineGroups`] opens a node's groups while its server is stopped.
 
+mod checked_json;
 pub mod copies;
 mod engines;
 pub mod files;

@@ -99,7 +99,7 @@ impl ClusterNode {
         let data = &config.server.data;
         let folder = ClusterFolder::below(data);
         let credentials = folder.credentials_at(Timestamp::now())?.context(NOT_A_NODE)?;
-        let key = cluster_key::load(&data.join("cluster.key")).context("reading the cluster key")?;
+        let key = cluster_key::load(&data.join("cluster.key")).context("reading cluster.key")?;
         let identity = credentials.facts.identity;
         let live = CurrentCertificate::new(credentials);
         let peers = NodeTable::new(folder.members()?);

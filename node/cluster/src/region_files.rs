@@ -12,6 +12,7 @@ use sterna_storage_raft::cluster::{NodeAddress, Regions, Succession};
 use sterna_storage_raft::membership::promotion::{GroupPromotion, LogEnd};
 use sterna_storage_types::Timestamp;
 
+use super::checked_json;
 use super::files::{ClusterFolder, read};
 
 const REGIONS: &str = "regions.json";
@@ -141,11 +142,11 @@ impl ClusterFolder {
 
     fn load<T: DeserializeOwned>(&self, name: &str) -> anyhow::Result<Option<T>> {
         let path = self.file(name);
-        let parsed = read(&path)?.map(|text| serde_json::from_slice(&text)).transpose();
+        let parsed = read(&path)?.map(|text| checked_json::decode(&text)).transpose();
         parsed.with_context(|| format!("reading {}", path.display()))
     }
 
     fn save(&self, name: &str, value: &impl Serialize) -> io::Result<()> {
-        data_folder::create(&self.file(name), &serde_json::to_vec_pretty(value)?)
+        data_folder::create(&self.file(name), &checked_json::encode(value)?)
     }
 }

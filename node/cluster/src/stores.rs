@@ -187,7 +187,7 @@ impl Metadata {
             );
         }
         let cluster_key = cluster_key::load_or_create(&key_file);
-        let cluster_key = cluster_key.context("reading the cluster key")?;
+        let cluster_key = cluster_key.context("reading cluster.key")?;
         let moving = engines.moving;
         if let Some(moving) = &moving {
             moving.settle_at_start().await.context("ending an interrupted switch of the metadata")?;

@@ -34,7 +34,8 @@ pub(super) fn load_or_create(config: &Config) -> anyhow::Result<ServerTls> {
         }
         _ => bail!("set both tls.certificate and tls.key, or neither"),
     };
-    let tls = ServerTls::from_files(files, config.tls.domain_files())?;
+    let loading = format!("loading {} and {}", files.chain.display(), files.key.display());
+    let tls = ServerTls::from_files(files, config.tls.domain_files()).context(loading)?;
     report(tls.refresh());
     Ok(tls)
 }

@@ -161,5 +161,5 @@ async fn check(db: &Database, cluster_key: &ClusterKey) -> Result<()> {
     } else {
         return Ok(());
     };
-    Err(Error::Invalid(format!("wrong cluster key: {reason}").into()))
+    Err(Error::Invalid(format!("wrong cluster key: {reason}; check the file cluster.key").into()))
 }

@@ -1,6 +1,7 @@
 //! Tests of the cluster port with nodes on loopback sockets.
 
 mod calls;
+mod damaged_files;
 mod frontends;
 mod in_force;
 mod joining;
