@@ -259,6 +259,18 @@ impl TestServer {
         self.child = Some(command.spawn().expect("the binary runs"));
     }
 
+    /// Starts the server, and waits until it is ready or has exited. In that case, returns what it has logged.
+    pub fn try_run(&mut self) -> Result<(), String> {
+        let logged = self.log().len();
+        self.launch();
+        wait_for("the server to be ready or to exit", || {
+            match self.child.take_if(|child| child.try_wait().expect("a child").is_some()) {
+                Some(_) => Some(Err(self.log().split_off(logged))),
+                None => self.is_ready().then_some(Ok(())),
+            }
+        })
+    }
+
     /// Waits until the server is ready.
     pub fn await_ready(&mut self) {
         wait_for("the server", || {

@@ -1,5 +1,6 @@
 //! Disk faults, full disks and power losses.
 
+mod damage;
 pub(crate) mod disks;
 pub(crate) mod faults;
 pub(crate) mod first_start;
