@@ -85,7 +85,10 @@ impl Error {
 
 impl From<Exhausted> for Error {
     fn from(error: Exhausted) -> Self {
-        StorageError::Overloaded(error.to_string().into()).into()
+        match error {
+            Exhausted::Busy => StorageError::Overloaded(error.to_string().into()).into(),
+            Exhausted::TooLarge => StorageError::TooLarge(error.to_string().into()).into(),
+        }
     }
 }
 

@@ -21,7 +21,10 @@ pub const UNRESERVED_OCTETS: usize = 128 * 1024;
 #[boxed]
 pub async fn hold(budget: &Budget, octets: usize) -> MailboxResult<Reservation> {
     let mut held = budget.empty_reservation();
-    grow(&mut held, octets.min(budget.max_reservation_octets())).await?;
+    if octets > UNRESERVED_OCTETS {
+        let octets = octets.min(held.max_octets());
+        grow(&mut held, octets).await?;
+    }
     Ok(held)
 }
 

@@ -219,7 +219,7 @@ impl MessageLoader<'_> {
         let summarize = move || Summary::from_message(&message).encode_whole();
         let summary = compute_if(octets >= OFFLOAD_FROM_OCTETS, summarize).await;
         // A slow client can hold this reservation for a long time, so it is fitted to the summary.
-        let octets = decoded_octets(&summary).min(budget.max_reservation_octets());
+        let octets = decoded_octets(&summary).min(held.max_octets());
         held.shrink_to(octets);
         memory::grow(&mut held, octets).await?;
         Ok(Some(LoadedSummary { octets: summary, _held: held }))

@@ -153,7 +153,8 @@ impl Content {
 }
 
 async fn reserve(budget: &Budget, octets: u64) -> Result<Reservation> {
-    let octets = usize::try_from(octets).unwrap_or(usize::MAX).min(budget.max_reservation_octets());
-    let memory = budget.reserve(octets, QUEUE_MEMORY_TIMEOUT).await;
-    memory.map_err(|error| Error::Overloaded(error.to_string().into()))
+    let octets = usize::try_from(octets).unwrap_or(usize::MAX);
+    let mut memory = budget.empty_reservation();
+    let grown = memory.grow_concurrently(octets, QUEUE_MEMORY_TIMEOUT).await;
+    grown.map(|()| memory).map_err(|error| Error::Overloaded(error.to_string().into()))
 }

@@ -258,9 +258,10 @@ impl Worker {
     /// reservation, because a message that was accepted under other settings may be larger than that maximum.
     pub(super) async fn reserve_memory(&self, octets: u64) -> Result<Reservation> {
         let budget = &self.inner.parts.budget;
-        let octets = usize::try_from(octets).unwrap_or(usize::MAX).min(budget.max_reservation_octets());
-        let held = budget.reserve(octets, QUEUE_MEMORY_TIMEOUT).await;
-        held.map_err(|error| Error::Overloaded(error.to_string().into()))
+        let octets = usize::try_from(octets).unwrap_or(usize::MAX);
+        let mut held = budget.empty_reservation();
+        let grown = held.grow_concurrently(octets, QUEUE_MEMORY_TIMEOUT).await;
+        grown.map(|()| held).map_err(|error| Error::Overloaded(error.to_string().into()))
     }
 
     /// Records failures. The jitter of the retry time is derived from the queue id. Recipients that failed

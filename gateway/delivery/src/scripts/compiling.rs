@@ -27,11 +27,12 @@ pub async fn parse_within_budget<T>(text: &str, parse: impl FnOnce() -> T) -> Re
     Ok(budget::compute(parse).await)
 }
 
-/// Grows a reservation of the running task's payer to `octets`, or to the largest that the budget allows.
+/// Grows a reservation of the running task's payer to `octets`, or to the largest that the budget allows. One
+/// task runs the scripts for all recipients of a message.
 pub(super) async fn reserve(reservation: &mut Option<Reservation>, octets: usize) -> Result<()> {
     let Some(budget) = Budget::current() else { return Ok(()) };
     let reservation = reservation.get_or_insert_with(|| budget.empty_reservation());
-    let grown = reservation.grow_to(octets.min(budget.max_reservation_octets()), MEMORY_TIMEOUT).await;
+    let grown = reservation.grow_concurrently(octets, MEMORY_TIMEOUT).await;
     grown.map_err(|error| Error::Overloaded(error.to_string().into()))
 }
 

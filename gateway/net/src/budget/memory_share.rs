@@ -1,7 +1,8 @@
 //! The part of a pool of memory that one payer may hold.
 //!
-//! The task that has held part of the share for the longest time may exceed it. So a single message of any
-//! allowed size fits, and tasks that each hold a part and wait for more cannot block each other.
+//! The task that has held part of the share for the longest time may exceed it, up to the limit of a task.
+//! So a single message of any allowed size fits, and tasks that each hold a part and wait for more do not block
+//! each other.
 
 use std::pin::pin;
 use std::sync::Arc;
@@ -17,9 +18,21 @@ pub(super) struct TaskId(pub(super) u64);
 #[derive(Debug)]
 pub(super) struct MemoryShare {
     limit: usize,
+    /// What all reservations of one task may hold together.
+    task_limit: usize,
     /// The units that each task holds, oldest holder first.
     holders: Mutex<Vec<(TaskId, usize)>>,
     released: Notify,
+}
+
+/// How much of its share a payer holds.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Usage {
+    /// Up to a sixth.
+    Low,
+    High,
+    /// More than the share.
+    Excess,
 }
 
 /// Units of a share that one reservation holds; released when dropped.
@@ -31,8 +44,8 @@ pub(super) struct Charge {
 }
 
 impl MemoryShare {
-    pub(super) fn new(limit: usize) -> Arc<Self> {
-        Arc::new(Self { limit, holders: Mutex::default(), released: Notify::new() })
+    pub(super) fn new(limit: usize, task_limit: usize) -> Arc<Self> {
+        Arc::new(Self { limit, task_limit, holders: Mutex::default(), released: Notify::new() })
     }
 
     /// Returns a charge of no units for this task.
@@ -40,12 +53,35 @@ impl MemoryShare {
         Charge { share: Arc::clone(self), task, units: 0 }
     }
 
+    /// Returns how many more units a task could get if no other task held any.
+    fn left_for(&self, task: TaskId) -> usize {
+        self.task_limit - held_by(task, &self.holders.lock())
+    }
+
     pub(super) fn is_unused(self: &Arc<Self>) -> bool {
         Arc::strong_count(self) == 1
     }
 }
 
+fn held_by(task: TaskId, holders: &[(TaskId, usize)]) -> usize {
+    holders.iter().find(|(holder, _)| *holder == task).map_or(0, |(_, units)| *units)
+}
+
 impl Charge {
+    /// Returns the units to which the charge can grow while its task keeps its other charges.
+    pub(super) fn max_units(&self) -> usize {
+        self.units + self.share.left_for(self.task)
+    }
+
+    /// Returns how much of its share the payer holds.
+    pub(super) fn usage(&self) -> Usage {
+        match self.share.holders.lock().iter().map(|(_, units)| units).sum::<usize>() {
+            held if held > self.share.limit => Usage::Excess,
+            held if held > self.share.limit / 6 => Usage::High,
+            _ => Usage::Low,
+        }
+    }
+
     /// Grows the charge to `units` if the share allows it now.
     pub(super) fn try_grow_to(&mut self, units: usize) -> bool {
         let more = units.saturating_sub(self.units);
@@ -55,7 +91,8 @@ impl Charge {
         let mut holders = self.share.holders.lock();
         let held: usize = holders.iter().map(|(_, units)| units).sum();
         let is_oldest = holders.first().is_none_or(|(task, _)| *task == self.task);
-        if held + more > self.share.limit && !is_oldest {
+        let fits_task = held_by(self.task, &holders) + more <= self.share.task_limit;
+        if !fits_task || held + more > self.share.limit && !is_oldest {
             return false;
         }
         match holders.iter_mut().find(|(task, _)| *task == self.task) {

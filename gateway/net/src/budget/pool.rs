@@ -3,7 +3,8 @@
 //! The part of a reservation above 1 MiB counts as large. All large parts together may use at most three
 //! quarters of the memory. The remaining quarter stays available for small reservations, even while large
 //! reservations are held or are waiting. One payer may hold a quarter of the memory that is allowed for large
-//! parts, and an eighth of the memory in small parts.
+//! parts, and an eighth of the memory in small parts. Its oldest task may hold three such quarters, but only
+//! while an eighth of the memory stays free for other payers.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
@@ -49,6 +50,10 @@ pub(super) struct Pools {
     /// Semaphore for the units that a reservation holds beyond its first [`SMALL_UNITS`].
     pub(super) large: Arc<Semaphore>,
     large_units: usize,
+    /// The largest reservation.
+    max_units: usize,
+    /// What must stay free in a pool when a payer exceeds its share.
+    pub(super) spare_units: usize,
     processors: Arc<Processors>,
     shares: Mutex<HashMap<Payer, Share>>,
 }
@@ -73,11 +78,14 @@ impl Budget {
     pub(super) fn with_processors(octets: usize, processors: usize) -> Self {
         let total_units = (octets / UNIT_OCTETS).clamp(1, u32::MAX as usize);
         let large_units = total_units / 4 * 3;
+        let max_units = total_units.min(large_units / 4 * 3 + SMALL_UNITS);
         let pools = Pools {
             units: Arc::new(Semaphore::new(total_units)),
             total_units,
             large: Arc::new(Semaphore::new(large_units)),
             large_units,
+            max_units,
+            spare_units: (total_units / 8).min(total_units - max_units),
             processors: Processors::new(processors),
             shares: Mutex::default(),
         };
@@ -99,7 +107,12 @@ impl Budget {
 
     /// Returns the largest possible reservation, in octets.
     pub fn max_reservation_octets(&self) -> usize {
-        self.pools.total_units.min(self.pools.large_units + SMALL_UNITS) * UNIT_OCTETS
+        self.pools.max_units * UNIT_OCTETS
+    }
+
+    /// Returns one payer's share of the memory for large parts, in octets.
+    pub fn share_octets(&self) -> usize {
+        self.pools.large_units / 4 * UNIT_OCTETS
     }
 
     /// Returns the free octets.
@@ -113,7 +126,7 @@ impl Budget {
     }
 
     pub(super) fn share_of(&self, payer: Payer) -> Share {
-        let Pools { total_units, large_units, processors, shares, .. } = &*self.pools;
+        let Pools { total_units, large_units, spare_units, processors, shares, .. } = &*self.pools;
         let mut shares = shares.lock();
         // Before the map grows, it forgets the payers that use nothing and owe nothing.
         if shares.len() == shares.capacity() {
@@ -124,7 +137,12 @@ impl Budget {
         }
         let is_limited = payer != Payer::Node;
         let new = || Share {
-            memory: is_limited.then(|| [total_units / 8, large_units / 4].map(MemoryShare::new)),
+            memory: is_limited.then(|| {
+                [
+                    MemoryShare::new(total_units / 8, total_units - spare_units),
+                    MemoryShare::new(large_units / 4, large_units / 4 * 3),
+                ]
+            }),
             processor: processors.share(is_limited),
             writes: WriteShare::new(is_limited),
             jobs: Arc::new(Semaphore::new(if is_limited { PAYER_JOBS } else { Semaphore::MAX_PERMITS })),

@@ -23,7 +23,7 @@ async fn reserved_memory_is_counted_and_returned() {
     let budget = Budget::new(10 * 1024);
     let mut first = budget.reserve(5_000, TIMEOUT).await.expect("fits");
     assert_eq!(budget.available_octets(), 5 * 1024);
-    assert_eq!(first.grow_to(11 * 1024, Duration::MAX).await, Err(Exhausted), "fails at once");
+    assert_eq!(first.grow_to(11 * 1024, Duration::MAX).await, Err(Exhausted::TooLarge), "fails at once");
     first.grow_to(10 * 1024, TIMEOUT).await.expect("exactly fits");
     assert!(budget.reserve(1, TIMEOUT).await.is_err());
     first.shrink_to(1024);
@@ -35,8 +35,9 @@ async fn reserved_memory_is_counted_and_returned() {
 #[tokio::test]
 async fn large_reservations_leave_room_for_small_ones() {
     let budget = Budget::new(16 * MIB);
-    assert_eq!(budget.max_reservation_octets(), 13 * MIB);
-    let mut first = budget.reserve(13 * MIB, TIMEOUT).await.expect("fits");
+    assert_eq!(budget.max_reservation_octets(), 10 * MIB);
+    let mut first = budget.reserve(10 * MIB, TIMEOUT).await.expect("fits");
+    let second = budget.reserve(4 * MIB, TIMEOUT).await.expect("fits");
     let waiting = {
         let budget = budget.clone();
         tokio::spawn(
@@ -46,13 +47,13 @@ async fn large_reservations_leave_room_for_small_ones() {
     assert!(budget.reserve(2 * MIB, TIMEOUT).await.is_err(), "no memory is left for a large reservation");
     let small =
         budget.reserve(MIB, TIMEOUT).await.expect("a small reservation does not wait behind a large one");
-    first.shrink_to(12 * MIB);
+    first.shrink_to(9 * MIB);
     assert_eq!(
         first.grow_to(14 * MIB, TIMEOUT).await,
-        Err(Exhausted),
+        Err(Exhausted::TooLarge),
         "more than the maximum of one reservation"
     );
-    drop(small);
+    drop((small, second));
     assert_eq!(waiting.await.expect("no panic"), Ok(2 * MIB));
     drop(first);
     assert_eq!((budget.available_octets(), budget.pools.large.available_permits()), (16 * MIB, 12 * 1024));
@@ -82,7 +83,7 @@ async fn client_gets_quarter_of_large_memory() {
     }
     assert!(reserve("2001:db8:0:9::1", 2 * MIB).await.is_err(), "the /48 has used up its share");
     reserve("2001:db8:0:9::1", MIB).await.expect("small reservations have a share of their own");
-    let alone = reserve("198.51.100.1", 30 * MIB).await.expect("one reservation may exceed the share");
+    let alone = reserve("198.51.100.1", 29 * MIB).await.expect("one reservation may exceed the share");
     assert!(reserve("198.51.100.1", 2 * MIB).await.is_err());
     drop((alone, held.pop()));
     held.push(reserve("2001:db8:0:9::1", 4 * MIB).await.expect("part of the share was released"));
@@ -133,7 +134,7 @@ async fn login_moves_later_reservations_to_account() {
     let session = async {
         let mut reservation = budget.empty_reservation();
         charge_to(ANN);
-        assert_eq!(reservation.try_grow_to(2 * MIB), Err(Exhausted), "the account's share is used up");
+        assert_eq!(reservation.try_grow_to(2 * MIB), Err(Exhausted::Busy), "the account's share is used up");
         charge_to_client();
         assert_eq!(reservation.try_grow_to(2 * MIB), Ok(()));
     };
@@ -151,6 +152,48 @@ async fn tasks_that_hold_and_wait_all_finish() {
     let outcomes = futures::future::join_all((0..20).map(|_| budget.metered(ANN, request()))).await;
     assert_eq!(outcomes, [Ok(()); 20]);
     assert_eq!(budget.available_octets(), 64 * MIB);
+}
+
+#[tokio::test]
+async fn task_beyond_its_limit_fails_at_once() {
+    let budget = Budget::new(64 * MIB);
+    let request = async {
+        let first = budget.reserve(20 * MIB, DEADLINE).await.expect("fits");
+        assert_eq!([first.max_octets(), budget.empty_reservation().max_octets()], [37 * MIB, 18 * MIB]);
+        let mut second = budget.empty_reservation();
+        assert_eq!(second.grow_to(30 * MIB, DEADLINE).now_or_never(), Some(Err(Exhausted::TooLarge)));
+        let (grown, ()) = futures::join!(second.grow_concurrently(30 * MIB, DEADLINE), async { drop(first) });
+        assert_eq!(grown, Ok(()));
+    };
+    budget.metered(ANN, request).await;
+    assert_eq!(budget.available_octets(), 64 * MIB);
+}
+
+#[tokio::test]
+async fn payers_beyond_their_shares_delay_no_other() {
+    let budget = Budget::new(64 * MIB);
+    let reserve = |payer, octets| budget.metered(payer, budget.reserve(octets, DEADLINE));
+    let largest = reserve(ANN, budget.max_reservation_octets()).await.expect("fits");
+    let mut waiting = reserve(BOB, 20 * MIB);
+    assert!((&mut waiting).now_or_never().is_none());
+    let mut whole_share = reserve(Payer::Account(AccountId(4)), 13 * MIB);
+    assert!((&mut whole_share).now_or_never().is_none());
+    assert!(matches!(reserve(Payer::Account(AccountId(3)), 10 * MIB).now_or_never(), Some(Ok(_))));
+    drop(largest);
+    waiting.await.expect("the memory is free");
+}
+
+#[tokio::test]
+async fn small_reservations_of_one_task_leave_room() {
+    let budget = Budget::new(64 * MIB);
+    let request = async {
+        let mut held = Vec::new();
+        while let Ok(one) = budget.reserve(MIB, TIMEOUT).await {
+            held.push(one);
+        }
+        budget.available_octets()
+    };
+    assert_eq!(budget.metered(ANN, request).await, 8 * MIB);
 }
 
 #[tokio::test]

@@ -107,13 +107,13 @@ async fn run(
 }
 
 fn page_octets(budget: &Budget) -> usize {
-    PAGE_MEMORY_OCTETS.min(budget.max_reservation_octets() / 8)
+    PAGE_MEMORY_OCTETS.min(budget.share_octets() / 2)
 }
 
 /// Jobs may run for hours. In a small budget they reserve less than a page, so that the four jobs of an
 /// account leave room for a page in its share.
 fn job_octets(budget: &Budget) -> usize {
-    let share = budget.max_reservation_octets() / 4;
+    let share = budget.share_octets();
     PAGE_MEMORY_OCTETS.min((share - page_octets(budget)) / 4)
 }
 
@@ -128,7 +128,10 @@ pub(super) async fn grow(memory: &mut Reservation, octets: usize) -> ApiResult<(
 }
 
 fn exhausted(error: Exhausted) -> ApiError {
-    ApiError::unavailable(error.to_string())
+    match error {
+        Exhausted::Busy => ApiError::unavailable(error.to_string()),
+        Exhausted::TooLarge => too_large(error.to_string()),
+    }
 }
 
 fn too_large(text: String) -> ApiError {

@@ -87,7 +87,11 @@ impl<'a> Courier<'a> {
                 batch.iter().map(|target| self.hand_over(target, &messages, &sender, memory_octets / 3)),
             );
             let done_before = self.progress.accounts.len();
-            for (target, result) in batch.iter().zip(results.await) {
+            for (target, mut result) in batch.iter().zip(results.await) {
+                // Stored copies that exceed the memory of a task together may fit one by one.
+                if batch.len() > 1 && matches!(result, Ok((Verdict::Refused(Refusal::TooLarge), _))) {
+                    result = Box::pin(self.hand_over(target, &messages, &sender, memory_octets / 3)).await;
+                }
                 attempt = attempt.max(self.note_target(target, &places, result));
             }
             // A turn ends only after progress, so that failing recipients do not keep others from theirs.

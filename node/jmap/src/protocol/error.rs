@@ -1,6 +1,7 @@
 //! Errors of method calls, and errors for single objects in `/set` calls (RFC 8620 §3.6.2, §5.3).
 
 use serde_json::{Map, Value, json};
+use sterna_gateway_net::budget::Exhausted;
 use sterna_node_groupware::Error as GroupwareError;
 use sterna_node_mailbox::error::MailboxError;
 use sterna_storage_types::Error;
@@ -76,6 +77,9 @@ impl From<GroupwareError> for MethodError {
             GroupwareError::Storage(Error::Denied(why)) => {
                 Self::described(ErrorType::Forbidden, why.to_string())
             }
+            GroupwareError::Storage(Error::TooLarge(why)) => {
+                Self::described(ErrorType::RequestTooLarge, why.to_string())
+            }
             GroupwareError::Storage(error) => error.into(),
             error => Self::invalid(error.to_string()),
         }
@@ -93,9 +97,12 @@ impl From<MailboxError> for MethodError {
     }
 }
 
-impl From<sterna_gateway_net::budget::Exhausted> for MethodError {
-    fn from(_: sterna_gateway_net::budget::Exhausted) -> Self {
-        Self::described(ErrorType::ServerUnavailable, "the server is short of memory")
+impl From<Exhausted> for MethodError {
+    fn from(error: Exhausted) -> Self {
+        match error {
+            Exhausted::Busy => Self::described(ErrorType::ServerUnavailable, "the server is short of memory"),
+            Exhausted::TooLarge => Self::described(ErrorType::RequestTooLarge, error.to_string()),
+        }
     }
 }
 

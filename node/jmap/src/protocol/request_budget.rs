@@ -124,7 +124,8 @@ impl RequestBudget {
             let timeout = if counters.has_waited_in_vain.load(Relaxed) { Duration::ZERO } else { JMAP_WAIT };
             let total = wanted().div_ceil(STEP_OCTETS).saturating_mul(STEP_OCTETS);
             let grown = reservation.grow_to(total, timeout).await;
-            grown.inspect_err(|_| counters.has_waited_in_vain.store(true, Relaxed))?;
+            counters.has_waited_in_vain.fetch_or(grown == Err(budget::Exhausted::Busy), Relaxed);
+            grown?;
             counters.reserved_octets.store(reservation.octets(), Relaxed);
         }
         counters.charged_octets.fetch_add(octets, Relaxed);

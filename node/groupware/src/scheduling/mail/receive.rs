@@ -149,7 +149,7 @@ impl Reader<'_> {
             Err(reason) => return refuse(reason),
         };
         let parsed_octets = content::memory_octets(&octets);
-        if parsed_octets + working_octets(parsed_octets) > service.budget.max_reservation_octets() {
+        if parsed_octets + working_octets(parsed_octets) > memory.max_octets() {
             return refuse(TOO_LARGE);
         }
         memory.grow_to(octets.capacity() + parsed_octets, GROUPWARE_WAIT).await?;

@@ -102,7 +102,7 @@ async fn as_text(
     if !workbook::is_workbook(&file) {
         return Ok((file, None));
     }
-    reserve(state, memory, CONVERTED_OCTETS.min(state.budget.max_reservation_octets() / 4)).await?;
+    reserve(state, memory, CONVERTED_OCTETS.min(state.budget.share_octets())).await?;
     let _turn = state.imports.workbook_turn.lock().await;
     let converted = budget::compute(|| workbook::convert(&file)).await;
     let SheetTable { csv, warning } =

@@ -163,7 +163,7 @@ impl Export {
 
     async fn add(&mut self, record: MessageMetadata) -> io::Result<()> {
         let needed = self.base_octets + 3 * record.size_octets as usize;
-        let needed = needed.min(self.state.budget.max_reservation_octets());
+        let needed = needed.min(self.held.max_octets());
         self.held.grow_to(needed, IMPORT_MEMORY_TIMEOUT).await.map_err(io::Error::other)?;
         let text = match self.state.mail.read_once(&record).await {
             Ok(reader) => reader.read_all(0..reader.len()).await,

@@ -41,7 +41,7 @@ pub(in crate::http) async fn import(
     let mut held = state.budget.empty_reservation();
     let octets = receive(body, length, &mut held).await?;
     let needed = length * UPLOAD_EXPANSION + length.min(UPLOAD_ITEMS) * ITEM_OCTETS;
-    let needed = needed.min(state.budget.max_reservation_octets() / 8 * 7);
+    let needed = needed.min(held.max_octets() / 8 * 7);
     held.grow_to(needed, IMPORT_MEMORY_TIMEOUT).await.map_err(exhausted)?;
     let (upload, octets) = split(octets)?;
     let is_preview = query.0.dry_run;
