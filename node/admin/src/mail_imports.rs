@@ -13,6 +13,7 @@ use sterna_gateway_net::{Drain, client_tls};
 use sterna_node_config::{Config, ImportSection};
 use sterna_storage_auxiliary::counters::SharedCounters;
 use sterna_storage_kv::Database;
+use sterna_storage_kv::shards::FairSlots;
 use sterna_storage_types::DomainId;
 
 use crate::stored_texts::StoredTexts;
@@ -32,6 +33,11 @@ const DOMAIN_IMPORTS: usize = 8;
 /// Past the limit: `503`.
 /// No test: works like the limit of a caller.
 const NODE_IMPORTS: usize = 64;
+/// Workbooks that a node reads at once, one for each domain. The memory of their processes is not part of the budget.
+///
+/// Past the limit: further workbooks wait, and domains take turns.
+/// Test: `slow_workbook_delays_no_other_customer`.
+const WORKBOOK_PROCESSES: usize = 2;
 
 /// The ports of IMAP. Other ports of public addresses are refused, so that an import cannot probe them.
 const IMAP_PORTS: [u16; 2] = [143, 993];
@@ -46,8 +52,8 @@ pub struct MailImports {
     /// The memory that running imports have taken from their common limit.
     pub(crate) common_octets: Arc<AtomicUsize>,
     pub(crate) texts: StoredTexts,
-    /// Lets one process at a time read a workbook. Its memory is not part of the budget.
-    pub(crate) workbook_turn: tokio::sync::Mutex<()>,
+    /// Limits the processes that read workbooks.
+    pub(crate) workbook_slots: FairSlots,
     resolver: GuardedResolver,
     is_trial: bool,
     running: Running,
@@ -82,7 +88,7 @@ impl MailImports {
             is_trial: config.is_trial,
             common_octets: Arc::default(),
             texts: StoredTexts::new(),
-            workbook_turn: tokio::sync::Mutex::new(()),
+            workbook_slots: FairSlots::new(WORKBOOK_PROCESSES, 1),
             running: Arc::default(),
         })
     }

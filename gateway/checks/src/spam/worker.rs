@@ -3,10 +3,11 @@
 use std::collections::HashMap;
 use std::time::Duration;
 
-use futures::{StreamExt, stream};
+use async_trait::async_trait;
 use sterna_gateway_net::budget::Payer;
 use sterna_storage_auxiliary::spam::{ExampleClass, Learner, Owner, Task, TaskKind};
-use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shards, Worker};
+use sterna_storage_kv::in_background;
+use sterna_storage_kv::shards::{Duty, FailureLog, FairSlots, FairTasks, Outcome, Shards, Work, Worker};
 use sterna_storage_types::Result;
 use tokio::time::Instant;
 
@@ -15,7 +16,9 @@ use super::mailboxes::SpamTrainer;
 /// Interval at which a node looks for tasks.
 const TASKS_INTERVAL: Duration = Duration::from_secs(2);
 /// Number of tasks that a node does at the same time.
-const TASKS_CONCURRENCY: usize = 4;
+const TASKS_CONCURRENCY: usize = 8;
+/// Those of one domain.
+const DOMAIN_CONCURRENCY: usize = 4;
 /// A task is not repeated for this multiple of its duration, so an owner gets a tenth of a core for it.
 const REST_FACTOR: u32 = 10;
 /// Limit of that time, and the time before a failed task is retried.
@@ -31,29 +34,24 @@ fn job(task: &Task) -> Job {
     }
 }
 
-impl SpamTrainer {
-    /// Returns the worker that does the tasks.
-    pub fn worker(self) -> Worker {
-        Worker::calling(
-            "spam_learning",
-            TASKS_INTERVAL,
-            (self, HashMap::<Job, Instant>::new()),
-            |(trainer, resting), shards| Box::pin(trainer.pass(shards, resting)),
-        )
-        .on_duty(Duty::SpamLearning)
-        .in_background()
-        .waiting_first()
-        .retrying_after(6 * TASKS_INTERVAL)
-        // Meaning: the filter learns late.
-        // Remedy: nothing, unless it repeats.
-        .on_failure(FailureLog::Warn("cannot list the tasks of the spam filter, retrying later"))
-    }
+/// The state of the worker.
+struct Learning {
+    trainer: SpamTrainer,
+    jobs: FairTasks<Job, Option<Instant>>,
+    resting: HashMap<Job, Instant>,
+}
 
-    /// Does each task once, except those that rest.
-    async fn pass(&self, shards: &Shards, resting: &mut HashMap<Job, Instant>) -> Result<Outcome> {
+#[async_trait]
+impl Work for Learning {
+    /// Starts each job, except those that run or rest.
+    async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
+        let Self { trainer, jobs, resting } = self;
+        while let Some((job, until)) = jobs.try_join_next() {
+            resting.insert(job, until.flatten().unwrap_or_else(|| Instant::now() + LONGEST_REST));
+        }
         resting.retain(|_, until| *until > Instant::now());
-        for owner in self.store.take_outdated() {
-            if let Err(error) = Box::pin(self.renew(owner)).await {
+        for owner in trainer.store.take_outdated() {
+            if let Err(error) = Box::pin(trainer.renew(owner)).await {
                 // Meaning: the filter goes on with what it knew.
                 // Remedy: nothing, unless it repeats.
                 tracing::warn!(?owner, %error, "spam filter cannot learn, retrying later");
@@ -63,27 +61,47 @@ impl SpamTrainer {
         let mut is_complete = true;
         let mut after = None;
         while !shards.owned().is_empty() {
-            let mut tasks = self.store.tasks(after.as_ref()).await?;
+            let mut tasks = trainer.store.tasks(after.as_ref()).await?;
             after = tasks.last().cloned();
             if after.is_none() {
                 break;
             }
             tasks.retain(|task| shards.owned().contains(task.shard()));
-            let mut runs = Vec::new();
             for tasks in tasks.chunk_by(|one, other| job(one) == job(other)) {
-                match resting.contains_key(&job(&tasks[0])) {
-                    true => is_complete = false,
-                    false => runs.push(self.run_job(tasks)),
-                }
-            }
-            let mut runs = stream::iter(runs).buffer_unordered(TASKS_CONCURRENCY);
-            while let Some((job, duration)) = runs.next().await {
-                is_complete &= duration.is_some();
-                let rest = duration.map_or(LONGEST_REST, |duration| LONGEST_REST.min(duration * REST_FACTOR));
-                resting.insert(job, Instant::now() + rest);
+                let key = job(&tasks[0]);
+                let domain = tasks[0].learner.domain;
+                let trainer = trainer.clone();
+                let tasks = tasks.to_vec();
+                let run = in_background(async move { trainer.run_job(&tasks).await });
+                is_complete &= !resting.contains_key(&key)
+                    && (jobs.contains(key) || jobs.start(key, Some(domain), Box::pin(run)));
             }
         }
-        Ok(Outcome::caught_up_if(is_complete))
+        Ok(if is_complete { jobs.outcome() } else { Outcome::BEHIND })
+    }
+
+    async fn last_round(&mut self) -> Result<()> {
+        self.jobs.shut_down().await;
+        Ok(())
+    }
+}
+
+impl SpamTrainer {
+    /// Returns the worker that does the tasks.
+    pub fn worker(self) -> Worker {
+        let jobs = FairTasks::new(FairSlots::new(TASKS_CONCURRENCY, DOMAIN_CONCURRENCY));
+        Worker::new(
+            "spam_learning",
+            TASKS_INTERVAL,
+            Box::new(Learning { trainer: self, jobs, resting: HashMap::new() }),
+        )
+        .on_duty(Duty::SpamLearning)
+        .in_background()
+        .waiting_first()
+        .retrying_after(6 * TASKS_INTERVAL)
+        // Meaning: the filter learns late.
+        // Remedy: nothing, unless it repeats.
+        .on_failure(FailureLog::Warn("cannot list the tasks of the spam filter, retrying later"))
     }
 
     /// Has the models of an earlier release trained anew. Without examples they stay, since training would end them.
@@ -104,8 +122,8 @@ impl SpamTrainer {
         }
     }
 
-    /// Returns the job and its duration, or `None` if it has failed.
-    async fn run_job(&self, tasks: &[Task]) -> (Job, Option<Duration>) {
+    /// Returns the time until which the job rests, or `None` if it has failed.
+    async fn run_job(&self, tasks: &[Task]) -> Option<Instant> {
         let begun = Instant::now();
         let (kind, owner) = job(&tasks[0]);
         let payer = match owner {
@@ -117,7 +135,7 @@ impl SpamTrainer {
             Ok(()) => Duty::SpamLearning.count_done(1),
             Err(error) => tracing::warn!(?kind, ?owner, %error, "spam filter cannot learn, retrying later"),
         }
-        ((kind, owner), done.is_ok().then(|| begun.elapsed()))
+        done.is_ok().then(|| Instant::now() + LONGEST_REST.min(begun.elapsed() * REST_FACTOR))
     }
 
     async fn work(&self, kind: TaskKind, owner: Owner, tasks: &[Task]) -> Result<()> {

@@ -3,7 +3,7 @@
 //! Reading order:
 //! - `task`: what the outbox stores; `roster`: the accounts that addresses lead to
 //! - `rooms`, `inbox`, `apply`: what one message does to one account
-//! - `courier`: the steps of one task; `outbox`: claims, retries and the worker
+//! - `courier`: the steps of one task; `outbox`: claims and retries; `worker`: the turns of accounts
 //! - `mail`: the messages that travel as mail
 //! - `free_busy`: when attendees are busy
 //! - `merge`: meetings that two regions have changed
@@ -22,6 +22,7 @@ mod roster;
 mod task;
 #[cfg(test)]
 mod tests;
+mod worker;
 
 pub use apply::Verdict;
 pub use free_busy::{Availability, FreeBusyResponse};

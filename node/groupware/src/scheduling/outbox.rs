@@ -7,12 +7,10 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use futures::StreamExt;
 use sterna_gateway_calendar::itip::Delivery;
-use sterna_gateway_net::budget::{Payer, compute};
+use sterna_gateway_net::budget::compute;
 use sterna_storage_groupware::{Lane, Task as Claim};
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::shards::{Duty, Outcome, Shards, Worker};
 use sterna_storage_types::{AccountId, Backoff, Error as StorageError, boxed};
 use tokio::time::{Instant, timeout};
 use tracing::warn;
@@ -22,15 +20,11 @@ use super::task::{Permit, Progress, Task};
 use crate::error::{Error, Result};
 use crate::service::Groupware;
 
-/// How often the worker looks for tasks.
-const INTERVAL: Duration = Duration::from_secs(2);
-/// How long a request, or the worker in one round, begins new steps for one account. A claim lasts much longer.
+/// How long a request, or the worker in one turn, begins new steps for one account. A claim lasts much longer.
 ///
 /// Past the limit: a request leaves the further messages of a meeting to the worker.
 /// No test: a timeout.
-const SCHEDULING_TURN: Duration = Duration::from_secs(2);
-/// Accounts that the worker serves at the same time.
-const CONCURRENT_ACCOUNTS: usize = 8;
+pub(super) const SCHEDULING_TURN: Duration = Duration::from_secs(2);
 /// The pauses after failed attempts. They stay short, because later tasks wait too.
 const BACKOFF: Backoff = Backoff::new(Duration::from_secs(2), Duration::from_secs(60));
 /// Maximum failed attempts to send the messages of a meeting. Later tasks wait for them.
@@ -49,6 +43,14 @@ const SUSPENDED_PAUSE: Duration = Duration::from_secs(60);
 /// No test: a comparison.
 const SCHEDULING_LIFETIME: Duration = Duration::from_secs(5 * 24 * 60 * 60);
 
+/// What the work on one lane has come to.
+pub(super) struct Turn {
+    /// The accounts to which it has added tasks.
+    woken: Vec<AccountId>,
+    pub(super) has_claimed: bool,
+    pub(super) is_out_of_time: bool,
+}
+
 #[boxed]
 impl Groupware {
     /// Delivers what an account's outbox has, and the answers of rooms. Takes a few seconds at most, and leaves the rest
@@ -58,40 +60,20 @@ impl Groupware {
         let send = async {
             let mut accounts = VecDeque::from([account]);
             while let Some(account) = accounts.pop_front().filter(|_| Instant::now() < deadline) {
-                accounts.extend(self.work_off(account, Lane::Outgoing, deadline).await);
+                accounts.extend(self.work_off(account, Lane::Outgoing, deadline).await.woken);
             }
         };
         // If a step hangs, the claim ends by itself.
         let _ = timeout(2 * SCHEDULING_TURN, send).await;
     }
 
-    /// Returns the worker that does the tasks which requests have left.
-    pub fn scheduling_worker(&self) -> Worker {
-        Worker::calling("scheduling", INTERVAL, self.clone(), |service, shards| {
-            Box::pin(service.round(shards))
-        })
-        .on_duty(Duty::MailboxTasks)
-    }
-
-    pub(super) async fn round(&self, shards: &Shards) -> Result<Outcome, StorageError> {
-        let lanes = self.store.due_lanes(shards.owned()).await?;
-        let turn = |(account, lane): (AccountId, Lane)| async move {
-            let deadline = Instant::now() + SCHEDULING_TURN;
-            let woken =
-                self.budget.metered(Payer::Account(account), self.work_off(account, lane, deadline)).await;
-            !woken.is_empty() || Instant::now() >= deadline
-        };
-        let turns = lanes.into_iter().map(turn).collect::<Vec<_>>();
-        let has_more: Vec<bool> =
-            futures::stream::iter(turns).buffer_unordered(CONCURRENT_ACCOUNTS).collect().await;
-        Ok(if has_more.contains(&true) { Outcome::MORE } else { Outcome::CAUGHT_UP })
-    }
-
-    /// Does tasks until none is due, or until `deadline`. Returns the accounts to which they have added tasks.
-    async fn work_off(&self, account: AccountId, lane: Lane, deadline: Instant) -> Vec<AccountId> {
+    /// Does tasks until none is due, or until `deadline`.
+    pub(super) async fn work_off(&self, account: AccountId, lane: Lane, deadline: Instant) -> Turn {
         let mut woken = Vec::new();
+        let mut has_claimed = false;
         let work = async {
             while let Some(claim) = self.store.claim(account, lane).await? {
+                has_claimed = true;
                 if let Some(pause) = self.attempt(&claim, deadline, &mut woken).await? {
                     return Ok(self.store.retry_later(&claim, pause).await?);
                 }
@@ -106,7 +88,7 @@ impl Groupware {
             Ok(()) | Err(Error::Storage(StorageError::Changed(_))) => {}
             Err(error) => warn!(%account, %error, "cannot deliver a message about a meeting"),
         }
-        woken
+        Turn { woken, has_claimed, is_out_of_time: Instant::now() >= deadline }
     }
 
     /// Works on a task. Returns the pause before the next attempt, unless the task is finished.

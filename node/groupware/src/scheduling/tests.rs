@@ -11,10 +11,11 @@ use sterna_storage_directory::{Alias, GroupSenders, NewGroup};
 use sterna_storage_groupware::Lane;
 use sterna_storage_kv::Transaction;
 use sterna_storage_kv::record::Record;
-use sterna_storage_kv::shards::Shards;
+use sterna_storage_kv::shards::{Shards, Work};
 use sterna_storage_types::{AccountId, Address, Error as StorageError, Result as StorageResult};
 
 use super::task::Progress;
+use super::worker::Scheduler;
 use crate::testing::{Fixture, event};
 use crate::{
     CollectionKind, Conditions, Delete, Item, Letter, Mailer, Query, Scope, Select, Sending, Verdict,
@@ -117,8 +118,12 @@ impl Office {
     }
 
     pub(super) async fn work(&self) {
+        let mut scheduler = Scheduler::new(self.groupware.clone());
         for _ in 0..2 {
-            self.groupware.round(&Shards::all()).await.unwrap();
+            scheduler.round(&Shards::all()).await.unwrap();
+            while let Some((_, turn)) = scheduler.turns.join_next().await {
+                assert!(turn.is_some());
+            }
         }
     }
 

@@ -12,7 +12,7 @@ use calamine::{
 /// Maximum size of the values of a workbook, and of its sheet as CSV, in octets.
 ///
 /// Past the limit: a workbook with more text is refused. A process with the limits of a
-/// [document](docs/operate/search.md#documents) reads it; a node runs one at a time.
+/// [document](docs/operate/search.md#documents) reads it.
 /// Test: `unusable_workbooks_name_their_cause`.
 const WORKBOOK_TABLE_OCTETS: usize = 32 << 20;
 

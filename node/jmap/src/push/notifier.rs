@@ -13,8 +13,9 @@ use sterna_node_groupware::Groupware;
 use sterna_storage_directory::{Account, Directory, MaybeStale};
 use sterna_storage_kv::Watch;
 use sterna_storage_kv::shards::Duty;
+use sterna_storage_kv::shards::FairSlots;
 use sterna_storage_mail::mailstore::{MailStore, PushSubscription, PushSubscriptions};
-use sterna_storage_types::{AccountId, Backoff, Credential, Error, Result, Timestamp};
+use sterna_storage_types::{AccountId, Backoff, Credential, DomainId, Error, Result, Timestamp};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -42,6 +43,8 @@ pub(crate) struct NotifierContext {
     pub(crate) client: PushClient,
     /// Limits the number of accounts that are read at the same time.
     pub(crate) reads: Semaphore,
+    /// Limits the accounts whose states are being read.
+    pub(crate) state_reads: FairSlots,
     pub(crate) budget: Budget,
     pub(crate) watches: WatchLimit,
 }
@@ -157,6 +160,10 @@ impl Notifier {
             self.feed = None;
             return Ok(());
         };
+        // Reading the states waits for the account's share of the budget.
+        drop(permit);
+        let domain = account.domain;
+        let slot = context.state_reads.take(Some(domain)).await;
         let is_wanted = live.iter().any(|one| wants_collections(one.types.as_deref()));
         self.feed.take_if(|feed| feed.has_collections() != is_wanted);
         let groupware = is_wanted.then(|| context.groupware.clone());
@@ -166,9 +173,9 @@ impl Notifier {
         let read = |budget: RequestBudget| async move { feed.read(&budget, &account).await };
         let states = Box::pin(RequestBudget::run(&context.budget, read)).await;
         let states = states.map_err(|error| Error::Unavailable(format!("{error:?}").into()))?;
-        drop(permit);
+        drop(slot);
         for one in &live {
-            self.push(one, &states).await?;
+            self.push(domain, one, &states).await?;
         }
         Ok(())
     }
@@ -195,7 +202,7 @@ impl Notifier {
         }
     }
 
-    async fn push(&mut self, one: &PushSubscription, states: &States) -> Result<()> {
+    async fn push(&mut self, domain: DomainId, one: &PushSubscription, states: &States) -> Result<()> {
         let changes = states.since(&one.notified, one.types.as_deref());
         if changes.is_empty() {
             return Ok(());
@@ -207,7 +214,7 @@ impl Notifier {
         }
         let mut sent = Ok(());
         for accounts in changes.chunks(PUSH_MESSAGE_ACCOUNTS) {
-            sent = self.context.client.send(&one.url, one.keys.as_ref(), message(accounts)).await;
+            sent = self.context.client.send(domain, &one.url, one.keys.as_ref(), message(accounts)).await;
             if sent.is_err() {
                 break;
             }

@@ -284,7 +284,7 @@ async fn send_verification(client: PushClient, account: Arc<Account>, new: PushS
         "pushSubscriptionId": shown_id(&new),
         "verificationCode": new.verification_code,
     });
-    if let Err(error) = client.send(&new.url, new.keys.as_ref(), message.to_string()).await {
+    if let Err(error) = client.send(account.domain, &new.url, new.keys.as_ref(), message.to_string()).await {
         tracing::info!(account = %account.address, ?error, "cannot send the push verification code");
     }
 }

@@ -10,7 +10,9 @@ use sterna_gateway_net::budget::{Budget, Payer};
 use sterna_node_groupware::Groupware;
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::Watch;
-use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, ShardSet, Shards, Work, Worker, wait_for_watch};
+use sterna_storage_kv::shards::{
+    Duty, FailureLog, FairSlots, Outcome, ShardSet, Shards, Work, Worker, wait_for_watch,
+};
 use sterna_storage_mail::mailstore::MailStore;
 use sterna_storage_types::{AccountId, Result};
 use tokio::sync::Semaphore;
@@ -21,7 +23,8 @@ use super::feed::WatchLimit;
 use super::notifier::{Notifier, NotifierContext, PUSH_DELAY};
 use crate::web_push::PushClient;
 
-/// Maximum number of accounts whose states are read for push at the same time.
+/// Maximum number of accounts whose states are read for push at the same time, for one domain. A node reads
+/// twice as many.
 const PUSH_CONCURRENT_READS: usize = 16;
 /// Maximum number of watches for push. A user needs three, and one for each shared account.
 ///
@@ -72,8 +75,18 @@ pub fn push_worker(
     budget: Budget,
 ) -> Worker {
     let reads = Semaphore::new(PUSH_CONCURRENT_READS);
+    let state_reads = FairSlots::new(2 * PUSH_CONCURRENT_READS, PUSH_CONCURRENT_READS);
     let watches = WatchLimit::new(PUSH_WATCHES);
-    let context = Arc::new(NotifierContext { store, directory, groupware, client, reads, budget, watches });
+    let context = Arc::new(NotifierContext {
+        store,
+        directory,
+        groupware,
+        client,
+        reads,
+        state_reads,
+        budget,
+        watches,
+    });
     let work = PushWorker { context, notifiers: HashMap::new(), started: None, watch: None };
     Worker::new("push", PUSH_LIST_INTERVAL, Box::new(work))
         .on_duty(Duty::Push)

@@ -6,8 +6,8 @@ use std::time::Duration;
 use reqwest::StatusCode;
 use reqwest::header::{AUTHORIZATION, CONTENT_ENCODING, CONTENT_TYPE};
 use sterna_gateway_net::guarded_http::{GuardedClient, PostError};
-use sterna_storage_types::boxed;
-use tokio::sync::Semaphore;
+use sterna_storage_kv::shards::FairSlots;
+use sterna_storage_types::{DomainId, boxed};
 
 use super::encryption::{Keys, encrypt};
 use super::vapid::VapidKey;
@@ -15,13 +15,15 @@ use super::vapid::VapidKey;
 /// How long a push service keeps a message for a device that is offline.
 const PUSH_TTL: Duration = Duration::from_secs(24 * 60 * 60);
 /// Maximum concurrent requests from one node to push services.
-const PUSH_CONCURRENT_REQUESTS: usize = 128;
+const PUSH_CONCURRENT_REQUESTS: usize = 256;
+/// Those for the accounts of one domain, whose services may never answer.
+const PUSH_DOMAIN_REQUESTS: usize = 128;
 
 /// Posts push messages. Cheap to clone.
 #[derive(Clone)]
 pub struct PushClient {
     client: GuardedClient,
-    requests: Arc<Semaphore>,
+    requests: Arc<FairSlots>,
     key: Arc<VapidKey>,
 }
 
@@ -43,7 +45,11 @@ pub enum PushError {
 impl PushClient {
     /// Creates a client that signs its requests with `key`.
     pub fn new(client: GuardedClient, key: VapidKey) -> Self {
-        Self { client, requests: Arc::new(Semaphore::new(PUSH_CONCURRENT_REQUESTS)), key: Arc::new(key) }
+        Self {
+            client,
+            requests: Arc::new(FairSlots::new(PUSH_CONCURRENT_REQUESTS, PUSH_DOMAIN_REQUESTS)),
+            key: Arc::new(key),
+        }
     }
 
     /// Returns the key with which push services verify the requests (`applicationServerKey`).
@@ -57,9 +63,15 @@ impl PushClient {
         self.client.check(url).await
     }
 
-    /// Posts a JSON text. It is encrypted if the subscription has keys.
-    pub async fn send(&self, url: &str, keys: Option<&Keys>, message: String) -> Result<(), PushError> {
-        let _permit = self.requests.acquire().await;
+    /// Posts a JSON text for an account of `domain`. It is encrypted if the subscription has keys.
+    pub async fn send(
+        &self,
+        domain: DomainId,
+        url: &str,
+        keys: Option<&Keys>,
+        message: String,
+    ) -> Result<(), PushError> {
+        let _slot = self.requests.take(Some(domain)).await;
         let post = self.client.post(url, |url, request| {
             let signed = self.key.authorization(url).ok_or_else(|| PostError::new("cannot sign"))?;
             let request = request.header(CONTENT_TYPE, "application/json");

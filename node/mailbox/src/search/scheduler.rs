@@ -4,14 +4,15 @@
 //! quick lane. One that does not finish there moves to the slow lane, where accounts take turns until they
 //! are done. So an account with much or costly mail delays the others by one short slice.
 
-use std::collections::{BTreeMap, HashMap, HashSet};
+use std::collections::{BTreeMap, HashMap};
 use std::sync::Arc;
 use std::time::Duration;
 
 use futures::{StreamExt, TryStreamExt, stream};
 use parking_lot::Mutex;
 use sterna_gateway_net::budget::{Budget, Payer};
-use sterna_storage_kv::shards::{Duty, FailureLog, Outcome, Shard, Shards, Worker};
+use sterna_storage_kv::in_background;
+use sterna_storage_kv::shards::{Duty, FailureLog, FairSlots, FairTasks, Outcome, Shard, Shards, Worker};
 use sterna_storage_mail::mailstore::DueMailbox;
 use sterna_storage_types::{AccountId, Backoff, Result};
 use tokio::time::{Instant, timeout};
@@ -24,6 +25,8 @@ const INDEXER_MAILBOXES: usize = 500;
 /// Accounts that each lane indexes at the same time if bodies come over the network. Each may hold memory for
 /// an upload, of which half is left to deliveries.
 const REMOTE_ACCOUNTS: usize = 3;
+/// Accounts that the slow lane indexes at the same time otherwise, so that one cannot stop it.
+const SLOW_ACCOUNTS: usize = 2;
 
 /// How often a node looks for mailboxes that are due.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -48,6 +51,9 @@ enum Lane {
     Slow,
 }
 
+/// The turns of the slow lane. Each returns whether its account is done.
+type SlowTurns = FairTasks<AccountId, Result<bool>>;
+
 /// The state of one lane's worker. `slow` and `documents` are shared with the other.
 #[derive(Clone)]
 struct Scheduler {
@@ -66,44 +72,93 @@ impl Indexer {
     pub fn workers(self, budget: Budget) -> Vec<Worker> {
         let (slow, documents) = Default::default();
         let scheduler = Scheduler { indexer: self, budget, slow, documents, documents_at: Instant::now() };
-        let of_lane = |(name, lane): (&'static str, Lane)| {
-            Worker::calling(name, POLL_INTERVAL, (scheduler.clone(), lane), |(scheduler, lane), shards| {
-                Box::pin(scheduler.round(*lane, shards))
-            })
-            .on_duty(Duty::Indexing)
-            .in_background()
-            .waiting_first()
-            .with_backoff(Backoff::new(POLL_INTERVAL, BACKOFF_MAX).with_jitter(0.5))
-            .on_failure(FailureLog::Debug("cannot write the search index, will retry"))
+        let slots = if scheduler.indexer.store.has_remote_bodies() { REMOTE_ACCOUNTS } else { SLOW_ACCOUNTS };
+        let state = (scheduler.clone(), SlowTurns::new(FairSlots::new(slots, slots)));
+        let slow = Worker::calling("slow_indexing", POLL_INTERVAL, state, |(scheduler, turns), shards| {
+            Box::pin(scheduler.slow_round(turns, shards))
+        });
+        let quick = Worker::calling("quick_indexing", POLL_INTERVAL, scheduler, |scheduler, shards| {
+            Box::pin(scheduler.quick_round(shards))
+        });
+        let declare = |worker: Worker| {
+            worker
+                .on_duty(Duty::Indexing)
+                .in_background()
+                .waiting_first()
+                .with_backoff(Backoff::new(POLL_INTERVAL, BACKOFF_MAX).with_jitter(0.5))
+                .on_failure(FailureLog::Debug("cannot write the search index, will retry"))
         };
-        [("quick_indexing", Lane::Quick), ("slow_indexing", Lane::Slow)].map(of_lane).into()
+        [quick, slow].map(declare).into()
     }
 }
 
 impl Scheduler {
-    async fn round(&mut self, lane: Lane, shards: &Shards) -> Result<Outcome> {
-        if shards.owned().is_empty() || lane == Lane::Slow && self.slow.lock().is_empty() {
+    async fn quick_round(&mut self, shards: &Shards) -> Result<Outcome> {
+        if shards.owned().is_empty() {
             return Ok(Outcome::CAUGHT_UP);
         }
-        let with_new_documents = lane == Lane::Slow || Instant::now() >= self.documents_at;
-        let outcome = Box::pin(self.index_due(lane, shards, with_new_documents)).await?;
+        let with_new_documents = Instant::now() >= self.documents_at;
+        Box::pin(self.index_due(shards, with_new_documents)).await?;
         if with_new_documents {
             self.documents_at = Instant::now() + DOCUMENTS_INTERVAL;
         }
-        Ok(outcome)
+        Ok(self.outcome())
     }
 
-    /// Walks the list of due mailboxes once.
-    async fn index_due(&self, lane: Lane, shards: &Shards, with_new_documents: bool) -> Result<Outcome> {
+    /// Starts a turn for each account of the slow lane that has none. It does not wait for them, because a turn waits
+    /// for its account's share of the budget.
+    async fn slow_round(&self, turns: &mut SlowTurns, shards: &Shards) -> Result<Outcome> {
+        while let Some((account, is_done)) = turns.try_join_next() {
+            if is_done.transpose()? == Some(true) {
+                self.slow.lock().remove(&account);
+            }
+        }
+        let mut idle: BTreeMap<AccountId, Vec<DueMailbox>> =
+            self.slow.lock().keys().map(|account| (*account, Vec::new())).collect();
+        idle.retain(|account, _| !turns.contains(*account));
+        if idle.is_empty() {
+            return Ok(self.outcome());
+        }
         let store = &self.indexer.store;
         store.check_index_writable()?;
-        let begun = Instant::now();
-        if lane == Lane::Quick && shards.owned().contains(Shard::of_job("index existing mail")) {
+        let mut last: Option<DueMailbox> = None;
+        loop {
+            let page = store.due_for_indexing_after(last.as_ref(), INDEXER_MAILBOXES, true).await?;
+            last = page.last().filter(|_| page.len() >= INDEXER_MAILBOXES).cloned();
+            for due in page {
+                if let Some(mailboxes) = idle.get_mut(&due.mailbox.account) {
+                    mailboxes.push(due);
+                }
+            }
+            if last.is_none() {
+                break;
+            }
+        }
+        for (account, mailboxes) in idle {
+            let scheduler = self.clone();
+            let shards = shards.clone();
+            let turn = async move {
+                let due: Vec<&DueMailbox> = mailboxes.iter().collect();
+                Result::<bool>::Ok(
+                    due.is_empty() || scheduler.take_turn(Lane::Slow, &shards, due, None).await?.1,
+                )
+            };
+            turns.start(account, None, Box::pin(in_background(turn)));
+        }
+        Ok(self.outcome())
+    }
+
+    fn outcome(&self) -> Outcome {
+        self.slow.lock().values().copied().min().map_or(Outcome::CAUGHT_UP, Outcome::caught_up_to)
+    }
+
+    /// Walks the list of due mailboxes once, for the quick lane.
+    async fn index_due(&self, shards: &Shards, with_new_documents: bool) -> Result<()> {
+        let store = &self.indexer.store;
+        store.check_index_writable()?;
+        if shards.owned().contains(Shard::of_job("index existing mail")) {
             store.schedule_existing_mail(self.indexer.text_version()).await?;
         }
-        // The accounts of the slow lane that have not used up their slice in this walk.
-        let mut served: HashSet<_> =
-            self.slow.lock().keys().copied().filter(|_| lane == Lane::Slow).collect();
         let mut last: Option<DueMailbox> = None;
         // The slice of the account with which the previous page has ended.
         let mut current: Option<TimeSlice> = None;
@@ -112,27 +167,24 @@ impl Scheduler {
                 store.due_for_indexing_after(last.as_ref(), INDEXER_MAILBOXES, with_new_documents).await?;
             let mut by_account: BTreeMap<_, Vec<_>> = BTreeMap::new();
             page.iter().for_each(|due| by_account.entry(due.mailbox.account).or_default().push(due));
-            by_account.retain(|account, _| match lane {
-                Lane::Quick => !self.slow.lock().contains_key(account),
-                Lane::Slow => served.contains(account),
-            });
+            by_account.retain(|account, _| !self.slow.lock().contains_key(account));
             let turns = by_account.into_iter().map(|(account, mailboxes)| {
-                self.take_turn(lane, shards, mailboxes, current.take_if(|slice| slice.account == account))
+                self.take_turn(
+                    Lane::Quick,
+                    shards,
+                    mailboxes,
+                    current.take_if(|slice| slice.account == account),
+                )
             });
             let at_once = if store.has_remote_bodies() { REMOTE_ACCOUNTS } else { 1 };
             let turns = stream::iter(turns.collect::<Vec<_>>()).buffer_unordered(at_once);
-            for (slice, is_done) in turns.try_collect::<Vec<_>>().await? {
-                if !is_done {
-                    served.remove(&slice.account);
-                }
+            for (slice, _) in turns.try_collect::<Vec<_>>().await? {
                 if page.last().is_some_and(|due| due.mailbox.account == slice.account) {
                     current = Some(slice);
                 }
             }
             if page.len() < INDEXER_MAILBOXES {
-                let mut slow = self.slow.lock();
-                slow.retain(|account, _| !served.contains(account));
-                return Ok(Outcome::caught_up_to(slow.values().copied().fold(begun, Instant::min)));
+                return Ok(());
             }
             last = page.pop();
         }

@@ -13,8 +13,9 @@ use sterna_node_config::{Config, DkimSection};
 use sterna_storage_directory::{
     Directory, DkimAlgorithm, DkimKey, DkimOrigin, DkimTask, DkimWork, Domain, InactiveKey, InactiveState,
 };
+use sterna_storage_kv::shards::FairSlots;
 use sterna_storage_types::{DomainId, DomainName, Error, Result, Timestamp};
-use tokio::sync::{Mutex, Semaphore};
+use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use super::records::{self, Edit, KeyLookup};
@@ -34,9 +35,9 @@ const DKIM_WITHDRAWAL_TIMEOUT: Duration = Duration::from_secs(20);
 /// Number of DKIM records that are looked up at authoritative name servers at the same time, once for the tasks and
 /// once for the API. One domain takes at most half of them.
 ///
-/// Past the limit: further lookups of DKIM keys at authoritative name servers wait.
+/// Past the limit: further lookups of DKIM keys at authoritative name servers wait. One domain gets half.
 /// No test: a semaphore.
-const DKIM_PARALLEL_LOOKUPS: usize = 8;
+const DKIM_PARALLEL_LOOKUPS: usize = 16;
 /// Maximum number of missing DKIM records that are named for one domain.
 ///
 /// Past the limit: further missing DKIM records of a domain are not named.
@@ -53,7 +54,7 @@ pub struct KeyManager {
     /// The zones that the server may change.
     pub zones: Zones,
     reach: AuthorityReach,
-    permits: Arc<Semaphore>,
+    permits: Arc<FairSlots>,
     /// A lock for each domain that is being worked on.
     busy: Arc<parking_lot::Mutex<HashMap<DomainId, Weak<Mutex<()>>>>>,
 }
@@ -101,7 +102,7 @@ impl KeyManager {
             settings: config.dkim.clone(),
             dns,
             zones: Zones(config.dns.zone.clone()),
-            permits: Arc::new(Semaphore::new(DKIM_PARALLEL_LOOKUPS)),
+            permits: Arc::new(FairSlots::new(DKIM_PARALLEL_LOOKUPS, DKIM_PARALLEL_LOOKUPS / 2)),
             busy: Arc::default(),
         }
     }

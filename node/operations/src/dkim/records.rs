@@ -9,8 +9,8 @@ use sterna_gateway_net::dns::{
     AuthorityError, AuthorityReach, RecordKind, Resolver, ServedTexts, SetChange, UpdateError, ZoneContent,
 };
 use sterna_storage_directory::{DkimKey, Domain};
+use sterna_storage_kv::shards::FairSlots;
 use sterna_storage_types::DomainName;
-use tokio::sync::Semaphore;
 
 use super::rules::{Visibility, is_first};
 use crate::zone::{ZoneError, Zones};
@@ -99,7 +99,7 @@ pub(super) struct KeyLookup<'a> {
     pub(super) zones: &'a Zones,
     pub(super) domain: &'a Domain,
     /// Limits the lookups at authoritative name servers, and with them the open connections.
-    pub(super) permits: &'a Semaphore,
+    pub(super) permits: &'a FairSlots,
 }
 
 impl KeyLookup<'_> {
@@ -146,8 +146,7 @@ impl KeyLookup<'_> {
         // The update reports a key that cannot be read.
         let primary = self.zones.updater(name).await.ok().flatten();
         let reach = AuthorityReach { primary, ..self.reach.clone() };
-        // The semaphore is never closed.
-        let _permit = self.permits.acquire().await;
+        let _permit = self.permits.take(Some(self.domain.id)).await;
         Box::pin(self.resolver.served_txt(owner, &reach)).await
     }
 

@@ -8,6 +8,7 @@ use sterna_storage_bodies::BodyStore;
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::{Database, Read, Transaction};
 use sterna_storage_types::{AccountId, Cache, DomainId, Error, MailboxId, MailboxKey, Result, boxed};
+use tokio::sync::watch;
 
 use super::delivery_batches::DeliveryBatches;
 use super::email_records::records::DescribeEmail;
@@ -97,6 +98,8 @@ pub(super) struct Inner {
     pub(super) inboxes: Cache<AccountId, MailboxId>,
     pub(super) word_tables: WordTableCache,
     pub(super) recent: RecentMarks,
+    // Counts the messages with a calendar part that this process has delivered.
+    pub(super) invitations: watch::Sender<u64>,
 }
 
 const ACCOUNTS_CACHED: u64 = 100_000;
@@ -128,6 +131,7 @@ impl MailStore {
             inboxes: Cache::new(ACCOUNTS_CACHED),
             word_tables,
             recent: RecentMarks::default(),
+            invitations: watch::Sender::new(0),
         };
         Self { inner: Arc::new(inner) }
     }

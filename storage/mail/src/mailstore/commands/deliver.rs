@@ -10,7 +10,7 @@ use sterna_storage_types::{
     AccountId, BodyId, Error, MailboxId, MailboxKey, OperationId, Result, Timestamp, Uid, boxed,
     spawn_detached,
 };
-use tokio::sync::oneshot;
+use tokio::sync::{oneshot, watch};
 
 use crate::mailstore::delivery_batches::{DELIVERY_BATCH_OCTETS, LaneKey, PendingDelivery};
 use crate::mailstore::first_copy::FirstCopy;
@@ -83,10 +83,20 @@ impl MailStore {
         delivery.message.check()?;
         let (answer, result) = oneshot::channel();
         let key = (delivery.account, delivery.target);
+        let has_note = delivery.arrival.as_ref().is_some_and(|arrival| arrival.invitation.is_some());
         if self.inner.lanes.enqueue(key, PendingDelivery { delivery, answer })? {
             spawn_detached(DeliveryWorker { store: self.clone(), key, emptied: false }.run());
         }
-        result.await.map_err(|_| Error::Closed)?
+        let delivered = result.await.map_err(|_| Error::Closed)??;
+        if has_note {
+            self.inner.invitations.send_modify(|count| *count += 1);
+        }
+        Ok(delivered)
+    }
+
+    /// Returns a value that changes whenever this node has delivered a message with a calendar part.
+    pub fn watch_invitations(&self) -> watch::Receiver<u64> {
+        self.inner.invitations.subscribe()
     }
 
     /// Returns the body of the first copy with this [`NewMessage::fingerprint`], if one is recorded.

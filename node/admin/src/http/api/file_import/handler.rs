@@ -22,7 +22,8 @@ pub(in crate::http) async fn run(
     query: ApiQuery<FileImportQuery>,
     body: Body,
 ) -> ApiResult<Lines<FileImportView>> {
-    let Upload { entries, view, memory } = upload::receive(&state, &query.0, body).await?;
+    let customer = author.caller.signed_in().map(|signed_in| signed_in.account.domain);
+    let Upload { entries, view, memory } = upload::receive(&state, customer, &query.0, body).await?;
     let is_dry_run = query.0.dry_run;
     Ok(progress_response(move |progress| async move {
         let _memory = memory;

@@ -10,6 +10,7 @@ use sterna_node_import::directory_files::aliases::AliasLine;
 use sterna_node_import::directory_files::limits::{Exceeded, Limits};
 use sterna_node_import::directory_files::workbook::{self, SheetTable};
 use sterna_node_import::directory_files::{accounts, aliases, utf8};
+use sterna_storage_types::DomainId;
 
 use super::job::reason;
 use crate::http::error::{ApiError, ApiResult};
@@ -62,7 +63,13 @@ pub(super) struct Upload {
     pub(super) memory: Reservation,
 }
 
-pub(super) async fn receive(state: &ApiState, query: &FileImportQuery, body: Body) -> ApiResult<Upload> {
+/// Reads a file. `customer` is the domain of the caller's account.
+pub(super) async fn receive(
+    state: &ApiState,
+    customer: Option<DomainId>,
+    query: &FileImportQuery,
+    body: Body,
+) -> ApiResult<Upload> {
     let encoding = |name: &String| {
         Encoding::for_label_no_replacement(name.as_bytes()).ok_or_else(|| {
             ApiError::invalid("expected a name such as windows-1252, macintosh or gbk").in_field("encoding")
@@ -79,7 +86,7 @@ pub(super) async fn receive(state: &ApiState, query: &FileImportQuery, body: Bod
             }
         })?;
     let encoding = query.encoding.as_ref().map(encoding).transpose()?;
-    let (octets, warning) = as_text(state, octets, &mut memory).await?;
+    let (octets, warning) = as_text(state, customer, octets, &mut memory).await?;
     reserve(state, &mut memory, COPY_OCTETS * octets.len()).await?;
     let estimate = || utf8::decode(&octets, encoding).map(|text| parsed_octets(&text, query));
     let needed = budget::compute(estimate).await.map_err(ApiError::internal)?;
@@ -96,6 +103,7 @@ pub(super) async fn receive(state: &ApiState, query: &FileImportQuery, body: Bod
 /// Converts a workbook to CSV, and returns any other file as it is. Also returns a warning.
 async fn as_text(
     state: &ApiState,
+    customer: Option<DomainId>,
     file: Vec<u8>,
     memory: &mut Reservation,
 ) -> ApiResult<(Vec<u8>, Option<String>)> {
@@ -103,7 +111,7 @@ async fn as_text(
         return Ok((file, None));
     }
     reserve(state, memory, CONVERTED_OCTETS.min(state.budget.share_octets())).await?;
-    let _turn = state.imports.workbook_turn.lock().await;
+    let _slot = state.imports.workbook_slots.take(customer).await;
     let converted = budget::compute(|| workbook::convert(&file)).await;
     let SheetTable { csv, warning } =
         converted.map_err(|error| ApiError::invalid(reason(&format!("{error:#}"))))?;
