@@ -9,6 +9,7 @@ use arc_swap::ArcSwapOption;
 use jsonwebtoken::jwk::{Jwk, JwkSet, PublicKeyUse};
 use jsonwebtoken::{Algorithm, DecodingKey, Validation};
 use sterna_gateway_net::TlsError;
+use sterna_gateway_net::json::Bounded;
 use sterna_storage_types::{DomainName, Secret};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
@@ -94,8 +95,8 @@ fn signing_keys(published: PublishedKeys) -> JwkSet {
 
 /// Returns the issuer that a token names, without checking anything.
 pub(super) fn issuer(token: &Secret<String>) -> Option<String> {
-    let token = jsonwebtoken::dangerous::insecure_decode::<Claims>(token.expose()).ok()?;
-    token.claims.get("iss")?.as_str().map(str::to_owned)
+    let token = jsonwebtoken::dangerous::insecure_decode::<Bounded>(token.expose()).ok()?;
+    token.claims.0.get("iss")?.as_str().map(str::to_owned)
 }
 
 impl IdentityProvider {
@@ -145,8 +146,8 @@ impl IdentityProvider {
         // `ClaimRules` checks the audience, as it does for introspection.
         validation.validate_aud = false;
         let key = DecodingKey::from_jwk(&key).map_err(invalid)?;
-        let token = jsonwebtoken::decode::<Claims>(token.expose(), &key, &validation).map_err(invalid)?;
-        Ok((header.typ, token.claims))
+        let token = jsonwebtoken::decode::<Bounded>(token.expose(), &key, &validation).map_err(invalid)?;
+        Ok((header.typ, serde_json::from_value(token.claims.0).map_err(invalid)?))
     }
 
     /// Returns the key with this id. Without an id, returns a key only if the provider has exactly one.

@@ -149,7 +149,7 @@ async fn read_json<T: DeserializeOwned>(request: RequestBuilder) -> Result<T, Re
     }
     let status = response.status();
     if status.is_success() {
-        return serde_json::from_slice(&body).map_err(RequestError::new);
+        return sterna_gateway_net::json::from_slice(&body).map_err(RequestError::new);
     }
     let reason = match serde_json::from_slice(&body) {
         Ok(Refusal { error }) => format!("status {status}, {error:.100}"),

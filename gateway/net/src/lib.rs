@@ -39,6 +39,7 @@ pub mod budget;
 pub mod client_tls;
 pub mod dns;
 pub mod http_upgrade;
+pub mod json;
 pub mod log_rate_limit;
 pub mod public_addresses;
 

@@ -1,11 +1,14 @@
 //! The preferences of a user. Each is a private annotation of the account (RFC 5464), so that two tabs can change
 //! different ones at the same time. They have the fates of the table `ANNOTATIONS`.
 
+use std::collections::BTreeMap;
+
 use axum::Json;
 use axum::extract::State;
 use axum::extract::rejection::JsonRejection;
 use axum::http::StatusCode;
 use serde_json::{Map, Value, json};
+use sterna_gateway_net::json::Bounded;
 use sterna_storage_mail::mailstore::{METADATA_VALUE_OCTETS, MailStore, MetadataChange};
 use sterna_storage_types::{AccountId, Error};
 
@@ -43,7 +46,7 @@ pub(crate) async fn read(mail: &MailStore, account: AccountId) -> Result<Map<Str
         }
         octets += entry.value.len();
         if octets <= WEBMAIL_PREFERENCES_OCTETS
-            && let Ok((key, value)) = serde_json::from_slice::<(String, Value)>(&entry.value)
+            && let Ok((key, value)) = sterna_gateway_net::json::from_slice::<(String, Value)>(&entry.value)
             && annotation_name(&key) == entry.name
         {
             preferences.insert(key, value);
@@ -56,7 +59,7 @@ pub(crate) async fn read(mail: &MailStore, account: AccountId) -> Result<Map<Str
 pub(crate) async fn change(
     State(port): State<Port>,
     User(login): User,
-    given: Result<Json<Map<String, Value>>, JsonRejection>,
+    given: Result<Json<BTreeMap<String, Bounded>>, JsonRejection>,
 ) -> Result<StatusCode, Problem> {
     let Json(given) = given?;
     let mail = &port.webmail.services.mail;
@@ -67,7 +70,7 @@ pub(crate) async fn change(
     }
     let mut all = read(mail, account).await?;
     let mut changes = Vec::new();
-    for (key, value) in given {
+    for (key, Bounded(value)) in given {
         if !(1..=KEY_OCTETS).contains(&key.len()) || !key.bytes().all(|octet| octet.is_ascii_alphanumeric()) {
             return Err(Problem::new(StatusCode::BAD_REQUEST, "a key must have 1 to 64 letters and digits"));
         }

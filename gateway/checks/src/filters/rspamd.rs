@@ -59,7 +59,7 @@ fn parse(reply: &[u8]) -> Option<ScanResult> {
     if !reply.starts_with(b"HTTP/1.") || status != b"200" {
         return None;
     }
-    let answer: Answer = serde_json::from_slice(&reply[end + 4..]).ok()?;
+    let answer: Answer = sterna_gateway_net::json::from_slice(&reply[end + 4..]).ok()?;
     let score = answer.score.unwrap_or_default();
     let required_score = answer.required_score.filter(|score| *score > 0.0).unwrap_or(REJECT_SCORE);
     let spam_score = answer.thresholds["add header"].as_f64().unwrap_or(SPAM_SCORE.min(required_score));

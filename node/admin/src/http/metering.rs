@@ -13,6 +13,7 @@ use bytes::Bytes;
 use http_body_util::BodyExt as _;
 use serde_json::Value;
 use sterna_gateway_net::budget::{self, Budget, Exhausted, Reservation};
+use sterna_gateway_net::json;
 
 use super::caller::Caller;
 use super::cost::{Cost, JobCharge};
@@ -97,7 +98,11 @@ async fn run(
     }
     grow(&mut memory, needed).await?;
     if let Some(text) = json {
-        parts.extensions.insert(JsonBody(Arc::new(serde_json::from_slice(&text).unwrap_or_default())));
+        let value = match json::value(&text) {
+            Err(error) if error.is_data() => return Err(ApiError::invalid(error.to_string())),
+            parsed => parsed.unwrap_or_default(),
+        };
+        parts.extensions.insert(JsonBody(Arc::new(value)));
     }
     if let Some(slot) = slot {
         let memory = std::mem::replace(&mut memory, budget.empty_reservation());

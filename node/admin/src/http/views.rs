@@ -55,7 +55,7 @@ impl ObjectView {
         if response.status() != StatusCode::OK {
             return None;
         }
-        match serde_json::from_slice(&response.into_body().collect().await.ok()?.to_bytes()).ok()? {
+        match sterna_gateway_net::json::value(&response.into_body().collect().await.ok()?.to_bytes()).ok()? {
             Value::Object(fields) => Some(fields),
             list @ Value::Array(_) => Some(Map::from_iter([("items".to_owned(), list)])),
             _ => None,

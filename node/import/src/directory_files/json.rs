@@ -11,7 +11,7 @@ use super::state::{StateField, is_enabled};
 const EXPECTED: &str = "expected one account, such as {\"address\": \"ann@example.org\"}";
 
 pub(super) fn of_line(line: &[u8]) -> Result<FileAccount, String> {
-    of_value(serde_json::from_slice(line).map_err(|_| format!("not JSON: {EXPECTED}"))?)
+    of_value(sterna_gateway_net::json::value(line).map_err(|_| format!("not JSON: {EXPECTED}"))?)
 }
 
 pub(super) fn of_value(value: Value) -> Result<FileAccount, String> {

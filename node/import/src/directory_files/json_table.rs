@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 
 use anyhow::{Context as _, bail};
 use serde_json::{Deserializer, Value};
+use sterna_gateway_net::json::Bounded;
 
 use super::table::{Row, Table};
 
@@ -21,8 +22,8 @@ const IMPORT_JSON_FIELDS: usize = 1_000;
 /// Returns whether a file with this first line has one object of the admin API on each line.
 pub(super) fn is_own_line(first: &str) -> bool {
     first.starts_with('{')
-        && match serde_json::from_str::<Value>(first) {
-            Ok(value) => is_own(&value) || first == "{}",
+        && match serde_json::from_str::<Bounded>(first) {
+            Ok(Bounded(value)) => is_own(&value) || first == "{}",
             Err(error) => !error.is_eof(),
         }
 }
@@ -36,8 +37,8 @@ pub(super) fn is_own(value: &Value) -> bool {
 pub(super) fn objects(text: &str, warnings: &mut Vec<String>) -> anyhow::Result<Vec<Value>> {
     let mut objects = Vec::new();
     let mut has_next_page = false;
-    for document in Deserializer::from_str(text).into_iter::<Value>() {
-        let document = document.context("the file is not valid JSON")?;
+    for document in Deserializer::from_str(text).into_iter::<Bounded>() {
+        let Bounded(document) = document.context("the file is not valid JSON")?;
         has_next_page = ["nextPageToken", "@odata.nextLink"].iter().any(|name| document[name].is_string());
         add(document, &mut objects);
     }

@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 use serde_json::{Map, Value};
+use sterna_gateway_net::json::has_reserved_name;
 
 use crate::objects::JMAP_QUERY_IDS;
 use crate::protocol::error::{MethodError, MethodResult};
@@ -50,6 +51,9 @@ pub(crate) async fn resolve(
             return Err(MethodError::invalid(format!("{name} is given twice")));
         }
         let found = find(reference, responses)?;
+        if found.values.iter().copied().any(has_reserved_name) {
+            return Err(invalid("a name in the result is reserved".to_owned()));
+        }
         copies.add(found.values.iter().map(|value| size_of::<Value>() + memory_octets(value)).sum()).await?;
         let value = match found.values[..] {
             [single] if !found.is_list => single.clone(),

@@ -6,6 +6,7 @@ use std::fmt;
 
 use serde::de::{DeserializeSeed, Deserializer, Error, MapAccess, SeqAccess, Visitor};
 use serde_json::Value;
+use sterna_gateway_net::json::is_reserved;
 
 /// Memory of one node of the B-tree in which an object keeps its members.
 const NODE_OCTETS: usize = 640;
@@ -13,8 +14,6 @@ const NODE_OCTETS: usize = 640;
 const NODE_MEMBERS: usize = 11;
 /// Longest text of a number, of `null` and of a boolean.
 const SCALAR_TEXT_OCTETS: usize = 24;
-/// `serde_json` parses the string under a key with this prefix as JSON, which the count would not see.
-const RESERVED_KEY: &str = "$serde_json::private::";
 
 /// Memory of an identifier in an array.
 pub(crate) const ID_OCTETS: usize = 2 * size_of::<Value>() + 64;
@@ -142,7 +141,7 @@ impl<'de> Visitor<'de> for Counter<'_> {
     }
 
     fn visit_str<E: Error>(self, text: &str) -> Result<(), E> {
-        if self.is_key && text.starts_with(RESERVED_KEY) {
+        if self.is_key && is_reserved(text) {
             return Err(E::custom("a name is reserved"));
         }
         self.add(allocation_octets(text.len()))

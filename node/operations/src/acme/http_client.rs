@@ -56,7 +56,7 @@ impl AuthorityClient {
         let response = self.client.get(url).header(USER_AGENT, "sterna").send().await?.error_for_status()?;
         let pause = retry_after(response.headers());
         let Ok(body) = read(response).await?.into_body().collect().await;
-        Ok((serde_json::from_slice(&body.to_bytes())?, pause))
+        Ok((sterna_gateway_net::json::value(&body.to_bytes())?, pause))
     }
 }
 

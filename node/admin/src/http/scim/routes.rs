@@ -115,7 +115,7 @@ async fn read_body(method: &Method, body: Body, memory: &mut Reservation) -> Out
     }
     grow(memory, parsed_octets(&octets, SCIM_REQUEST_CONTAINERS)?).await?;
     let invalid = |error| ScimError::bad("invalidSyntax", format!("the body is not JSON: {error}"));
-    Ok(serde_json::from_slice(&octets).map_err(invalid)?)
+    Ok(sterna_gateway_net::json::value(&octets).map_err(invalid)?)
 }
 
 /// Returns the scheme and the host by which the provider has reached the server.
