@@ -7,10 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
-use ldap3::{
-    Ldap, LdapConnAsync, LdapConnSettings, LdapResult, Scope, SearchEntry, SearchOptions, dn_escape,
-    ldap_escape,
-};
+use ldap3::{Ldap, LdapResult, Scope, SearchEntry, SearchOptions, dn_escape, ldap_escape};
 use rustls::ClientConfig;
 use sterna_gateway_net::{TlsError, client_tls as tls};
 use sterna_storage_types::{Address, DomainName, Secret, Timestamp};
@@ -18,6 +15,7 @@ use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
 use super::failover::Failover;
+use super::ldap_transport;
 use super::password::PasswordError;
 use super::password_file;
 use super::placeholders::fill_in;
@@ -35,6 +33,8 @@ const LDAP_QUEUE_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Maximum entries that the search of a login returns. Only an id can choose among several.
 const LDAP_CANDIDATES: i32 = 20;
+/// Maximum size of all responses for one login, which the library collects.
+const LDAP_LOGIN_OCTETS: usize = 1 << 20;
 
 /// Attributes that mark a user as disabled, in Active Directory, 389 Directory Server and OpenLDAP.
 pub(super) const DISABLING_ATTRIBUTES: [&str; 4] =
@@ -201,7 +201,8 @@ impl LdapDirectory {
         attempt: Attempt<'_>,
     ) -> Result<LdapAnswer, String> {
         let text = |error: ldap3::LdapError| error.to_string();
-        let mut ldap = connect(&self.config, self.tls.clone(), server, connect_timeout).await?;
+        let mut ldap =
+            connect(&self.config, self.tls.clone(), server, connect_timeout, LDAP_LOGIN_OCTETS).await?;
         let followed =
             self.config.ids.as_ref().zip(attempt.id).map(|(ids, id)| Followed { ids, id, address });
         let name = match (&self.config.user, followed) {
@@ -337,21 +338,19 @@ fn take_id(entry: &mut SearchEntry, attributes: &[&str]) -> Option<String> {
     id
 }
 
-/// Opens a connection to one of the directory's servers.
+/// Opens a connection to one of the directory's servers. All its responses together may have `total_octets`.
 pub(super) async fn connect(
     config: &LdapConfig,
     tls: Arc<ClientConfig>,
     server: &str,
     connect_timeout: Duration,
+    total_octets: usize,
 ) -> Result<Ldap, String> {
-    let settings = LdapConnSettings::new()
-        .set_conn_timeout(connect_timeout)
-        .set_starttls(config.starttls && server.starts_with("ldap:"))
-        .set_config(tls);
-    let (connection, ldap) =
-        LdapConnAsync::with_settings(settings, server).await.map_err(|error| error.to_string())?;
-    ldap3::drive!(connection);
-    Ok(ldap)
+    let opening = Box::pin(ldap_transport::open(server, tls, config.starttls, total_octets));
+    timeout(connect_timeout, opening)
+        .await
+        .map_err(|_| "timed out".to_owned())?
+        .map_err(|error| error.to_string())
 }
 
 /// Binds as the DN for searches, with the password in its file. Without a DN, the connection stays anonymous.

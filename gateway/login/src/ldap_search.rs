@@ -100,7 +100,7 @@ impl LdapSearcher {
         let mut reasons = Vec::new();
         for server in &config.servers {
             let open = async {
-                let mut ldap = connect(config, tls.clone(), server, CONNECT_TIMEOUT).await?;
+                let mut ldap = connect(config, tls.clone(), server, CONNECT_TIMEOUT, usize::MAX).await?;
                 bind_reader(&mut ldap, reader).await.map(|()| ldap)
             };
             match timeout(CONNECT_TIMEOUT, Box::pin(open)).await {

@@ -23,6 +23,7 @@ mod identity_provider;
 mod introspection;
 mod ldap;
 mod ldap_search;
+mod ldap_transport;
 pub mod login_networks;
 mod md5_crypt;
 pub mod metrics;

@@ -107,6 +107,9 @@ impl MacroString {
                     expanded.push_str(&if *is_escaped { escape(&joined) } else { joined });
                 }
             }
+            // Only the end can become part of a name, and a record can expand to megabytes.
+            let excess = expanded.floor_char_boundary(expanded.len().saturating_sub(2 * NAME_OCTETS));
+            expanded.replace_range(..excess, "");
         }
         expanded
     }

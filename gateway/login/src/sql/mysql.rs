@@ -10,6 +10,9 @@ use sterna_storage_types::{Address, Secret};
 use super::config::SqlServer;
 use crate::placeholders::fill_in;
 
+/// Maximum size of a packet. Otherwise the library takes the limit from the server.
+const PACKET_OCTETS: usize = 1 << 20;
+
 /// An open connection. Dropping it closes it.
 pub(super) struct MySql(Conn);
 
@@ -35,6 +38,7 @@ impl MySql {
             .tcp_port(server.port)
             // By default the library would switch to the Unix socket that the server names.
             .prefer_socket(false)
+            .max_allowed_packet(Some(PACKET_OCTETS))
             .db_name(Some(&server.database))
             .user(Some(login))
             .pass(password.map(Secret::expose))

@@ -1,6 +1,7 @@
 //! Unpacks a ZIP, tar, gzip or Zstandard file into a temporary folder, because an import reads each file more
 //! than once. The archive may come from a user, so only plain files below that folder are written.
 
+use std::cell::Cell;
 use std::fs::{self, File, Permissions};
 use std::io::{self, BufReader, Read};
 use std::os::unix::fs::PermissionsExt as _;
@@ -20,6 +21,23 @@ const IMPORT_ARCHIVE_GROWTH: u64 = 200;
 
 /// Octets that each file and folder is taken to need besides its content.
 const ENTRY_OCTETS: u64 = 512;
+/// Maximum size of the headers of an entry in a tar archive, which the library reads into memory.
+const TAR_HEADER_OCTETS: u64 = 1 << 20;
+
+/// A reader whose limit can be changed while the library owns it.
+struct Limited<'a, R> {
+    input: R,
+    left_octets: &'a Cell<u64>,
+}
+
+impl<R: Read> Read for Limited<'_, R> {
+    fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
+        let octets = self.input.read(buffer)?;
+        let left = self.left_octets.get().checked_sub(octets as u64);
+        self.left_octets.set(left.ok_or_else(|| io::Error::other("a header is too long"))?);
+        Ok(octets)
+    }
+}
 
 /// The content of an archive. Dropping it deletes the files.
 pub(crate) struct Unpacked {
@@ -122,9 +140,12 @@ impl Writer {
             return self.file(name, input);
         }
         // The limit also covers the headers, which are not written.
-        let mut archive = tar::Archive::new(input.take(self.left_octets));
+        let input = input.take(self.left_octets);
+        let left_octets = &Cell::new(TAR_HEADER_OCTETS);
+        let mut archive = tar::Archive::new(Limited { input, left_octets });
         for entry in archive.entries()? {
-            let entry = entry?;
+            let mut entry = entry?;
+            left_octets.set(u64::MAX);
             let path = entry.path()?.into_owned();
             let kind = entry.header().entry_type();
             ensure!(!kind.is_symlink() && !kind.is_hard_link(), "{} is a link", path.display());
@@ -136,10 +157,13 @@ impl Writer {
                     fs::metadata(self.root.join(path))?.len() == size_octets,
                     "it is cut off or too large"
                 );
+            } else {
+                io::copy(&mut entry, &mut io::sink())?;
             }
+            left_octets.set(TAR_HEADER_OCTETS);
         }
         // The checksum of a compressed file follows the end of the archive.
-        let mut rest = archive.into_inner();
+        let mut rest = archive.into_inner().input;
         ensure!(io::copy(&mut rest, &mut io::sink())? > 0, "it is cut off or too large");
         Ok(())
     }
@@ -191,7 +215,12 @@ mod tests {
     #[test]
     fn bad_archives_are_refused_and_leave_nothing() {
         let whole = tar("mail", tar::EntryType::Regular);
+        let mut long_name = tar::Builder::new(Vec::new());
+        let mut header = tar::Header::new_gnu();
+        header.set_size(0);
+        long_name.append_data(&mut header, "a".repeat(2 << 20), io::empty()).expect("memory");
         for (octets, wanted) in [
+            (long_name.into_inner().expect("memory"), "a header is too long"),
             (tar("../../mail", tar::EntryType::Regular), "leads outside"),
             (tar("mail", tar::EntryType::Symlink), "is a link"),
             (whole[..515].to_vec(), "cut off"),
