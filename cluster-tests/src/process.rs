@@ -9,6 +9,13 @@ use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 pub struct Process(pub u32);
 
 impl Process {
+    /// Returns its child processes.
+    pub fn children(self) -> Vec<Process> {
+        let threads = fs::read_dir(format!("/proc/{}/task", self.0)).into_iter().flatten().flatten();
+        let lists = threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok());
+        lists.collect::<String>().split_whitespace().filter_map(|pid| pid.parse().ok().map(Process)).collect()
+    }
+
     /// Returns the process's resident memory in octets.
     pub fn resident_octets(self) -> u64 {
         self.status("VmRSS:").expect("a running process")

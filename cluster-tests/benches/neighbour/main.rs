@@ -1,6 +1,6 @@
 //! Measures what the costliest inputs of one account cost another user (invariant I9). For each worst case,
 //! one account sends the input on all its connections at once, while a neighbour sends NOOP and receives
-//! mail.
+//! mail and invitations.
 //!
 //! `cargo bench --bench neighbour [-- PART_OF_A_NAME…]`; `docs/develop/benchmarks.md` has the method.
 
@@ -22,10 +22,10 @@ use sterna_cluster_tests::test_env::setting;
 use sterna_cluster_tests::worst_cases::case::{SENDER, WorstCase};
 use sterna_cluster_tests::worst_cases::stage::{FeatureCase, Stage};
 use sterna_cluster_tests::worst_cases::{
-    api, dav, delivery, features, imap, jmap, jobs, scripts, with_programs,
+    api, dav, delivery, features, groupware, imap, jmap, jobs, scripts, with_programs, workbook,
 };
 
-use crate::neighbour::{NEIGHBOUR, Neighbour};
+use crate::neighbour::{COLLEAGUE, NEIGHBOUR, Neighbour};
 
 /// The connections that one account may have on a listener.
 const CONNECTIONS: u64 = 100;
@@ -47,8 +47,10 @@ fn main() -> ExitCode {
     let wanted: Vec<&String> = arguments.iter().filter(|argument| !argument.starts_with("--")).collect();
     let is_wanted = |name: &str| wanted.is_empty() || wanted.iter().any(|part| name.contains(*part));
     let connections = setting("STERNA_BENCH_CONNECTIONS").unwrap_or(CONNECTIONS);
-    println!("| input on {connections} connections | NOOP | delivery | memory | time | outcomes |");
-    println!("| --- | --- | --- | --- | --- | --- |");
+    println!(
+        "| input on {connections} connections | NOOP | delivery | 3 MB | invitation | memory | time | outcomes |"
+    );
+    println!("| --- | --- | --- | --- | --- | --- | --- | --- |");
     let idle = WorstCase { name: "none", prepare: |_| {}, send: |_| "idle".to_owned() };
     let cases = [scripts::CASES, jmap::CASES, dav::CASES, imap::CASES, api::CASES, delivery::CASES].concat();
     let mut failed = Vec::new();
@@ -56,7 +58,8 @@ fn main() -> ExitCode {
         let has_passed = catch_unwind(|| run_plain(case, connections)).unwrap_or(false);
         failed.extend((!has_passed).then_some(case.name));
     }
-    let staged = [jobs::CASES, features::CASES, with_programs::CASES].concat();
+    let staged =
+        [jobs::CASES, features::CASES, groupware::CASES, &[workbook::CASE], with_programs::CASES].concat();
     for case in staged.iter().filter(|case| is_wanted(case.name)) {
         let has_passed = catch_unwind(|| run_staged(case, connections)).unwrap_or(false);
         failed.extend((!has_passed).then_some(case.name));
@@ -73,14 +76,14 @@ fn main() -> ExitCode {
 
 fn run_plain(case: &WorstCase, connections: u64) -> bool {
     let options = Options { log_filter: Some("warn".to_owned()), ..Options::default() };
-    let server = TestServer::start_with(&[SENDER, NEIGHBOUR], &options);
+    let server = TestServer::start_with(&[SENDER, NEIGHBOUR, COLLEAGUE], &options);
     (case.prepare)(&server);
     measure(case.name, &server, &|| (case.send)(&server), connections)
 }
 
 fn run_staged(case: &FeatureCase, connections: u64) -> bool {
     let divisor = setting("STERNA_BENCH_DIVISOR").unwrap_or(1);
-    let mut stage = Stage::start(&[NEIGHBOUR], divisor as usize);
+    let mut stage = Stage::start(&[NEIGHBOUR, COLLEAGUE], divisor as usize);
     (case.prepare)(&mut stage);
     measure(case.name, &stage.server, &|| (case.send)(&stage), connections)
 }
@@ -100,11 +103,11 @@ fn measure(name: &str, server: &TestServer, input: &(dyn Fn() -> String + Sync),
         let waits = neighbour.finish();
         is_over.store(true, Ordering::Relaxed);
 
-        let failed = || ["FAILED"; 2].map(str::to_owned);
-        let [noop, delivery] = waits.map_or_else(failed, |waits| waits.map(|wait| format!("{wait} ms")));
+        let failed = || ["FAILED"; 4].map(str::to_owned);
+        let cells = waits.map_or_else(failed, |waits| waits.map(|wait| format!("{wait} ms"))).join(" | ");
         let peak = memory.join().expect("no panic");
         let summary = summarize(&outcomes);
-        println!("| {name} | {noop} | {delivery} | {} MiB | {seconds:.0} s | {summary} |", peak >> 20);
+        println!("| {name} | {cells} | {} MiB | {seconds:.0} s | {summary} |", peak >> 20);
         let is_prompt = waits.is_some_and(|waits| waits.iter().all(|wait| *wait < LONGEST_WAIT_MS));
         peak <= MEMORY_CAP_OCTETS && is_prompt && outcomes.iter().all(Option::is_some)
     })

@@ -1,6 +1,5 @@
 //! A memory cap that needs no privileges: it kills a server that exceeds it, as a container's limit does.
 
-use std::fs;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -16,7 +15,7 @@ pub(crate) fn enforce(server: Process, cap_octets: u64, is_over: &AtomicBool) ->
     let mut peak = 0;
     loop {
         let is_last = is_over.load(Ordering::Relaxed);
-        let all = children(server).into_iter().chain([server]).filter_map(|one| one.status("VmRSS:"));
+        let all = server.children().into_iter().chain([server]).filter_map(|one| one.status("VmRSS:"));
         peak = peak.max(all.sum()).max(server.status("VmHWM:").unwrap_or(0));
         if peak > cap_octets {
             let pid = i32::try_from(server.0).ok().and_then(Pid::from_raw).expect("a process id");
@@ -29,10 +28,4 @@ pub(crate) fn enforce(server: Process, cap_octets: u64, is_over: &AtomicBool) ->
         }
         std::thread::park_timeout(INTERVAL);
     }
-}
-
-fn children(parent: Process) -> Vec<Process> {
-    let threads = fs::read_dir(format!("/proc/{}/task", parent.0)).into_iter().flatten().flatten();
-    let lists = threads.filter_map(|thread| fs::read_to_string(thread.path().join("children")).ok());
-    lists.collect::<String>().split_whitespace().filter_map(|pid| pid.parse().ok().map(Process)).collect()
 }

@@ -2,6 +2,7 @@
 
 use std::net::{Ipv4Addr, TcpListener};
 use std::sync::Mutex;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::thread;
 use std::time::Duration;
 
@@ -52,7 +53,8 @@ pub struct Stage {
     pub(super) silent_peer: TcpListener,
     /// Connections, programs and folders that stay until the case is over.
     kept: Mutex<Vec<Box<dyn Send>>>,
-    _names: NameServer,
+    pub(super) names: NameServer,
+    clients: AtomicUsize,
     divisor: usize,
 }
 
@@ -85,7 +87,8 @@ impl Stage {
             ldap: None,
             silent_peer,
             kept: Mutex::default(),
-            _names: names,
+            names,
+            clients: AtomicUsize::new(0),
             divisor,
         }
     }
@@ -93,6 +96,11 @@ impl Stage {
     /// Returns how many objects to store in place of `count`.
     pub(super) fn scaled(&self, count: usize) -> usize {
         count.div_ceil(self.divisor)
+    }
+
+    /// Returns 0 to the first caller, 1 to the next, and so on.
+    pub(super) fn client_number(&self) -> usize {
+        self.clients.fetch_add(1, Ordering::Relaxed)
     }
 
     /// Drops a value only when the case is over.

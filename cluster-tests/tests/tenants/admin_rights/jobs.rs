@@ -11,7 +11,7 @@ use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::host::{TIMEOUT, wait_for};
 use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, Service, TestServer, address};
 use sterna_cluster_tests::worst_cases::stage::{FeatureCase, Stage};
-use sterna_cluster_tests::worst_cases::{features, jobs, with_programs};
+use sterna_cluster_tests::worst_cases::{features, groupware, jobs, with_programs};
 use sterna_cluster_tests::{needs, require};
 
 fn start(settings: String) -> TestServer {
@@ -175,6 +175,11 @@ fn worst_case_of_sync_succeeds() {
 #[test]
 fn worst_cases_of_features_succeed() {
     assert_succeed(features::CASES.iter());
+}
+
+#[test]
+fn worst_cases_of_groupware_succeed() {
+    assert_succeed(groupware::CASES.iter());
 }
 
 #[test]
