@@ -105,3 +105,26 @@ fn ldap_user_cannot_set_local_password() {
     assert!(refusal["error"]["message"].to_string().contains("does not store the password"), "{refusal}");
     assert!(log_in(&server, "ann", "a password of my own").contains("AUTHENTICATIONFAILED"));
 }
+
+#[test]
+fn excessive_ldap_responses_are_refused() {
+    use std::io::{Read as _, Write as _};
+
+    let sequence = |length: u32| [&[0x30, 0x84][..], &length.to_be_bytes()].concat();
+    let deep: Vec<u8> = (0..100_000).rev().flat_map(|level| sequence(6 * level)).collect();
+    let listener = std::net::TcpListener::bind("127.0.0.1:0").expect("a free port");
+    let url = format!("ldap://{}", listener.local_addr().expect("bound"));
+    let server = start(&format!("servers = [\"{url}\"]\ntls = \"off\"\nuser = \"uid={{local}},{BASE}\"\n"));
+    std::thread::spawn(move || {
+        for response in [deep, sequence(u32::MAX)] {
+            let (mut stream, _) = listener.accept().expect("a connection");
+            // The server may close the connection at any point.
+            let _ = stream.write_all(&response).and_then(|()| stream.read_to_end(&mut Vec::new()));
+        }
+    });
+    for count in 1..=2 {
+        assert!(log_in(&server, "ann", &format!("word {count}")).contains("UNAVAILABLE"));
+        let is_logged = || server.log().matches("too large or nested too deeply").count() == count;
+        sterna_cluster_tests::host::wait_for("the warning", || is_logged().then_some(()));
+    }
+}
