@@ -1,5 +1,6 @@
 //! Clusters of three nodes and more.
 
+mod certificates;
 mod failover;
 mod formation;
 

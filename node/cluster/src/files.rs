@@ -89,7 +89,7 @@ impl ClusterFolder {
         self.0.join("new-cluster")
     }
 
-    /// The certificate that was in use before the last renewal.
+    /// The certificate for times at which the one in `node.pem` is not valid yet.
     fn previous(&self) -> PathBuf {
         self.0.join("previous.pem")
     }
@@ -146,7 +146,7 @@ impl ClusterFolder {
         data_folder::create(&self.node(), both(credentials).as_bytes())
     }
 
-    /// Saves the certificate that is about to be replaced.
+    /// Saves the certificate for times at which the latest one is not valid yet.
     pub fn save_previous(&self, credentials: &NodeCertificate) -> io::Result<()> {
         data_folder::create(&self.previous(), both(credentials).as_bytes())
     }

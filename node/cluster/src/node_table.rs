@@ -250,6 +250,11 @@ impl NodeTable {
         self.0.members.borrow().check(node, key)
     }
 
+    /// Returns whether the list has this key for this node.
+    pub(crate) fn has_key(&self, node: NodeId, key: &Fingerprint) -> bool {
+        self.0.members.borrow().keys.get(&node) == Some(key)
+    }
+
     /// Waits until the node with this number and key is excluded, and returns the reason.
     pub async fn wait_for_exclusion(&self, node: NodeId, key: &Fingerprint) -> Exclusion {
         let mut receiver = self.0.members.subscribe();

@@ -160,8 +160,8 @@ impl RpcServer {
         hello.into_stream(config.clone()).await.map_err(|error| error_chain(&error))
     }
 
-    /// Serves a node's calls. Ends when the node disconnects or the node list no longer admits it, when the
-    /// certificate of either side expires, or when the shutdown starts.
+    /// Serves a node's calls. Ends when the node disconnects or the node list no longer admits it, when its
+    /// certificate expires and is not exempt from dates, or when the shutdown starts.
     async fn serve_node(
         &self,
         stream: TlsStream<RecordSocket<Stream>>,
@@ -170,7 +170,10 @@ impl RpcServer {
         let certificate = stream.get_ref().1.peer_certificates().and_then(|chain| chain.first());
         let facts =
             CertificateInfo::read(certificate.ok_or("no certificate")?).map_err(|error| error.to_string())?;
-        let until = facts.until.min(self.parts.live.current().facts.until);
+        let has_expired = async {
+            tokio::time::sleep(facts.until.since(Timestamp::now())).await;
+            !tls::is_exempt_from_dates(&facts, &self.parts.peers)
+        };
         let conversation = Arc::new(NodeConnection {
             from: facts.identity,
             peer,
@@ -195,7 +198,7 @@ impl RpcServer {
                 tracing::info!(%peer, %exclusion, "connection closed: not a node of this cluster");
                 return Ok(());
             }
-            () = tokio::time::sleep(until.since(Timestamp::now())) => {}
+            true = has_expired => {}
         }
         connection.as_mut().graceful_shutdown();
         let ended = tokio::time::timeout(LAST_CALLS_TIMEOUT, connection).await;

@@ -1,6 +1,6 @@
 //! Renews the node certificate when a third of its lifetime is left; connections stay open. The key pair
 //! stays the same. Other nodes recognize this node by its key, so they accept the new certificate even if
-//! they were disconnected during the renewal.
+//! they were disconnected during the renewal, and they accept an expired one until it is renewed.
 
 use std::time::Duration;
 
@@ -43,8 +43,8 @@ impl Renewal {
     async fn check(&self) -> Outcome {
         let Err(error) = self.renew_if_due(Timestamp::now()).await else { return Outcome::CAUGHT_UP };
         let left = self.live.current().facts.until.since(Timestamp::now());
-        // Meaning: `days_left` says when the certificate expires. Without a renewal, the node can stay in the
-        // cluster only until then.
+        // Meaning: `days_left` says when the certificate expires. After that, no new node can join through
+        // this one, and a frontend stops.
         // Remedy: restore the quorum.
         tracing::warn!(
             error = format!("{error:#}"),
@@ -54,14 +54,13 @@ impl Renewal {
         Outcome::BEHIND.next_in(RENEWAL_RETRY_INTERVAL)
     }
 
-    /// Renews the certificate if at most a third of its lifetime is left. If the certificate is not valid
-    /// yet, switches to the previous certificate if that one is valid, and otherwise renews the certificate.
-    /// Returns whether the certificate was renewed.
+    /// Renews the certificate if at most a third of its lifetime is left, or if neither saved certificate is valid
+    /// at `now`. Returns whether the certificate was renewed.
     ///
-    /// The replaced certificate is saved as a fallback. If this node's clock is ahead during the renewal and
-    /// is set back later, the new certificate may not be valid yet at that point.
+    /// The node cannot tell whether its clock is wrong now or was wrong before. So it keeps both the old and the new
+    /// certificate: the later one as the current one, and the earlier one as the previous one.
     pub async fn renew_if_due(&self, now: Timestamp) -> anyhow::Result<bool> {
-        self.use_previous_if_not_yet_valid(now)?;
+        self.use_valid_certificate(now)?;
         let current = self.live.current();
         if !is_due(&current.facts, now) {
             return Ok(false);
@@ -72,28 +71,39 @@ impl Renewal {
         let node = current.facts.identity.node;
         let certificate = authority.issue(node, &request, now, self.lifetime)?;
         let renewed = NodeCertificate::of_key(certificate, &key, authority.certificate().clone())?;
+        // The certificate in use may be the previous one.
+        let latest = self.folder.credentials()?.unwrap_or_else(|| (*current).clone());
+        let is_backdated = latest.facts.from > now;
+        let (earlier, later) = if is_backdated { (&renewed, &latest) } else { (&latest, &renewed) };
         // Fails if this node was removed.
-        self.roster.set_certificate(node, renewed.facts.key, renewed.facts.until).await?;
-        if current.facts.from <= now {
-            self.folder.save_previous(&current).context("saving the previous certificate")?;
+        self.roster.set_certificate(node, later.facts.key, later.facts.until).await?;
+        self.folder.save_previous(earlier).context("saving the previous certificate")?;
+        if is_backdated {
+            // Meaning: the clock is more than a day behind, or was ahead at an earlier renewal.
+            // Remedy: correct the clock if it is wrong.
+            tracing::warn!(
+                "node certificate not valid yet, adding one for the present date: check the clock"
+            );
+        } else {
+            self.folder.save_certificate(later).context("saving the new certificate")?;
         }
-        self.folder.save_certificate(&renewed).context("saving the new certificate")?;
         self.live.replace(renewed);
         tracing::info!("node certificate renewed");
         Ok(true)
     }
 
-    /// Switches to the previous certificate if it is valid and the current one is not valid yet. This happens
-    /// if the clock was ahead at the renewal.
-    fn use_previous_if_not_yet_valid(&self, now: Timestamp) -> anyhow::Result<()> {
-        if self.live.current().facts.from <= now {
+    /// Switches to the other saved certificate if only that one is valid, as after a correction of the clock.
+    fn use_valid_certificate(&self, now: Timestamp) -> anyhow::Result<()> {
+        let facts = self.live.current().facts;
+        if facts.is_valid(now) {
             return Ok(());
         }
-        let previous = self.folder.credentials_at(now)?.filter(|previous| previous.facts.is_valid(now));
-        if let Some(previous) = previous {
-            // Remedy: correct the clock.
-            tracing::warn!("node certificate not valid yet, using the previous one: check the clock");
-            self.live.replace(previous);
+        if let Some(saved) = self.folder.credentials_at(now)?.filter(|saved| saved.facts.is_valid(now)) {
+            if facts.from > now {
+                // Remedy: correct the clock.
+                tracing::warn!("node certificate not valid yet, using the previous one: check the clock");
+            }
+            self.live.replace(saved);
         }
         Ok(())
     }

@@ -8,7 +8,9 @@ use rcgen::{
     KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, PublicKeyData, SanType, SignatureAlgorithm,
     date_time_ymd,
 };
-use rustls_pki_types::{CertificateDer, PrivatePkcs8KeyDer, SignatureVerificationAlgorithm, alg_id};
+use rustls_pki_types::{
+    CertificateDer, PrivatePkcs8KeyDer, SignatureVerificationAlgorithm, UnixTime, alg_id,
+};
 use sterna_gateway_net::crypto_provider;
 use sterna_storage_raft::NodeId;
 use sterna_storage_raft::cluster::{ClusterId, ClusterIdentity, Fingerprint};
@@ -28,16 +30,16 @@ use super::identity::Identity;
 const AUTHORITY_LIFETIME: Duration = Duration::from_secs(30 * 365 * 24 * 60 * 60);
 /// Lifetime of a node certificate.
 ///
-/// Past the limit: a node that was off for longer must join again.
-/// Test: `expired_certificate_is_rejected_with_reason`.
+/// Past the limit: until it is renewed, only nodes that have its key in their node list accept it.
+/// Test: `cluster_starts_after_all_certificates_expired`.
 pub(crate) const CERTIFICATE_LIFETIME: Duration = Duration::from_secs(90 * 24 * 60 * 60);
 /// Lifetime of a frontend's certificate. After a frontend has left, the cluster keeps its entry until the
 /// certificate has expired.
 const FRONTEND_CERTIFICATE_LIFETIME: Duration = Duration::from_secs(24 * 60 * 60);
 /// How far the start of a certificate's validity is backdated, because the clocks of nodes differ.
 ///
-/// Past the limit: a node whose clock is further behind rejects new certificates.
-/// No test: needs a clock that is a day wrong.
+/// Past the limit: a node whose clock is further behind cannot join, and rejects new frontends.
+/// Test: `clock_skew_over_24_hours_is_rejected`.
 pub(crate) const CERTIFICATE_SKEW: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// An invalid certificate, key or certificate request.
@@ -255,6 +257,11 @@ impl CertificateInfo {
     /// Returns whether the certificate is valid at `now`.
     pub fn is_valid(&self, now: Timestamp) -> bool {
         self.from <= now && now < self.until
+    }
+
+    /// Returns the start of validity. A verification at this time checks everything but the dates.
+    pub(crate) fn first_valid_time(&self) -> UnixTime {
+        UnixTime::since_unix_epoch(Duration::from_secs(self.from.as_secs().max(0).unsigned_abs()))
     }
 
     /// Returns whether the certificate was issued to a frontend. Such a certificate has a short lifetime.

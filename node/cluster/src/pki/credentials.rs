@@ -33,16 +33,14 @@ pub struct NodeCertificate {
 
 impl NodeCertificate {
     /// Checks that the key matches the certificate and that the CA signed the certificate. Accepts an expired
-    /// certificate, so that the caller can report the expiry.
+    /// certificate, with which a member still reaches the others.
     pub fn new(
         certificate: CertificateDer<'static>,
         key: Secret<Vec<u8>>,
         authority: CertificateDer<'static>,
     ) -> Result<Self, CertificateError> {
         let facts = CertificateInfo::read(&certificate)?;
-        let began = UnixTime::since_unix_epoch(std::time::Duration::from_secs(
-            facts.from.as_secs().max(0).unsigned_abs(),
-        ));
+        let began = facts.first_valid_time();
         verify(&certificate, &authority, began).map_err(|error| CertificateError::new(error.to_string()))?;
         let private = PrivateKeyDer::from(PrivatePkcs8KeyDer::from(key.expose().clone()));
         let shown =

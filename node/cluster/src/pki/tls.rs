@@ -165,7 +165,23 @@ struct IdentityCheck {
     expected: Option<NodeId>,
 }
 
+/// Returns whether a certificate is accepted whatever its dates are, because the node list has its key. A renewal
+/// needs a quorum, so members must reach each other after a long stop or a wrong clock. A frontend has no data,
+/// and joins anew instead.
+pub(crate) fn is_exempt_from_dates(facts: &CertificateInfo, peers: &NodeTable) -> bool {
+    !facts.is_frontend() && peers.has_key(facts.identity.node, &facts.key)
+}
+
 impl IdentityCheck {
+    /// Returns the time at which an unverified certificate must be valid. [`Self::judge`] rejects a removed node
+    /// in any case, and that node must learn of its removal, not of its dates.
+    fn time_for(&self, certificate: &CertificateDer<'_>, now: UnixTime) -> UnixTime {
+        let Ok(facts) = CertificateInfo::read(certificate) else { return now };
+        let is_known =
+            is_exempt_from_dates(&facts, &self.peers) || self.peers.is_removed(facts.identity.node);
+        if is_known { facts.first_valid_time() } else { now }
+    }
+
     fn judge(&self, certificate: &CertificateDer<'_>) -> Result<(), IdentityError> {
         let CertificateInfo { identity, key, .. } = CertificateInfo::read(certificate)?;
         if identity.cluster != self.cluster {
@@ -217,7 +233,8 @@ impl ServerCertVerifier for ServerVerifier {
                 .ok_or(Error::InvalidCertificate(CertificateError::UnknownIssuer))?,
             Trust::Secret => return Ok(ServerCertVerified::assertion()),
         };
-        credentials::verify(certificate, authority, now)?;
+        let time = self.judge.as_ref().map_or(now, |judge| judge.time_for(certificate, now));
+        credentials::verify(certificate, authority, time)?;
         if let Some(judge) = &self.judge {
             judge.judge(certificate)?;
         }
@@ -244,7 +261,8 @@ impl ClientCertVerifier for ClientVerifier {
         others: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
-        let verified = self.inner.verify_client_cert(certificate, others, now)?;
+        let time = self.judge.time_for(certificate, now);
+        let verified = self.inner.verify_client_cert(certificate, others, time)?;
         match self.judge.judge(certificate) {
             // This error sends a TLS alert to the peer. A node that was removed while it was down learns of
             // its removal from this alert.

@@ -101,14 +101,6 @@ impl Dialer {
         address: &NodeAddress,
         task: &SharedTask,
     ) -> Result<Sender, String> {
-        let facts = self.live.current().facts;
-        let now = Timestamp::now();
-        if facts.until < now {
-            return Err("this node's own certificate has expired: remove this node and join again with an empty data folder".into());
-        }
-        if facts.from > now {
-            return Err("this node's own certificate is not valid yet: is its clock behind?".into());
-        }
         let dialing = async {
             let config =
                 tls::client_config(&self.live, &self.peers, to).map_err(|error| error_chain(&error))?;
@@ -119,10 +111,26 @@ impl Dialer {
             if greeted.as_ref().is_err_and(|reason| reason.contains(tls::REMOVED)) {
                 self.peers.report_removal(to);
             }
-            greeted
+            greeted.map_err(|reason| self.with_certificate_problem(reason))
         };
         let nobody = |_| Err(format!("no answer within {} s", CONNECT_TIMEOUT.as_secs()));
         tokio::time::timeout(CONNECT_TIMEOUT, dialing).await.unwrap_or_else(nobody)
+    }
+
+    /// Adds to a peer's refusal that this node's certificate is not valid now, if that is so.
+    fn with_certificate_problem(&self, reason: String) -> String {
+        let facts = self.live.current().facts;
+        let now = Timestamp::now();
+        if facts.until < now {
+            format!(
+                "{reason} (this node's own certificate has expired, and is renewed once it reaches a quorum: \
+                 keep its data folder, check the clocks, and start all nodes with this release)"
+            )
+        } else if facts.from > now {
+            format!("{reason} (this node's own certificate is not valid yet: is its clock behind?)")
+        } else {
+            reason
+        }
     }
 
     /// Starts HTTP/2 on a TLS connection to the node `to`, and completes the [`Hello`] handshake.

@@ -194,6 +194,8 @@ async fn certificate_not_yet_valid_uses_previous_one() {
     live.replace(folder.credentials().expect("readable").expect("there"));
     assert!(renewal.renew_if_due(now).await.expect("renewed"));
     assert!(live.current().facts.is_valid(now));
+    assert!(!renewal.renew_if_due(ahead.plus(CERTIFICATE_LIFETIME / 2)).await.expect("checked"));
+    assert_eq!(live.current().facts, shown, "the later certificate was kept");
 }
 
 #[tokio::test]

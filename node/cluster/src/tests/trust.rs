@@ -94,6 +94,27 @@ async fn expired_certificate_is_rejected_with_reason() {
 }
 
 #[tokio::test]
+async fn only_listed_keys_are_exempt_from_dates() {
+    let realm = TestPki::new().await;
+    for days in [-365, 365] {
+        let issued = Timestamp::from_secs(Timestamp::now().as_secs() + days * 86_400);
+        let dated = |node| CurrentCertificate::new(realm.credentials(node, issued));
+        let node = realm.start(1, Arc::new(EchoWithSender));
+        let member = dated(7);
+        let keys = [(NodeId(7), member.current().facts.key)].into();
+        node.peers.replace(NodeList { keys, ..only(NodeId(7), node.address) });
+        call(&caller(member.clone(), &node), "listed").await.expect("an answer");
+        for other in [dated(7), dated(8)] {
+            let refused = foreign_handshake(&node, other).await;
+            assert!(refused.contains("CertificateExpired"), "{refused}");
+        }
+        node.peers.replace(NodeList { removed: [NodeId(7)].into(), ..NodeList::default() });
+        let refused = foreign_handshake(&node, member).await;
+        assert!(refused.contains(tls::REMOVED), "{refused}");
+    }
+}
+
+#[tokio::test]
 async fn clock_skew_over_24_hours_is_rejected() {
     let realm = TestPki::new().await;
     let node = realm.start(1, Arc::new(EchoWithSender));

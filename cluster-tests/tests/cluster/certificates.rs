@@ -1,0 +1,90 @@
+//! Node certificates after a long stop, and with a wrong clock.
+
+use std::fs;
+
+use sterna_cluster_tests::cluster::TestCluster;
+use sterna_cluster_tests::fake_clock::FakeClock;
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::server::{INTERVALS, Options, TestServer};
+use sterna_cluster_tests::{needs, require};
+use tempfile::TempDir;
+
+use crate::support::mail;
+
+const DAY: i64 = 24 * 60 * 60;
+
+/// Starts three voters with these clocks, and delivers one message.
+fn start(bodies: &TempDir, clocks: [&FakeClock; 3]) -> TestCluster {
+    let cluster = TestCluster::start_each(&["ann"], |place| Options {
+        settings: format!("[bodies]\nfolder = {:?}\n", bodies.path()),
+        environment: [clocks[place].environment(), vec![(INTERVALS, "node_certificate=1")]].concat(),
+        ..Options::default()
+    });
+    mail::deliver(&cluster.nodes[0], "ann", "before");
+    cluster
+}
+
+fn certificate(node: &TestServer) -> String {
+    fs::read_to_string(node.data().join("cluster/node.pem")).expect("a certificate")
+}
+
+fn await_renewals(node: &TestServer, count: usize) {
+    wait_for("a renewal", || (node.log().matches("node certificate renewed").count() >= count).then_some(()));
+}
+
+#[test]
+fn cluster_starts_after_all_certificates_expired() {
+    require!(needs::faketime());
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let clock = FakeClock::default();
+    let mut cluster = start(&bodies, [&clock; 3]);
+    let [members @ .., removed] = &mut cluster.nodes;
+    removed.stop();
+    members[0].cli(&["cluster", "remove", "3"]);
+    members.iter_mut().for_each(TestServer::stop);
+
+    clock.set(91 * DAY);
+    members.iter_mut().for_each(TestServer::launch);
+    for member in members.iter_mut() {
+        member.await_ready();
+        await_renewals(member, 1);
+    }
+    mail::deliver(&members[0], "ann", "after");
+    mail::wait_for_messages(&members[1], "ann", 2);
+
+    let expired = certificate(removed);
+    removed.launch();
+    assert!(!removed.wait().success());
+    assert!(removed.log().contains("was removed from the cluster"));
+    assert_eq!(certificate(removed), expired);
+}
+
+#[test]
+fn wrong_clock_locks_no_node_out() {
+    require!(needs::faketime());
+    let bodies = tempfile::tempdir().expect("a temporary folder");
+    let right = FakeClock::default();
+    let wrong = FakeClock::default();
+    let mut cluster = start(&bodies, [&right, &right, &wrong]);
+    let node = &mut cluster.nodes[2];
+    let good = certificate(node);
+    for (renewals, days) in [(1, -365), (2, -200)] {
+        wrong.set(days * DAY);
+        await_renewals(node, renewals);
+        assert!(certificate(node) == good, "the good certificate was overwritten");
+    }
+    node.stop();
+    wrong.set(0);
+    node.run();
+
+    // Two leaps leave no saved certificate that is valid at the true time.
+    for (renewals, days) in [(3, 365), (4, 730)] {
+        wrong.set(days * DAY);
+        await_renewals(node, renewals);
+    }
+    node.stop();
+    wrong.set(0);
+    node.run();
+    await_renewals(node, 5);
+    mail::wait_for_messages(node, "ann", 1);
+}
