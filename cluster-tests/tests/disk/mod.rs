@@ -6,4 +6,5 @@ pub(crate) mod faults;
 pub(crate) mod first_start;
 pub(crate) mod full;
 mod full_voter;
+mod missing_volume;
 pub(crate) mod power_loss;

@@ -30,6 +30,7 @@
 
 mod checked_json;
 pub mod copies;
+mod earlier_installation;
 mod engines;
 pub mod files;
 pub mod formation;

@@ -17,6 +17,7 @@ use sterna_storage_transfer::migrate::online::OnlineMove;
 use sterna_storage_transfer::migrate::{MigrationState, identity, standing};
 use sterna_storage_types::{ClusterKey, Error, boxed};
 
+use crate::earlier_installation::check_single_server;
 use crate::engines::Engines;
 use crate::{ClusterFolder, ClusterNode, Identity};
 
@@ -173,6 +174,7 @@ impl Metadata {
                  metadata.engine must be \"raft\", or \"foundationdb\" with cluster.listen"
             );
         }
+        check_single_server(config).await?;
         let engines = Engines::open(config, None).await.context("opening the metadata")?;
         engines.switch_if_arrived().await;
         engines.mail.read_version().await.context("opening the metadata")?;

@@ -24,7 +24,7 @@ use super::milter_changes::MilterOutcome;
 use super::probing_limit::ProbingLimit;
 use super::rate_limits::{RateLimits, Source};
 use super::receive::{PendingMessage, queued_reply};
-use super::recipients::{Admission, RELAYING_DENIED, RecipientLookup, RecipientResolver, recipient_domains};
+use super::recipients::{Admission, RecipientLookup, RecipientResolver, recipient_domains};
 use super::{report_address, teams};
 use crate::deliver::envelope::AuthorCheck;
 use crate::deliver::expand::ResolvedRecipient;
@@ -217,7 +217,7 @@ impl MxPolicy {
                     Err(refusal) => refusal,
                 }
             }
-            Ok(RecipientLookup::Remote { is_current: true, .. }) => RELAYING_DENIED,
+            Ok(RecipientLookup::Remote { is_current: true, .. }) => self.mx.recipients.relay_refusal().await,
             Ok(RecipientLookup::Remote { is_current: false, .. }) => TRY_AGAIN,
             Err(refusal) => refusal,
         };

@@ -16,6 +16,9 @@ use crate::scripts::{MailFilter, ScriptCache};
 
 /// Reply to a remote recipient if the client may not relay.
 pub const RELAYING_DENIED: Reply = Reply::new(550, EnhancedCode(5, 7, 1), "Relaying denied");
+/// Reply to every recipient while the server has no domain. It may have started without its data, and senders
+/// must keep their mail until that is corrected.
+const NO_DOMAINS: Reply = Reply::new(451, EnhancedCode(4, 3, 5), "No domain is set up here, try again later");
 
 /// Resolves recipients. Cheap to clone.
 #[derive(Clone)]
@@ -149,6 +152,21 @@ impl RecipientResolver {
                 Ok(RecipientLookup::Local(Admission { wanted, domain: Some(domain) }))
             }
         }
+    }
+
+    /// Returns the reply to a recipient outside the local domains, for a client that may not relay.
+    pub(super) async fn relay_refusal(&self) -> Reply {
+        match self.has_domains().await {
+            Ok(true) => RELAYING_DENIED,
+            Ok(false) => NO_DOMAINS,
+            Err(error) => lookup_failed(error),
+        }
+    }
+
+    async fn has_domains(&self) -> Result<bool, Error> {
+        // The settings are cached, and nearly every installation has a default domain.
+        let has_default = self.directory.settings().await?.default_domain.is_some();
+        Ok(has_default || !self.directory.domains(None, 1).await?.items.is_empty())
     }
 
     /// Returns whether the domain is local. An address literal names a host, never a local domain.

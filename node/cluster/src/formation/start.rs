@@ -21,6 +21,7 @@ use super::returning::{self, Succeeded};
 use super::secret::SecretFile;
 use super::server::FormationServer;
 use super::through_database;
+use crate::earlier_installation::check_backups;
 use crate::engines::Engines;
 use crate::files::ClusterFolder;
 use crate::join::admission::NewMember;
@@ -228,6 +229,10 @@ impl<'a> Formation<'a> {
             bail!("standby.bodies belongs to a cluster: to join it, name its nodes in cluster.voters");
         }
         let bucket = body_storage::open(self.config, false).await?;
+        // The bodies may have been on the missing volume too.
+        if self.config.backup.location().is_some() && bucket.owner().await?.is_none() {
+            check_backups(self.config).await?;
+        }
         Founding { data: self.data(), address: self.own, bucket: &bucket }.create().await
     }
 

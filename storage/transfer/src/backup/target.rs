@@ -123,6 +123,14 @@ impl BackupTarget {
         self.bucket.name()
     }
 
+    /// Returns whether any installation has begun to store backups here.
+    pub async fn is_claimed(&self) -> Result<bool> {
+        match self.objects.get_named(&Path::from(MARKER)).await {
+            Err(Error::NotFound(_)) => Ok(false),
+            marker => marker.map(|_| true),
+        }
+    }
+
     /// Returns the bucket or folder.
     pub fn storage(&self) -> &Bucket {
         &self.bucket
