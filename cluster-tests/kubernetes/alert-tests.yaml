@@ -142,6 +142,7 @@ tests:
       - {series: 'sterna_held_oldest_age_seconds{job="mail"}', values: 2x5 4000x200}
       - {series: 'sterna_held_refused_messages{job="mail"}', values: 0x5 1x200}
       - {series: 'sterna_standby_copy_age_seconds{job="mail"}', values: 2x5 400x200}
+      - {series: 'sterna_standby_lost_objects{job="mail"}', values: 0x5 1x200}
       - {series: 'sterna_standby_bodies_age_seconds{job="mail"}', values: 2x5 400x200}
       - {series: 'sterna_failover_blocked{job="mail"}', values: 0x5 1x200}
       - {series: 'sterna_region_unfinished_merges{job="mail"}', values: 0x5 1x200}
@@ -181,6 +182,7 @@ tests:
           - {labels: '{alertname="SternaHeldMail"}', value: 1}
           - {labels: '{alertname="SternaHeldMailRefused"}', value: 1}
           - {labels: '{alertname="SternaStandbyBehind"}', value: 1}
+          - {labels: '{alertname="SternaObjectsLost"}', value: 1}
           - {labels: '{alertname="SternaStandbyBodiesBehind"}', value: 1}
           - {labels: '{alertname="SternaFailoverBlocked"}', value: 1}
           - {labels: '{alertname="SternaMergeUnfinished"}', value: 1}

@@ -1,7 +1,9 @@
 //! `sterna region switch`
 
 use std::fs;
+use std::time::Duration;
 
+use sterna_cluster_tests::background::Background;
 use sterna_cluster_tests::cluster::{node, refused};
 use sterna_cluster_tests::host::{TIMEOUT, wait_for, wait_within};
 use sterna_cluster_tests::server::TestServer;
@@ -121,4 +123,64 @@ fn switch_replaces_lost_bucket_of_primary_region() {
     wait_for("the new primary", || is_primary(&north).then_some(()));
     await_subjects(&north, &["short", "long"]);
     await_copies(&south);
+}
+
+#[test]
+fn switch_back_waits_for_no_lost_body() {
+    let places = Places::new();
+    let [mut south, mut north] = start(&places);
+    send(&south, "long too").expect("accepted");
+    await_copies(&north);
+    south.kill();
+    north.stop();
+    fs::remove_dir_all(places.path("south")).expect("a folder");
+    // The same state as if the standby had not copied the two long bodies.
+    let files = fs::read_dir(places.path("north/bodies")).expect("a folder");
+    let files: Vec<_> = files.map(|file| file.expect("a file").path()).collect();
+    let content = fs::read(&files[0]).expect("an object");
+    files.iter().for_each(|file| fs::remove_file(file).expect("a file"));
+    north.cli(&["region", "promote", "--accept-loss"]);
+    north.run();
+    let mut south = node(&places.options("south"));
+    join(&mut south, &north);
+    await_copies(&south);
+    let before = status(&south);
+
+    fs::write(places.path("returned"), &content).expect("written");
+    fs::rename(places.path("returned"), &files[0]).expect("one object returns");
+    let mut command = north.command(&["region", "switch"]);
+    let _command = Background::start(&mut command, &places.path(""));
+    wait_within(2 * TIMEOUT, "the new primary", || is_primary(&south).then_some(()));
+    let copy = places.path("south/bodies").join(files[0].file_name().expect("a name"));
+    assert!(fs::read(copy).is_ok_and(|copy| copy == content), "the object that exists was given up");
+    assert_eq!(before["backup"]["bodies"]["lost_objects"], 2);
+    send(&south, "after").expect("accepted");
+}
+
+#[test]
+fn stalled_switch_is_called_off() {
+    let places = Places::new();
+    let (south, [mut north]) = places.start();
+    north.restart_with("[standby]\n", "[standby]\noctets_per_second = 1\n");
+    await_copies(&north);
+    send(&south, "long").expect("accepted");
+    let mut command = south.command(&["region", "switch"]);
+    let _command = Background::start(&mut command, &places.path(""));
+    wait_for("the pause", || south.log().contains("waiting for the switch").then_some(()));
+    wait_within(Duration::from_secs(60) + 2 * TIMEOUT, "service", || is_primary(&south).then_some(()));
+    await_subjects(&south, &["long"]);
+}
+
+#[test]
+fn switch_is_refused_while_copying_fails() {
+    let places = Places::new();
+    let (south, [north]) = places.start();
+    await_copies(&north);
+    // Without its marker the folder fails at once, while the copies are still young enough for a switch.
+    fs::remove_file(places.path("north/cluster")).expect("a marker");
+    send(&south, "long").expect("accepted");
+    wait_for("the failure", || status(&north)["backup"]["bodies"]["problem"].as_str().map(drop));
+    let shown = refused(&south, &["region", "switch"]);
+    assert!(shown.contains("cannot copy the last bodies") || shown.contains("are not current"), "{shown}");
+    assert!(is_primary(&south));
 }

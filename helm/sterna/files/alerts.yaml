@@ -152,6 +152,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The copy of all message bodies on the standby {{ $labels.instance }} is {{ $value | humanizeDuration }} old"
+      - alert: SternaObjectsLost
+        expr: sterna_standby_lost_objects > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "The standby {{ $labels.instance }} misses {{ $value }} objects in the primary region's bucket"
       - alert: SternaFailoverBlocked
         expr: sterna_failover_blocked == 1
         for: 5m

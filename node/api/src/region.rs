@@ -99,6 +99,9 @@ pub struct BodyCopyView {
     pub waiting_objects: u64,
     /// Objects copied since the node started.
     pub copied_objects: u64,
+    /// Objects that the primary region's bucket has lost, so that nothing waits for them. At most 10,000 are counted.
+    #[serde(default)]
+    pub lost_objects: u64,
     /// Why objects cannot be copied at present.
     pub problem: Option<String>,
 }
@@ -116,6 +119,9 @@ pub struct DrillView {
     pub has_own_bodies: bool,
     /// Messages whose bodies would be missing after a promotion.
     pub missing_messages: u64,
+    /// Objects that the primary region's bucket has lost. Their messages count in `missing_messages`.
+    #[serde(default)]
+    pub lost_objects: u64,
     /// Why bodies cannot be copied to the standby's own bucket at present.
     #[serde(default)]
     pub bodies_problem: Option<String>,

@@ -43,6 +43,10 @@ pub(super) fn describe() {
         "How long ago this standby's copy of all message bodies was complete"
     );
     describe_gauge!(
+        "sterna_standby_lost_objects",
+        "Objects that this standby cannot copy because the primary region's bucket has lost them"
+    );
+    describe_gauge!(
         "sterna_failover_blocked",
         "1 if this standby has a witness, but would not take over by itself"
     );
@@ -56,6 +60,7 @@ pub(super) fn describe() {
         "sterna_held_oldest_age_seconds",
         "sterna_standby_copy_age_seconds",
         "sterna_standby_bodies_age_seconds",
+        "sterna_standby_lost_objects",
     ] {
         gauge!(name).set(0);
     }
@@ -98,6 +103,7 @@ impl MeasuredRegion {
             if let Some(copy) = standby.bodies() {
                 let age = copy.status().age.unwrap_or_else(|| began.elapsed());
                 gauge!("sterna_standby_bodies_age_seconds").set(age.as_secs_f64());
+                gauge!("sterna_standby_lost_objects").set(copy.status().lost_objects as f64);
             }
         }
         let held = mx.store().counts().await?;

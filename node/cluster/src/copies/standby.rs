@@ -146,18 +146,20 @@ impl Standby {
         Some(self.copy_age()?.max(bodies))
     }
 
-    /// Returns whether the copies have everything that was committed before the call.
+    /// Returns whether the copies have everything that was committed before the call, except for bodies that the
+    /// primary region has lost.
     pub(crate) async fn has_everything(&self) -> Result<bool> {
         let committed = self.database.begin().read_version().await?;
         let is_current = self.mail.as_ref().is_some_and(|mail| mail.status().version >= committed);
-        let Some(replica) = self.replica().filter(|_| is_current) else { return Ok(false) };
+        if !is_current || self.replica().is_none() {
+            return Ok(false);
+        }
         let Some(copy) = self.bodies.get() else { return Ok(self.own.is_none()) };
         if let Some(has_copied) = copy.copy.has_copied(committed).await? {
             return Ok(has_copied);
         }
         tracing::debug!("the outstanding objects are not known, reading the records of all bodies");
-        Ok(standby::missing_bodies(&mut read_replica(replica).begin(), &copy.records).await?.missing_objects
-            == 0)
+        copy.copy.has_copied_all().await
     }
 
     /// Returns how long ago the copy of the metadata was last complete. This age is normally a few seconds,

@@ -24,7 +24,7 @@ const REGION_CALL_TIMEOUT: Duration = Duration::from_secs(4);
 pub(super) enum Call {
     /// Only the report.
     Look,
-    /// The report with `other_bucket`.
+    /// The report with `other_bucket` and `copy_problem`.
     Survey,
     /// A lease for the primary region of this epoch.
     Lease { epoch: u64 },
@@ -51,6 +51,12 @@ pub(super) struct Report {
     /// Whether a standby may have objects that it has still to copy or to read back.
     #[serde(default)]
     pub(super) is_copying: bool,
+    /// See [`BodyCopy::progress`].
+    #[serde(default)]
+    pub(super) copy_progress: u64,
+    /// Why a standby could not complete its copy for a switch.
+    #[serde(default)]
+    pub(super) copy_problem: Option<String>,
     /// The id in the marker of the node's second bucket, or why it cannot be read. `None` without such a bucket.
     pub(super) other_bucket: Option<Result<[u8; 16], String>>,
 }
@@ -95,9 +101,13 @@ impl ClusterNode {
     async fn report(&self, call: Call) -> Report {
         let mut is_granted = false;
         let mut other_bucket = None;
+        let mut copy_problem = None;
         match call {
             Call::Look => {}
-            Call::Survey => other_bucket = self.other_bucket().await,
+            Call::Survey => {
+                (other_bucket, copy_problem) =
+                    futures::future::join(self.other_bucket(), self.copy_problem()).await;
+            }
             Call::Lease { epoch } => is_granted = self.grant_lease(epoch),
             Call::Join { epoch, coordinator, is_automatic } => {
                 self.join_promotion(epoch, coordinator, is_automatic)
@@ -105,6 +115,7 @@ impl ClusterNode {
         }
         let placement = &self.placement;
         let standby = self.standby();
+        let bodies = standby.as_ref().and_then(|standby| standby.bodies());
         Report {
             is_granted,
             idle: placement.granted.lock().elapsed(),
@@ -112,9 +123,24 @@ impl ClusterNode {
             promotion: placement.promotion.borrow().clone(),
             is_standby: standby.is_some(),
             is_voter: self.votes_anywhere(),
-            copy_age: standby.and_then(|standby| standby.oldest_copy()),
-            is_copying: self.standby().is_some_and(|it| it.bodies().is_some_and(BodyCopy::is_copying)),
+            copy_age: standby.as_ref().and_then(|standby| standby.oldest_copy()),
+            is_copying: bodies.is_some_and(BodyCopy::is_copying),
+            copy_progress: bodies.map_or(0, BodyCopy::progress),
+            copy_problem,
             other_bucket,
+        }
+    }
+
+    async fn copy_problem(&self) -> Option<String> {
+        let standby = self.standby()?;
+        let copy = standby.bodies()?;
+        match tokio::time::timeout(REGION_CALL_TIMEOUT / 2, copy.check_losses()).await {
+            Ok(Ok(())) => copy.status().problem.filter(|_| copy.is_copying()),
+            _ => Some(
+                "the primary region's bucket cannot be asked for the lost objects. If it is gone for good, stop \
+                 that region and run `sterna region promote`"
+                    .to_owned(),
+            ),
         }
     }
 

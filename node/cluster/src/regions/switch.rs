@@ -18,6 +18,9 @@ use crate::node_table::NodeList;
 const SWITCH_INTERVAL: Duration = Duration::from_millis(250);
 /// A switch is called off if some node has not paused for this long.
 const PAUSE_TIMEOUT: Duration = Duration::from_secs(90);
+/// A switch is called off if all nodes have paused, and no standby has made progress for this long. It is longer than
+/// a standby takes to retry a copy, or to find that an object is lost.
+const STALL_TIMEOUT: Duration = Duration::from_secs(60);
 /// A switch is called off if the standby still lacks bodies after this time.
 const SWITCH_TIMEOUT: Duration = Duration::from_secs(15 * 60);
 /// A switch begins only if the standby's copies are younger. Users wait while it catches up.
@@ -76,6 +79,9 @@ fn check_nodes(
         if is_future && report.copy_age.is_none_or(|age| age > SWITCH_COPY_AGE) {
             let text = format!("the copies of {name} are not current: see `sterna region status` there");
             return Err(Error::Unavailable(text.into()));
+        }
+        if let Some(problem) = report.copy_problem.as_ref().filter(|_| is_future) {
+            return Err(Error::Unavailable(format!("{name} cannot copy the last bodies: {problem}").into()));
         }
         if is_future || bucket.is_some() {
             let found = report.other_bucket.clone().transpose();
@@ -160,6 +166,8 @@ impl ClusterNode {
         let Some(turn) = self.placement.paused_turn() else { return };
         let begun = Instant::now();
         let mut all_paused = begun;
+        let mut progress = BTreeMap::new();
+        let mut progressed = begun;
         loop {
             tokio::time::sleep(SWITCH_INTERVAL).await;
             let topology = self.placement.topology().filter(|topology| topology.regions.turn == turn);
@@ -172,9 +180,15 @@ impl ClusterNode {
                 |node: &NodeId| reports.get(&node.0).is_some_and(|it| it.paused_turn == Some(turn));
             let missing: BTreeSet<_> =
                 topology.current().map(|node| node.id).filter(|id| !has_paused(id)).collect();
+            for (node, report) in reports.iter().filter(|(_, report)| report.paused_turn == Some(turn)) {
+                if progress.insert(*node, report.copy_progress) != Some(report.copy_progress) {
+                    progressed = Instant::now();
+                }
+            }
+            let is_stalled = missing.is_empty() && progressed.elapsed() > STALL_TIMEOUT;
             let step = if switch.is_decided {
                 self.replace_voters(&topology, &switch.to, &missing).await
-            } else if begun.elapsed() > SWITCH_TIMEOUT || all_paused.elapsed() > PAUSE_TIMEOUT {
+            } else if is_stalled || begun.elapsed() > SWITCH_TIMEOUT || all_paused.elapsed() > PAUSE_TIMEOUT {
                 // Meaning: a node does not answer, or the standby cannot copy the last bodies.
                 // Remedy: start all nodes of the region; check both buckets. If too many standbys are lost,
                 // [promote a stopped one](docs/operate/failover.md#promote-a-stopped-standby).
@@ -185,6 +199,7 @@ impl ClusterNode {
                 all_paused = Instant::now();
                 decided
             } else {
+                progressed = Instant::now();
                 Ok(())
             };
             if let Err(error) = step {

@@ -794,6 +794,7 @@ export const chinese = {
   'OAuth access token (Microsoft 365, Gmail)': 'OAuth 访问令牌（Microsoft 365、Gmail）',
   'Objects': '对象',
   'Objects that were missing already: {count}': '备份前已缺失的对象：{count}',
+  'Lost objects': '已丢失的对象',
   'Objects to copy': '待复制的对象',
   'of {size}': '共 {size}',
   'Off': '关闭',

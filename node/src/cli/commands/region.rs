@@ -135,10 +135,14 @@ fn role(status: &RegionView) -> Vec<String> {
 }
 
 fn body_copy(copy: &BodyCopyView) -> String {
-    let BodyCopyView { age_seconds, waiting_objects, copied_objects, problem } = copy;
+    let BodyCopyView { age_seconds, waiting_objects, copied_objects, lost_objects, problem } = copy;
     let state = match age_seconds {
         Some(seconds) => format!("complete {seconds} seconds ago, {waiting_objects} objects waiting"),
         None => format!("not complete, {copied_objects} objects copied since the start"),
+    };
+    let state = match lost_objects {
+        0 => state,
+        lost => format!("{state}. {lost} objects are LOST in the primary region: run `sterna bodies verify`"),
     };
     match problem {
         Some(problem) => format!("{state}. FAILS: {problem}"),

@@ -89,6 +89,13 @@ fn check_standby(drill: &DrillView) -> Vec<Finding> {
         findings.push(age("copy of bodies", drill.bodies_age_seconds));
         findings.push(match drill.missing_messages {
             0 => standby_finding("messages without bodies", State::Ok, "none"),
+            missing if drill.lost_objects > 0 => {
+                let text =
+                    format!("{missing}: {} objects are lost in the primary region", drill.lost_objects);
+                standby_finding("messages without bodies", State::Problem, text).with_cure(Text::verbatim(
+                    "merge the former primary region, or restore them: see docs/operate/bucket.md",
+                ))
+            }
             missing => {
                 let text = format!("{missing}: their bodies are only in the primary region");
                 // The body of a new message is copied after a few seconds, so a short lag is not a problem.

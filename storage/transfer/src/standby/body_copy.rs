@@ -26,6 +26,7 @@ use tokio::time::Instant;
 
 use super::copy_queue::{CopyQueue, Origin, Wanted};
 use super::journal_reader::{JOURNAL_INTERVAL, catch_up};
+use super::lost::{LOST, PrimaryBucket, is_needed};
 use super::other_standbys::{BEGUN, CopyState, OtherStandbys, answer_question};
 use super::outstanding::Outstanding;
 use crate::backup::state::STANDBY_OBJECTS;
@@ -42,6 +43,8 @@ const STANDBY_DELETE_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 
 const STANDBY_RETRY_INTERVAL: Duration = Duration::from_secs(2);
 /// Interval at which a standby announces itself to the node that packs bodies.
 const STANDBY_ANNOUNCE_INTERVAL: Duration = Duration::from_secs(5);
+/// Interval at which a standby looks whether one of the lost objects is back.
+const LOST_LOOK_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 20 } else { 2000 });
 
 /// What a standby reads of the metadata or its own records at once.
 pub(super) const STANDBY_PAGE: PageOptions = PageOptions::pairs(BODIES_BATCH);
@@ -53,6 +56,8 @@ enum Found {
     Copied,
     /// Its own record of an unfinished copy. The object may have failed its check, so it is written again.
     Begun,
+    /// Its own record that the object is lost, and still no object in the primary region's bucket.
+    Lost,
     /// Neither a record nor the object.
     Nothing,
     /// An object of this length that may never have been read back.
@@ -91,12 +96,17 @@ pub struct BodyCopy {
     shards: Mutex<ShardSet>,
     others: OtherStandbys,
     copier: RecordedCopier,
+    source: PrimaryBucket,
     target: Arc<ObjectClient>,
     records: Database,
     /// Whether everything was compared and copied since this process started.
     is_compared: AtomicBool,
     /// Objects copied since this process started.
     copied: AtomicU64,
+    /// The most records that a comparison has read since the last one succeeded.
+    compared: AtomicU64,
+    /// The most records that one check for a switch has passed.
+    checked: AtomicU64,
     /// The last error. It is cleared when an object is copied successfully.
     problem: Mutex<Option<String>>,
 }
@@ -112,6 +122,8 @@ pub struct BodyCopyStatus {
     pub waiting_objects: u64,
     /// Objects copied since this process started.
     pub copied_objects: u64,
+    /// Objects that cannot be copied because the primary region's bucket has lost them. At most 10,000 are counted.
+    pub lost_objects: u64,
     /// Why objects cannot be copied at present.
     pub problem: Option<String>,
 }
@@ -129,7 +141,7 @@ impl BodyCopy {
         let source = ObjectClient::new(source, MIGRATION_TIMEOUT, None);
         let rate = TransferRate::new(octets_per_second);
         let copier = RecordedCopier::new(
-            source,
+            source.clone(),
             target.clone(),
             rate,
             records.clone(),
@@ -151,6 +163,9 @@ impl BodyCopy {
         let shards = Mutex::new(ShardSet::ALL);
         Ok(Self {
             queue,
+            source: PrimaryBucket { objects: source, metadata: metadata.clone() },
+            compared: AtomicU64::new(0),
+            checked: AtomicU64::new(0),
             metadata,
             group,
             node,
@@ -174,22 +189,79 @@ impl BodyCopy {
             age: age.filter(|_| is_compared),
             waiting_objects: waiting as u64,
             copied_objects: self.copied.load(Ordering::Relaxed),
+            lost_objects: self.queue.lost_count() as u64,
             problem: self.problem.lock().clone(),
         }
     }
 
-    /// Returns whether all objects are copied that the metadata refers to at `version`. Reads only the records
-    /// of the waiting objects. Returns `None` if only [`super::missing_bodies`] can answer, as after a crash.
+    /// Returns a number that changes while this process gets closer to a complete copy, and not while it repeats
+    /// a step that fails.
+    pub fn progress(&self) -> u64 {
+        let counts = [&self.copied, &self.compared, &self.checked].map(|count| count.load(Ordering::Relaxed));
+        counts.iter().sum::<u64>() + self.queue.lost_count() as u64
+    }
+
+    /// Fails if there are lost objects, and a switch could not make sure that they are still missing.
+    pub async fn check_losses(&self) -> Result<()> {
+        if self.queue.lost_count() == 0 { Ok(()) } else { self.source.check_marker().await }
+    }
+
+    /// Returns whether each object that the metadata refers to at `version` is copied or lost. Reads only the
+    /// records of the waiting and lost objects. Returns `None` if only [`Self::has_copied_all`] can answer, as
+    /// after a crash.
     pub async fn has_copied(&self, version: Version) -> Result<Option<bool>> {
         let Some(outstanding) = self.queue.outstanding().filter(|it| it.version >= version) else {
             return Ok(None);
         };
-        for name in outstanding.objects {
-            if !is_copied(&self.records, name).await? {
+        let mut checked = 0;
+        for names in outstanding.objects.chunks(BODIES_BATCH) {
+            if !self.are_copied_or_lost(names).await? {
                 return Ok(Some(false));
             }
+            checked += names.len() as u64;
+            self.checked.fetch_max(checked, Ordering::Relaxed);
         }
         Ok(Some(true))
+    }
+
+    /// Returns whether each object that the local replica refers to is copied or lost. No node may be adding
+    /// objects meanwhile.
+    pub async fn has_copied_all(&self) -> Result<bool> {
+        let replica = self.replica()?;
+        let mut checked = 0;
+        for range in naming_ranges() {
+            let mut pager = Pager::new(range, STANDBY_PAGE);
+            while let Some(page) = pager.next(&replica).await? {
+                let mut names = Vec::new();
+                for (key, value) in &page {
+                    names.extend(object_named_by(key, value)?.map(|(name, _)| name));
+                }
+                if !self.are_copied_or_lost(&names).await? {
+                    return Ok(false);
+                }
+                checked += page.len() as u64;
+                self.checked.fetch_max(checked, Ordering::Relaxed);
+            }
+        }
+        Ok(true)
+    }
+
+    /// Looks for the lost ones again, since a merge or an operator may have put them back, and queues those.
+    async fn are_copied_or_lost(&self, names: &[ObjectName]) -> Result<bool> {
+        let mut lost = Vec::new();
+        for &name in names {
+            match self.record_of(name).await? {
+                Some(record) if record == LOST => lost.push(name),
+                Some(record) if record.hash != BEGUN => {}
+                _ => {
+                    self.queue.require(name);
+                    return Ok(false);
+                }
+            }
+        }
+        let returned = self.source.existing(&lost).await?;
+        returned.iter().for_each(|name| self.queue.require(*name));
+        Ok(returned.is_empty())
     }
 
     /// Answers another standby's question about an object. The answer is empty after an error.
@@ -226,6 +298,7 @@ impl BodyCopy {
             self.follow_journal(),
             self.compare_at_intervals(),
             self.delete_dropped(),
+            self.look_for_lost(),
             self.announce()
         );
     }
@@ -263,10 +336,12 @@ impl BodyCopy {
     }
 
     async fn find(&self, name: ObjectName) -> Result<Found> {
-        match CopyState::read(&self.records, name).await? {
-            CopyState::Copied => return Ok(Found::Copied),
-            CopyState::Begun => return Ok(Found::Begun),
-            CopyState::Untouched => {}
+        if let Some(record) = self.record_of(name).await? {
+            // A bucket that does not answer must not make the object wait again. A switch asks once more.
+            if record == LOST && !self.source.has(name).await.unwrap_or(false) {
+                return Ok(Found::Lost);
+            }
+            return Ok(if record.hash == BEGUN { Found::Begun } else { Found::Copied });
         }
         let Some(present) = self.copier.size_in_target(name).await? else { return Ok(Found::Nothing) };
         let is_sound = match self.replica() {
@@ -305,6 +380,9 @@ impl BodyCopy {
 
     async fn copy(&self, Wanted { name, octets, origin }: Wanted) {
         let found = self.find(name).await;
+        if matches!(found, Ok(Found::Lost)) {
+            return self.queue.set_lost(name);
+        }
         let is_own = self.shards.lock().contains(Shard::of_id(&name.key()));
         if !is_own && matches!(found, Ok(Found::Nothing | Found::Unchecked(_))) && self.queue.defer(name) {
             return;
@@ -319,7 +397,12 @@ impl BodyCopy {
         match copied.await {
             Ok(true) if origin == Origin::Uploading => self.queue.early_done(name),
             Ok(true) => self.queue.done(name),
-            Ok(false) => self.retry_missing(name).await,
+            Ok(false) => {
+                if let Err(error) = self.judge_missing(name, origin).await {
+                    self.note_problem(&error);
+                    self.queue.retry(name);
+                }
+            }
             Err(error) => {
                 self.note_problem(&error);
                 self.queue.retry(name);
@@ -327,15 +410,50 @@ impl BodyCopy {
         }
     }
 
-    /// Schedules a retry for an object that the primary region's bucket lacks. Gives up after about a minute,
-    /// until the next comparison, but only if the primary region answers: then a promotion would lose nothing
-    /// more. Otherwise the bucket may be lost with its region, and the age must go on showing the missing mail.
-    async fn retry_missing(&self, name: ObjectName) {
-        if self.queue.is_overdue(name) && is_known(&mut self.metadata.begin(), name).await.is_ok() {
-            self.queue.give_up(name);
-        } else {
+    /// Retries an object that was not found in the primary region's bucket, or records it as lost. Fails if that
+    /// region or its bucket is away: the object may still exist, and the age must go on showing the missing mail.
+    async fn judge_missing(&self, name: ObjectName, origin: Origin) -> Result<()> {
+        if !self.queue.is_overdue(name) {
             self.queue.retry(name);
+        } else if !is_needed(&self.metadata, name).await? {
+            self.queue.give_up(name);
+        } else if origin == Origin::Uploading || !self.source.existing(&[name]).await?.is_empty() {
+            self.queue.retry(name);
+        } else {
+            self.record(name, LOST).await?;
+            // Meaning: the messages in `object` cannot be read, as after the promotion of a standby that lacked it.
+            // The standby copies it if it returns.
+            // Remedy: [get it back](docs/operate/bucket.md#lost-objects-and-a-standby).
+            tracing::error!(object = %name.path(), "object lost in the primary region, copying goes on without it");
+            *self.problem.lock() = None;
+            self.queue.set_lost(name);
         }
+        Ok(())
+    }
+
+    /// Queues the lost objects that are back, and forgets those whose messages were deleted.
+    async fn look_for_lost(&self) {
+        let mut names = Vec::new();
+        loop {
+            tokio::time::sleep(LOST_LOOK_INTERVAL).await;
+            if names.is_empty() {
+                names = self.queue.lost();
+            }
+            if let Some(name) = names.pop()
+                && let Err(error) = self.look_for(name).await
+            {
+                tracing::debug!(%error, object = %name.path(), "cannot look for a lost object");
+            }
+        }
+    }
+
+    async fn look_for(&self, name: ObjectName) -> Result<()> {
+        if !is_needed(&self.replica()?, name).await? {
+            self.queue.forget_lost(name);
+        } else if self.source.has(name).await? {
+            self.queue.require(name);
+        }
+        Ok(())
     }
 
     /// Copies an object unless that was done before. Returns `false` if the primary region's bucket lacks the
@@ -343,9 +461,13 @@ impl BodyCopy {
     async fn copy_once(&self, Wanted { name, octets, origin }: Wanted, found: Found) -> Result<bool> {
         let mut copied = match found {
             Found::Copied => return Ok(true),
-            Found::Begun | Found::Nothing => None,
+            Found::Begun | Found::Lost | Found::Nothing => None,
             Found::Unchecked(present) => self.copier.verify(name, present).await?,
-            Found::Sound(present) => self.copier.adopt(name, present, octets).await?,
+            Found::Sound(present) => {
+                let expected = if octets.is_some() { octets } else { self.source.objects.size(name).await? };
+                // If the primary region has lost the object, this one is its last copy.
+                self.copier.adopt(name, present, expected.or(Some(present))).await?
+            }
         };
         if copied.is_none() {
             self.record(name, CopiedObject { octets: 0, hash: BEGUN }).await?;
@@ -365,6 +487,10 @@ impl BodyCopy {
         Ok(true)
     }
 
+    async fn record_of(&self, name: ObjectName) -> Result<Option<CopiedObject>> {
+        STANDBY_OBJECTS.at(name).get_snapshot(&mut self.records.begin()).await
+    }
+
     async fn record(&self, name: ObjectName, copied: CopiedObject) -> Result<()> {
         let run = self.records.run_idempotent(async |tx| {
             STANDBY_OBJECTS.at(name).set(tx, &copied);
@@ -380,6 +506,7 @@ impl BodyCopy {
             match self.compare().await {
                 Ok(()) => {
                     self.queue.comparison_succeeded();
+                    self.compared.store(0, Ordering::Relaxed);
                     self.is_compared.store(true, Ordering::Relaxed);
                     if let Err(error) = self.delete_unknown().await {
                         tracing::debug!(%error, "cannot look for deleted objects, trying again later");
@@ -400,11 +527,14 @@ impl BodyCopy {
 
     /// Compares the copy with the local replica of the metadata, and copies all missing objects.
     async fn compare(&self) -> Result<()> {
+        let mut compared = 0;
         let replica = self.replica()?;
         for range in naming_ranges() {
             let mut pager = Pager::new(range, STANDBY_PAGE);
             while let Some(page) = pager.next(&replica).await? {
                 for (key, value) in page {
+                    compared += 1;
+                    self.compared.fetch_max(compared, Ordering::Relaxed);
                     match object_named_by(&key, &value) {
                         Ok(Some((name, octets))) if !is_copied(&self.records, name).await? => {
                             self.queue.add_backlog(name, octets).await;

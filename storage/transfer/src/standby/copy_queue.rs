@@ -44,6 +44,12 @@ const STANDBY_PATIENCE: Duration = Duration::from_secs(if cfg!(test) { 20 } else
 /// First pause before a standby looks again for such an object. The pauses double.
 const STANDBY_LOOK_INTERVAL: Duration = Duration::from_millis(if cfg!(test) { 20 } else { 200 });
 
+/// How long a standby looks for a segment that is being uploaded. The commit of a later one adds it again.
+const UPLOAD_LOOK_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long the metadata must have referred to a missing object before it can count as lost. A shared folder may
+/// show a new file late.
+const LOSS_DELAY: Duration = Duration::from_millis(if cfg!(test) { 100 } else { 30_000 });
+
 /// Shared by the observer of the replica and the tasks that copy.
 #[derive(Default)]
 pub(super) struct CopyQueue {
@@ -61,6 +67,10 @@ struct Waiting {
     backlog: usize,
     /// Segments that were copied while they were being uploaded, until the records of their uploads are cleared.
     early: HashSet<ObjectName>,
+    /// Objects that the primary region's bucket has lost. They do not wait, and have no age.
+    lost: HashSet<ObjectName>,
+    /// When the latest comparison began.
+    compared_since: Option<Instant>,
     /// Objects that the metadata may no longer refer to.
     dropped: HashSet<ObjectName>,
     /// Whether changes were missed since the last comparison began.
@@ -69,7 +79,7 @@ struct Waiting {
     is_catching_up: bool,
     /// Version of the replica up to which all writes were seen.
     version: Version,
-    /// Whether `objects` has every object that the metadata refers to at `version`, and that is not copied.
+    /// Whether `objects` and `lost` have every uncopied object that the metadata refers to at `version`.
     is_complete: bool,
     /// Whether an uncopied object may have been left out of `objects` since the last comparison began.
     has_gap: bool,
@@ -103,6 +113,8 @@ struct WaitingObject {
     origin: Origin,
     /// When this node has learned that the metadata refers to the object.
     since: Instant,
+    /// From when the object can count as lost.
+    overdue_at: Instant,
     /// Time in the id of the oldest body that a commit has placed in the object. It is by the wall clock.
     oldest_body: Option<Timestamp>,
     is_running: bool,
@@ -203,7 +215,38 @@ impl CopyQueue {
         self.remove(name, &mut self.waiting.lock());
     }
 
-    /// Removes an object that cannot be copied.
+    /// Stops waiting for an object that the primary region's bucket has lost.
+    pub(super) fn set_lost(&self, name: ObjectName) {
+        let mut waiting = self.waiting.lock();
+        self.remove(name, &mut waiting);
+        if waiting.lost.len() < STANDBY_QUEUE_OBJECTS {
+            waiting.lost.insert(name);
+        } else {
+            waiting.note_gap();
+        }
+    }
+
+    /// Returns the lost objects. Only a comparison finds those beyond the limit of the queue.
+    pub(super) fn lost(&self) -> Vec<ObjectName> {
+        self.waiting.lock().lost.iter().copied().collect()
+    }
+
+    /// Returns the length of [`Self::lost`].
+    pub(super) fn lost_count(&self) -> usize {
+        self.waiting.lock().lost.len()
+    }
+
+    /// Forgets a lost object whose messages were deleted.
+    pub(super) fn forget_lost(&self, name: ObjectName) {
+        self.waiting.lock().lost.remove(&name);
+    }
+
+    /// Adds an object that the metadata refers to, unless it waits already.
+    pub(super) fn require(&self, name: ObjectName) {
+        self.add(Wanted { name, octets: None, origin: Origin::Committed });
+    }
+
+    /// Removes a missing object that has no bodies, such as one whose upload has failed.
     pub(super) fn give_up(&self, name: ObjectName) {
         let mut waiting = self.waiting.lock();
         if waiting.objects.get(&name).is_some_and(|object| object.origin != Origin::Uploading) {
@@ -230,6 +273,7 @@ impl CopyQueue {
     }
 
     fn remove(&self, name: ObjectName, waiting: &mut Waiting) {
+        waiting.lost.remove(&name);
         if let Some(object) = waiting.objects.remove(&name)
             && object.origin == Origin::Backlog
         {
@@ -242,7 +286,9 @@ impl CopyQueue {
     pub(super) fn retry(&self, name: ObjectName) {
         if let Some(object) = self.waiting.lock().objects.get_mut(&name) {
             object.is_running = false;
-            object.retry_at = Some(Instant::now() + object.backoff.next_delay());
+            let now = Instant::now();
+            let next = now + object.backoff.next_delay();
+            object.retry_at = Some(if now < object.overdue_at { next.min(object.overdue_at) } else { next });
         }
     }
 
@@ -261,9 +307,9 @@ impl CopyQueue {
         true
     }
 
-    /// Returns whether an object has been tried for about a minute.
+    /// Returns whether an object should have appeared in the bucket by now.
     pub(super) fn is_overdue(&self, name: ObjectName) -> bool {
-        self.waiting.lock().objects.get(&name).is_some_and(|object| object.backoff.is_at_max())
+        self.waiting.lock().objects.get(&name).is_some_and(|object| object.overdue_at <= Instant::now())
     }
 
     /// Returns the objects that may have been deleted, and forgets them.
@@ -282,6 +328,7 @@ impl CopyQueue {
         let has_missed = std::mem::take(&mut waiting.has_missed);
         waiting.is_catching_up |= has_missed;
         waiting.has_gap = false;
+        waiting.compared_since = Some(Instant::now());
     }
 
     /// Records that all objects found by the comparison have been copied.
@@ -308,7 +355,7 @@ impl CopyQueue {
     pub(super) fn outstanding(&self) -> Option<Outstanding> {
         let waiting = self.waiting.lock();
         let named = waiting.objects.iter().filter(|(_, object)| object.origin != Origin::Uploading);
-        let objects = named.map(|(name, _)| *name).collect();
+        let objects = named.map(|(name, _)| *name).chain(waiting.lost.iter().copied()).collect();
         waiting.is_complete.then_some(Outstanding { version: waiting.version, objects })
     }
 
@@ -350,6 +397,7 @@ impl Waiting {
             octets,
             origin: Origin::Uploading,
             since,
+            overdue_at: since + UPLOAD_LOOK_TIMEOUT,
             oldest_body: None,
             is_running: false,
             deferred_since: None,
@@ -361,6 +409,9 @@ impl Waiting {
         if object.origin == Origin::Uploading && origin != Origin::Uploading {
             object.origin = origin;
             object.since = since;
+            // What only a comparison finds is older than that comparison, so many lost objects share one delay.
+            let named_since = self.compared_since.filter(|_| origin == Origin::Backlog && !self.has_missed);
+            object.overdue_at = named_since.unwrap_or(since) + LOSS_DELAY;
             object.retry_at = None;
             self.backlog += usize::from(origin == Origin::Backlog);
         }

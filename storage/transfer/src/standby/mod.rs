@@ -3,6 +3,7 @@
 //!
 //! Reading order: `copy_queue` (the objects to copy, as found in the node's replica of the metadata),
 //! `outstanding` (keeps them across a restart), `other_standbys` (which objects in the bucket need no check),
+//! `lost` (objects that the primary region lacks too),
 //! `body_copy` (copies objects and deletes copies), `hand_overs` (confirms held mail to the backup nodes) with
 //! `hand_over_tables` and `derived` (further bodies of such mail), `held_mail` (what those nodes store),
 //! `missing` (messages that would lack their bodies if the
@@ -19,6 +20,7 @@ pub(crate) mod hand_over_tables;
 mod hand_overs;
 pub(crate) mod held_mail;
 mod journal_reader;
+mod lost;
 mod merge;
 mod merge_accounts;
 mod merge_groupware;

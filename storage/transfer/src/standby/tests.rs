@@ -424,3 +424,60 @@ async fn object_counts_only_once_read_back() {
         assert_eq!(std::fs::read(&file).expect("reads") == original, is_read, "{was_primary} {answer:?}");
     }
 }
+
+/// Runs the copy until its status meets the condition.
+async fn run_until(copy: &BodyCopy, is_reached: fn(BodyCopyStatus) -> bool) {
+    tokio::select! {
+        () = copy.run() => {}
+        () = wait_for("the status", async || is_reached(copy.status())) => {}
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn object_is_lost_only_while_certainly_absent() {
+    let region = Region::new().await;
+    region.append(LONG, 1).await;
+    let version = region.group.status().version;
+    let south = region.folder.path().join("south");
+    let object = south.join(region.objects("south").pop_first().expect("an object"));
+    let marker = south.join("cluster");
+    let aside = |file: &PathBuf| region.folder.path().join(file.file_name().expect("a name"));
+    let hide = |file: &PathBuf| std::fs::rename(file, aside(file)).expect("moved");
+    let put_back = |file: &PathBuf| std::fs::rename(aside(file), file).expect("moved");
+
+    hide(&object);
+    hide(&marker);
+    let unmounted = region.copy().await;
+    run_until(&unmounted, |status| status.problem.is_some_and(|text| text.contains("marker"))).await;
+    assert_eq!((unmounted.status().age, unmounted.status().lost_objects), (None, 0));
+    assert!(!unmounted.has_copied_all().await.expect("reads"));
+
+    put_back(&marker);
+    let copy = region.copy().await;
+    run_until(&copy, |status| status.age == Some(Duration::ZERO)).await;
+    assert_eq!((copy.status().lost_objects, copy.is_copying()), (1, false));
+    assert_eq!(copy.has_copied(version).await.expect("reads"), Some(true));
+    assert!(region.copy().await.has_copied_all().await.expect("reads"), "after a crash");
+    hide(&marker);
+    assert!(copy.has_copied(version).await.is_err() && copy.check_losses().await.is_err());
+
+    put_back(&marker);
+    put_back(&object);
+    assert_eq!(copy.has_copied(version).await.expect("reads"), Some(false));
+    run_until(&copy, |status| status.lost_objects == 0).await;
+    assert_eq!(region.objects("north"), region.objects("south"));
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn object_in_own_bucket_is_not_lost() {
+    let region = Region::new().await;
+    region.append(LONG, 1).await;
+    announce_standby(&region.db, NODE.0, OWNER).await.expect("announced");
+    let first = region.copy().await;
+    run_until(&first, |status| status.age == Some(Duration::ZERO)).await;
+    let path = region.objects("south").pop_first().expect("an object");
+    std::fs::remove_file(region.folder.path().join("south").join(path)).expect("removed");
+    let second = region.copy_on(5, Database::new(MemoryEngine::new())).await;
+    run_until(&second, |status| status.age == Some(Duration::ZERO)).await;
+    assert_eq!((second.status().lost_objects, second.status().copied_objects), (0, 1));
+}

@@ -41,6 +41,7 @@ function state(backup) {
     backup.is_standby && fact(t('Metadata copy last complete'), age(backup.copy_age_seconds)),
     bodies && fact(t('Body copy last complete'), [age(bodies.age_seconds), bodies.problem && h('p', { class: 'message bad' }, bodies.problem)]),
     bodies && fact(t('Objects to copy'), number(bodies.waiting_objects)),
+    bodies?.lost_objects > 0 && fact(t('Lost objects'), badge(number(bodies.lost_objects), 'bad')),
     fact(t('Held messages'), number(messages.entries))));
 }
 

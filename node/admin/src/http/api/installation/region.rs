@@ -112,6 +112,7 @@ pub(in crate::http) async fn drill(State(state): State<RegionState>) -> ApiResul
         bodies_age_seconds: seconds(standby.bodies().and_then(|copy| copy.status().age)),
         has_own_bodies: standby.bodies().is_some(),
         missing_messages: missing.map_or(0, |missing| missing.messages + missing.queued),
+        lost_objects: standby.bodies().map_or(0, |copy| copy.status().lost_objects),
         bodies_problem: standby.bodies().and_then(|copy| copy.status().problem),
         reached_by_leader: Some(cluster.is_reached_by_leaders().await),
         has_bodies,
@@ -123,8 +124,14 @@ pub(in crate::http) async fn drill(State(state): State<RegionState>) -> ApiResul
 }
 
 fn body_copy(status: BodyCopyStatus) -> BodyCopyView {
-    let BodyCopyStatus { age, waiting_objects, copied_objects, problem } = status;
-    BodyCopyView { age_seconds: age.map(|age| age.as_secs()), waiting_objects, copied_objects, problem }
+    let BodyCopyStatus { age, waiting_objects, copied_objects, lost_objects, problem } = status;
+    BodyCopyView {
+        age_seconds: age.map(|age| age.as_secs()),
+        waiting_objects,
+        copied_objects,
+        lost_objects,
+        problem,
+    }
 }
 
 /// Lists the held messages, oldest first.
