@@ -44,7 +44,7 @@ fn nodes_given_up_by_recovery_do_not_serve() {
         assert!(!node.wait().success());
         assert!(node.log().contains("was removed from the cluster"));
         let told = refused(node, &["serve"]);
-        assert!(told.contains("use an empty data folder"), "{told}");
+        assert!(told.contains("move its data folder aside, keep it"), "{told}");
     }
     deliver(&cluster.nodes[0], "ann", "alone");
 }

@@ -1,5 +1,6 @@
 //! Rules for the source tree and for CI that no compiler checks.
 
+mod advice;
 mod ci_rules;
 mod delivery_paths;
 mod image_files;

@@ -323,7 +323,7 @@ impl ClusterNode {
     async fn leave(&self) {
         if let Err(error) = self.folder.mark_removed() {
             // Meaning: the frontend's next start fails unless it joins anew.
-            // Remedy: empty its data folder.
+            // Remedy: move the folder `cluster` out of its data folder.
             tracing::warn!(%error, "cannot mark this frontend's data folder as removed from the cluster");
         }
         let removal = self.registrar.roster().remove(self.identity.node, Timestamp::now());

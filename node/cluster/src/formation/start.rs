@@ -58,12 +58,12 @@ pub async fn ensure_member(config: &Config, readiness: &Readiness) -> anyhow::Re
         if is_external { config.cluster.secret_file.is_some() } else { !config.cluster.voters.is_empty() };
     if has_left(&folder)? {
         if !joins_itself {
-            // Remedy: to use the machine again, [join it](docs/operate/cluster.md#replace-a-node) with an
-            // empty data folder. After a promotion, let it
-            // [return](docs/operate/merge.md#return-of-the-old-primary-region) with its data.
+            // Remedy: after a promotion, let it [return](docs/operate/merge.md#return-of-the-old-primary-region)
+            // with its data. Otherwise [set its data folder aside](docs/operate/cluster.md#set-a-data-folder-aside),
+            // and join again.
             bail!(
-                "this node was removed from the cluster: to join again, use an empty data folder, or `sterna region \
-                 rejoin` after a promotion"
+                "this node was removed from the cluster, and may have mail that the cluster lacks: after a promotion, \
+                 run `sterna region rejoin`. Otherwise move its data folder aside, keep it, and join again"
             );
         }
         leave_behind(data)?;

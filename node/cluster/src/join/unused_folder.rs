@@ -14,7 +14,7 @@ use crate::pki::identity::Identity;
 pub(super) fn check_unused(data: &Path) -> anyhow::Result<ClusterFolder> {
     if data.join("metadata").exists() {
         bail!(
-            "{} contains the mail of a single server: use an empty data folder (`sterna migrate` moves mail)",
+            "{} contains the mail of a single server: keep it, and use another data folder (`sterna migrate` moves mail)",
             data.display()
         );
     }
@@ -27,7 +27,7 @@ pub(super) fn check_no_node(data: &Path) -> anyhow::Result<ClusterFolder> {
     let folder = ClusterFolder::below(data);
     if let Some(Identity { cluster, node }) = folder.credentials()?.map(|known| known.facts.identity) {
         bail!(
-            "{} already belongs to node {node} of the cluster {cluster}: to replace a lost node, join with an empty data folder",
+            "{} already belongs to node {node} of the cluster {cluster}: to join as a new node, move that folder aside and keep it",
             data.display()
         );
     }

@@ -148,7 +148,7 @@ impl ClusterNode {
             Ok(cluster) if cluster.id == self.identity.cluster => Ok(()),
             Ok(_) | Err(Error::NotFound(_) | Error::Corrupt(_)) => bail!(
                 "FoundationDB does not have the cluster of this node ({}): check metadata.engine and \
-                 metadata.prefix. After a restore or `sterna migrate`, delete the folders `cluster` and `groups`",
+                 metadata.prefix. After a restore or `sterna migrate`, move the folders `cluster` and `groups` aside",
                 self.identity
             ),
             Err(error) => Err(error.into()),

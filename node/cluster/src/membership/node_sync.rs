@@ -96,9 +96,9 @@ impl NodeSync {
             let removed = members.removed.len();
             tracing::info!(nodes, removed, "the node list has changed");
             if members.removed.contains(&self.node) {
-                // Remedy: to use the machine again, [join it](docs/operate/cluster.md#replace-a-node) with an
-                // empty data folder. After a promotion, let it
-                // [return](docs/operate/merge.md#return-of-the-old-primary-region) with its data.
+                // Remedy: after a promotion, let it
+                // [return](docs/operate/merge.md#return-of-the-old-primary-region) with its data. Otherwise
+                // [set its data folder aside](docs/operate/cluster.md#set-a-data-folder-aside), and join again.
                 tracing::error!("this node was removed from the cluster");
             }
         }

@@ -78,8 +78,8 @@ impl DuplicateWarning {
         if self.said.allow(now).is_some() {
             // Meaning: the line begins with `two nodes run with the identity`: one node's data folder is a
             // copy of the other's.
-            // Remedy: stop the node that runs on the copy, and [join it
-            // again](docs/operate/cluster.md#replace-a-node) with an empty folder.
+            // Remedy: stop the node that runs on the copy,
+            // [set its data folder aside](docs/operate/cluster.md#set-a-data-folder-aside), and join again.
             tracing::error!("{told}");
         }
     }

@@ -186,7 +186,7 @@ pub(crate) fn sanitize(octets: &[u8]) -> String {
 /// Returns the warning that is sent to each of two nodes that use the same identity.
 pub(crate) fn rivalry(identity: Identity, other: &str) -> String {
     format!(
-        "two nodes run with the identity {identity}, the other one at {other}: one data folder is a copy; stop one node, and join again with an empty data folder"
+        "two nodes run with the identity {identity}, the other one at {other}: one data folder is a copy; stop that node, keep its folder elsewhere, and join again"
     )
 }
 

@@ -568,7 +568,7 @@ export const chinese = {
   'is over': '大于',
   'is under': '小于',
   'It becomes the account of one person, and then needs a password. Its members keep their access to the folders.': '它将成为个人账户，之后需要设置密码。其成员仍可访问文件夹。',
-  'It can join again only with an empty data folder.': '该节点只有清空数据文件夹后才能重新加入。',
+  'It can join again only with a new data folder. Keep the old one.': '该节点须用新数据文件夹重新加入。请保留旧文件夹。',
   'It cannot be delivered to {recipient}.': '无法投递给 {recipient}。',
   'It encrypts all mail. Replace it if a disk or a copy of the key may have been stolen.': '它用于加密所有邮件。如果磁盘或密钥副本可能被盗，请更换。',
   'It gets a copy of all mail from and to the accounts': '它会收到各账户收发的所有邮件的副本',

@@ -70,7 +70,10 @@ pub fn begin_trial(config: &Config) -> anyhow::Result<Config> {
                 _ => is_external,
             };
             if is_used {
-                bail!("a trial copy needs an empty data folder, but {} exists", entry.path().display());
+                bail!(
+                    "a trial copy needs an empty data folder, but {} exists: set another server.data",
+                    entry.path().display()
+                );
             }
         }
     }

@@ -69,7 +69,7 @@ pub(in crate::cli) async fn restore_all(
     let config = &match (wanted.trial, config.is_trial) {
         (true, false) => begin_trial(config)?,
         (false, true) => anyhow::bail!(
-            "{} is the data folder of a trial copy: add --trial, or empty the folder",
+            "{} is the data folder of a trial copy: add --trial, or move the folder aside",
             config.server.data.display()
         ),
         _ => config.clone(),
@@ -113,8 +113,8 @@ pub(in crate::cli) async fn restore_all(
     }
     if restored.uses_standby_bodies {
         output.warn(
-            "The bodies are in standby.bodies, as they were at the time of the backup. Empty the bucket or folder of \
-             [bodies] before a standby joins.",
+            "The bodies are in standby.bodies, as they were at the time of the backup. Before a standby joins, move the \
+             content of the bucket or folder of [bodies] elsewhere: it may have newer mail.",
         )?;
     }
     Ok(output.say("Everything is restored: start the server.")?)

@@ -37,8 +37,8 @@ pub(in crate::cli) async fn recover(
     }
     continue_alone(config, &remains, output).await?;
     output.say(
-        "This node alone is the cluster now. Start it, then join other nodes with empty data folders. Never start the \
-         lost nodes with their old data folders.",
+        "This node alone is the cluster now. Start it, then join other nodes with new data folders. Keep their old \
+         folders, which may have mail that this node lacks, but never start a node with one.",
     )?;
     Ok(())
 }

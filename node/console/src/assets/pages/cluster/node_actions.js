@@ -51,7 +51,7 @@ export function nodeButtons(node, { groups }, { primary_region: primary }) {
   const action = (label, change) => button(label, () => attempt(() => change().then(reloadPage)), 'plain');
   const remove = () => confirm({
     title: t('Remove node {id}?', { id }),
-    text: t('It can join again only with an empty data folder.'),
+    text: t('It can join again only with a new data folder. Keep the old one.'),
     word: String(id),
     label: t('Remove'),
     submit: () => call('DELETE /cluster/nodes/{id}', { path }).then(reloadPage),
