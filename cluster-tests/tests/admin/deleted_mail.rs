@@ -98,6 +98,34 @@ fn replaced_drafts_are_not_deleted_mail() {
 }
 
 #[test]
+fn sent_mail_is_no_replaced_draft() {
+    let server = TestServer::start(&["ann", "bob"]);
+    let ann = address("ann");
+    let program = client(&server, "ann");
+    let mailbox = call(&program, "Mailbox/query", json!({"filter": {"role": "sent"}}))["ids"][0].take();
+    let mailbox = mailbox.as_str().expect("an id");
+    let identity = call(&program, "Identity/get", json!({}))["list"][0]["id"].take();
+    let save = |keywords: Value| {
+        let email = json!({
+            "mailboxIds": {mailbox: true}, "keywords": keywords,
+            "from": [{"email": ann}], "to": [{"email": address("bob")}],
+        });
+        call(&program, "Email/set", json!({"create": {"a": email}}))["created"]["a"]["id"].take()
+    };
+    let sent = save(json!({"$draft": true}));
+    let create = json!({"create": {"a": {"identityId": identity, "emailId": sent}}});
+    let submission = call(&program, "EmailSubmission/set", create)["created"]["a"]["id"].take();
+    mail::wait_for_messages(&server, "bob", 1);
+    call(&program, "EmailSubmission/set", json!({"destroy": [submission]}));
+    for (count, id) in [(1, sent), (2, save(json!({})))] {
+        let id = id.as_str().expect("an id");
+        call(&program, "Email/set", json!({"update": {id: {"keywords/$draft": true}}}));
+        call(&program, "Email/set", json!({"destroy": [id], "isReplaced": true}));
+        assert_eq!(json(&server, &["account", "deleted", &ann])[0]["messages"], count);
+    }
+}
+
+#[test]
 fn legal_hold_keeps_account_and_its_deleted_mail() {
     let server = TestServer::start(&["adam", "ann"]);
     let ann = address("ann");

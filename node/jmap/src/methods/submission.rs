@@ -233,6 +233,9 @@ async fn create(
     if parameters.hold.is_some() && email.flags().contains(SystemFlag::Draft) {
         remove_date(&mut message);
     }
+    if !request.store().end_draft(&email.record).await? {
+        return Err(SetError::invalid(["emailId"], "the Email was moved or destroyed meanwhile"));
+    }
     let thread = email.thread.to_string();
     let submission = NewSubmission {
         identity: identity_id,

@@ -2,7 +2,6 @@
 //! contain it. Also adds a message to several mailboxes at once.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use sterna_storage_bodies::BodyStore;
 use sterna_storage_kv::Transaction;
@@ -12,6 +11,7 @@ use sterna_storage_types::{
 };
 
 use super::copy_move::{SINGLE_COMMIT_OCTETS, SharedCopy, TRANSFER_STEP_MESSAGES};
+use super::drafts;
 use crate::mailstore::locks::MailboxLockGuard;
 use crate::mailstore::message::KEYWORDS_PER_MESSAGE;
 use crate::mailstore::quota::QuotaHeadroom;
@@ -26,13 +26,6 @@ use crate::mailstore::write::message_cursor::{MessageCursor, read_summaries};
 use crate::mailstore::write::own_seen_edit::OwnSeenEdit;
 use crate::mailstore::write::own_seen_transfer;
 use crate::mailstore::{BodyRef, BodySource, MailStore, MessageMetadata, NewMessage, Quota};
-
-/// Maximum age of a replaced draft that is not kept for a restore. Any message can get `\Draft`, so without this
-/// limit a stolen login could delete an account's mail beyond restore.
-///
-/// Past the limit: an older draft that a JMAP client replaces can be restored, like other deleted mail.
-/// Test: `replaced_drafts_are_not_deleted_mail`.
-const REPLACED_DRAFT_AGE: Duration = Duration::from_secs(60 * 60);
 
 /// The account whose messages change, and the user that changes them.
 #[derive(Debug, Clone, Copy)]
@@ -81,8 +74,8 @@ pub struct MessageEdit {
     pub copies: Vec<CopyEdit>,
     /// Further copies, which get the new flags of [`Self::source`].
     pub new: Vec<NewCopy>,
-    /// Whether a newer version has replaced the message. A recent draft can then not be restored, unless the account
-    /// has a legal hold.
+    /// Whether a newer version has replaced the message. A recent draft that was never submitted can then not be
+    /// restored, unless the account has a legal hold.
     pub is_replaced: bool,
 }
 
@@ -187,6 +180,7 @@ impl MailStore {
             self.begin_edits(tx, editor, copies.iter().map(|copy| copy.mailbox).collect()).await?;
         edits.reserve(tx, message.size_octets() * copies.len() as u64).await?;
         let now = Timestamp::now();
+        drafts::record_new(tx, message, now).await?;
         let stored = StoredMessage::from_new(message, now);
         let summary = encode_summary(&message.local_header, &message.summary);
         let mut uids = Vec::with_capacity(copies.len());
@@ -272,7 +266,8 @@ impl MailStore {
             let removed: Vec<_> = edit.copies.iter().filter(|copy| copy.is_removed).collect();
             for (position, copy) in removed.into_iter().enumerate() {
                 let message = records[&(copy.mailbox, copy.uid)].0.clone();
-                let is_forgotten = may_forget && edit.is_replaced && is_recent_draft(&message, at);
+                let is_forgotten =
+                    may_forget && edit.is_replaced && drafts::is_unsent(tx, &message, at).await?;
                 let gone = ExpungeInfo { at, moved: position < edit.new.len() || is_forgotten };
                 let mailbox = edits.of(copy.mailbox);
                 mailbox.expunge(tx, &self.inner.bodies, copy.uid, gone.record(message));
@@ -427,14 +422,6 @@ impl Edits {
         }
         Ok(deltas)
     }
-}
-
-/// Returns whether a message is a draft that a client has saved a short time ago. Delivered mail has a local header.
-fn is_recent_draft(message: &StoredMessage, now: Timestamp) -> bool {
-    let recent = now.minus(REPLACED_DRAFT_AGE)..now.plus(REPLACED_DRAFT_AGE);
-    message.flags.system.contains(SystemFlag::Draft)
-        && message.prefix_octets == 0
-        && recent.contains(&message.internal_date)
 }
 
 fn mailboxes_of(batch: &[MessageEdit]) -> BTreeSet<MailboxId> {

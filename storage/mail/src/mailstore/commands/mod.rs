@@ -10,6 +10,7 @@ pub(crate) mod copy_move;
 pub(in crate::mailstore) mod copy_resealed;
 pub(in crate::mailstore) mod deleted;
 pub(in crate::mailstore) mod deliver;
+mod drafts;
 pub(in crate::mailstore) mod edit_mailboxes;
 pub(in crate::mailstore) mod edit_messages;
 pub(in crate::mailstore) mod expunge;
