@@ -43,5 +43,5 @@ pub use gather::MessageToCheck;
 pub use header_fields::remove_forged as remove_forged_results;
 pub use judge::{Judge, Judged};
 pub use observation::{Disposition, Observation, ObservedMessage};
-pub use policy::{FailureAction, ListedAction, PolicyConfig};
+pub use policy::{FailureAction, ListedAction, PolicyConfig, ResentAction};
 pub use verdict::{AccountVerdict, Action, DomainVerdict, Verdict, VirusScan};

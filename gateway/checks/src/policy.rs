@@ -23,6 +23,8 @@ pub struct PolicyConfig {
     pub dmarc_fail: FailureAction,
     /// Action for mail that claims to come from a domain of this system, if neither SPF nor DKIM confirms it.
     pub own_domain_unauthenticated: FailureAction,
+    /// Action for mail that an account resends in the name of others.
+    pub resent_mail: ResentAction,
     /// Domains whose ARC seals are trusted, such as those of mailing lists.
     pub arc_sealers: Vec<DomainName>,
     /// Action for mail in which a virus scanner identifies known malware.
@@ -78,6 +80,18 @@ pub enum UnforwardedAction {
     Refuse,
 }
 
+/// What happens to mail that an account resends (RFC 5322 §3.6.6) with addresses in From or Sender that it may not use.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum ResentAction {
+    /// Sender is set to the account.
+    Sender,
+    /// As `Sender`, but the message is refused if such an address is in a domain of this system.
+    Refuse,
+    /// The header stays as it is.
+    Unchanged,
+}
+
 /// Which mail is greylisted.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "lowercase")]
@@ -108,6 +122,7 @@ impl Default for PolicyConfig {
             unchecked_networks: local.map(|network| network.parse().expect("a valid network")).into(),
             dmarc_fail: FailureAction::Junk,
             own_domain_unauthenticated: FailureAction::Junk,
+            resent_mail: ResentAction::Sender,
             arc_sealers: Vec::new(),
             malware: MalwareAction::Refuse,
             junk_score: 5.0,

@@ -39,6 +39,55 @@ fn resent_mail_from_other_customer_is_junk() {
 }
 
 #[test]
+fn resent_mail_names_its_sender() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob", "boss"], "");
+    let [ann, bob, boss] = ["ann", "bob", "boss"].map(address);
+    let script = customers.server.data().join("script");
+    let text = format!("require \"editheader\"; deleteheader \"Sender\"; redirect \"{bob}\";");
+    std::fs::write(&script, text).expect("a writable folder");
+    customers.server.cli(&["sieve", "put", &ann, "main", script.to_str().expect("a path"), "--activate"]);
+    let signed = format!("Resent-From: {ann}\r\nDKIM-Signature: v=1");
+    let cases = [
+        (&bob, format!("Resent-From: {ann}\r\nFrom: {boss}"), 1),
+        (&bob, format!("Resent-Sender: {ann}\r\nFrom: {boss}\r\nSender: {boss}"), 1),
+        (&bob, format!("{signed}\r\nFrom: boss@office.{DOMAIN}"), 1),
+        (&ann, format!("Resent-From: {ann}\r\nFrom: {boss}"), 1),
+        (&bob, format!("Resent-From: {ann}\r\nFrom: x@away.test"), 1),
+        (&bob, format!("{signed}\r\nFrom: x@away.test"), 1),
+        (&bob, format!("Resent-From: {ann}\r\nFrom: {ann}"), 0),
+    ];
+    for (at, (to, fields, count)) in cases.into_iter().enumerate() {
+        assert!(customers.submit_fields(&ann, &[to.as_str()], &fields).starts_with("250"), "{fields}");
+        let message = mail::wait_for_messages(&customers.server, "bob", at + 1).remove(at);
+        let senders: Vec<&str> = message.lines().filter(|line| line.starts_with("Sender:")).collect();
+        assert!(senders.len() == count && senders.iter().all(|line| line.contains(&ann)), "{message}");
+    }
+    customers.submit_fields(&ann, &["y@away.test"], &format!("{signed}\r\nFrom: x@away.test\r\nSubject: x"));
+    customers.sink.wait_for(1);
+    assert!(!customers.sink.messages()[0].contains("\nSender:"), "the author's signature must stay valid");
+}
+
+#[test]
+fn setting_refuses_or_keeps_resent_mail() {
+    let settings = "[policy]\nresent_mail = \"refuse\"\n".to_owned();
+    let mut server = TestServer::start_with(&["ann"], &Options { settings, ..Options::default() });
+    let resend = |server: &TestServer, author: &str, code: &str| {
+        let ann = address("ann");
+        let mut wire = mail::log_in_to_submit(server, "ann");
+        wire.ask(&format!("MAIL FROM:<{ann}>"), "250");
+        wire.ask(&format!("RCPT TO:<{ann}>"), "250");
+        wire.ask("DATA", "354");
+        wire.ask(&format!("Resent-From: {ann}\r\nFrom: {author}\r\n\r\nHello.\r\n."), code);
+    };
+    resend(&server, &address("boss"), "550");
+    resend(&server, "x@away.test", "250");
+    server.restart_with("\"refuse\"", "\"unchanged\"");
+    resend(&server, &address("boss"), "250");
+    assert!(!mail::wait_for_messages(&server, "ann", 2)[1].contains("\nSender:"));
+}
+
+#[test]
 fn account_cannot_lift_its_block_for_spam() {
     require!(needs::program("rspamd"), needs::program("curl"));
     let filter = MailFilter::rspamd();

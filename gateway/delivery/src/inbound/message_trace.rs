@@ -85,12 +85,16 @@ impl MessageTrace {
     /// Notes that `sender` sends the message on behalf of `author`. Unlike the login, both stand in its header, so
     /// every reader of the trace may see them.
     pub(super) fn note_on_behalf(&mut self, author: &Address, sender: &Address) {
+        self.on_behalf = Some([author.to_string(), sender.to_string()]);
+    }
+
+    /// Lets a search by sender find the message under the address that this server has put into Sender.
+    pub(super) fn note_sender(&mut self, sender: &Address) {
         for term in steps::address_terms(&SmtpAddress::from(sender), Term::Sender) {
             if !self.terms.contains(&term) {
                 self.terms.insert(0, term);
             }
         }
-        self.on_behalf = Some([author.to_string(), sender.to_string()]);
     }
 
     /// Notes that a milter has discarded the message. The client gets a positive reply.

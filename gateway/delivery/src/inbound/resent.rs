@@ -7,20 +7,16 @@ use sterna_gateway_checks::{
 use sterna_storage_directory::Directory;
 use sterna_storage_types::{DomainId, DomainName, Result};
 
-/// Returns whether `name` is, or is below, a domain of this system other than `own`.
-pub(super) async fn is_of_other_domain(
-    directory: &Directory,
-    name: &DomainName,
-    own: DomainId,
-) -> Result<bool> {
+/// Returns the domain of this system that `name` is, or is below.
+pub(super) async fn local_domain(directory: &Directory, name: &DomainName) -> Result<Option<DomainId>> {
     let names = std::iter::successors(Some(name.as_str()), |name| Some(name.split_once('.')?.1));
     let names: Vec<DomainName> = names.filter_map(|name| name.parse().ok()).collect();
     for name in names {
         if let Some(domain) = directory.domain(&name).await? {
-            return Ok(domain.id != own);
+            return Ok(Some(domain.id));
         }
     }
-    Ok(false)
+    Ok(None)
 }
 
 /// Applies `own_domain_unauthenticated` of each recipient domain. Domains that only a group or a script leads

@@ -60,8 +60,37 @@ pub(super) struct Author {
     pub(super) is_on_behalf: bool,
     /// Whether the message is resent, so that From was not checked.
     pub(super) is_resent: bool,
-    /// Whether the message is resent, and From or Sender names another domain of this system.
-    pub(super) names_other_domain: bool,
+    /// Whose addresses From and Sender of resent mail have.
+    pub(super) named: NamedAuthors,
+}
+
+/// The addresses in From and Sender that the account may not use. Of several, the last variant counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum NamedAuthors {
+    /// There are none.
+    Own,
+    Outside,
+    /// Outside, in a domain that DMARC may align with the account's: their last two labels are equal.
+    Related,
+    /// In the account's domain, or invalid.
+    OwnDomain,
+    /// In another domain of this system.
+    OtherDomain,
+}
+
+impl NamedAuthors {
+    /// Returns whether Sender must name the account. An outside author's signature may cover Sender, so such mail
+    /// stays as it is if it goes only to other systems. They verify the signature, and this server confirms nothing.
+    pub(super) fn need_sender(self, message: &[u8], has_local_recipient: bool) -> bool {
+        let section = &message[..header::length(message)];
+        match self {
+            Self::Own => false,
+            Self::Outside => {
+                has_local_recipient || !header::fields(section).any(|field| field.is("DKIM-Signature"))
+            }
+            Self::Related | Self::OwnDomain | Self::OtherDomain => true,
+        }
+    }
 }
 
 impl Sender<'_> {
@@ -94,25 +123,35 @@ impl Sender<'_> {
         Ok(None)
     }
 
-    /// Returns whether one of the addresses is in another domain of this system, and the account may not use
-    /// it.
-    async fn names_other_domain(&self, addresses: &[Written<'_>]) -> StorageResult<bool> {
+    /// Classifies the addresses in From and Sender of resent mail.
+    async fn named_authors(&self, addresses: &[Written<'_>]) -> StorageResult<NamedAuthors> {
         if addresses.len() > RESENT_AUTHORS {
-            return Ok(true);
+            return Ok(NamedAuthors::OtherDomain);
         }
+        let mut named = NamedAuthors::Own;
         for written in addresses {
-            let host = String::from_utf8_lossy(written.host.as_deref().unwrap_or_default());
-            let Ok(name) = host.trim_end_matches('.').parse::<DomainName>() else { continue };
-            if !resent::is_of_other_domain(self.directory, &name, self.account.domain).await? {
-                continue;
-            }
-            let Some(address) = written.to_address() else { return Ok(true) };
-            // Resent mail gets no Sender, so the right to send on behalf does not count.
-            if !matches!(self.identity(&address).await?, Some(Identity::Own | Identity::Shared(_))) {
-                return Ok(true);
-            }
+            named = named.max(self.named_author(written).await?);
         }
-        Ok(false)
+        Ok(named)
+    }
+
+    async fn named_author(&self, written: &Written<'_>) -> StorageResult<NamedAuthors> {
+        let host = String::from_utf8_lossy(written.host.as_deref().unwrap_or_default());
+        let Ok(name) = host.trim_end_matches('.').parse::<DomainName>() else {
+            return Ok(NamedAuthors::OwnDomain);
+        };
+        let Some(domain) = resent::local_domain(self.directory, &name).await? else {
+            let own = self.account.address.domain().as_str();
+            let is_related = own.rsplit('.').take(2).eq(name.as_str().rsplit('.').take(2));
+            return Ok(if is_related { NamedAuthors::Related } else { NamedAuthors::Outside });
+        };
+        // The person gets no copy of resent mail, so the right to send on behalf does not count.
+        if let Some(address) = written.to_address()
+            && matches!(self.identity(&address).await?, Some(Identity::Own | Identity::Shared(_)))
+        {
+            return Ok(NamedAuthors::Own);
+        }
+        Ok(if domain == self.account.domain { NamedAuthors::OwnDomain } else { NamedAuthors::OtherDomain })
     }
 }
 
@@ -235,15 +274,15 @@ pub(super) async fn check_header(account: Sender<'_>, message: &[u8]) -> Result<
     let mut author: Option<Author> = None;
     let is_new = authors.resent.is_empty();
     let has_one_author = authors.from.len() == 1;
-    let named = [authors.from, authors.sender].concat();
-    let names_other_domain = !is_new
-        && account.names_other_domain(&named).await.map_err(|error| {
-            // Meaning: the storage did not answer; the sender tries again.
-            // Remedy: see the lines on storage.
-            tracing::warn!(%error, "cannot check From and Sender");
-            TRY_AGAIN
-        })?;
-    let responsible = if is_new { named } else { authors.resent };
+    let addresses = [authors.from, authors.sender].concat();
+    let unchecked = if is_new { &[][..] } else { &addresses[..] };
+    let named = account.named_authors(unchecked).await.map_err(|error| {
+        // Meaning: the storage did not answer; the sender tries again.
+        // Remedy: see the lines on storage.
+        tracing::warn!(%error, "cannot check From and Sender");
+        TRY_AGAIN
+    })?;
+    let responsible = if is_new { addresses } else { authors.resent };
     for written in &responsible {
         let address = Written::to_address(written).ok_or(BAD_FROM)?;
         let shared = match account.identity(&address).await {
@@ -255,7 +294,7 @@ pub(super) async fn check_header(account: Sender<'_>, message: &[u8]) -> Result<
                     shared: Some(person),
                     is_on_behalf: true,
                     is_resent: false,
-                    names_other_domain,
+                    named,
                 });
             }
             Ok(Some(Identity::Person(_)) | None) => return Err(NOT_YOUR_FROM),
@@ -264,13 +303,7 @@ pub(super) async fn check_header(account: Sender<'_>, message: &[u8]) -> Result<
                 return Err(TRY_AGAIN);
             }
         };
-        author.get_or_insert(Author {
-            address,
-            shared,
-            is_on_behalf: false,
-            is_resent: !is_new,
-            names_other_domain,
-        });
+        author.get_or_insert(Author { address, shared, is_on_behalf: false, is_resent: !is_new, named });
     }
     author.ok_or(BAD_FROM)
 }

@@ -7,7 +7,7 @@ use bytes::Bytes;
 use futures::FutureExt;
 use sterna_gateway_checks::filters::milter::{MilterClient, MilterSession, Milters};
 use sterna_gateway_checks::spam::{Advisor, Intake};
-use sterna_gateway_checks::{PolicyConfig, remove_forged_results};
+use sterna_gateway_checks::{PolicyConfig, ResentAction, remove_forged_results};
 use sterna_gateway_login::sasl::{Accepted, Credentials, Mechanisms, NextChallenge, Proof};
 use sterna_gateway_login::session_validity::{self, SessionValidity};
 use sterna_gateway_login::{Authenticator, LoginError, Protocol};
@@ -36,7 +36,7 @@ use super::outgoing_filter::OutgoingFilter;
 use super::receive::{PendingMessage, Submitter, queued_reply};
 use super::recipients::{Admission, RecipientLookup, RecipientResolver, recipient_domains};
 use super::resent;
-use super::sender_check::{NOT_YOUR_FROM, Sender, check_envelope_sender, check_header};
+use super::sender_check::{Author, NOT_YOUR_FROM, NamedAuthors, Sender, check_envelope_sender, check_header};
 use super::teams;
 use crate::deliver::envelope::AuthorCheck;
 use crate::deliver::expand::ResolvedRecipient;
@@ -75,7 +75,7 @@ pub struct Submission {
     /// Maximum number of recipients at other systems per day. It applies to accounts that have no limit of
     /// their own.
     pub recipients_per_day: u32,
-    /// The policy for mail that is resent in the name of another domain.
+    /// The policy for mail that is resent in the name of others.
     pub policy: PolicyConfig,
     /// Lets the spam filter learn from sent mail; `None` if it does not learn.
     pub intake: Option<Intake>,
@@ -380,12 +380,7 @@ impl SubmissionPolicy {
         traced: &mut MessageTrace,
     ) -> Result<QueueId, Reply> {
         let directory = self.shared.recipients.directory();
-        let mail = self.shared.recipients.mail();
-        let author = check_header(Sender { directory, mail, account }, &message.octets).await?;
-        if author.is_on_behalf {
-            authors::set_sender(&mut message.octets, &account.name, &account.address);
-            traced.note_on_behalf(&author.address, &account.address);
-        }
+        let author = self.check_author(account, &mut message, traced).await?;
         message.sent_as = author.shared;
         message.author_check = if author.is_resent { AuthorCheck::Failed } else { AuthorCheck::Confirmed };
         message.check_hops()?;
@@ -403,7 +398,7 @@ impl SubmissionPolicy {
                 return Ok(message.id);
             }
         }
-        if author.names_other_domain && self.shared.policy.enabled {
+        if author.named == NamedAuthors::OtherDomain && self.shared.policy.enabled {
             let domains = recipient_domains(&message.transaction);
             message.judged =
                 Some(resent::judge(directory, &self.shared.policy, &domains).await.map_err(|_| TRY_AGAIN)?);
@@ -411,13 +406,13 @@ impl SubmissionPolicy {
         if let Acceptor::Deliverer(deliverer) = &self.shared.acceptor
             && let Some(checks) = deliverer.domain_checks()
         {
-            let advisor = self.shared.advisor.as_ref().filter(|_| !author.names_other_domain);
+            let advisor = self.shared.advisor.as_ref().filter(|_| author.named == NamedAuthors::Own);
             other_domains::check(checks, advisor, directory, author.address.domain(), &mut message)
                 .boxed()
                 .await?;
         }
         if let Some(advisor) = &self.shared.advisor {
-            let is_confirmed = !author.names_other_domain;
+            let is_confirmed = author.named == NamedAuthors::Own;
             let apply = blocked_senders::apply(advisor, &self.shared.policy, is_confirmed, &mut message);
             apply.boxed().await.map_err(|_| TRY_AGAIN)?;
         }
@@ -440,6 +435,34 @@ impl SubmissionPolicy {
             None => self.sign(&mut message, author.address.domain()).await?,
         }
         self.accept_and_learn(peer, account, &author.address, message).boxed().await
+    }
+
+    /// Checks the addresses in the header. If From is not the account's, Sender names the account.
+    async fn check_author(
+        &self,
+        account: &Account,
+        message: &mut PendingMessage,
+        traced: &mut MessageTrace,
+    ) -> Result<Author, Reply> {
+        let directory = self.shared.recipients.directory();
+        let mail = self.shared.recipients.mail();
+        let author = check_header(Sender { directory, mail, account }, &message.octets).await?;
+        let is_local = message.transaction.recipients.iter().any(|one| one.admission.domain.is_some());
+        let needs_sender = match self.shared.policy.resent_mail {
+            ResentAction::Refuse if author.named >= NamedAuthors::OwnDomain => return Err(NOT_YOUR_FROM),
+            ResentAction::Sender | ResentAction::Refuse => {
+                author.named.need_sender(&message.octets, is_local)
+            }
+            ResentAction::Unchanged => false,
+        };
+        if author.is_on_behalf || needs_sender {
+            authors::set_sender(&mut message.octets, &account.name, &account.address);
+            traced.note_sender(&account.address);
+        }
+        if author.is_on_behalf {
+            traced.note_on_behalf(&author.address, &account.address);
+        }
+        Ok(author)
     }
 
     /// Stores a checked message. All accounts that get the answers to `author` will recognize them.

@@ -33,6 +33,13 @@ pub(super) fn new_authors(before: &[u8], after: &[u8]) -> Option<Vec<Address>> {
     Some(new)
 }
 
+/// Returns whether From is as before, and a field is gone that names who has sent the message for that author.
+pub(super) fn hides_sender(before: &[u8], after: &[u8]) -> bool {
+    let has = |section: &[u8], name: &str| header::fields(section).any(|field| field.is(name));
+    header::filter(before, &["From"], false) == header::filter(after, &["From"], false)
+        && AUTHOR_FIELDS.into_iter().any(|name| has(before, name) && !has(after, name))
+}
+
 /// Returns whether a field that a DKIM signature covers has changed.
 pub(super) fn breaks_signature(before: &[u8], after: &[u8]) -> bool {
     let signatures = header::fields(before).filter(|field| field.is("DKIM-Signature"));

@@ -215,8 +215,8 @@ impl Plan<'_> {
     }
 
     /// Returns the header changes for a redirect, and whether they break a signature. Returns `None` if there
-    /// are none, if they are too large, if they name an author as which the account may not send, or if the domain of
-    /// one of the `targets` objects to the changed message.
+    /// are none, if they are too large, if they hide the sender or name an author as which the account may not send,
+    /// or if the domain of one of the `targets` objects to the changed message.
     async fn redirect_edits(
         &self,
         edits: &[HeaderEdit],
@@ -235,7 +235,11 @@ impl Plan<'_> {
                 Some(&octets[..header::length(octets)]).filter(|one| !header::exceeds_limits(one))?;
             let after = |edits: &[HeaderEdit]| apply_edits(added.as_bytes(), section, edits);
             let changed = after(edits);
-            let authors = edited_header::new_authors(&after(&self.earlier_edits()), &changed)?;
+            let received = after(&self.earlier_edits());
+            if edited_header::hides_sender(&received, &changed) {
+                return None;
+            }
+            let authors = edited_header::new_authors(&received, &changed)?;
             Some((authors, edited_header::breaks_signature(&after(&[]), &changed)))
         });
         if edits.len() <= SIEVE_HEADER_EDITS

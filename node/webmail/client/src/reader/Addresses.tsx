@@ -9,6 +9,7 @@ import { formatDateTime, isolate, navigate, plural, start, t, type EmailAddress 
 import { searchHref } from "../mail/routes";
 import { Icon, openMenu, toast, toastError, type MenuItem } from "../ui";
 import { displayName, fullAddress, withoutControls, type Content } from "./message";
+import { valuesOf } from "./verdict";
 
 const NAMED_RECIPIENTS = 3;
 /** Further addresses of a field are shown on request. */
@@ -50,6 +51,7 @@ interface Props {
 
 export function Addresses({ content, isConfirmed, children }: Props) {
   const [isOpen, setOpen] = useState(false);
+  const sender = otherSender(content);
   return (
     <>
       <div class="message-to">
@@ -60,8 +62,18 @@ export function Addresses({ content, isConfirmed, children }: Props) {
         {children}
       </div>
       {isOpen && <Details content={content} isConfirmed={isConfirmed} />}
+      {sender && !isOpen && (
+        <p class="notice message-note">{t("Sent by {address}", { address: isolate(withoutControls(sender)) })}</p>
+      )}
     </>
   );
+}
+
+/** Returns the address that has sent the message for its author. Not all resent mail has Sender. */
+function otherSender({ from, sender, headers }: Content): string | undefined {
+  const resent = ["resent-sender", "resent-from"].flatMap((name) => valuesOf(headers, name).slice(0, 1));
+  const all = [...(sender ?? []).map(({ email }) => email), ...resent.map((text) => /<([^<>]*)>$/.exec(text)?.[1] ?? text)];
+  return all.find((email) => email.toLowerCase() !== from?.[0]?.email.toLowerCase());
 }
 
 function recipientLine({ to, cc, bcc }: Content): string {

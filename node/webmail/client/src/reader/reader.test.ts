@@ -38,6 +38,9 @@ void test("login confirms only the domain of the envelope", () => {
   const submitted = (sender: string) => parse([`Return-Path: <${sender}>`, "Delivered-To: b@b.example", "Received: by mx with HTTP id 1", FROM]);
   assert.ok(verdictOf(submitted("c@bank.example")).isAuthenticated);
   assert.ok(!verdictOf(submitted("c@b.example")).isAuthenticated);
+  for (const name of ["Resent-From", "resent-sender"]) {
+    assert.ok(!verdictOf([...submitted("c@bank.example"), { name, value: "c@bank.example" }]).isAuthenticated);
+  }
 });
 
 void test("weightiest reason of the server is named", () => {

@@ -59,7 +59,9 @@ export function readVerdict(fields: Field[], authors: string[]): Verdict {
   const isAligned = !hasFailed && confirmed.some((name) => areAligned(name, domain));
   // A Sieve script can change From before it redirects a submitted message.
   const isOfSender = areAligned(/@([^@]+)>$/.exec(valuesOf(own, "return-path")[0] ?? "")?.[1]?.toLowerCase() ?? "", domain);
-  const isSubmitted = isOfSender && /^by \S+ with (HTTP|\S+A) id /.test(valuesOf(own, "received")[0] ?? "");
+  // A login confirms only the Resent fields of resent mail.
+  const isResent = fields.some((field) => /^resent-(from|sender)$/i.test(field.name.trim()));
+  const isSubmitted = isOfSender && !isResent && /^by \S+ with (HTTP|\S+A) id /.test(valuesOf(own, "received")[0] ?? "");
   return {
     isJunk: status.startsWith("Yes"),
     reasons: tests.map(([code = ""]) => code).filter((code) => code !== "" && code !== "none"),

@@ -67,6 +67,7 @@ export const zh: Record<string, string> = {
   Security: "安全",
   Send: "发送",
   "Sent by": "代发人",
+  "Sent by {address}": "由 {address} 代发",
   "Show as plain text": "以纯文本显示",
   "Show images": "显示图片",
   "Show more of it": "显示更多内容",
