@@ -107,7 +107,11 @@ fn clamav_finds_malware() {
     require!(needs::program("clamd"));
     let filter = MailFilter::clamd();
     let names = NameServer::start();
-    let server = server(&names, &["ann"], &format!("[filters.clamd]\naddress = \"{}\"\n", filter.address()));
+    let server = server(
+        &names,
+        &["ann"],
+        &format!("[filters.clamd]\naddress = \"{}\"\ntoo_large = \"accept\"\n", filter.address()),
+    );
     assert!(send(&server, "Hello.").starts_with("250"));
     let reply = send(&server, MALWARE);
     assert!(reply.starts_with("550 5.7.1 Message refused by policy (malware)"), "{reply}");
@@ -118,6 +122,42 @@ fn clamav_finds_malware() {
     wait_for_header(&server, "INBOX", 3, "clamd-suspicious=3.0");
     drop(filter);
     assert!(send(&server, "Hello.").starts_with("451"), "mail must be deferred while clamd is down");
+}
+
+#[test]
+fn mail_above_limits_of_clamav_is_refused() {
+    require!(needs::program("clamd"));
+    let filter = MailFilter::clamd();
+    let names = NameServer::start();
+    let settings =
+        format!("[filters]\noutgoing = true\n[filters.clamd]\naddress = \"{}\"\n", filter.address());
+    let server = server(&names, &["ann"], &settings);
+    let ann = address("ann");
+    // Above StreamMaxLength, and above MaxFileSize.
+    for lines in [1 << 18, 1 << 16] {
+        let padded = "long\r\n".repeat(lines) + MALWARE;
+        let reply = send(&server, &padded);
+        assert!(reply.starts_with("550") && reply.contains("clamd-too-large"), "{reply}");
+        let mut wire = mail::log_in_to_submit(&server, "ann");
+        wire.ask(&format!("MAIL FROM:<{ann}>"), "250");
+        wire.ask(&format!("RCPT TO:<{ann}>"), "250");
+        wire.ask("DATA", "354");
+        wire.ask(&format!("From: {ann}\r\n\r\n{padded}\r\n."), "552");
+    }
+}
+
+#[test]
+fn padding_hides_no_spam_from_spamassassin() {
+    require!(needs::program("spamd"));
+    let filter = MailFilter::spamd();
+    let names = NameServer::start();
+    // spamd listens before it has loaded its rules.
+    let settings = format!("[filters.spamd]\naddress = \"{}\"\ntimeout_seconds = 60\n", filter.address());
+    let server = server(&names, &["ann"], &settings);
+    let padding = format!("{}\r\n", "x".repeat(598)).repeat(1000);
+    assert!(send(&server, &format!("{SPAM}\r\n\r\n{padding}")).starts_with("250"));
+    assert_eq!(mail::count(&server, "ann"), 0);
+    wait_for_header(&server, "Junk", 1, "spamd-spam=10.0");
 }
 
 /// Sends a message with this subject to these accounts at port 25. Returns the last reply.

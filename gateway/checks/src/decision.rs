@@ -98,13 +98,14 @@ pub fn decide_with_advice(
     judgement
 }
 
-/// Overrides the judgement with the action of a rule. A rule cannot force the acceptance of malware or of
-/// mail that a filter has deferred.
+/// Overrides the judgement with the action of a rule. A rule cannot force the acceptance of malware, or of
+/// mail that a filter has deferred or that is too large for it.
 fn apply_rule(judgement: &mut Judgement, rule: MatchedRule, facts: &Facts) {
     let Judgement { verdict, signals, junk_score_tenths } = judgement;
     let is_deferred = facts.scans.iter().any(|scan| defers(&scan.result));
     let (action, score_tenths) = match rule.action {
         RuleAction::Accept if verdict.virus_scan == VirusScan::Infected => return,
+        RuleAction::Accept if exceeded_filter(facts).is_some() => return,
         RuleAction::Accept if is_deferred => {
             verdict.action = Action::Defer;
             return;
@@ -170,6 +171,9 @@ fn action<'a>(
     if policy.malware == MalwareAction::Refuse && virus_scan(facts) == VirusScan::Infected {
         return (Action::Refuse, find(&|signal| signal.code == "malware"));
     }
+    if let Some(filter) = exceeded_filter(facts) {
+        return (Action::Refuse, find(&|signal| signal.code.starts_with(filter)));
+    }
     let allowance = find(&|signal| signal.subject == Subject::AllowList);
     if policy.listed_clients == ListedAction::Refuse && !facts.listings.is_empty() && allowance.is_none() {
         return (Action::Refuse, find(&|signal| signal.code.starts_with("dnsbl-")));
@@ -193,6 +197,11 @@ fn action<'a>(
 /// Returns whether a filter's result requires the message to be deferred.
 fn defers(result: &ScanResult) -> bool {
     matches!(result, ScanResult::Defer | ScanResult::NotScanned { defers: true, .. })
+}
+
+/// Returns the name of a filter for which the message is too large.
+fn exceeded_filter(facts: &Facts) -> Option<&'static str> {
+    facts.scans.iter().find(|scan| matches!(scan.result, ScanResult::TooLarge(_))).map(|scan| scan.filter)
 }
 
 /// Returns the result of the virus scanner.
@@ -301,6 +310,7 @@ fn content_signal(scan: &Scan, policy: &PolicyConfig) -> Option<Signal> {
         ScanResult::Defer => (format!("{filter}-defer"), 0),
         ScanResult::Suspicious(_) => (format!("{filter}-suspicious"), 30),
         ScanResult::Infected(_) => ("malware".to_owned(), junk_score * 2),
+        ScanResult::TooLarge(_) => (format!("{filter}-too-large"), 0),
         ScanResult::NotScanned { .. } => (format!("{filter}-not-scanned"), 0),
     };
     Some(Signal { code, score_tenths, subject: Subject::Content })

@@ -25,15 +25,22 @@ pub(super) async fn scan(address: &FilterAddress, message: &Bytes) -> io::Result
 
 fn parse(reply: &[u8]) -> Option<ScanResult> {
     let text = std::str::from_utf8(reply).ok()?.trim_end_matches('\0').trim();
-    // The message exceeds clamd's StreamMaxLength. clamd will never scan it, so deferring it would not help.
+    // The message exceeds clamd's StreamMaxLength.
     if text.contains("size limit exceeded") {
-        return Some(ScanResult::NotScanned { reason: "too-large", defers: false });
+        return Some(ScanResult::TooLarge(None));
     }
     let result = text.strip_prefix("stream: ")?;
     if result == "OK" {
         return Some(ScanResult::Clean);
     }
     let name = result.strip_suffix(" FOUND")?.to_owned();
+    // This limit depends on clamd's load, so it counts as a timeout.
+    if name == "Heuristics.Limits.Exceeded.MaxScanTime" {
+        return None;
+    }
+    if name.starts_with("Heuristics.Limits.Exceeded") {
+        return Some(ScanResult::TooLarge(Some(name)));
+    }
     let is_guess = ["Heuristics.", "PUA."].iter().any(|prefix| name.starts_with(prefix));
     Some(if is_guess { ScanResult::Suspicious(name) } else { ScanResult::Infected(name) })
 }
@@ -54,10 +61,7 @@ mod tests {
                 "stream: Heuristics.Encrypted.PDF FOUND\0",
                 Some(ScanResult::Suspicious("Heuristics.Encrypted.PDF".into())),
             ),
-            (
-                "INSTREAM size limit exceeded. ERROR\0",
-                Some(ScanResult::NotScanned { reason: "too-large", defers: false }),
-            ),
+            ("INSTREAM size limit exceeded. ERROR\0", Some(ScanResult::TooLarge(None))),
             ("stream: Can't allocate memory ERROR\0", None),
             ("", None),
         ] {

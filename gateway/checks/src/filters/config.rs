@@ -47,6 +47,9 @@ pub struct FilterConfig {
     /// What happens to mail while the filter is unavailable. By default mail is accepted if a spam filter is
     /// unavailable, and deferred if a virus scanner or milter is unavailable.
     pub unavailable: Option<UnavailableAction>,
+    /// What happens to mail that exceeds the filter's limits. By default it is refused for clamd, and for rspamd if
+    /// `unavailable` defers; spamd judges its beginning. Milters report no such limit.
+    pub too_large: Option<TooLargeAction>,
 }
 
 fn default_timeout_seconds() -> u64 {
@@ -96,4 +99,14 @@ pub enum UnavailableAction {
     Accept,
     /// The client is asked to send the message again later.
     Defer,
+}
+
+/// What happens to mail that exceeds a filter's limits. Deferring it would not help.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum TooLargeAction {
+    /// The message is accepted without a scan.
+    Accept,
+    /// The message is refused.
+    Refuse,
 }

@@ -15,6 +15,6 @@ mod rspamd;
 pub mod scan;
 mod spamd;
 
-pub use config::{FilterConfig, FiltersConfig, LearningConfig, UnavailableAction};
+pub use config::{FilterConfig, FiltersConfig, LearningConfig, TooLargeAction, UnavailableAction};
 pub use request::{Scan, ScanRequest, ScanResult};
 pub use scan::Filters;

@@ -55,6 +55,9 @@ pub enum ScanResult {
     Suspicious(String),
     /// Malware, with its name.
     Infected(String),
+    /// The message exceeds a limit of the filter, and must be refused. Has the name under which the filter reports
+    /// that limit, if it has scanned a part.
+    TooLarge(Option<String>),
     /// The message was not scanned.
     NotScanned {
         /// The reason: `unavailable` or `too-large`.

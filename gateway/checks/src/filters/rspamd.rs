@@ -56,6 +56,10 @@ pub(super) async fn scan(address: &FilterAddress, request: ScanRequest<'_>) -> i
 fn parse(reply: &[u8]) -> Option<ScanResult> {
     let end = memchr::memmem::find(reply, b"\r\n\r\n")?;
     let status = reply.split(|octet| *octet == b' ').nth(1)?;
+    // The message exceeds rspamd's `max_message`.
+    if status == b"413" {
+        return Some(ScanResult::TooLarge(None));
+    }
     if !reply.starts_with(b"HTTP/1.") || status != b"200" {
         return None;
     }

@@ -12,10 +12,13 @@ use tokio::time::timeout;
 use tracing::Instrument;
 
 use super::breaker::CircuitBreaker;
-use super::config::{FilterAddress, FilterConfig, FiltersConfig, UnavailableAction};
+use super::config::{FilterAddress, FilterConfig, FiltersConfig, TooLargeAction, UnavailableAction};
 use super::learning::SPAMD_OCTETS;
 use super::request::{Scan, ScanRequest, ScanResult};
 use super::{clamd, rspamd, spamd};
+
+/// Octets that spamd gets of a message that is too large. They take no longer than ordinary mail.
+const BEGINNING_OCTETS: usize = 64 * 1024;
 
 /// The protocol of a filter.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,6 +38,7 @@ struct Filter {
     address: FilterAddress,
     timeout: Duration,
     unavailable: UnavailableAction,
+    too_large: Option<TooLargeAction>,
     breaker: CircuitBreaker,
 }
 
@@ -53,6 +57,7 @@ impl Filters {
                 address: config.address.clone(),
                 timeout: Duration::from_secs(config.timeout_seconds),
                 unavailable: config.unavailable.unwrap_or(by_default),
+                too_large: config.too_large,
                 breaker: CircuitBreaker::default(),
             }
         };
@@ -97,9 +102,44 @@ impl Protocol {
 
 impl Filter {
     async fn scan(&self, request: ScanRequest<'_>) -> ScanResult {
-        if request.message.len() > self.protocol.largest_octets() {
-            return ScanResult::NotScanned { reason: "too-large", defers: false };
+        let largest = self.protocol.largest_octets();
+        let result = if request.message.len() <= largest {
+            self.scan_if_available(request).await
+        } else if self.too_large.is_some() {
+            ScanResult::TooLarge(None)
+        } else {
+            // Otherwise a sender could pad any message past the filter.
+            let beginning = request.message.slice(..BEGINNING_OCTETS.min(largest));
+            match self.scan_if_available(ScanRequest { message: &beginning, ..request }).await {
+                ScanResult::Clean | ScanResult::NotScanned { .. } => ScanResult::TooLarge(None),
+                found => found,
+            }
+        };
+        match result {
+            ScanResult::TooLarge(limit) if self.refuses_too_large() => {
+                let filter = self.protocol.name();
+                let id = request.id;
+                // Meaning: the message is refused, because `filter` cannot scan all of it.
+                // Remedy: [raise the filter's limits](docs/admin/external-filters.md#large-mail).
+                tracing::warn!(filter, id, "message exceeds the limits of a filter");
+                ScanResult::TooLarge(limit)
+            }
+            ScanResult::TooLarge(Some(limit)) => ScanResult::Suspicious(limit),
+            ScanResult::TooLarge(None) => ScanResult::NotScanned { reason: "too-large", defers: false },
+            result => result,
         }
+    }
+
+    fn refuses_too_large(&self) -> bool {
+        match (self.too_large, self.protocol) {
+            (Some(action), _) => action == TooLargeAction::Refuse,
+            (None, Protocol::Clamd) => true,
+            (None, Protocol::Rspamd) => self.unavailable == UnavailableAction::Defer,
+            (None, Protocol::Spamd) => false,
+        }
+    }
+
+    async fn scan_if_available(&self, request: ScanRequest<'_>) -> ScanResult {
         let unavailable = ScanResult::NotScanned {
             reason: "unavailable",
             defers: self.unavailable == UnavailableAction::Defer,

@@ -27,6 +27,8 @@ use crate::trace::steps;
 /// Test: `account_cannot_lift_its_block_for_spam`.
 const OUTGOING_SPAM: i64 = 5;
 
+const TOO_LARGE: Reply =
+    Reply::new(552, EnhancedCode(5, 3, 4), "The message is too large for the content filter");
 const SUSPENDED: Reply = Reply::new(
     450,
     EnhancedCode(4, 7, 1),
@@ -54,6 +56,7 @@ impl OutgoingFilter {
     ///
     /// The error is the reply to the client: `550` for spam and malware, `450` if the account has sent too
     /// much spam or malware, and `451` if a filter defers the message or the account's counter cannot be read.
+    /// A message that is too large for a filter gets `552`, and does not count as spam.
     pub(super) async fn check(
         &self,
         acceptor: &Acceptor,
@@ -131,6 +134,9 @@ impl OutgoingFilter {
             ScanResult::Spam(_) => Some(format!("{} calls it spam", scan.filter)),
             _ => None,
         });
+        if found.is_none() && scans.iter().any(|scan| matches!(scan.result, ScanResult::TooLarge(_))) {
+            return Err(TOO_LARGE);
+        }
         let must_wait = scans.iter().any(|scan| {
             matches!(scan.result, ScanResult::Defer | ScanResult::NotScanned { defers: true, .. })
         });

@@ -476,7 +476,12 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = FilterAddress::Tcp(listener.local_addr().expect("bound").to_string());
         tokio::spawn(serve(listener, stage, [answer]));
-        let milters = Milters::new(&[FilterConfig { address, timeout_seconds: 60, unavailable: None }]);
+        let milters = Milters::new(&[FilterConfig {
+            address,
+            timeout_seconds: 60,
+            unavailable: None,
+            too_large: None,
+        }]);
         let breaker = &milters.0[0].breaker;
         let start = Instant::now();
         for _ in 0..FILTER_FAILURES {

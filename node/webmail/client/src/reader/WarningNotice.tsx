@@ -31,6 +31,7 @@ export function WarningNotice({ warning: { kind, text }, accountId, emailId }: P
     phishing: t("This may be phishing."),
     junk: t("Why is this in Junk?"),
     forged: t("Be careful."),
+    unscanned: t("Be careful."),
   }[kind];
   const actions = (
     <>

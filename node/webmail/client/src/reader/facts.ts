@@ -24,7 +24,7 @@ export function factsOf(accountId: string, { keywords, mailboxIds }: Summary, co
     isPhishing: "$phishing" in keywords,
     isExternal: "$external" in keywords,
   });
-  const isSuspect = warning !== undefined && warning.kind !== "outside";
+  const isSuspect = warning !== undefined && warning.kind !== "outside" && warning.kind !== "unscanned";
   return { verdict, warning, isSuspect, confirmedSender: verdict.isAuthenticated && !isSuspect ? authors[0] : undefined };
 }
 

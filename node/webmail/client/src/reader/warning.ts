@@ -4,7 +4,7 @@ import { t } from "../core";
 import type { Verdict } from "./verdict";
 
 export interface Warning {
-  kind: "harmful" | "phishing" | "junk" | "forged" | "outside";
+  kind: "harmful" | "phishing" | "junk" | "forged" | "unscanned" | "outside";
   text: string;
 }
 
@@ -59,5 +59,8 @@ export function warningFor(verdict: Verdict, { isInJunk, isPhishing, isExternal 
   if (isInJunk) return { kind: "junk", text: t("You or one of your rules marked this message as junk.") };
   const forged = verdict.isAuthenticated || reasons.includes("allowed-sender") ? undefined : first(FORGED);
   if (forged !== undefined) return { kind: "forged", text: forged };
+  if (reasons.includes("clamd-not-scanned")) {
+    return { kind: "unscanned", text: t("The virus scanner has not checked this message.") };
+  }
   return isExternal ? { kind: "outside", text: t("This message comes from outside your organization.") } : undefined;
 }

@@ -94,6 +94,7 @@ export const zh: Record<string, string> = {
   "The spam filter has judged this message as junk.": "垃圾邮件过滤器将此邮件判定为垃圾邮件。",
   "The text within winmail.dat has Outlook's own format (RTF), and is not shown.": "winmail.dat 中的正文为 Outlook 专用格式（RTF），无法显示。",
   "The virus scanner finds this message suspicious, or cannot look into a file.": "病毒扫描程序认为此邮件可疑，或无法检查其中的文件。",
+  "The virus scanner has not checked this message.": "病毒扫描程序未检查此邮件。",
   "The virus scanner has found malware in this message.": "病毒扫描程序在此邮件中发现了恶意软件。",
   "This conversation no longer exists": "此会话已不存在",
   "This file is not a message.": "此文件不是邮件。",
