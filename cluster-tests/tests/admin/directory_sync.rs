@@ -841,6 +841,34 @@ fn synced_groups_restrict_their_senders() {
 }
 
 #[test]
+fn long_list_of_senders_opens_no_group() {
+    require!(needs::program("slapd"));
+    let many = |attribute: &str, first: usize| {
+        (first..first + 501)
+            .map(|number| format!("{attribute}: {}\n", dn(number)))
+            .collect::<Vec<_>>()
+            .concat()
+    };
+    let own_members = format!("dLMemSubmitPerms: cn=Group 3,{BASE}\n");
+    let entries = [
+        user(1, "ann", ""),
+        user(2, "bob", ""),
+        mail_group(1, "board", &many("authOrig", 3)),
+        mail_group(2, "staff", &many("unauthOrig", 1)),
+        mail_group(3, "team", &(own_members + &many("authOrig", 3))),
+    ];
+    let ldap = OpenLdap::with_entries(&entries.concat());
+    let server = start(&ldap, &[], "");
+    sync(&server);
+    assert_eq!(writers(&server, "board"), [false; 3]);
+    assert_eq!(writers(&server, "staff"), [false; 3]);
+    assert_eq!(writers(&server, "team"), [true, false, false]);
+    server.cli(&["group", "set", &address("board"), "--senders", "domain"]);
+    sync(&server);
+    assert_eq!(writers(&server, "board"), [true, true, false]);
+}
+
+#[test]
 fn doctor_names_large_open_groups() {
     let server = TestServer::start(&["ann"]);
     let guests: Vec<String> = (0..20).map(|number| format!("guest{number}@elsewhere.test")).collect();

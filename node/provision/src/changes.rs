@@ -370,8 +370,9 @@ impl Planner<'_, '_> {
         let wanted = wanted.keeping(&old, rules);
         let fields = wanted.differences(&old);
         if group.is_some_and(|group| !senders::follows(group, source, is_linked)) {
-            let restricts =
-                rules.class.is_some_and(|class| class != GroupSenders::Anyone) || !rules.refused.is_empty();
+            let restricts = rules.class.is_some_and(|class| class != GroupSenders::Anyone)
+                || !rules.refused.is_empty()
+                || rules.refuses_too_many;
             if restricts && !fields.is_empty() {
                 self.left_out.push(Omission::KeptSenders.of(&matched.entry.label, address));
             }

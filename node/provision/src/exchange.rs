@@ -13,8 +13,8 @@ use crate::source::{Entry, ListedSender, SenderRules};
 
 /// Most senders that the entry of a group may allow, and most that it may refuse. They are in the group's record.
 ///
-/// Past the limit: a longer list of allowed or refused senders in LDAP is [not
-/// followed](docs/admin/directory-sync.md#exchange), and is reported.
+/// Past the limit: a group with a longer list of allowed or refused senders in LDAP is
+/// [closed](docs/admin/directory-sync.md#exchange), and is reported.
 /// Test: `restrictions_become_sender_rules`.
 const LISTED_SENDERS: usize = 500;
 
@@ -145,6 +145,13 @@ impl<'a> Restrictions<'_, 'a> {
             self.left_out.push(Omission::Moderated.of(&group.dn, ""));
             if !listed.is_empty() {
                 only = self.senders(listed)?;
+                if only.is_none() {
+                    return Ok(SenderRules {
+                        class: Some(GroupSenders::Named),
+                        allows_too_many: true,
+                        ..rules
+                    });
+                }
             }
             listed = dns(group, &UNMODERATED);
         } else if listed.is_empty() {
@@ -154,8 +161,9 @@ impl<'a> Restrictions<'_, 'a> {
         let own = normalized(&group.dn);
         let (itself, others): (Vec<&str>, Vec<&str>) =
             listed.into_iter().partition(|dn| only.is_none() && normalized(dn) == own);
-        let Some(mut allowed) = self.senders(others)?.or_else(|| only.clone()) else {
-            return Ok(SenderRules { class: Some(GroupSenders::Domain), allows_too_many: true, ..rules });
+        rules.class = Some(if itself.is_empty() { GroupSenders::Named } else { GroupSenders::Members });
+        let Some(mut allowed) = self.senders(others)? else {
+            return Ok(SenderRules { allows_too_many: true, ..rules });
         };
         if let Some(only) = &only {
             allowed.retain(|sender| only.contains(sender));
@@ -163,7 +171,6 @@ impl<'a> Restrictions<'_, 'a> {
         // A contact has no login.
         allowed.retain(|sender| sender.id.is_some() || needs_login != Some(true));
         rules.allowed = allowed;
-        rules.class = Some(if itself.is_empty() { GroupSenders::Named } else { GroupSenders::Members });
         Ok(rules)
     }
 
@@ -244,7 +251,7 @@ mod tests {
         assert_eq!(rules(&[("dLMemSubmitPerms", "cn=board")]), "Some(Named) +bob +guest");
         assert_eq!(rules(&[("dLMemSubmitPerms", "cn=board"), (NEEDS_LOGIN, "TRUE")]), "Some(Named) +bob");
         assert_eq!(rules(&[("dLMemSubmitPerms", "cn=all"), ("authOrig", "cn=ann")]), "Some(Members) +ann");
-        assert_eq!(rules(&[("dLMemSubmitPerms", "cn=staff")]), "Some(Domain) too_many_senders");
+        assert_eq!(rules(&[("dLMemSubmitPerms", "cn=staff")]), "Some(Named) too_many_senders");
         assert_eq!(
             rules(&[("unauthOrig", "cn=ann"), ("dLMemRejectPerms", "cn=inner")]),
             "None -ann -bob -guest"

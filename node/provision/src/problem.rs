@@ -152,7 +152,9 @@ impl Omission {
                 ("kept_senders", "{} keeps its senders, although the directory restricts them")
             }
             Self::UnknownSenders => ("unknown_senders", "listed senders that have no known address: {}"),
-            Self::TooManySenders => ("too_many_senders", "a list of more than {} senders is not followed"),
+            Self::TooManySenders => {
+                ("too_many_senders", "a list of more than {} senders is not followed, so the group is closed")
+            }
             Self::Moderated => {
                 ("moderated", "the group is moderated: mail that would need approval is refused")
             }

@@ -29,13 +29,15 @@ impl Senders {
         Self::new(group.senders, &group.named_senders, &group.refused_senders)
     }
 
-    /// Keeps the `old` form of each list that has grown too long, so that its growth does not open the group.
+    /// Keeps the `old` form of each list that has grown too long, and admits no sender that it might exclude.
     pub(crate) fn keeping(mut self, old: &Self, rules: &SenderRules) -> Self {
-        if rules.allows_too_many && matches!(old.class, GroupSenders::Members | GroupSenders::Named) {
-            self.class = old.class;
+        if rules.allows_too_many {
             self.named.clone_from(&old.named);
         }
         if rules.refuses_too_many {
+            // Any further sender may be among those that are refused.
+            self.class = GroupSenders::Named;
+            self.named.retain(|key, _| old.named.contains_key(key));
             self.refused.clone_from(&old.refused);
         }
         self
@@ -117,10 +119,10 @@ mod tests {
     fn list_that_grows_too_long_stays() {
         let ann: [Address; 1] = ["ann@a.example".parse().expect("an address")];
         let old = Senders::new(GroupSenders::Named, &ann, &ann);
-        let open = Senders::new(GroupSenders::Domain, &[], &[]);
+        let closed = Senders::new(GroupSenders::Named, &[], &[]);
         let long = SenderRules { allows_too_many: true, refuses_too_many: true, ..SenderRules::default() };
-        assert_eq!(open.clone().keeping(&old, &long), old);
-        assert_eq!(open.clone().keeping(&Senders::default(), &long), open);
-        assert_eq!(open.clone().keeping(&old, &SenderRules::default()), open);
+        assert_eq!(closed.clone().keeping(&old, &long), old);
+        assert_eq!(closed.clone().keeping(&Senders::default(), &long), closed);
+        assert_eq!(closed.clone().keeping(&old, &SenderRules::default()), closed);
     }
 }

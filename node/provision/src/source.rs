@@ -59,7 +59,7 @@ pub struct SenderRules {
     pub allowed: Vec<ListedSender>,
     /// Senders that may not write.
     pub refused: Vec<ListedSender>,
-    /// Whether `allowed` is empty because it would be too long.
+    /// Whether `allowed` is empty because it, or a list that restricts it, would be too long.
     pub allows_too_many: bool,
     /// Whether `refused` is empty because it would be too long.
     pub refuses_too_many: bool,

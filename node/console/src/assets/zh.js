@@ -1282,7 +1282,7 @@ export const chinese = {
   '{value} accepts all senders. Only groups can restrict them.': '{value} 接收所有发件人的邮件。只有群组可以限制发件人。',
   '{value} keeps its senders, although the directory restricts them.': '{value} 保留其发件人设置，尽管目录对其有限制。',
   'Listed senders that have no known address: {value}': '已列出但地址未知的发件人：{value}',
-  'A list of more than {value} senders is not followed.': '超过 {value} 个发件人的列表不会同步。',
+  'A list of more than {value} senders is not followed, so the group is closed.': '超过 {value} 个发件人的列表不会同步，因此该群组不再接受其他发件人。',
   'A temporary password does not open the mail of this account.': '临时密码无法打开此账户的邮件。',
   'The group is moderated. Mail that would need approval is refused.': '该群组需要审核。需要批准的邮件会被拒收。',
   'Left out by the sync': '同步未包含的内容',

@@ -14,6 +14,8 @@ export const chinesePhrases = {
   "groups of {source} accept mail from anyone by default": "{source} 的群组默认接收任何人的邮件",
   "set {setting}: see docs/admin/groups.md": "请设置 {setting}：参见 docs/admin/groups.md",
   "groups": "群组",
+  "groups that are closed because they list too many senders: {groups}": "因列出的发件人过多而关闭的群组：{groups}",
+  "choose their senders with `sterna group set ADDRESS --senders`": "请用 `sterna group set ADDRESS --senders` 选择其发件人",
   "large groups that accept mail from anyone ({count}): {groups}": "接收任何人邮件的大型群组（{count} 个）：{groups}",
   "unless outsiders are to write to them, run `sterna group set ADDRESS --senders domain`": "如果不希望外部人员向其发信，请运行 `sterna group set ADDRESS --senders domain`",
   "backup": "备份",

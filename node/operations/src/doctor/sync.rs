@@ -22,12 +22,28 @@ pub async fn check_sync(sync: &SyncService, has_scim_setting: bool) -> Vec<Findi
     };
     let mut findings: Vec<Finding> = sources.iter().filter_map(judge).collect();
     for source in &sources {
+        findings.extend(closed_groups(source));
         if source.groups > 0 && sync.keeps_groups_open(&source.name, has_scim_setting).await.unwrap_or(false)
         {
             findings.push(open_by_default(source));
         }
     }
     findings
+}
+
+fn closed_groups(source: &SyncSourceView) -> Option<Finding> {
+    let has_own_senders =
+        |entry: &&str| source.left_out.iter().any(|one| one.reason == "kept_senders" && one.entry == *entry);
+    let long = source.left_out.iter().filter(|one| one.reason == "too_many_senders");
+    let closed: Vec<&str> =
+        long.map(|one| one.entry.as_str()).filter(|entry| !has_own_senders(entry)).collect();
+    if closed.is_empty() {
+        return None;
+    }
+    let groups = closed.join("; ");
+    let text = text!("groups that are closed because they list too many senders: {groups}", groups);
+    let cure = text!("choose their senders with `sterna group set ADDRESS --senders`");
+    Some(finding(State::Problem, text).with_values([source.name.as_str(), "closed"]).with_cure(cure))
 }
 
 fn open_by_default(source: &SyncSourceView) -> Finding {

@@ -89,7 +89,7 @@ function problemText({ reason, value, text }) {
     account_senders: t('{value} accepts all senders. Only groups can restrict them.', { value }),
     kept_senders: t('{value} keeps its senders, although the directory restricts them.', { value }),
     unknown_senders: t('Listed senders that have no known address: {value}', { value }),
-    too_many_senders: t('A list of more than {value} senders is not followed.', { value }),
+    too_many_senders: t('A list of more than {value} senders is not followed, so the group is closed.', { value }),
     moderated: t('The group is moderated. Mail that would need approval is refused.'),
   };
   return texts[reason] ?? serverText(text);
