@@ -263,6 +263,24 @@ fn schedule(server: &TestServer, recipients: &[&str], seconds: u32) -> String {
 }
 
 #[test]
+fn recall_since_finds_mail_scheduled_earlier() {
+    let (server, token) = start(&["ann", "bob"]);
+    let [ann, bob] = ["ann", "bob"].map(address);
+    let [early, late, _held, _waiting] = [4, 4, 4, 3600].map(|seconds| schedule(&server, &[&bob], seconds));
+    server.cli(&["queue", "release", &early]);
+    mail::wait_for_messages(&server, "bob", 1);
+    let since = SystemTime::UNIX_EPOCH.elapsed().expect("after 1970").as_millis() as u64;
+    server.cli(&["queue", "release", &late]);
+    mail::wait_for_messages(&server, "bob", 2);
+    wait_for("the trace", || {
+        (json(&server, &["recall", "--sender", &ann, "--dry-run"])["messages"] == 4).then_some(())
+    });
+    let done = token.ok("POST", "/recalls", &json!({ "sender": ann, "since": since }));
+    assert_eq!(count(&token, &bob), 1, "{done}");
+    assert_eq!(json(&server, &["recall", "--list"]).as_array().map(Vec::len), Some(3));
+}
+
+#[test]
 fn mail_that_waits_in_queue_is_recalled() {
     let (server, token) = start(&["ann", "bob"]);
     let (bob, member) = (address("bob"), address("member"));

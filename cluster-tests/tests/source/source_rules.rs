@@ -205,6 +205,7 @@ const WALL_CLOCK: &[(&str, &str)] = &[
     ("storage/mail/src/mailstore/commands/retain.rs", "SAVEDATE"),
     ("storage/mail/src/mailstore/withheld/", "SAVEDATE; the age of a body, whose id contains the time"),
     ("node/admin/src/http/api/flow/recall.rs", "the age of a queue id"),
+    ("node/admin/src/http/api/flow/recall_search.rs", "compared with the dates of a request"),
     ("storage/mail/src/mailstore/commands/mailboxes.rs", "UIDVALIDITY, which always increases"),
     (
         "storage/bodies/src/objects/capabilities.rs",

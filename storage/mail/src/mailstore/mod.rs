@@ -117,7 +117,7 @@ pub use snapshots::snapshot::{MessageEntry, Snapshot};
 pub use store::{MailStore, MailStoreConfig};
 pub use views::user_view::UserView;
 pub use views::view::View;
-pub use withheld::arrival::{DeliveredBody, RECALL_WINDOW, arrives_late};
+pub use withheld::arrival::{DeliveredBody, PROMPT_ARRIVAL, RECALL_WINDOW, arrives_late};
 pub use withheld::by_account::{QuarantineRecord, QuarantinedMessage, RequestState};
 pub use withheld::copies::{CopyCounts, CopyFilter};
 pub use withheld::digests::DueDigest;

@@ -17,8 +17,8 @@ use crate::mailstore::write::mailbox_edit::MailboxEdit;
 use crate::mailstore::{Delivery, MailStore, NewMessage};
 
 tables! {
-    /// A body that copies of a message have in a domain. The value is empty, or the time of a late arrival. Queue ids
-    /// begin with their time, so old keys form one range.
+    /// A body that copies of a message have in a domain. The value is the time of arrival, or empty if the message
+    /// has not waited. Queue ids begin with their time, so old keys form one range.
     pub(in crate::mailstore) ARRIVALS: Bytes {
         key: [b"qb", id: QueueId, domain: DomainId, body: BodyId],
         database: Mail, stripe: Part("id"), owner: Domain,
@@ -43,8 +43,8 @@ pub const RECALL_WINDOW: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 /// How long after their arrival the bodies of a message are known. It covers a recall at the end of its window
 /// followed by the time to restore, and the longest quarantine.
 const ARRIVAL_RETENTION: Duration = Duration::from_secs(45 * 24 * 60 * 60);
-/// Delay after which an arrival is late. Until then the time in the queue id stands for the arrival.
-const PROMPT_ARRIVAL: Duration = Duration::from_secs(60);
+/// Delay after which an arrival is late. The trace then has further terms by which a recall finds it.
+pub const PROMPT_ARRIVAL: Duration = Duration::from_secs(60);
 /// Delay of an arrival up to which a recall follows copies that users make in other domains. It covers the
 /// longest scheduled wait, days in the queue, and the longest quarantine.
 ///
@@ -75,11 +75,8 @@ pub fn arrives_late(id: QueueId) -> bool {
 }
 
 /// Returns the value of a body's key for a copy that arrives now. Like the queue id, it is by the wall clock.
-fn arrival_value(id: QueueId) -> Bytes {
-    match arrives_late(id) {
-        true => Bytes::copy_from_slice(&Timestamp::now().as_millis().to_be_bytes()),
-        false => Bytes::new(),
-    }
+fn arrival_value() -> Bytes {
+    Bytes::copy_from_slice(&Timestamp::now().as_millis().to_be_bytes())
 }
 
 /// Reads the time of a late arrival from the value of a body's key.
@@ -112,7 +109,8 @@ pub(in crate::mailstore) async fn record_arrival(
     delivery: &Delivery,
 ) -> Result<Option<Withholding>> {
     let Some(arrival) = &delivery.arrival else { return Ok(None) };
-    tx.set(ARRIVALS.key(arrival.id, domain, delivery.message.body.id()), arrival_value(arrival.id));
+    let value = if arrival.is_queued || arrives_late(arrival.id) { arrival_value() } else { Bytes::new() };
+    tx.set(ARRIVALS.key(arrival.id, domain, delivery.message.body.id()), value);
     // Either this read sees a recall, or the recall finds the reference that this transaction adds.
     let recall = match arrival.is_queued {
         true => WithheldMessage::read(tx, domain, WithheldKind::Recalled, arrival.id).await?,
@@ -201,7 +199,7 @@ impl MailStore {
     pub async fn record_late_arrival(&self, id: QueueId, domain: DomainId) -> Result<()> {
         let mut bodies = self.delivered_bodies(id).await?;
         bodies.retain(|body| body.domain == domain);
-        let value = arrival_value(id);
+        let value = arrival_value();
         for batch in bodies.chunks(BODIES_BATCH) {
             let record = async |tx: &mut Transaction| {
                 batch.iter().for_each(|one| tx.set(ARRIVALS.key(id, domain, one.body), value.clone()));

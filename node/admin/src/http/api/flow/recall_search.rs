@@ -7,7 +7,7 @@ use futures::{StreamExt as _, TryStreamExt as _, stream};
 use sterna_node_api::RecallRequest;
 use sterna_node_operations::log_views::scope::CallerScope;
 use sterna_storage_auxiliary::trace::{Scope, Search, Term};
-use sterna_storage_mail::mailstore::WithheldKind;
+use sterna_storage_mail::mailstore::{PROMPT_ARRIVAL, WithheldKind};
 use sterna_storage_types::{DomainId, Error, QueueId, Result, Timestamp};
 
 use super::recall_queue::Waiting;
@@ -28,6 +28,11 @@ const RECALLED_MESSAGES: usize = 10_000;
 /// older ones that only a user's copy has brought there. A recall by id finds them.
 /// Test: `mail_to_other_customer_blocks_no_recall`.
 const UNSCOPED_MATCHES: usize = 10_000;
+/// Matches before the time `since` among which a recall looks for mail that is still held or deferred.
+///
+/// Past the limit: a recall with `since` misses older messages until they arrive. One without `since` finds them.
+/// No test: 10,000 messages.
+const EARLIER_MATCHES: usize = 10_000;
 /// Number of messages that are read from the trace at once.
 const RECALL_PAGE_MESSAGES: usize = 500;
 
@@ -122,6 +127,7 @@ pub(in crate::http::api) async fn select(
         (true, false) => {
             let search = Search { terms, since: *since, until: *until, before: None };
             Box::pin(finder.search(search.clone())).await?;
+            Box::pin(finder.search_before(search.clone())).await?;
             Box::pin(finder.search_late_arrivals(search)).await?;
         }
         (false, true) if ids.len() > RECALLED_MESSAGES => return Err(too_many()),
@@ -175,7 +181,7 @@ impl Finder<'_> {
         Ok(())
     }
 
-    /// Adds the messages that were accepted before the times of the search, but have arrived at these times.
+    /// Adds the messages that were accepted before the times of the search, but arrive at these times.
     async fn search_late_arrivals(&mut self, search: Search) -> ApiResult<()> {
         let Search { terms, since: Some(since), until, .. } = search else { return Ok(()) };
         let late: Vec<Term> = match self.reach.domains() {
@@ -184,19 +190,45 @@ impl Finder<'_> {
         };
         let scope = Scope { terms: late.clone(), earlier_terms: late };
         let search = Search { terms, since: None, until: Some(since), before: None };
-        let is_meant = |at: Timestamp| at >= since && until.is_none_or(|until| at <= until);
         let mut entries = self.state.logs.trace.search_within(scope, search).await?;
         while let Some(ids) = entries.next_matches(RECALL_PAGE_MESSAGES).await? {
-            let mut arrived = Vec::new();
-            for id in ids {
-                let arrivals = self.state.mail.arrivals(id).await?;
-                if arrivals.iter().any(|(body, at)| self.reach.includes(body.domain) && is_meant(*at)) {
-                    arrived.push(id);
-                }
-            }
-            self.add(arrived).await?;
+            self.add_arriving(ids, since, until).await?;
         }
         Ok(())
+    }
+
+    /// Like [`Self::search_late_arrivals`], for the messages that the trace does not list as late: they have waited
+    /// only briefly, or are still held or deferred.
+    async fn search_before(&mut self, search: Search) -> ApiResult<()> {
+        let Search { terms, since: Some(since), until, .. } = search else { return Ok(()) };
+        let mut search = Search { terms, since: None, until: Some(since), before: None };
+        // Twice the delay, because a copy is stored some time after its terms are chosen.
+        let prompt = since.minus(2 * PROMPT_ARRIVAL);
+        let mut matches = 0;
+        loop {
+            let found = self.state.logs.trace.search(&search, RECALL_PAGE_MESSAGES).await?;
+            matches += RECALL_PAGE_MESSAGES;
+            self.add_arriving(found.messages, since, until).await?;
+            search.before = found.next;
+            if search.before.is_none_or(|next| matches >= EARLIER_MATCHES && next.time() < prompt) {
+                return Ok(());
+            }
+        }
+    }
+
+    /// Adds those of a page of messages that have arrived between two times, or that wait and are due by the second.
+    async fn add_arriving(
+        &mut self,
+        ids: Vec<QueueId>,
+        since: Timestamp,
+        until: Option<Timestamp>,
+    ) -> ApiResult<()> {
+        let Self { state, reach, .. } = *self;
+        let reads: Vec<_> = ids.iter().map(|id| arrives_between(state, reach, *id, since, until)).collect();
+        let answers: Vec<bool> = stream::iter(reads).buffered(MESSAGES_CONCURRENCY).try_collect().await?;
+        let arriving: Vec<QueueId> =
+            ids.into_iter().zip(answers).filter_map(|(id, arrives)| arrives.then_some(id)).collect();
+        self.add(arriving).await
     }
 
     /// Adds those of a page of messages that have wanted copies within reach.
@@ -218,6 +250,26 @@ impl Finder<'_> {
         }
         if self.selection.ids.len() > RECALLED_MESSAGES { Err(too_many()) } else { Ok(()) }
     }
+}
+
+/// Reads the queue first, like [`Wanted::both`].
+async fn arrives_between(
+    state: &ApiState,
+    reach: &Reach,
+    id: QueueId,
+    since: Timestamp,
+    until: Option<Timestamp>,
+) -> Result<bool> {
+    let is_in_time = |at: Timestamp| until.is_none_or(|until| at <= until);
+    let waiting = Waiting::read(state, reach, id).await?;
+    let mut arrivals = state.mail.arrivals(id).await?;
+    arrivals.retain(|(body, _)| reach.includes(body.domain));
+    // A recall takes all copies, so one deferred recipient must not select mail that has arrived earlier.
+    if arrivals.is_empty() {
+        let waits = waiting.will_leave || !waiting.domains.is_empty();
+        return Ok(waits && is_in_time(Timestamp::now().plus(waiting.delay)));
+    }
+    Ok(arrivals.iter().any(|(_, at)| *at >= since && is_in_time(*at)))
 }
 
 /// Replaces an id that a group has given to a member's copy by the id of the original message.

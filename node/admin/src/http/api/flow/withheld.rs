@@ -13,9 +13,7 @@ use sterna_node_api::{Page, PageQuery, QuarantinedView, RecallView, WithheldView
 use sterna_node_jmap::header_forms;
 use sterna_storage_auxiliary::trace::{Term, TracedSteps};
 use sterna_storage_directory::Domain;
-use sterna_storage_mail::mailstore::{
-    CopyCounts, CopyFilter, DeliveredBody, WithheldKind, WithheldMessage, arrives_late,
-};
+use sterna_storage_mail::mailstore::{CopyCounts, CopyFilter, DeliveredBody, WithheldKind, WithheldMessage};
 use sterna_storage_types::{AccountId, DomainId, DomainName, QueueId, Result};
 
 use super::queue::DisplayClock;
@@ -221,7 +219,7 @@ pub(in crate::http::api) async fn release(
         let waiting = holders(state, &bodies, kind, accounts).await?;
         let releaser = MessageRelease::new(stores, message.id, domain);
         // The time for a recall begins only now.
-        if kind == WithheldKind::Quarantined && arrives_late(message.id) {
+        if kind == WithheldKind::Quarantined {
             state.mail.record_late_arrival(message.id, domain).await?;
             let terms = Term::late_arrival(domain).into();
             state.logs.recorder.record(TracedSteps { id: message.id, steps: Vec::new(), terms });
