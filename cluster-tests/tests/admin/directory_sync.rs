@@ -397,8 +397,8 @@ fn leavers_forward_no_mail_to_other_systems() {
     };
     server.add_account("boss");
     forward("ann", "ann@far.test");
-    forward("cy", "cy@far.test");
     server.cli(&["account", "set", &address("cy"), "--disable"]);
+    forward("cy", "cy@far.test");
     let file = server.data().join("script");
     let actions = format!(
         "notify \"mailto:pager@far.test\"; redirect \"bob@far.test\"; redirect \"{}\";",
@@ -418,7 +418,7 @@ fn leavers_forward_no_mail_to_other_systems() {
 
     ldap.replace_entries(&staff("userAccountControl: 514\n"));
     sync(&server);
-    assert_eq!(send(&["ann", "bob", "cy"], 1), [0, 0, 0, 1, 0], "cy has not left");
+    assert_eq!(send(&["ann", "bob", "cy"], 1), [0, 0, 0, 1, 0], "cy forwards since its suspension");
     assert_eq!(["ann", "bob", "boss"].map(|local| account(&server, local)["messages"].take()), [1, 1, 3]);
     wait_for("the reason in the trace", || {
         server.cli(&["trace", "--since", "1h", "--json"]).stdout.contains("the user has left").then_some(())

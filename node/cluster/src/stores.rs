@@ -78,7 +78,7 @@ impl Stores {
         // its state in the same transaction in which it last looks for servers, so this check detects the
         // migration.
         refuse_to_serve(config, &database).await?;
-        let directory = Directory::open_with(config_database.clone(), config.login.directory()).await;
+        let directory = Directory::open_with(config_database.clone(), config.directory_config()).await;
         let directory = directory.context("opening the directory")?.with_cluster_key(cluster_key.clone());
         mail.use_groups_of(directory.clone());
         Ok(Self {

@@ -123,6 +123,10 @@ pub struct SmtpSection {
     pub group_recipients_per_day: u32,
     /// Whether the recipients behind groups and aliases count against the account that writes to them.
     pub count_expanded_recipients: bool,
+    /// Whether an account that an administrator has suspended goes on forwarding to other systems.
+    pub forward_while_suspended: bool,
+    /// Whether scripts may notify other domains although their domain allows no forwarding to them.
+    pub notify_despite_forwarding_ban: bool,
     /// Maximum connections per listener.
     ///
     /// Past the limit: `421 4.3.2`, and the connection is closed; with implicit TLS it is closed without a
@@ -151,6 +155,8 @@ impl Default for SmtpSection {
             script_recipients_per_day: 0,
             group_recipients_per_day: 0,
             count_expanded_recipients: true,
+            forward_while_suspended: false,
+            notify_despite_forwarding_ban: false,
             connections: 2000,
             connections_per_source: 100,
         }
@@ -407,9 +413,12 @@ impl LoginSection {
         }
     }
 
-    /// Returns the settings for the directory.
-    pub fn directory(&self) -> DirectoryConfig {
-        DirectoryConfig { stale_login_limit: Duration::from_secs(self.cut_off_seconds) }
+    /// Returns this section's part of the settings for the directory.
+    pub(crate) fn directory(&self) -> DirectoryConfig {
+        DirectoryConfig {
+            stale_login_limit: Duration::from_secs(self.cut_off_seconds),
+            ..DirectoryConfig::default()
+        }
     }
 }
 

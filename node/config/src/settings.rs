@@ -7,6 +7,7 @@ use serde::Deserialize;
 use sterna_gateway_checks::PolicyConfig;
 use sterna_gateway_checks::filters::FiltersConfig;
 use sterna_storage_bodies::BodyStoreConfig;
+use sterna_storage_directory::DirectoryConfig;
 use sterna_storage_types::DomainName;
 
 use super::acme::AcmeSection;
@@ -123,6 +124,15 @@ pub struct Config {
 }
 
 impl Config {
+    /// Returns the settings for the directory.
+    pub fn directory_config(&self) -> DirectoryConfig {
+        DirectoryConfig {
+            forwards_while_suspended: self.smtp.forward_while_suspended,
+            notifies_despite_ban: self.smtp.notify_despite_forwarding_ban,
+            ..self.login.directory()
+        }
+    }
+
     /// Returns the server's host name: the configured one, else the machine's, else `localhost`.
     pub fn host_name(&self) -> DomainName {
         let of_machine = || std::fs::read_to_string("/proc/sys/kernel/hostname").ok();

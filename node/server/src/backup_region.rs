@@ -89,7 +89,7 @@ impl BackupRegion {
         if !is_readable || !cluster.is_backup() {
             return Ok(None);
         }
-        let directory = Directory::open_from_replica(cluster.config_database(), config.login.directory());
+        let directory = Directory::open_from_replica(cluster.config_database(), config.directory_config());
         let directory = match directory.await {
             Err(Error::Unavailable(_)) => return Ok(None),
             directory => directory.context("opening the replica of the directory")?,

@@ -227,8 +227,12 @@ async fn edit_account(
         account.check_formats(tx)?;
     }
     if let Some(enabled) = edit.enabled {
-        account.enabled = enabled;
-        account.set_left(!enabled && (account.has_left || !edit.only_disables));
+        if enabled || account.has_left || !edit.only_disables {
+            account.enabled = enabled;
+            account.set_left(!enabled);
+        } else {
+            account.suspend();
+        }
         account.session_epoch += 1;
         account.revocations += 1;
         tx.clear_range(BROWSER_SESSIONS.of(id).range());

@@ -3,6 +3,7 @@
 mod customers;
 
 mod crashes;
+mod forwarding;
 mod groups;
 mod limits;
 mod rules;

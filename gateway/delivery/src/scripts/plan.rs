@@ -32,9 +32,12 @@ use crate::trace::steps::StepBuilder;
 const REDIRECT_EDITS_OCTETS: usize = 4096;
 
 /// Returns the reason why [`may_redirect`] has returned `false`.
-pub fn forwarding_refusal(account: &Account) -> &'static str {
+pub fn forwarding_refusal(directory: &Directory, account: &Account) -> &'static str {
     match account.has_left {
         true => "the user has left, so its filter forwards nothing to other domains, or to its own groups",
+        false if directory.pauses_filter(account) => {
+            "the account is suspended, so its filter forwards nothing to other domains, or to its own groups"
+        }
         false => "the domain allows no forwarding to other domains, or to one's own groups",
     }
 }
@@ -308,7 +311,8 @@ impl Plan<'_> {
         let is_allowed =
             is_of_domain || may_redirect(self.directory, self.account, target.address().as_ref()).await?;
         if !is_allowed {
-            self.keep_instead(target.to_string(), forwarding_refusal(self.account), edits.len(), decision);
+            let refusal = forwarding_refusal(self.directory, self.account);
+            self.keep_instead(target.to_string(), refusal, edits.len(), decision);
             return Ok(Ok(()));
         }
         let resolved = match target.address() {

@@ -442,7 +442,8 @@ impl Expansion<'_> {
             }
             ExpansionStep::Account(account) => {
                 let mut next = self.lookup.places(&account.forward).await?;
-                next.retain(|target| !account.is_forward_paused || matches!(target, ExpansionNode::Here(..)));
+                let is_paused = self.lookup.directory.pauses_forward(&account);
+                next.retain(|target| !is_paused || matches!(target, ExpansionNode::Here(..)));
                 self.found.arrive(&place, &account, next.len() < account.forward.len());
                 next
             }

@@ -198,7 +198,7 @@ impl Directory {
             let mut account = take_restorable(tx, closed.key()).await?.ok_or_else(missing)?;
             account.address_since = Some(Timestamp::now());
             if is_suspended {
-                account.enabled = false;
+                account.suspend();
                 account.forward.clear();
                 ACTIVE_ACCOUNT_SCRIPTS.at(account.id).clear(tx);
             }

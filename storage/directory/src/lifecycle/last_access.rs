@@ -72,7 +72,9 @@ impl LastAccess {
         }
         if account.identity.as_ref().map(identity_digest) != self.identity {
             account.identity = None;
-            account.enabled &= self.identity.is_none();
+            if self.identity.is_some() {
+                account.suspend();
+            }
         }
         match (factor.as_mut(), &self.factor) {
             (Some(factor), Some(last)) if factor.created == last.created => {
@@ -80,7 +82,9 @@ impl LastAccess {
                 factor.recovery_codes.retain(|code| last.recovery_codes.contains(&digest([code])));
             }
             (_, last) => {
-                account.enabled &= last.is_none();
+                if last.is_some() {
+                    account.suspend();
+                }
                 account.second_factor = false;
                 *factor = None;
             }
@@ -89,7 +93,9 @@ impl LastAccess {
 
     /// Like [`Self::restrict`], for all but the credentials.
     pub(crate) fn restrict_settings(&self, account: &mut Account) {
-        account.enabled &= self.enabled;
+        if !self.enabled {
+            account.suspend();
+        }
         account.has_left |= self.has_left;
         account.is_forward_paused |= self.is_forward_paused;
         account.shared |= self.shared;

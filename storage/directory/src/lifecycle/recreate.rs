@@ -59,6 +59,7 @@ impl Directory {
         account.password_forms.clone_from(&old.password_forms);
         account.has_left = old.has_left;
         account.is_forward_paused = old.is_forward_paused;
+        account.is_filter_paused = old.is_filter_paused;
         account.second_factor = old.second_factor;
         account.identity.clone_from(&old.identity);
         let deleted_id = predecessor.last.as_ref().map_or_else(Bytes::new, |last| last.account.0.to_value());
@@ -124,7 +125,7 @@ impl Directory {
                 let last = stored.filter(|stored| stored.fate == Fate::Purged);
                 match &last {
                     Some(last) => last.restrict(self, &mut account, &mut factor),
-                    None => account.enabled = false,
+                    None => account.suspend(),
                 }
                 last
             }
@@ -159,7 +160,8 @@ impl Predecessor {
 /// Suspends a closed account that has lost its link. After an undelete, no source could suspend it.
 async fn suspend_closed(tx: &mut Transaction, key: &Bytes) -> Result<()> {
     let Some(value) = tx.get(key).await? else { return Ok(()) };
-    let account = Account { enabled: false, ..AccountRecord::decode(&value)?.into() };
+    let mut account = Account::from(AccountRecord::decode(&value)?);
+    account.suspend();
     tx.set(key.clone(), AccountRecord::from(&account).encode());
     Ok(())
 }

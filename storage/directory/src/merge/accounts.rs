@@ -53,7 +53,9 @@ fn restrict_account(account: &mut Account, former: &Account, change: &Change, re
         account.shared = true;
         account.password_hash = None;
     }
-    account.enabled &= !change.adds(ENABLED, false);
+    if change.adds(ENABLED, false) {
+        account.suspend();
+    }
     account.hidden |= change.adds(HIDDEN, true);
     account.has_left |= change.adds(HAS_LEFT, true);
     account.forward.retain(|target| !change.removes(FORWARD, target));

@@ -177,9 +177,12 @@ macro_rules! declare_account {
                 /// Whether a source has suspended the account because its user has left. Its own mail filter then
                 /// sends no mail out of its domain. This ends when the account is enabled again.
                 has_left: bool = false,
-                /// Whether `forward` dates from before the user left. Its addresses at other systems then get no
+                /// Whether `forward` dates from before the suspension. Its addresses at other systems then get no
                 /// mail.
                 is_forward_paused: bool = false,
+                /// Whether a suspension keeps its own mail filter within its domain. Not set for an account that was
+                /// created suspended, or that Sterna 1.0 or earlier has suspended.
+                is_filter_paused: bool = false,
                 /// When the account last lost all that it held, by the wall clock; see [`Tenure`](crate::Tenure). It
                 /// only grows.
                 withdrawn: Option<Timestamp> = None,
@@ -212,6 +215,15 @@ impl Account {
     pub(crate) fn set_left(&mut self, has_left: bool) {
         self.has_left = has_left;
         self.is_forward_paused = has_left;
+        self.is_filter_paused = has_left;
+    }
+
+    /// Disables the account and pauses its forwarding, unless it is suspended already.
+    pub(crate) fn suspend(&mut self) {
+        if std::mem::take(&mut self.enabled) {
+            self.is_forward_paused = true;
+            self.is_filter_paused = true;
+        }
     }
 }
 

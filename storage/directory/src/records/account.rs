@@ -44,7 +44,7 @@ pub(crate) struct AccountRecord {
     /// Requires `DataFormat::LOGIN_NETWORKS`.
     #[serde(default)]
     login_networks: Vec<String>,
-    /// Only sources set this field and the next, so they require `DataFormat::SOURCE_LINKS`.
+    /// Only sources set this field, so it requires `DataFormat::SOURCE_LINKS`.
     #[serde(default)]
     has_left: bool,
     #[serde(default)]
@@ -67,6 +67,9 @@ pub(crate) struct AccountRecord {
     /// An older release drops the field when it changes the record. A replaced hash then counts as a changed password.
     #[serde(default)]
     password_forms: Vec<u8>,
+    /// An older release drops the field when it changes the record. `is_forward_paused` then stands in for it.
+    #[serde(default)]
+    is_filter_paused: bool,
 }
 
 impl Record for AccountRecord {
@@ -108,6 +111,7 @@ impl From<&Account> for AccountRecord {
             login_networks: account.login_networks.clone(),
             has_left: account.has_left,
             is_forward_paused: account.is_forward_paused,
+            is_filter_paused: account.is_filter_paused,
             withdrawn: account.withdrawn,
             phone: account.phone.clone(),
             mobile: account.mobile.clone(),
@@ -148,6 +152,7 @@ impl From<AccountRecord> for Account {
             login_networks: record.login_networks,
             has_left: record.has_left,
             is_forward_paused: record.is_forward_paused,
+            is_filter_paused: record.is_filter_paused || record.is_forward_paused,
             withdrawn: record.withdrawn,
             phone: record.phone,
             mobile: record.mobile,

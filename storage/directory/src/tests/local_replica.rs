@@ -37,7 +37,7 @@ impl ReplicaFixture {
                 true => Err(Error::Unavailable("database unreachable".into())),
                 false => Ok(()),
             });
-        let config = DirectoryConfig { stale_login_limit: TRUSTED };
+        let config = DirectoryConfig { stale_login_limit: TRUSTED, ..DirectoryConfig::default() };
         let here = Directory::open_with(Database::new(severed.clone()), config).await.expect("opens");
         Self { here, there, severed, is_silent }
     }
@@ -45,7 +45,7 @@ impl ReplicaFixture {
     /// Opens the directory of the node again, while the node is disconnected.
     async fn restart_cut_off(&mut self) {
         self.is_silent.store(true, Ordering::SeqCst);
-        let config = DirectoryConfig { stale_login_limit: TRUSTED };
+        let config = DirectoryConfig { stale_login_limit: TRUSTED, ..DirectoryConfig::default() };
         let database = Database::new(self.severed.clone());
         assert!(Directory::open_with(database.clone(), config).await.is_err());
         self.here = Directory::open_from_replica(database, config).await.expect("opens");

@@ -70,11 +70,12 @@ export function toggleSuspension({ address, enabled, shared }) {
     changed(t('Saved.'), await call('PATCH /accounts/{address}', { path: { address }, body: { enabled: !enabled } }));
     reloadPage();
   };
-  const text = shared ? t('Its members can no longer send as it. It still receives mail.') : t('The account cannot log in. It still receives mail.');
+  const effect = shared ? t('Its members can no longer send as it. It still receives mail.') : t('The account cannot log in. It still receives mail.');
+  const text = [effect, t('Forwarding to outside addresses stops, unless the server is set to keep it.')].join(' ');
   if (enabled) confirm({ title: t('Suspend {name}?', { name: readable(address) }), text, label: t('Suspend'), submit });
   else {
     confirm({ title: t('Enable {name}?', { name: readable(address) }), label: t('Enable'), submit,
-      text: t('Logins work again. If the user had left, forwarding to outside addresses starts again too.') });
+      text: t('Logins work again. Forwarding to outside addresses starts again too.') });
   }
 }
 

@@ -157,9 +157,10 @@ function actions(session) {
     return { address };
   };
   return [
-    { label: t('Suspend'), text: t('Logins and open sessions end. Mail still arrives. Your own account is skipped.'),
+    { label: t('Suspend'), text: [t('Logins and open sessions end. Mail still arrives. Your own account is skipped.'),
+      t('Forwarding to outside addresses stops, unless the server is set to keep it.')].join(' '),
       run: async (account) => call('PATCH /accounts/{address}', { path: other(account), body: { enabled: false } }) },
-    { label: t('Enable'), text: t('Logins work again. If the user had left, forwarding to outside addresses starts again too.'),
+    { label: t('Enable'), text: t('Logins work again. Forwarding to outside addresses starts again too.'),
       run: ({ address }) => call('PATCH /accounts/{address}', { path: { address }, body: { enabled: true } }) },
     { label: t('Set the quota'), fields: () => sizeField({ label: t('Quota'), name: 'quota', hint: t('Empty: no limit') }),
       run: ({ address }, { quota }) => call('PATCH /accounts/{address}', { path: { address }, body: { quota_octets: quota } }) },

@@ -1,0 +1,70 @@
+//! Forwarding ends with a suspension or a ban, and administrators see it.
+
+use std::fs;
+
+use sterna_cluster_tests::server::{DOMAIN, address};
+use sterna_cluster_tests::{needs, require};
+
+use super::customers::Customers;
+
+const PRIVATE: &str = "private@away.test";
+const FORWARDS: &str = r#"require "enotify"; notify "mailto:pager@away.test"; redirect "private@away.test";"#;
+
+fn activate(customers: &Customers, account: &str, name: &str, script: &str) {
+    let file = customers.server.data().join("script");
+    fs::write(&file, script).expect("a writable folder");
+    customers.server.cli(&[
+        "sieve",
+        "put",
+        &address(account),
+        name,
+        file.to_str().expect("a path"),
+        "--activate",
+    ]);
+}
+
+fn set(customers: &Customers, account: &str, flags: &[&str]) {
+    customers.server.cli(&[&["account", "set", &address(account)], flags].concat());
+}
+
+/// Sends a message to a local address. Returns how many recipients at `away.test` get mail because of it.
+fn leaving(customers: &Customers, local: &str) -> usize {
+    let before = customers.reached();
+    customers.deliver("friend@far.test", &address(local), "secret");
+    customers.reached() - before
+}
+
+#[test]
+fn suspension_by_hand_pauses_forwarding() {
+    require!(needs::program("smtp-sink"));
+    let mut customers = Customers::start(&["ann", "bob"], "");
+    customers.add_group(&address("all"), &["ann", "bob"].map(address), &[]);
+    activate(&customers, "ann", "main", FORWARDS);
+    set(&customers, "bob", &["--forward", PRIVATE, "--no-copy"]);
+    for account in ["ann", "bob"] {
+        set(&customers, account, &["--disable"]);
+    }
+    assert_eq!(["ann", "bob", "all"].map(|local| leaving(&customers, local)), [0; 3]);
+    set(&customers, "ann", &["--forward", "heir@away.test"]);
+    assert_eq!(leaving(&customers, "ann"), 1, "the administrator's choice resumes no script");
+    set(&customers, "ann", &["--enable"]);
+    assert_eq!(leaving(&customers, "ann"), 3);
+
+    set(&customers, "ann", &["--disable"]);
+    customers.server.restart_with("[smtp]\n", "[smtp]\nforward_while_suspended = true\n");
+    assert_eq!(["ann", "bob"].map(|local| leaving(&customers, local)), [3, 1]);
+    set(&customers, "bob", &["--enable"]);
+    assert_eq!(customers.subjects("bob").len(), 2);
+}
+
+#[test]
+fn ban_on_forwarding_covers_notifications() {
+    require!(needs::program("smtp-sink"));
+    let mut customers = Customers::start(&["ann", "bob"], "");
+    activate(&customers, "ann", "main", &format!("{FORWARDS} notify \"mailto:{}\";", address("bob")));
+    customers.server.cli(&["domain", "set", DOMAIN, "--no-external-forwarding"]);
+    assert_eq!(leaving(&customers, "ann"), 0);
+    assert_eq!(customers.subjects("bob").len(), 1);
+    customers.server.restart_with("[smtp]\n", "[smtp]\nnotify_despite_forwarding_ban = true\n");
+    assert_eq!(leaving(&customers, "ann"), 1);
+}
