@@ -6,6 +6,7 @@ use sterna_cluster_tests::server::{DOMAIN, address};
 use sterna_cluster_tests::{needs, require};
 
 use super::customers::Customers;
+use crate::support::mail;
 
 const PRIVATE: &str = "private@away.test";
 const FORWARDS: &str = r#"require "enotify"; notify "mailto:pager@away.test"; redirect "private@away.test";"#;
@@ -67,4 +68,45 @@ fn ban_on_forwarding_covers_notifications() {
     assert_eq!(customers.subjects("bob").len(), 1);
     customers.server.restart_with("[smtp]\n", "[smtp]\nnotify_despite_forwarding_ban = true\n");
     assert_eq!(leaving(&customers, "ann"), 1);
+}
+
+#[test]
+fn scheduled_mail_follows_no_ended_forward() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob", "cy", "dora", "ed", "fay", "gus"], "");
+    let server = &customers.server;
+    let ann = address("ann");
+    let mut wire = mail::log_in_to_submit(server, "ann");
+    wire.ask(&format!("MAIL FROM:<{ann}> HOLDFOR=6"), "250");
+    let desk = "desk@away.test";
+    for (account, target) in [
+        ("gus", "gus@away.test"),
+        ("bob", PRIVATE),
+        ("cy", PRIVATE),
+        ("dora", desk),
+        ("ed", desk),
+        ("fay", "fay@away.test"),
+    ] {
+        set(&customers, account, &["--forward", target, "--no-copy"]);
+        wire.ask(&format!("RCPT TO:<{}>", address(account)), "250");
+    }
+    wire.ask("DATA", "354");
+    let reply = wire.ask(&format!("From: {ann}\r\nSubject: later\r\n\r\nHello.\r\n."), "250");
+    let id = reply[0].rsplit(' ').next().expect("a queue id");
+    server.cli(&["queue", "hold", id]);
+    set(&customers, "bob", &["--disable"]);
+    set(&customers, "cy", &["--no-forward"]);
+    set(&customers, "dora", &["--disable"]);
+    set(&customers, "gus", &["--forward", "fay@away.test"]);
+    server.cli(&["account", "delete", &address("fay"), "--yes"]);
+    server.cli(&["queue", "release", id]);
+    mail::wait_for_empty_queue(server);
+
+    assert_eq!(customers.reached(), 2);
+    let sent = customers.sink.messages().concat();
+    assert!(sent.contains(desk) && sent.contains("fay@away.test"), "Ed and Gus still forward");
+    set(&customers, "bob", &["--enable"]);
+    assert_eq!(["bob", "cy"].map(|account| mail::count(server, account)), [1, 1]);
+    let report = mail::wait_for_messages(server, "ann", 1).remove(0);
+    assert!(report.contains(&address("fay")) && !report.contains("away.test"), "{report}");
 }

@@ -134,6 +134,10 @@ pub struct Envelope {
     /// What is known about the address in From.
     #[serde(default)]
     pub author_check: AuthorCheck,
+    /// For scheduled mail: the addresses in RCPT that lead to remote recipients which an earlier address has added.
+    /// `None` for other mail, and from an earlier release.
+    #[serde(default)]
+    pub shared_targets: Option<Vec<Forward>>,
 }
 
 /// Whether the address in From is authenticated.
@@ -328,6 +332,7 @@ impl Envelope {
             checked_domains: None,
             is_handed_over: false,
             author_check: AuthorCheck::NotApplicable,
+            shared_targets: None,
         }
     }
 
@@ -661,6 +666,7 @@ mod tests {
             submission: None,
             is_handed_over: false,
             author_check: AuthorCheck::NotApplicable,
+            shared_targets: None,
         }
     }
 
@@ -669,7 +675,7 @@ mod tests {
         let written = Envelope { verdict: None, holds_on_failure: false, ..envelope(Vec::new()) };
         let octets = written.encode();
         // Each field that was added later takes one octet if it has its default.
-        for missing in 1..=20 {
+        for missing in 1..=21 {
             assert_eq!(Envelope::decode(&octets[..octets.len() - missing]).expect("decodes"), written);
         }
     }

@@ -143,6 +143,21 @@ pub fn forwards<'a>(wanted: &'a [ResolvedRecipient], recipients: &[Recipient]) -
     wanted.iter().filter_map(forward).collect()
 }
 
+/// Returns [`Envelope::shared_targets`], which [`forwards`] leaves out.
+pub fn shared_targets(wanted: &[ResolvedRecipient], recipients: &[Recipient]) -> Vec<Forward> {
+    let positions = remote_positions(wanted, recipients);
+    let mut seen = HashSet::new();
+    let mut shared = Vec::new();
+    for one in wanted {
+        let own = one.remote_keys().filter_map(|key| positions.get(&key).copied());
+        let recipients: Vec<u32> = own.filter(|position| !seen.insert(*position)).collect();
+        if !recipients.is_empty() {
+            shared.push(Forward { address: one.address.clone(), recipients });
+        }
+    }
+    shared
+}
+
 /// Returns the domain that provides the body's encryption key. This is the domain of the first local
 /// recipient, so that this recipient's copy can share the stored body. Returns `None` if there are no local
 /// recipients; the caller then uses the sender's domain.

@@ -37,6 +37,7 @@ impl SubmissionOptions {
         let arrived = envelope.origin.received;
         if let Some((hold, author, tenure)) = self.hold {
             envelope.tenure = Some(tenure);
+            envelope.shared_targets = Some(expand::shared_targets(wanted, &envelope.recipients));
             let delay = hold.delay(arrived);
             // A date from a clock that is behind would later look like downtime, and bring the release forward.
             let at = match hold {

@@ -89,6 +89,9 @@ impl Worker {
         }
         let retry_requested = self.retry_requested(&claim.entry, &envelope);
         let mut due = recipients_to_try(&envelope, self.inner.parts.queue.now());
+        if envelope.future_release.is_some() {
+            due = Box::pin(self.replace_ended_forwards(id, &mut envelope, due)).await;
+        }
         if !envelope.unfiltered.is_empty() {
             match Box::pin(self.run_later_scripts(&claim, &mut envelope, due)).await {
                 Some(remote) => due = remote,

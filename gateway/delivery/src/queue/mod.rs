@@ -3,7 +3,7 @@
 //! deliveries.
 //!
 //! Reading order: [`schedule`] (retry times, pure), `slots` (how many entries run at once), `attempt` (one
-//! delivery attempt for one entry), `release` (mail that its sender has scheduled) with `downtime`,
+//! delivery attempt for one entry), `release` (mail that its sender has scheduled) with `downtime` and `ended_forwards`,
 //! `later_scripts` (scripts that have not run yet), `reresolve` (where each recipient goes), `groups`
 //! (recipients that are groups or mailing lists) with `group_access` (rights), `members` and `served` (one
 //! copy for each member), `quotas`, `daily_limits`,
@@ -15,6 +15,7 @@ mod attempt;
 mod bounce;
 mod daily_limits;
 mod downtime;
+mod ended_forwards;
 mod group_access;
 mod groups;
 mod later_scripts;

@@ -74,7 +74,7 @@ impl Worker {
             match self.next_step(&envelope.recipients[at], &routed.servers).await {
                 Ok(NextStep::Deliver) => routed.positions.push(at),
                 Ok(NextStep::Distribute(group)) => routed.groups.push((at, *group)),
-                Ok(NextStep::Replace(wanted)) => heirs.extend(replace_recipient(envelope, at, &wanted)),
+                Ok(NextStep::Replace(wanted)) => heirs.extend(replace_recipient(envelope, at, &[*wanted])),
                 Ok(NextStep::NoSuchUser) => failures.push((at, no_such_user())),
                 Err(error) => {
                     // Meaning: the storage did not answer. The message is already queued, and this server
@@ -140,13 +140,13 @@ fn no_such_user() -> RecipientFailure {
 
 /// Replaces a recipient by its expansion, keeping DSN options and attempts. Leaves out addresses that are
 /// already recipients of the message. Returns the positions of the new recipients.
-fn replace_recipient(
+pub(super) fn replace_recipient(
     envelope: &mut Envelope,
     index: usize,
-    resolved: &expand::ResolvedRecipient,
+    resolved: &[expand::ResolvedRecipient],
 ) -> Vec<usize> {
     let before = envelope.recipients[index].clone();
-    let into = expand::expand(std::slice::from_ref(resolved), before.next_attempt);
+    let into = expand::expand(resolved, before.next_attempt);
     let goes_there = |new: &Recipient, known: &Recipient| match new.target {
         DeliveryTarget::Local { .. } => known.target == new.target,
         DeliveryTarget::Remote => known.address == new.address,
@@ -167,7 +167,7 @@ fn replace_recipient(
     if let Some(route) = envelope.routes.as_ref().map(|routes| routes.of(index).clone()) {
         envelope.set_route(route, &recipients);
     }
-    if resolved.is_forwarded() {
+    if resolved.iter().any(expand::ResolvedRecipient::is_forwarded) {
         let address = envelope.forwarded_by(index).unwrap_or(&before.address).clone();
         envelope.forwards.push(Forward { address, recipients });
     }
