@@ -12,6 +12,7 @@ mod targets;
 // These modules compile the text of a script to a program.
 mod arguments;
 mod compiler;
+mod forwards;
 mod lexer;
 mod matching;
 mod program;
@@ -41,6 +42,7 @@ pub mod string_literal;
 pub use address_list::AddressList;
 pub use error::ScriptError;
 pub use facts::{Answers, DuplicateKey, Facts, Folder, ListQuery, Question};
+pub use forwards::Forwards;
 pub use header_view::{SIEVE_HEADER_EDITS, apply_edits};
 pub use interpreter::actions::{SIEVE_ACTIONS, SIEVE_REDIRECTS};
 pub use interpreter::keys::SIEVE_LIST_VALUES;

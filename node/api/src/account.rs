@@ -69,6 +69,24 @@ pub struct AccountDetails {
     /// Name of the LDAP or SCIM source that manages it, if there is one. Lists leave it out.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub source: Option<String>,
+    /// Addresses that its own mail filter forwards to or notifies. Absent in lists, and without `mail_access`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub filter_forwards: Vec<String>,
+}
+
+/// Where an account forwards its mail.
+#[derive(Debug, Clone, Serialize, Deserialize, JsonSchema)]
+pub struct ForwardingView {
+    /// Address of the account.
+    pub address: Address,
+    /// Whether the account may log in.
+    pub enabled: bool,
+    /// Addresses that an administrator has set.
+    pub forward: Vec<Address>,
+    /// Addresses that its own mail filter forwards to or notifies, under any condition. They may contain variables.
+    pub filter_forwards: Vec<String>,
+    /// Those of both lists that get no mail, because of a suspension or the domain's ban.
+    pub stopped: Vec<String>,
 }
 
 /// An account to create.

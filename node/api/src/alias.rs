@@ -121,4 +121,7 @@ pub struct ResolutionView {
     /// Whether the mail also goes to local domains that the caller does not administer; absent if false.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub other_domains: bool,
+    /// Addresses that the mail filters of the first 100 accounts can forward to or notify. Absent without `mail_access`.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub filter_forwards: Vec<String>,
 }

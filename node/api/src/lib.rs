@@ -65,8 +65,8 @@ mod zone;
 
 pub use account::{
     AccountChange, AccountDetails, AccountLinkView, AccountQuery, AccountRename, AccountView,
-    DeletedAccountView, DomainLoginsView, NewAccountView, PASSWORD_LINKS_BATCH, PasswordChange,
-    PasswordLinkView, PasswordLinksRequest,
+    DeletedAccountView, DomainLoginsView, ForwardingView, NewAccountView, PASSWORD_LINKS_BATCH,
+    PasswordChange, PasswordLinkView, PasswordLinksRequest,
 };
 pub use account_filter::{AccountFilter, AccountSort};
 pub use account_list::{AccountCountsView, AccountPage, AccountRow};

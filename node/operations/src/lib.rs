@@ -10,6 +10,7 @@ pub mod dkim;
 pub mod doctor;
 pub mod domain_rules;
 pub mod folder_access;
+pub mod forwardings;
 pub mod host_records;
 pub mod log_views;
 pub mod tls_policy;

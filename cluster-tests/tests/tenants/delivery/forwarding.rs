@@ -2,10 +2,14 @@
 
 use std::fs;
 
+use serde_json::json;
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::host::wait_for;
 use sterna_cluster_tests::server::{DOMAIN, address};
 use sterna_cluster_tests::{needs, require};
 
 use super::customers::Customers;
+use crate::support::incoming::json;
 use crate::support::mail;
 
 const PRIVATE: &str = "private@away.test";
@@ -109,4 +113,41 @@ fn scheduled_mail_follows_no_ended_forward() {
     assert_eq!(["bob", "cy"].map(|account| mail::count(server, account)), [1, 1]);
     let report = mail::wait_for_messages(server, "ann", 1).remove(0);
     assert!(report.contains(&address("fay")) && !report.contains("away.test"), "{report}");
+}
+
+#[test]
+fn administrators_see_forwardings_of_users() {
+    require!(needs::program("smtp-sink"));
+    let customers = Customers::start(&["ann", "bob"], "");
+    let server = &customers.server;
+    let token = ApiCaller::token(server);
+    let [ann, old] = ["ann", "old"].map(address);
+    activate(&customers, "ann", "inner", FORWARDS);
+    activate(
+        &customers,
+        "ann",
+        "main",
+        r#"require "include"; if false { redirect "off@away.test"; } include "inner";"#,
+    );
+    let targets = json!(["pager@away.test", PRIVATE]);
+    assert_eq!(json(server, &["account", "show", &ann])["filter_forwards"], targets);
+    assert_eq!(json(server, &["resolve", &ann])["filter_forwards"], targets);
+
+    set(&customers, "ann", &["--disable"]);
+    // This gives the record of an account that an earlier release has suspended.
+    token.ok("POST", "/accounts/import", &json!([{ "address": old, "enabled": false }]));
+    activate(&customers, "old", "main", &format!("{FORWARDS} keep;"));
+    set(&customers, "old", &["--name", "Old", "--disable"]);
+    assert_eq!(leaving(&customers, "old"), 2);
+    wait_for("the forward in the trace's row", || {
+        server
+            .cli(&["trace", "--recipient", &old])
+            .stdout
+            .contains(&format!("also sent to {PRIVATE}"))
+            .then_some(())
+    });
+    let listed = json(server, &["account", "forwardings"]);
+    assert_eq!([&listed[0]["stopped"], &listed[1]["stopped"]], [&targets, &json!([])]);
+    let findings = token.get(&format!("/domains/{DOMAIN}/checks")).to_string();
+    assert!(findings.contains(&format!("forward mail to other domains (1): {old}")), "{findings}");
 }

@@ -56,7 +56,11 @@ impl ObjectView {
             return None;
         }
         match sterna_gateway_net::json::value(&response.into_body().collect().await.ok()?.to_bytes()).ok()? {
-            Value::Object(fields) => Some(fields),
+            Value::Object(mut fields) => {
+                // The audit log has readers without `mail_access`.
+                fields.remove("filter_forwards");
+                Some(fields)
+            }
             list @ Value::Array(_) => Some(Map::from_iter([("items".to_owned(), list)])),
             _ => None,
         }

@@ -135,6 +135,7 @@ routes! {
     delete_domain_alias(name: &DomainName) -> Changed<Empty> = DELETE "/alias-domains/{name}";
 
     accounts(name: &DomainName) query(PageQuery) -> Page<AccountView> = GET "/domains/{name}/accounts";
+    forwardings(name: &DomainName) query(PageQuery) -> Page<ForwardingView> = GET "/domains/{name}/forwardings";
     sorted_accounts() filter(AccountQuery) -> AccountPage as Page<AccountRow> = GET "/accounts";
     lookup query(LookupQuery) -> LookupView = GET "/lookup";
     create_account() body(NewAccountView) -> Changed<WithReferences<AccountView>> = POST "/accounts";

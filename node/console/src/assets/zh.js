@@ -642,6 +642,8 @@ export const chinese = {
   'Logins at your identity provider use its password and second factor, not those below.': '通过身份提供商登录时，使用的是其密码和第二因素，而不是下面这些。',
   'Logins in the browser need a code. Mail programs need app passwords. Recovery codes left: {count}': '在浏览器中登录需要验证码。邮件程序需要应用专用密码。剩余恢复码：{count}',
   'Logins only from these networks': '仅允许从这些网络登录',
+  'Also sent to {address}': '同时发送至 {address}',
+  'Its own mail filter is set to forward to {targets}.': '该账户自己的邮件过滤器设置为转发到 {targets}。',
   'Logins work again. Forwarding to outside addresses starts again too.': '可以再次登录，向外部地址的转发也会恢复。',
   'Forwarding to outside addresses stops, unless the server is set to keep it.': '向外部地址的转发将停止，除非服务器设置为保留转发。',
   'Look for signs of phishing': '检查钓鱼迹象',

@@ -98,6 +98,7 @@ export const chineseActions = {
   'Learns from all mailboxes of a domain': '从域的所有邮箱学习',
   'Learns from the mailboxes of an account': '从账户的文件夹学习',
   "Lists a user's quarantine": '查看用户的隔离区',
+  'Lists the accounts that forward mail': '列出转发邮件的账户',
   'Lists allowed and blocked senders': '查看允许和屏蔽的发件人',
   'Lists deleted messages': '查看已删除的邮件',
   'Lists mailboxes with deleted messages': '查看含有已删除邮件的文件夹',

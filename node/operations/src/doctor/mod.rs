@@ -2,7 +2,7 @@
 //! from the point of view of other mail servers.
 //!
 //! Reading order: [`Finding`] is one result; `domain` checks the zone of a domain, `dkim_keys` its
-//! keys, `open_groups` its groups, `relay` checks a domain
+//! keys, `open_groups` its groups, `leavers` its suspended accounts, `relay` checks a domain
 //! that relays its mail, and `web` checks the pages that a domain serves by HTTPS. `host` checks a mail host,
 //! `strict` and `tls_ports` check the host's TLS, and `blocklists` looks up the host's addresses. `server`
 //! checks the state that the server reports, `bodies` reads a few bodies, `machine` checks certificates, disk
@@ -21,6 +21,7 @@ mod domain;
 
 mod history;
 mod host;
+mod leavers;
 mod lookup;
 mod machine;
 mod open_groups;
@@ -43,6 +44,7 @@ pub use caa::DOCTOR_PARALLEL;
 pub use checker::{CheckSettings, Checker};
 pub use dkim_keys::{check_key_task, shows_pending_key};
 pub use history::Tally;
+pub use leavers::check_leavers;
 pub use lookup::{addresses, mail_hosts};
 pub use open_groups::check_open_groups;
 pub use order_states::{OrderStates, order_check};

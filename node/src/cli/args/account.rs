@@ -47,6 +47,11 @@ pub enum AccountCommand {
         #[command(flatten)]
         selection: AccountListArgs,
     },
+    /// List the accounts that forward mail, by their settings or by their own mail filters
+    Forwardings {
+        /// Domain name
+        domain: Option<DomainName>,
+    },
     /// Show an account and its storage use
     Show {
         /// Address of the account

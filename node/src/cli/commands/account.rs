@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use sterna_node_api::client::{Refusal, requests};
 use sterna_node_api::{
     AccountChange, AccountDetails, AccountRename, AccountView, AdministratorView, ApiTokenView,
-    NewAccountView, NewApiTokenView, RoleView, TypedAddress, field,
+    ForwardingView, NewAccountView, NewApiTokenView, RoleView, TypedAddress, field,
 };
 use sterna_node_config::Config;
 use sterna_storage_types::Address;
@@ -21,6 +21,14 @@ const ACCOUNT_COLUMNS: &[ApiColumn<AccountView>] = &[
     ("ENABLED", |item| shown!(item, enabled)),
     ("QUOTA", |item| shown!(item, quota_octets)),
     ("FORWARD", |item| shown!(item, forward)),
+];
+
+const FORWARDING_COLUMNS: &[ApiColumn<ForwardingView>] = &[
+    ("ADDRESS", |item| shown!(item, address)),
+    ("ENABLED", |item| shown!(item, enabled)),
+    ("FORWARD", |item| shown!(item, forward)),
+    ("BY FILTER", |item| shown!(item, filter_forwards)),
+    ("STOPPED", |item| shown!(item, stopped)),
 ];
 
 const ADMINISTRATOR_COLUMNS: &[ApiColumn<AdministratorView>] = &[
@@ -86,6 +94,9 @@ impl ApiCommands {
             }
             AccountCommand::List { domain, .. } => {
                 self.list(domain, requests::accounts, ACCOUNT_COLUMNS).await
+            }
+            AccountCommand::Forwardings { domain } => {
+                self.list(domain, requests::forwardings, FORWARDING_COLUMNS).await
             }
             AccountCommand::Show { address } => self.show(&requests::account(&address)).await,
             AccountCommand::Set(changes) => self.change_account(changes).await,

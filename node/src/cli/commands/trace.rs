@@ -16,7 +16,7 @@ const COLUMNS: &[ApiColumn<TraceView>] = &[
     ("SENDER", |item| first_detail(item, "sender")),
     ("RECIPIENTS", recipients),
     ("OUTCOME", outcome),
-    ("REASON", |item| deciding_step(item).and_then(|step| detail(&step, &REASONS)).unwrap_or_else(none)),
+    ("REASON", reason),
 ];
 
 /// Names of the details that explain a step, the most important one first.
@@ -74,6 +74,21 @@ fn outcome(item: &Reply<TraceView>) -> String {
     match field!(item, outcome).json().as_str() {
         Some(outcome) if step != "recalled" => outcome.to_owned(),
         _ => step,
+    }
+}
+
+/// Explains the outcome. A copy in a folder does not hide that the message has also left, as by a forwarding.
+fn reason(item: &Reply<TraceView>) -> String {
+    let Some(deciding) = deciding_step(item) else { return none() };
+    let reason = detail(&deciding, &REASONS).unwrap_or_else(none);
+    let sent = field!(item, steps)
+        .items()
+        .into_iter()
+        .filter(|one| shown!(one, step) == "delivered" && detail(one, &["host"]).is_some());
+    let targets: Vec<String> = sent.filter_map(|one| detail(&one, &["recipient"])).collect();
+    match shown!(deciding, step) == "filed" && !targets.is_empty() {
+        true => format!("{reason}; also sent to {}", first_of(&targets, 0)),
+        false => reason,
     }
 }
 

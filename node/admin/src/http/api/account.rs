@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use axum::Json;
+use sterna_gateway_delivery::scripts::filter_targets;
 use sterna_node_api::{
     AccountChange, AccountDetails, AccountRename, AccountView, Empty, NewAccountView, Page, PageQuery,
     WithPropagation, WithReferences,
@@ -49,17 +50,28 @@ pub(in crate::http) async fn create(
 
 pub(in crate::http) async fn show(
     state: Context,
+    caller: Caller,
     address: ApiPath<Address>,
 ) -> ApiResult<Tagged<Json<AccountDetails>>> {
     let account = load_or_404(&state, &address.0).await?;
-    Ok(Tagged::new(&*account, Json(details(&state, &account).await?)))
+    let mut details = details(&state, &account).await?;
+    if caller.has_mail_access() {
+        details.filter_forwards = filter_targets(&state.directory, &account).await?;
+    }
+    Ok(Tagged::new(&*account, Json(details)))
 }
 
 /// Returns an account with its storage use and its source.
 pub(super) async fn details(state: &ApiState, account: &Arc<Account>) -> ApiResult<AccountDetails> {
     let Usage { octets: used_octets, messages } = state.mail.usage(account.id).await?;
     let source = state.directory.link_of(Linked::Account(account.id)).await?.map(|link| link.source);
-    Ok(AccountDetails { account: AccountView::from(account), used_octets, messages, source })
+    Ok(AccountDetails {
+        account: AccountView::from(account),
+        used_octets,
+        messages,
+        source,
+        filter_forwards: Vec::new(),
+    })
 }
 
 pub(in crate::http) async fn load_or_404(state: &ApiState, address: &Address) -> ApiResult<Arc<Account>> {

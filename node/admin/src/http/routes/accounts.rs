@@ -7,13 +7,16 @@ use crate::http::access::Access::{Account, Address, Admins, Domain, Own, Server,
 use crate::http::api::access::{password, password_link, role};
 use crate::http::api::installation::lookup;
 use crate::http::api::mail::import;
-use crate::http::api::people::{account_list, deleted_account, share};
+use crate::http::api::people::{account_list, deleted_account, forwarding, share};
 use crate::http::api::{account, file_import};
 use crate::http::mail_access::MailAccess::{Always, BySettings, ForOthers, Free, IfInUse};
 
 pub(super) fn accounts() -> Section {
     let routes = vec![
         row(api::accounts(), Domain, Free, "Lists the accounts of a domain", account::list)
+            .errors("400 for a domain alias."),
+        row(api::forwardings(), Domain, Always, "Lists the accounts that forward mail", forwarding::list)
+            .details("Pages may be short or empty.")
             .errors("400 for a domain alias."),
         row(api::sorted_accounts(), Admins, Free, "Lists or searches accounts", account_list::search)
             .details("Pages may be short or empty.")

@@ -194,6 +194,7 @@ const DOMAIN: &[&str] = &[
     "POST /domains/{name}/dns/changes",
     "DELETE /domains/{name}/dkim/{selector}",
     "GET /domains/{name}/accounts",
+    "GET /domains/{name}/forwardings",
     "GET /domains/{name}/aliases",
     "GET /alias-domains",
     "POST /imports",

@@ -96,6 +96,10 @@ function summary(message) {
 /** @param {Message} message */
 function reason(message) {
   const { what, why, reply } = explain(message);
+  const sent = message.steps.find(({ step, details }) => step === 'delivered' && details.host);
+  if (sent && message.steps[message.deciding_step ?? 0]?.step === 'filed') {
+    return `${what} · ${t('Also sent to {address}', { address: sent.details.recipient })}`;
+  }
   return message.outcome === 'delivered' ? what : why ?? (reply || what);
 }
 

@@ -8,8 +8,8 @@ use axum::extract::State as Shared;
 use sterna_node_api::{ChecksQuery, DomainChecksQuery, RelayTarget, Text, text};
 use sterna_node_cluster::readiness::STORES_ANSWER_TIMEOUT;
 use sterna_node_operations::doctor::{
-    Checker, Finding, Installation, State, check_backups, check_bodies, check_key_task, check_open_groups,
-    check_server, check_sync, check_versions, shows_pending_key, without_phishing_checks,
+    Checker, Finding, Installation, State, check_backups, check_bodies, check_key_task, check_leavers,
+    check_open_groups, check_server, check_sync, check_versions, shows_pending_key, without_phishing_checks,
 };
 use sterna_storage_directory::Domain;
 use sterna_storage_types::{DomainName, Error};
@@ -113,6 +113,9 @@ async fn setting_findings(state: &ApiState, domain: &Domain, name: &DomainName) 
         let task = state.directory.dkim_work(domain.id).await?.and_then(|work| work.task);
         findings.extend(task.and_then(|task| check_key_task(domain, task)));
         findings.extend(check_open_groups(&state.directory, name).await?);
+    }
+    if domain.name == *name {
+        findings.extend(check_leavers(&state.directory, name).await?);
     }
     Ok(findings)
 }

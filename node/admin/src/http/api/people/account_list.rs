@@ -174,6 +174,7 @@ async fn with_usage(state: &ApiState, accounts: Vec<Arc<Account>>) -> Result<Vec
     let read = |account: Arc<Account>| async move {
         let usage = state.mail.usage(account.id).await?;
         Ok(AccountDetails {
+            filter_forwards: Vec::new(),
             source: None,
             account: AccountView::from(&account),
             used_octets: usage.octets,

@@ -5,11 +5,12 @@ use sterna_node_api::{
     AliasDetails, AliasQuery, AliasView, Empty, Page, PageQuery, ResolutionView, TypedAddress,
     WithPropagation, into_addresses,
 };
+use sterna_node_operations::forwardings;
 use sterna_storage_directory as directory;
 use sterna_storage_directory::{Alias, Resolution};
 use sterna_storage_types::{Address, DomainName};
 
-use crate::http::api::account::load_or_404;
+use crate::http::api::account::{ADMIN_PAGE_ITEMS, load_or_404};
 use crate::http::api::list_search::{SearchText, select};
 use crate::http::caller::Caller;
 use crate::http::entity_tag::{IfMatch, Tagged};
@@ -140,6 +141,14 @@ pub(in crate::http) async fn resolve(
         Resolution::Unknown => (true, Vec::new(), Vec::new()),
         Resolution::Deliver { accounts, forwards, .. } => (true, accounts, forwards),
     };
+    let mut filter_forwards = Vec::new();
+    if caller.has_mail_access() {
+        for account in accounts.iter().take(ADMIN_PAGE_ITEMS) {
+            let view = forwardings::of(&state.directory, account).await?;
+            filter_forwards
+                .extend(view.filter_forwards.into_iter().filter(|one| !view.stopped.contains(one)));
+        }
+    }
     let accounts = accounts.iter().map(|account| account.address.clone()).collect();
-    Ok(Json(ResolutionView { local, accounts, forwards, other_domains }))
+    Ok(Json(ResolutionView { local, accounts, forwards, other_domains, filter_forwards }))
 }

@@ -4,6 +4,7 @@ pub(in crate::http) mod account_list;
 pub(in crate::http) mod alias;
 pub(in crate::http) mod deleted_account;
 pub(in crate::http) mod filter;
+pub(in crate::http) mod forwarding;
 pub(in crate::http) mod group;
 pub(crate) mod personal_alias;
 pub(in crate::http) mod share;
