@@ -56,11 +56,15 @@ fn build() -> PathBuf {
     let profile_folder = test.parent().and_then(Path::parent).expect("tests are in target/<profile>/deps");
     let target_folder = profile_folder.parent().expect("a profile's folder is in the target folder");
     let mut cargo = Command::new(env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
-    cargo.args(["build", "--workspace", "--bin", "sterna"]);
-    if profile_folder.file_name().is_some_and(|name| name == "release") {
-        cargo.arg("--release");
-    }
-    cargo.args(["--quiet", "--target-dir"]).arg(target_folder).current_dir(env!("CARGO_MANIFEST_DIR"));
+    match profile_folder.file_name().is_some_and(|name| name == "release") {
+        // Benchmarks measure the program as it is installed, without the features for tests.
+        true => cargo.args(["build", "--package", "sterna-node", "--release"]),
+        false => cargo.args(["build", "--bin", "sterna"]),
+    };
+    cargo
+        .args(["--quiet", "--target-dir"])
+        .arg(target_folder)
+        .current_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/.."));
     let status = cargo.status().expect("cargo runs");
     assert!(status.success(), "building the binary failed");
     profile_folder.join("sterna")
