@@ -4,6 +4,7 @@ mod admin;
 mod bad_input;
 mod caldav;
 mod carddav;
+mod conversions;
 mod directory;
 mod followers;
 mod imip;

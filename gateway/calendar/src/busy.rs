@@ -69,6 +69,13 @@ pub fn status(event: &Component, is_owner: &dyn Fn(&str) -> bool) -> Option<Stat
     }
 }
 
+/// Returns one tentative period that covers all of these.
+pub fn covering(periods: &[Period]) -> Option<Period> {
+    let start = periods.iter().map(|period| period.range.start).min()?;
+    let end = periods.iter().map(|period| period.range.end).max()?;
+    Some(Period { status: Status::Tentative, range: Range { start, end } })
+}
+
 /// Joins periods of one status that touch, drops empty ones, and sorts all by their start.
 pub fn merge(periods: &mut Vec<Period>) {
     periods.retain(|period| period.range.start < period.range.end);

@@ -1,11 +1,13 @@
 //! iCalendar without I/O. Read in this order: `content` (the syntax), `time`, `rule` (recurrence), `zone`, and
 //! `object`, on which `query`, `busy` and `file` build.
 
+pub mod allowance;
 pub mod busy;
 pub mod content;
 pub mod file;
 pub mod itip;
 pub mod json;
+pub mod library;
 mod object;
 pub mod query;
 mod rule;

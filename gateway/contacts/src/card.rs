@@ -34,11 +34,17 @@ pub struct Card {
     pub(crate) tree: Component,
 }
 
-/// Returns how much memory to reserve for reading, searching or converting the card in `octets`.
+/// Returns how much memory to reserve for reading the card in `octets`, and for its text in another version.
 pub fn memory_octets(octets: &[u8]) -> usize {
-    // A search decomposes characters. The ligatures, which begin with this octet, grow the most: to 33 octets.
-    let ligatures = octets.iter().filter(|octet| **octet == 0xef).count();
-    content::memory_octets(octets) + 4 * octets.len() + 2 * 33 * ligatures
+    content::memory_octets(octets) + 4 * octets.len()
+}
+
+/// Returns how much more memory to reserve for searching the card or event in `octets`.
+pub fn folded_octets(octets: &[u8]) -> usize {
+    // A search decomposes characters. The ligatures, which have three octets and begin with this one, grow the
+    // most: to 33 octets.
+    let ligatures = octets.iter().filter(|octet| **octet == 0xef).count().min(octets.len() / 3);
+    4 * octets.len() + 2 * 33 * ligatures
 }
 
 /// Returns a UUID that follows from `seed` (RFC 9562 §5.8).
@@ -86,7 +92,7 @@ impl Card {
         let composed = self.tree.property("N").map(composed_name).unwrap_or_default();
         let others = ["NICKNAME", "ORG", "EMAIL", "TEL"]
             .into_iter()
-            .filter_map(|name| self.tree.property(name)?.texts(';').into_iter().next());
+            .filter_map(|name| self.tree.property(name)?.texts(';').next());
         let mut names = self.tree.text("FN").into_iter().chain([composed]).chain(others);
         names.find(|name| !name.trim().is_empty()).unwrap_or_default()
     }
@@ -142,7 +148,7 @@ impl fmt::Display for Card {
 
 /// Returns the full name for the parts in `N`: prefix, given name, further names, surnames, suffix.
 pub(crate) fn composed_name(name: &Property) -> String {
-    let parts = name.texts(';');
+    let parts = Vec::from_iter(name.texts(';').take(5));
     let parts = [3, 1, 2, 0, 4].into_iter().filter_map(|at| parts.get(at)).map(|part| part.trim());
     parts.filter(|part| !part.is_empty()).collect::<Vec<_>>().join(" ")
 }

@@ -52,7 +52,11 @@ pub(crate) fn convert(property: &mut Property, from: Option<Version>, to: Versio
 
 /// Returns the values of `TYPE`, also those of a list in quotation marks.
 pub(crate) fn types(property: &Property) -> impl Iterator<Item = &str> {
-    property.parameter_values("TYPE").flat_map(|list| list.split(',')).map(str::trim)
+    /// A longer list stays one value, because the limit on the items of a card does not count its parts.
+    const MOST_COMMAS: usize = 32;
+    let commas: usize = property.parameter_values("TYPE").map(|list| list.matches(',').count()).sum();
+    let parts = if commas <= MOST_COMMAS { usize::MAX } else { 1 };
+    property.parameter_values("TYPE").flat_map(move |list| list.splitn(parts, ',')).map(str::trim)
 }
 
 /// Removes the values of `TYPE` that `is_taken` accepts, and returns the first of them.
@@ -89,7 +93,7 @@ fn from_version_2(property: &mut Property) {
     }
     // In 2.1 a comma is an ordinary character.
     if ["FN", "N", "ADR", "LABEL", "ORG", "TITLE", "ROLE", "NOTE"].contains(&property.name.as_str()) {
-        property.value = split(&property.value, ',').collect::<Vec<_>>().join("\\,");
+        property.value = split(&property.value, ',').flat_map(|part| ["\\,", part]).skip(1).collect();
     }
 }
 

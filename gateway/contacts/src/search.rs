@@ -54,7 +54,7 @@ impl Field {
 impl Card {
     /// Returns the text of a field, with a line for each value and each label.
     pub fn searchable_text(&self, field: Field) -> String {
-        let part = |at| self.tree.property("N").and_then(|name| name.texts(';').into_iter().nth(at));
+        let part = |at| self.tree.property("N").and_then(|name| name.texts(';').nth(at));
         match field {
             Field::Surname => return part(0).unwrap_or_default(),
             Field::Given => return part(1).unwrap_or_default(),

@@ -1,5 +1,6 @@
 //! The periods in which an account is busy.
 
+use sterna_gateway_calendar::allowance::SeriesAllowance;
 use sterna_gateway_calendar::busy::{self, Period};
 use sterna_gateway_calendar::content::Property;
 use sterna_gateway_calendar::itip::{Addresses, address_of};
@@ -15,11 +16,17 @@ use crate::rights::Action;
 use crate::select::{Query, Select};
 use crate::service::Groupware;
 
-/// Maximum busy periods of one answer, before those that touch are joined.
+/// Maximum busy periods of one answer. Only single events can reach it.
 ///
 /// Past the limit: a request for the busy periods of an account is refused.
 /// No test: a comparison.
 const BUSY_PERIODS: usize = 50_000;
+
+/// Busy periods in one answer of all series that repeat at most daily.
+///
+/// Past the limit: the largest series count as tentatively busy from their first occurrence to their last.
+/// Test: `largest_series_of_its_kind_is_evicted`.
+const BUSY_SERIES_PERIODS: usize = 30_000;
 
 #[boxed]
 impl Groupware {
@@ -47,7 +54,8 @@ impl Groupware {
         let query = Query::with_content(Select::Range(range));
         let mut items = self.select_for(user, scope, query, Action::SeeBusy).await?;
         let mut context = Context::default();
-        let mut periods = Vec::new();
+        let mut allowance = SeriesAllowance::new(range, BUSY_SERIES_PERIODS);
+        let mut by_event: Vec<Vec<Period>> = Vec::new();
         while let Some(item) = items.next().await? {
             if uid == Some(&item.uid) {
                 continue;
@@ -57,14 +65,20 @@ impl Groupware {
                 Ok(object) => busy::periods(&object, range, &is_owner, &mut context),
                 Err(_) => Vec::new(),
             };
-            periods.extend(compute(of_item).await);
-            if periods.len() > BUSY_PERIODS {
-                return Err(
-                    StorageError::TooLarge("too many busy periods: ask for a shorter time".into()).into()
-                );
+            let mut own = compute(of_item).await;
+            own.shrink_to_fit();
+            let evicted =
+                allowance.admit(by_event.len(), &Vec::from_iter(own.iter().map(|it| it.range.start)));
+            by_event.push(own);
+            if let Some(index) = evicted {
+                by_event[index] = Vec::from_iter(busy::covering(&by_event[index]));
             }
         }
+        let mut periods = by_event.concat();
         busy::merge(&mut periods);
+        if periods.len() > BUSY_PERIODS {
+            return Err(StorageError::TooLarge("too many busy periods: ask for a shorter time".into()).into());
+        }
         Ok(periods)
     }
 }

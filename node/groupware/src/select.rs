@@ -9,7 +9,7 @@ use sterna_gateway_calendar::time::Range;
 use sterna_gateway_calendar::zone::Zone;
 use sterna_gateway_calendar::{Context, Object as CalendarObject};
 use sterna_gateway_contacts::filter::Filter;
-use sterna_gateway_contacts::{Card, Field, memory_octets};
+use sterna_gateway_contacts::{Card, Field, folded_octets, memory_octets};
 use sterna_gateway_net::budget::{Reservation, compute};
 use sterna_storage_groupware::{
     CollectionId, CollectionKind, Components, Home, Object, ObjectId, Properties,
@@ -395,7 +395,7 @@ impl Items {
 
     /// Makes the matching items of a batch ready.
     #[boxed]
-    async fn examine(&mut self, batch: Vec<Item>) -> Result<()> {
+    async fn examine(&mut self, mut batch: Vec<Item>) -> Result<()> {
         for item in &batch {
             if let Some(properties) = self.unread_zones.remove(&item.collection)
                 && let Some(zone) = self.service.read_zone(&properties).await?
@@ -405,9 +405,21 @@ impl Items {
                 self.zones.insert(item.collection, zone);
             }
         }
-        let contents = || batch.iter().filter_map(|item| item.content.as_deref());
-        let octets: usize = contents().map(<[u8]>::len).sum();
-        let parsed_octets = contents().map(memory_octets).max().unwrap_or(0);
+        let octets: usize = batch.iter().filter_map(|item| item.content.as_deref()).map(<[u8]>::len).sum();
+        let is_search = matches!(self.query.select, Select::Cards(_) | Select::Text(_));
+        let may_skip = self.query.is_filter() && self.action != Action::SeeBusy;
+        let most_octets = self.memory.max_octets().saturating_sub(self.base_octets + 2 * octets);
+        let mut parsed_octets: usize = 0;
+        batch.retain(|item| {
+            let content = item.content.as_deref().unwrap_or_default();
+            let own_octets = memory_octets(content) + if is_search { folded_octets(content) } else { 0 };
+            // A filter does not find an object that the budget is too small for, but it finds the others.
+            if may_skip && own_octets > most_octets.max(QUERY_BATCH_OCTETS) {
+                return false;
+            }
+            parsed_octets = parsed_octets.max(own_octets);
+            true
+        });
         self.memory.grow_to(self.base_octets + 2 * octets + parsed_octets, GROUPWARE_WAIT).await?;
         let is_long = self.query.is_filter() || batch.iter().any(|item| item.is_masked);
         let examine = || {

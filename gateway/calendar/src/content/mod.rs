@@ -8,6 +8,8 @@ mod text;
 mod tree;
 mod write;
 
+pub(crate) use read::parse_within;
 pub use read::{Error, MAX_DEPTH, MAX_ITEMS, Reader, memory_octets, parse};
 pub use text::{decode_file, escape, split, unescape};
 pub use tree::{Component, Parameter, Property};
+pub(crate) use write::is_allowed;

@@ -68,7 +68,12 @@ pub enum Error {
 
 /// Reads exactly one component. Lines before and after it are ignored.
 pub fn parse(octets: &[u8]) -> Result<Component, Error> {
-    let mut reader = Reader::new(octets);
+    parse_within(octets, usize::MAX)
+}
+
+/// Like [`parse`], with a limit on the memory of the items.
+pub(crate) fn parse_within(octets: &[u8], items_octets: usize) -> Result<Component, Error> {
+    let mut reader = Reader { max_items: MAX_ITEMS.min(items_octets / ITEM_OCTETS), ..Reader::new(octets) };
     let component = reader.next().ok_or(Error::Empty)??;
     if reader.next().is_some() { Err(Error::Several) } else { Ok(component) }
 }

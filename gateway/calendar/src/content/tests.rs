@@ -76,7 +76,7 @@ fn edits_keep_the_place() {
     tree.set(Property::from_texts("b", &["x;y", "z"], ';'));
     tree.property_mut("A").unwrap().set_parameter("p", "4");
     assert_eq!(tree, card(b"A;P=4;Q=2:1\r\nB:x\\;y;z\r\nC:3"));
-    assert_eq!(tree.properties[1].texts(';'), ["x;y", "z"]);
+    assert_eq!(Vec::from_iter(tree.properties[1].texts(';')), ["x;y", "z"]);
 }
 
 #[test]

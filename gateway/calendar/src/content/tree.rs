@@ -152,8 +152,8 @@ impl Property {
     }
 
     /// Returns the texts of a list (`,`) or of a structure (`;`).
-    pub fn texts(&self, separator: char) -> Vec<String> {
-        split(&self.value, separator).map(unescape).collect()
+    pub fn texts(&self, separator: char) -> impl Iterator<Item = String> {
+        split(&self.value, separator).map(unescape)
     }
 
     /// Replaces the value with a text, and keeps the parameters.

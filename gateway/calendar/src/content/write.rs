@@ -54,7 +54,7 @@ pub(super) fn is_in_name(character: char) -> bool {
 }
 
 /// Returns whether both a content line and XML can contain the character.
-pub(super) fn is_allowed(character: char) -> bool {
+pub(crate) fn is_allowed(character: char) -> bool {
     character == '\t' || !(character.is_ascii_control() || matches!(character, '\u{fffe}' | '\u{ffff}'))
 }
 

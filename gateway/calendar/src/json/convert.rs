@@ -1,51 +1,28 @@
-//! The calls of calcard, for one component without its times. It gets only lines that it converts, in limited
-//! numbers, and its results are corrected where they differ from the draft or from what other programs accept.
+//! The calls of calcard, for one component without its times. It gets typed values, never text to parse. Its
+//! results are corrected where they differ from the draft or from what other programs accept.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::panic::catch_unwind;
+use std::panic::{AssertUnwindSafe, catch_unwind};
 
-use calcard::icalendar::ICalendar;
+use calcard::common::IanaParse;
+use calcard::icalendar::{ICalendar, ICalendarComponent, ICalendarComponentType};
 use calcard::jscalendar::JSCalendar;
 use calcard::jscalendar::import::ConversionOptions;
+use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::error::Error;
-use super::masking;
+use super::lines::{self, is_converted};
 use super::patch::{Json, entries_mut, members, text};
-use super::schema::{MAX_JSON_ENTRIES, is_extension, is_id, is_own};
-use crate::MAX_ATTENDEES;
-use crate::content::{self, Component, Property};
+use super::schema::{is_extension, is_id, is_own};
+use super::{masking, typed};
+use crate::content::{Component, Property, unescape};
+use crate::library::cost::{self, CONVERSION_OCTETS};
+use crate::library::extension::Extension;
+use crate::library::text::printable;
 
-/// The lines that have one text, and occur once.
-const TEXTS: [&str; 5] = ["SUMMARY", "DESCRIPTION", "STYLED-DESCRIPTION", "LOCATION", "NAME"];
-
-/// The other lines that are converted.
-const LINES: [&str; 24] = [
-    "ACKNOWLEDGED",
-    "ACTION",
-    "ATTACH",
-    "ATTENDEE",
-    "CALENDAR-ADDRESS",
-    "CATEGORIES",
-    "CLASS",
-    "COLOR",
-    "CONCEPT",
-    "CONFERENCE",
-    "COORDINATES",
-    "CREATED",
-    "GEO",
-    "IMAGE",
-    "JSID",
-    "LINK",
-    "LOCATION-TYPE",
-    "ORGANIZER",
-    "PRIORITY",
-    "RELATED-TO",
-    "STATUS",
-    "TRANSP",
-    "TRIGGER",
-    "URL",
-];
+/// calcard chooses the ids of an event's parts. This member of a part's JSON has the index of its component.
+const PART_INDEX: &str = "partIndex";
 
 /// Members of an event's parts. If calcard cannot convert one of them, its value is wrong.
 const MEMBERS: [&str; 9] = [
@@ -63,18 +40,6 @@ const MEMBERS: [&str; 9] = [
 /// A line has one `ROLE`: the first of these (JSCalendar §3.4.6).
 const ROLES: [&str; 5] = ["chair", "required", "optional", "informational", "owner"];
 
-fn is_converted(line: &Property, is_in_event: bool) -> bool {
-    match line.name.as_str() {
-        "JSPROP" => {
-            line.parameters.len() == 1
-                && line.parameter("JSPTR").is_some_and(|it| is_extension(it, is_in_event))
-        }
-        // Snoozing refers to the UID of an alarm.
-        "UID" => !is_in_event,
-        name => TEXTS.contains(&name) || LINES.contains(&name),
-    }
-}
-
 /// Gives each alarm an id, which it keeps when others are removed.
 pub(super) fn name_alarms(event: &mut Component) {
     let taken: BTreeSet<String> = event.children("VALARM").filter_map(|alarm| alarm.text("JSID")).collect();
@@ -86,38 +51,40 @@ pub(super) fn name_alarms(event: &mut Component) {
 /// Returns the lines of a component as calcard is to see them.
 fn lines_for_calcard(component: &Component) -> Component {
     let mut view = Component::new(&component.name);
-    let is_event = component.is("VEVENT");
-    let mut counts = BTreeMap::new();
-    for line in
-        component.properties.iter().filter(|it| is_converted(it, is_event) && !it.value.trim().is_empty())
-    {
-        let count = counts.entry(&line.name).and_modify(|count| *count += 1).or_insert(1);
-        let is_text = TEXTS.contains(&line.name.as_str());
-        let most = if line.is("ATTENDEE") { MAX_ATTENDEES } else { MAX_JSON_ENTRIES };
-        if *count > most || *count > 1 && (is_text || line.is("ORGANIZER")) || line.is("CATEGORIES") {
-            continue;
-        }
-        let mut line = Property { group: None, ..line.clone() };
-        line.parameters.retain(|it| {
-            it.values.len() <= MAX_JSON_ENTRIES && !it.is("ALTREP") && !it.name.starts_with("X-")
-        });
-        line.parameters.retain(|it| !it.is("JSID") || it.values.iter().all(|id| is_id(id)));
-        line.parameters.truncate(MAX_JSON_ENTRIES);
-        match line.name.as_str() {
-            _ if is_text => line.set_text(&line.text()),
-            "ATTENDEE" | "ORGANIZER" | "CALENDAR-ADDRESS" => line.value = address(&line.value),
-            "CONCEPT" | "LOCATION-TYPE" if line.value.matches(',').count() > MAX_JSON_ENTRIES => continue,
-            _ => {}
-        }
+    for line in lines::converted(component) {
+        let value = match line.name.as_str() {
+            "ATTENDEE" | "ORGANIZER" | "CALENDAR-ADDRESS" => address(&line.value),
+            _ => line.value.clone(),
+        };
+        let parameters = lines::parameters(line).cloned().collect();
+        let mut line = Property { parameters, ..Property::new(&line.name, value) };
         masking::mask_line(&mut line);
         view.push(line);
     }
-    let keywords = component.all("CATEGORIES").flat_map(|line| line.texts(',')).filter(|it| !it.is_empty());
-    let keywords: Vec<String> = keywords.take(MAX_ATTENDEES + 1).collect();
-    if !keywords.is_empty() {
-        view.push(Property::from_texts("CATEGORIES", &keywords, ','));
-    }
     view
+}
+
+/// Returns the event and its parts as calcard's values, without their `JSPROP` lines.
+fn for_calcard(view: &Component) -> Option<ICalendar> {
+    let component = |lines: &Component| {
+        let entries =
+            lines.properties.iter().filter(|line| !line.is("JSPROP")).filter_map(typed::entry).collect();
+        let component_type = ICalendarComponentType::parse(lines.name.as_bytes())?;
+        Some(ICalendarComponent { component_type, entries, component_ids: Vec::new() })
+    };
+    let mut components = vec![component(view)?];
+    for (index, lines) in (0_u32..).zip(&view.components) {
+        let mark = Property::new("JSPROP", index.to_string()).with_parameter("JSPTR", PART_INDEX);
+        let mut part = component(lines)?;
+        part.entries.extend(typed::entry(&mark));
+        components.push(part);
+        components[0].component_ids.push(index + 1);
+    }
+    Some(ICalendar { components })
+}
+
+fn apply_extensions(component: &Component, object: &mut Value) {
+    component.all("JSPROP").filter_map(Extension::read).for_each(|extension| extension.apply(object));
 }
 
 /// Returns a calendar address in the spelling by which it is compared.
@@ -126,12 +93,10 @@ pub(super) fn address(value: &str) -> String {
     if lower.starts_with("mailto:") { lower } else { value.trim().to_owned() }
 }
 
-/// Returns what a `VEVENT` is about. If calcard fails, that is only its title.
-pub(super) fn to_json(component: &Component) -> Json {
+/// Returns what a `VEVENT` is about, or `None` if calcard fails.
+pub(super) fn to_json(component: &Component) -> Option<Json> {
     let mut view = lines_for_calcard(component);
-    for name in ["VALARM", "VLOCATION", "PARTICIPANT"] {
-        view.components.extend(component.children(name).take(MAX_JSON_ENTRIES).map(lines_for_calcard));
-    }
+    view.components.extend(lines::parts(component).map(lines_for_calcard));
     name_alarms(&mut view);
     // Apple writes "no alarm" as an alarm.
     view.components.retain(|part| match part.name.as_str() {
@@ -139,17 +104,26 @@ pub(super) fn to_json(component: &Component) -> Json {
         "PARTICIPANT" => part.property("CALENDAR-ADDRESS").is_some(),
         _ => true,
     });
-    let calendar = format!("BEGIN:VCALENDAR\r\n{view}END:VCALENDAR\r\n");
     let converted = catch_unwind(|| {
-        let options = ConversionOptions::default().include_ical_components(false).return_first(true);
-        serde_json::to_value(
-            ICalendar::parse(&calendar).ok()?.into_jscalendar_with_opt::<String, String>(options),
-        )
-        .ok()
+        let options = ConversionOptions::default().include_ical_components(false);
+        serde_json::to_value(for_calcard(&view)?.into_jscalendar_with_opt::<String, String>(options)).ok()
     });
-    let Ok(Some(Value::Object(mut event))) = converted else {
-        return Json::from_iter(component.text("SUMMARY").map(|title| ("title".to_owned(), title.into())));
-    };
+    let mut event = converted.ok()??;
+    for name in ["participants", "locations", "alerts"] {
+        for (_, entry) in event.get_mut(name).and_then(Value::as_object_mut).into_iter().flatten() {
+            if let Some(index) = entry.as_object_mut()?.remove(PART_INDEX) {
+                apply_extensions(view.components.get(usize::try_from(index.as_u64()?).ok()?)?, entry);
+            }
+        }
+    }
+    apply_extensions(&view, &mut event);
+    drop(view);
+    let Value::Object(mut event) = event else { return None };
+    let keywords: Json =
+        lines::keywords(component).map(|it| (printable(unescape(it)), Value::Bool(true))).collect();
+    if !keywords.is_empty() {
+        event.insert("keywords".into(), keywords.into());
+    }
     event.retain(|name, _| !is_own(name) && name != "iCalendar");
     for name in ["participants", "locations", "alerts"] {
         entries_mut(&mut event, name).for_each(|entry| drop(entry.remove("iCalendar")));
@@ -157,7 +131,7 @@ pub(super) fn to_json(component: &Component) -> Json {
     masking::unmask_json(&mut event);
     correct_addresses(&mut event);
     entries_mut(&mut event, "participants").for_each(correct_addresses);
-    event
+    Some(event)
 }
 
 fn correct_addresses(object: &mut Json) {
@@ -191,7 +165,9 @@ fn prepare(event: &mut Json) {
         !is_default && (is_extension(name, true) || value.as_object().is_none_or(|map| !map.is_empty()))
     });
     for name in ["participants", "locations", "virtualLocations", "links", "alerts"] {
-        entries_mut(event, name).for_each(|entry| entry.retain(|_, value| !value.is_null()));
+        // With calcard's own member, a client could write any line.
+        entries_mut(event, name)
+            .for_each(|entry| entry.retain(|name, value| name != "iCalendar" && !value.is_null()));
     }
     restore_addresses(event);
     if let Some(organizer) = text(event, "organizerCalendarAddress").map(address) {
@@ -227,14 +203,19 @@ pub(super) struct Lines {
 /// Converts properties that [`to_json`] can return.
 pub(super) fn to_lines(mut event: Json) -> Result<Lines, Error> {
     let first = event.keys().next().cloned().unwrap_or_default();
+    let octets =
+        cost::of_json(&mut event.iter()).filter(|it| *it <= CONVERSION_OCTETS).ok_or(Error::TooLarge)?;
     prepare(&mut event);
     masking::mask_json(&mut event);
     event.insert("@type".into(), "Event".into());
-    let group = json!({"@type": "Group", "entries": [event]}).to_string();
-    let written = catch_unwind(|| {
-        Some(JSCalendar::<String, String>::parse(&group).ok()?.into_icalendar()?.to_string())
-    });
-    let calendar = written.ok().flatten().and_then(|text| content::parse(text.as_bytes()).ok());
+    let mut group = json!({"@type": "Group"});
+    group["entries"] = Value::Array(vec![Value::Object(event)]);
+    let written = catch_unwind(AssertUnwindSafe(|| {
+        Some(
+            JSCalendar::<String, String>(Deserialize::deserialize(group).ok()?).into_icalendar()?.to_string(),
+        )
+    }));
+    let calendar = written.ok().flatten().and_then(|text| cost::read_written(&text, octets));
     let mut component =
         calendar.and_then(|mut it| it.components.pop()).ok_or_else(|| Error::invalid(&first))?;
     masking::unmask_lines(&mut component);

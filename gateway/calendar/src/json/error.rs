@@ -11,6 +11,9 @@ pub enum Error {
     /// This path of a patch leads nowhere, or is below another.
     #[error("the patch cannot be applied at {0}")]
     Patch(String),
+    /// The JSON is too deep, has too long a name, or would take too much memory.
+    #[error("the event is too large or too complex to be changed in this way")]
+    TooLarge,
     /// The result would be no calendar object.
     #[error(transparent)]
     Object(#[from] Invalid),

@@ -1,15 +1,19 @@
 //! Derives the JSON of an object, and of its occurrences.
 
-use std::sync::OnceLock;
+use std::sync::atomic::AtomicBool;
+use std::sync::atomic::Ordering::Relaxed;
+use std::sync::{Mutex, PoisonError};
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::clocks::{Clocks, local_text, utc_text, zone_name};
 use super::patch::{self, Json};
 use super::schema::{OF_SERIES, group_of, is_own};
+use super::size::Size;
 use super::times::{self, start_of, time_of};
-use super::{convert, rule};
-use crate::content::{self, Component};
+use super::{brief, convert, rule};
+use crate::content::Component;
+use crate::library::cost::{ITEM_OCTETS, kept_octets};
 use crate::time::{Duration, Time};
 use crate::{Object, Occurrence};
 
@@ -20,11 +24,28 @@ use crate::{Object, Occurrence};
 /// Test: `unknown_properties_do_not_multiply_with_exceptions`.
 const MAX_JSON_REMOVALS: usize = 1_000;
 
-/// Returns how much memory to reserve for the tree of `octets` and for its JSON.
-pub fn memory_octets(octets: &[u8]) -> usize {
-    // The JSON in a `JSPROP` line has its commas escaped.
-    let nested = octets.iter().filter(|octet| b"\\[{".contains(octet)).count();
-    3 * content::memory_octets(octets) + 256 * nested
+/// The overrides of an event, within a limit on their memory.
+struct Overrides {
+    patches: Json,
+    left_octets: usize,
+}
+
+impl Overrides {
+    /// Returns `None` if the patch does not fit.
+    fn insert(&mut self, key: String, patch: Json) -> Option<()> {
+        self.left_octets = self.left_octets.checked_sub(ITEM_OCTETS / 8 + kept_octets(&patch))?;
+        self.patches.insert(key, patch.into());
+        Some(())
+    }
+}
+
+/// What the occurrences of one component share.
+#[derive(Clone)]
+struct Shared {
+    /// The index of the component, and whether this is its short form.
+    key: (usize, bool),
+    about: Json,
+    times: Component,
 }
 
 /// An object of the kind [`Event`](crate::Kind::Event), as JSON shows it.
@@ -35,14 +56,40 @@ pub struct View<'o> {
     pub(super) object: &'o Object,
     pub(super) clocks: Clocks,
     is_private: bool,
-    /// What the series is about. All its occurrences share one conversion.
-    series: OnceLock<Json>,
+    size: Size,
+    is_brief: AtomicBool,
+    /// Of the component whose repetition was shown last.
+    repeated: Mutex<Option<Shared>>,
 }
 
 impl<'o> View<'o> {
     /// Prepares the conversions of one object.
     pub fn of(object: &'o Object) -> Self {
-        Self { object, clocks: Clocks::of(object), is_private: object.is_private(), series: OnceLock::new() }
+        let size = Size::of(object);
+        let is_brief = AtomicBool::new(size.is_too_large());
+        Self {
+            object,
+            clocks: Clocks::of(object),
+            is_private: object.is_private(),
+            size,
+            is_brief,
+            repeated: Mutex::default(),
+        }
+    }
+
+    /// Returns how much memory to reserve for the event or for one occurrence at a time, besides the object.
+    pub fn memory_octets(&self) -> usize {
+        self.size.octets(self.is_brief())
+    }
+
+    /// From now on, shows only the title and the times, and refuses updates. That also happens to an object that is
+    /// too costly, or that calcard fails on.
+    pub fn make_brief(&self) {
+        self.is_brief.store(true, Relaxed);
+    }
+
+    pub(super) fn is_brief(&self) -> bool {
+        self.is_brief.load(Relaxed)
     }
 
     /// Returns the component that the top level of the JSON stands for.
@@ -64,7 +111,7 @@ impl<'o> View<'o> {
     /// Returns the event without `recurrenceOverrides`.
     pub fn without_overrides(&self) -> Json {
         let Some(first) = self.object.components().next() else { return Json::new() };
-        let mut event = self.component(first, first);
+        let mut event = self.with_times(self.about(first), first);
         match (self.anchor(), first.value("RRULE").filter(|rule| !rule.is_empty())) {
             _ if self.is_single() => self.add_id(first, &mut event),
             (Some(anchor), _) if self.object.series().is_none() => {
@@ -85,8 +132,27 @@ impl<'o> View<'o> {
     pub fn event(&self) -> Json {
         let mut event = self.without_overrides();
         let Some(anchor) = self.anchor().filter(|_| !self.is_single()) else { return event };
+        let was_brief = self.is_brief();
         let mut overrides =
-            self.object.series().map(|series| self.dates(series, &anchor)).unwrap_or_default();
+            Overrides { patches: Json::new(), left_octets: self.size.overrides_octets(was_brief) };
+        if self.add_overrides(&event, &anchor, &mut overrides).is_none() {
+            self.make_brief();
+        }
+        if self.is_brief() && !was_brief {
+            drop((event, overrides));
+            return self.event();
+        }
+        if !overrides.patches.is_empty() {
+            event.insert("recurrenceOverrides".into(), overrides.patches.into());
+        }
+        event
+    }
+
+    /// Returns `None` if not all of them fit.
+    fn add_overrides(&self, event: &Json, anchor: &Time, overrides: &mut Overrides) -> Option<()> {
+        if let Some(series) = self.object.series() {
+            self.add_dates(series, anchor, overrides)?;
+        }
         let mut inherited = overridable(event.clone());
         let is_known = |name: &str| is_own(name) || group_of(name).is_some();
         let unknown = inherited.keys().filter(|name| !is_known(name)).count();
@@ -95,25 +161,38 @@ impl<'o> View<'o> {
         }
         for component in self.object.components() {
             let Some(id) = time_of(component, "RECURRENCE-ID") else { continue };
-            let key = self.clocks.key(&id, &anchor);
+            let key = self.clocks.key(&id, anchor);
             inherited.insert("start".into(), key.clone().into());
-            overrides.insert(
-                key,
-                patch::between(&inherited, &overridable(self.component(component, component))).into(),
-            );
+            let shown = overridable(self.with_times(self.about(component), component));
+            overrides.insert(key, patch::between(&inherited, &shown))?;
         }
-        if !overrides.is_empty() {
-            event.insert("recurrenceOverrides".into(), overrides.into());
-        }
-        event
+        Some(())
     }
 
     /// Returns one occurrence, as an event of its own.
     pub fn occurrence(&self, occurrence: &Occurrence<'_>) -> Json {
-        let instance = self.object.instance(occurrence);
-        let mut event = self.component(occurrence.component, &instance);
+        let Shared { about, times, .. } = self.shared(occurrence);
+        let mut bare = occurrence.clone();
+        bare.component = &times;
+        let instance = self.object.instance(&bare);
+        let mut event = self.with_times(about, &instance);
         self.add_id(&instance, &mut event);
         event
+    }
+
+    fn shared(&self, occurrence: &Occurrence<'_>) -> Shared {
+        let key = (occurrence.item.index, self.is_brief());
+        let convert = || Shared {
+            key,
+            about: self.about(occurrence.component),
+            times: times::alone(occurrence.component),
+        };
+        if occurrence.item.id == occurrence.recurrence_id {
+            return convert();
+        }
+        let mut repeated = self.repeated.lock().unwrap_or_else(PoisonError::into_inner);
+        repeated.take_if(|shared| shared.key != key);
+        repeated.get_or_insert_with(convert).clone()
     }
 
     fn add_id(&self, component: &Component, event: &mut Json) {
@@ -122,9 +201,8 @@ impl<'o> View<'o> {
         event.extend(zone_name(&id).map(|zone| ("recurrenceIdTimeZone".to_owned(), zone.into())));
     }
 
-    /// Returns the overrides for `RDATE` and `EXDATE`.
-    fn dates(&self, series: &Component, start: &Time) -> Json {
-        let mut overrides = Json::new();
+    /// Adds the overrides for `RDATE` and `EXDATE`.
+    fn add_dates(&self, series: &Component, start: &Time, overrides: &mut Overrides) -> Option<()> {
         for line in series.all("RDATE") {
             let read = Time::reader(line);
             for value in line.value.split(',') {
@@ -133,23 +211,30 @@ impl<'o> View<'o> {
                 let length = read(end).map(|end| times::length(&id, &end, &self.clocks.zones));
                 let length = length.or_else(|| Duration::parse(end));
                 let patch =
-                    length.map_or_else(|| json!({}), |length| json!({"duration": length.to_string()}));
-                overrides.insert(self.clocks.key(&id, start), patch);
+                    Json::from_iter(length.map(|it| ("duration".to_owned(), Value::String(it.to_string()))));
+                overrides.insert(self.clocks.key(&id, start), patch)?;
             }
         }
-        let excluded = series.all("EXDATE").flat_map(Time::list);
-        overrides.extend(excluded.map(|id| (self.clocks.key(&id, start), json!({"excluded": true}))));
-        overrides
+        for id in series.all("EXDATE").flat_map(Time::list) {
+            overrides.insert(
+                self.clocks.key(&id, start),
+                Json::from_iter([("excluded".to_owned(), Value::Bool(true))]),
+            )?;
+        }
+        Some(())
     }
 
-    /// Converts `component`, which is `stored` or a copy of it with other times.
-    fn component(&self, stored: &Component, component: &Component) -> Json {
-        let mut event = match self.object.series() {
-            Some(series) if self.object.is_recurring() && std::ptr::eq(series, stored) => {
-                self.series.get_or_init(|| convert::to_json(series)).clone()
-            }
-            _ => convert::to_json(stored),
-        };
+    /// Returns what a stored component is about.
+    fn about(&self, component: &Component) -> Json {
+        let converted = if self.is_brief() { None } else { convert::to_json(component) };
+        converted.unwrap_or_else(|| {
+            self.make_brief();
+            brief::to_json(component)
+        })
+    }
+
+    /// Completes a result of [`Self::about`] with the times and stamps of `component`.
+    fn with_times(&self, mut event: Json, component: &Component) -> Json {
         times::read(component, &self.clocks, &mut event);
         let stamps =
             ["DTSTAMP", "LAST-MODIFIED", "CREATED"].map(|name| time_of(component, name).map(|it| it.local));

@@ -7,6 +7,9 @@ use super::patch::Json;
 use crate::time::{DAY, Form, Time, end_of_days};
 use crate::zone::Zone;
 
+/// Items of a list that are shown. Only a list with repetitions has more.
+pub(super) const LIST_ITEMS: usize = 750;
+
 #[derive(Clone, Copy)]
 enum Shape {
     Word,
@@ -45,7 +48,7 @@ pub(super) fn read(rule: &str, start: &Time, clocks: &Clocks) -> Value {
         else {
             continue;
         };
-        let items = value.split(',').map(str::trim);
+        let items = value.split(',').take(LIST_ITEMS).map(str::trim);
         let value: Option<Value> = match shape {
             Shape::Word => Some(value.trim().to_ascii_lowercase().into()),
             Shape::Number => value.trim().parse::<u64>().ok().map(Value::from),

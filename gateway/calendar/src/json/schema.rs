@@ -55,8 +55,12 @@ pub(super) const OF_SERIES: [&str; 12] = [
     "recurrenceRule",
 ];
 
+/// Sterna's own property, which marks an event that has only its title and times.
+pub const IS_SHORTENED: &str = "isShortened";
+
 /// What JMAP adds, and what RFC 8984 had. To store these would suggest that they have an effect.
-const UNSUPPORTED: [&str; 20] = [
+const UNSUPPORTED: [&str; 21] = [
+    IS_SHORTENED,
     "id",
     "baseEventId",
     "calendarIds",
@@ -93,7 +97,8 @@ pub(super) fn group_of(name: &str) -> Option<&'static [&'static str]> {
 /// Returns whether a `JSPROP` line may set this path: an unknown property of the event, or a vendor's property of
 /// one of its parts. Otherwise an invitation could show one thing as JSON, and another as iCalendar.
 pub(super) fn is_extension(path: &str, is_in_event: bool) -> bool {
-    let is_plain = path.len() <= PATH_OCTETS && !path.is_empty() && !path.contains('*');
+    let is_plain =
+        path.len() <= PATH_OCTETS && !path.is_empty() && !path.contains('*') && !path.starts_with('/');
     is_plain
         && match path.rsplit_once('/') {
             None if is_in_event => !is_own(path) && group_of(path).is_none() && !UNSUPPORTED.contains(&path),

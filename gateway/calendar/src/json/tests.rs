@@ -498,6 +498,27 @@ fn invitation_cannot_set_standard_properties_as_json() {
 }
 
 #[test]
+fn extensions_share_one_limit_on_depth() {
+    let value = format!("{}0{}", "{\"a:b\":".repeat(15), "}".repeat(15));
+    let line = |n: usize| format!("JSPROP;JSPTR=\"a{}\":{value}\n", "/a:b".repeat(15 * n));
+    let hidden =
+        "JSPROP;JSPTR=b:{\"$serde_json::private::RawValue\":\"[1]\"}\nJSPROP;JSPTR=ti\\tle:1\nSUMMARY";
+    let event =
+        shown(&object(&THUNDERBIRD.replace("SUMMARY", &(String::from_iter((0..4).map(line)) + hidden))));
+    assert_eq!(event["a"].to_string().matches('{').count(), 30);
+    assert_eq!([&event["b"], &event["title"]], [&Value::Null, &json!("Backup, weekly")]);
+}
+
+#[test]
+fn extension_of_alert_reads_back() {
+    let trigger = json!({"@type": "AbsoluteTrigger", "when": "2027-01-01T08:00:00Z"});
+    let alerts =
+        json!({"x": {"@type": "Alert", "action": "display", "trigger": trigger, "a.test:b": ["\"\\\n"]}});
+    let new = patched(&object(THUNDERBIRD), "ann", json!({"alerts": alerts})).expect("valid");
+    assert_eq!(shown(&new)["alerts"], alerts);
+}
+
+#[test]
 fn times_in_utc_become_local() {
     let mut event = map(json!({"utcStart": "2027-07-01T10:00:00.000Z", "utcEnd": "2027-07-01T11:30:00Z"}));
     resolve_utc(&mut event, "Europe/Berlin").expect("valid");

@@ -32,6 +32,24 @@ pub(super) fn length(start: &Time, end: &Time, zones: &Zones) -> Duration {
     }
 }
 
+/// Returns a component with only the times, stamps and `SEQUENCE` of another, which is cheap to copy.
+pub(super) fn alone(component: &Component) -> Component {
+    let mut times = Component::new(&component.name);
+    for name in ["DTSTART", "DTEND", "RECURRENCE-ID", "DTSTAMP", "LAST-MODIFIED", "CREATED"] {
+        times.properties.extend(time_of(component, name).map(|time| time.to_property(name)));
+    }
+    let values = [
+        ("DURATION", component.value("DURATION").and_then(Duration::parse).map(|it| it.to_string())),
+        (
+            "SEQUENCE",
+            component.value("SEQUENCE").and_then(|it| it.parse::<u32>().ok()).map(|it| it.to_string()),
+        ),
+        (SHOW_WITHOUT_TIME, component.has_value(SHOW_WITHOUT_TIME, "TRUE").then(|| "TRUE".to_owned())),
+    ];
+    times.properties.extend(values.into_iter().filter_map(|(name, value)| Some(Property::new(name, value?))));
+    times
+}
+
 /// Adds the times of a component to `event`.
 pub(super) fn read(component: &Component, clocks: &Clocks, event: &mut Json) {
     let Some(start) = start_of(component) else { return };

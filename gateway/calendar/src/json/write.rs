@@ -12,8 +12,10 @@ use super::error::Error;
 use super::patch::{self, Json, members, text};
 use super::read::{View, overridable};
 use super::schema::OF_SERIES;
+use super::size::Size;
 use super::times::{self, start_of, time_of};
 use crate::content::{self, Component, Property};
+use crate::library::cost::{self, CONVERSION_OCTETS};
 use crate::time::{Form, Time};
 use crate::zone::add_definitions;
 use crate::{Context, Invalid, MAX_OBJECT_OCTETS, MAX_YEARLY_OCCURRENCES, Object, Occurrence, new_calendar};
@@ -29,6 +31,13 @@ const EDIT_OCTETS: usize = 16 << 20;
 pub const EDIT_MEMORY_OCTETS: usize = 8 * EDIT_OCTETS;
 
 const OVERRIDES: &str = "recurrenceOverrides";
+
+/// Returns the memory for converting the event or the patch that a client has sent. Fails if it is too deep, or has
+/// too long a name.
+pub fn given_octets(given: &Json) -> Result<usize, Error> {
+    // Components are converted one at a time, each within the limit.
+    cost::of_json(&mut given.iter()).map(|octets| octets.min(CONVERSION_OCTETS)).ok_or(Error::TooLarge)
+}
 
 /// Returns the object for a new event, which must have a `uid`.
 pub fn create(mut event: Json, author: Author<'_>) -> Result<Object, Error> {
@@ -62,6 +71,9 @@ pub fn create(mut event: Json, author: Author<'_>) -> Result<Object, Error> {
 impl View<'_> {
     /// Returns the object for `new`. `old` is the result of [`Self::event`].
     pub fn update(&self, old: &Json, new: Json, author: Author<'_>) -> Result<Object, Error> {
+        if self.is_brief() {
+            return Err(Error::TooLarge);
+        }
         let stored = self.object.calendar();
         let base =
             self.base().and_then(|base| stored.components.iter().position(|it| std::ptr::eq(it, base)));
@@ -108,6 +120,9 @@ impl View<'_> {
         patch: Value,
         author: Author<'_>,
     ) -> Result<Object, Error> {
+        if self.is_brief() {
+            return Err(Error::TooLarge);
+        }
         let write = |view: &View<'_>| view.with_override(&view.event(), key, patch, author);
         let rest = self.object.rest_of_range(occurrence, &mut Context::default());
         let Some(rest) = rest.map_err(|_| Invalid::TooManyOccurrences(MAX_YEARLY_OCCURRENCES))? else {
@@ -179,7 +194,7 @@ impl Update<'_> {
         add_definitions(&mut self.calendar);
         let object = Object::new(self.calendar)?;
         object.check()?;
-        Ok(object)
+        if Size::of(&object).is_too_large() { Err(Error::TooLarge) } else { Ok(object) }
     }
 
     fn check(&self, new: &Json) -> Result<(), Error> {
@@ -221,8 +236,12 @@ impl Update<'_> {
         template
             .properties
             .retain(|line| !["RRULE", "RDATE", "EXDATE", "EXRULE"].contains(&line.name.as_str()));
+        let lines_octets = match self.base {
+            Some(_) => content::memory_octets(template.to_string().as_bytes()),
+            None => given_octets(&inherited[1])? / 2,
+        };
         let copy_octets = Value::from(inherited[1].clone()).to_string().len()
-            + content::memory_octets(template.to_string().as_bytes()) / (EDIT_MEMORY_OCTETS / EDIT_OCTETS);
+            + lines_octets / (EDIT_MEMORY_OCTETS / EDIT_OCTETS);
         let components = &mut self.calendar.components;
         components.retain(|it| {
             key_of(it).is_none_or(|key| {

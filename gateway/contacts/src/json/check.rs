@@ -1,8 +1,13 @@
-//! Decides what may reach the library. It drops values of a wrong type in silence, needs quadratic time for the
-//! members of an object, and follows JSON pointers by recursion.
+//! Counts what a conversion costs, and checks the values of a client. The library drops values of a wrong type in
+//! silence, and needs quadratic time for the members of an object.
 
 use serde_json::{Map, Value};
-use sterna_gateway_calendar::content::{Component, Property};
+use sterna_gateway_calendar::content::Property;
+use sterna_gateway_calendar::library::cost::{
+    self, CONVERSION_OCTETS, FIXED_OCTETS, ITEM_OCTETS, TEXT_COPIES,
+};
+
+use super::members::is_member;
 
 /// Maximum lines, parameters and list items of a card that is converted, and maximum values of its JSON. The
 /// members of a group do not count.
@@ -12,11 +17,11 @@ use sterna_gateway_calendar::content::{Component, Property};
 /// Test: `card_beyond_limit_shows_its_name`.
 pub const CARD_JSON_ITEMS: usize = 4_000;
 /// Longest name of a member in JSON, and longest JSON pointer, in octets.
-const KEY_OCTETS: usize = 255;
+pub(super) const KEY_OCTETS: usize = 255;
 /// Maximum levels of JSON, and of a JSON pointer.
 const LEVELS: usize = 16;
-/// Maximum octets that the library may copy, because it repeats a name or an address for each of its items.
-const COPIED_OCTETS: usize = 1 << 20;
+/// Memory of a group's member, or of a parameter of its line, without its text.
+pub(super) const MEMBER_OCTETS: usize = 512;
 
 /// The properties of a Card that are texts (RFC 9553 §2).
 const TEXTS: [&str; 8] = ["@type", "version", "uid", "kind", "language", "prodId", "created", "updated"];
@@ -67,36 +72,61 @@ fn is_short(pointer: &str) -> bool {
     pointer.len() <= KEY_OCTETS && pointer.matches('/').count() < LEVELS
 }
 
-/// Checks the lines of a card.
-pub(super) fn lines(tree: &Component) -> Result<(), Error> {
+/// Returns the memory for converting the lines of a card, in any version. Fails if they are too costly.
+pub(super) fn lines_octets(lines: &[Property]) -> Result<usize, Error> {
+    // Each of these characters counts, also if it is escaped, or separates nothing in this kind of line.
+    let parts = |text: &str| 1 + text.matches([',', ';']).count();
     let mut items = 0;
-    let mut copied_octets = 0usize;
-    for property in &tree.properties {
-        let texts = || {
-            let values = property.parameters.iter().flat_map(|one| one.values.iter().chain([&one.name]));
-            values.chain(&property.group).chain((!property.is("NOTE")).then_some(&property.value))
-        };
-        let own: usize = 1 + texts().map(|text| 1 + text.matches([',', ';']).count()).sum::<usize>();
-        items += own;
-        if is_repeated(property) {
-            copied_octets = copied_octets.saturating_add(own.saturating_mul(texts().map(String::len).sum()));
+    let mut octets = FIXED_OCTETS;
+    for line in lines {
+        let mut parameters = 0;
+        let mut head_octets = line.name.len() + line.group.as_ref().map_or(0, String::len);
+        for parameter in &line.parameters {
+            let values = parameter.values.iter().map(|value| parts(value)).sum::<usize>().max(1);
+            parameters += values;
+            // The library has the name once for each value.
+            head_octets +=
+                values * parameter.name.len() + parameter.values.iter().map(String::len).sum::<usize>();
         }
-        if items > CARD_JSON_ITEMS
-            || copied_octets > COPIED_OCTETS
-            || !property.parameter_values("JSPTR").all(is_short)
-        {
+        octets += TEXT_COPIES * (head_octets + line.value.len());
+        if is_member(line) {
+            octets += (1 + parameters) * MEMBER_OCTETS;
+            continue;
+        }
+        let values = if line.is("NOTE") { 1 } else { parts(&line.value) };
+        items += 1 + parameters + values;
+        if items > CARD_JSON_ITEMS {
             return Err(Error::TooLarge);
         }
+        octets += match line.name.as_str() {
+            "JSPROP" => cost::of_extension(&line.value),
+            // Each nickname gets a copy of the parameters.
+            "NICKNAME" => values * (parameters * ITEM_OCTETS + TEXT_COPIES * head_octets),
+            // The value becomes a name, and part of a pointer.
+            "RELATED" => TEXT_COPIES * line.value.len(),
+            // Each item of the order can copy the whole value.
+            _ if line.parameter("JSCOMPS").is_some() => parameters * TEXT_COPIES * line.value.len(),
+            _ => 0,
+        };
     }
-    Ok(())
+    Some(octets + items * 2 * ITEM_OCTETS).filter(|it| *it <= CONVERSION_OCTETS).ok_or(Error::TooLarge)
 }
 
-fn is_repeated(property: &Property) -> bool {
-    property.is("NICKNAME") || property.parameter("JSCOMPS").is_some()
+/// Returns the memory for converting a Card to lines. Fails if it is too costly.
+pub fn given_octets(card: &Map<String, Value>) -> Result<usize, Error> {
+    size(card)?;
+    let members = card.get("members").and_then(Value::as_object).into_iter().flat_map(Map::keys);
+    let members_octets: usize = members.map(|uid| 2 * MEMBER_OCTETS + TEXT_COPIES * uid.len()).sum();
+    let others = cost::of_json(&mut card.iter().filter(|(name, _)| *name != "members"));
+    // vCard repeats the parts of a name or an address for older programs, and a derived name has separators.
+    let is_repeated = |name: &str| ["name", "addresses", "localizations"].contains(&name);
+    let repeated = cost::of_json(&mut card.iter().filter(|(name, _)| is_repeated(name)));
+    let octets = others.zip(repeated).map(|(others, repeated)| members_octets + others + 2 * repeated);
+    octets.filter(|it| *it <= CONVERSION_OCTETS).ok_or(Error::TooLarge)
 }
 
 /// Checks the size of a Card without its `members`.
-pub(super) fn size(card: &Map<String, Value>) -> Result<(), Error> {
+fn size(card: &Map<String, Value>) -> Result<(), Error> {
     let mut items_left = CARD_JSON_ITEMS;
     let mut counted = card.iter().filter(|(name, _)| *name != "members");
     let fits = counted.all(|(name, value)| is_short(name) && fits(value, LEVELS, &mut items_left));

@@ -3,7 +3,7 @@
 //! The library `calcard` maps between the two forms, but a card that passes through it does not come back the
 //! same. So an update replaces only the lines that differ in JSON.
 //!
-//! In reading order: `check`, `library`, `members`, `read`, `write`.
+//! In reading order: `members`, `check`, `typed`, `library`, `read`, `write`.
 
 mod check;
 mod library;
@@ -11,6 +11,7 @@ mod members;
 mod read;
 #[cfg(test)]
 mod tests;
+mod typed;
 mod write;
 
-pub use check::{CARD_JSON_ITEMS, Error};
+pub use check::{CARD_JSON_ITEMS, Error, given_octets};

@@ -3,9 +3,10 @@
 use std::collections::{HashMap, HashSet};
 
 use serde_json::{Map, Value, json};
-use sterna_gateway_calendar::content::{Component, Property};
+use sterna_gateway_calendar::content::Property;
+use sterna_gateway_calendar::library::cost::{FIXED_OCTETS, TEXT_COPIES};
 
-use super::check::{Error, is_id};
+use super::check::{self, Error, MEMBER_OCTETS, is_id};
 use super::{library, members};
 use crate::card::Card;
 use crate::convert::{Version, convert};
@@ -62,7 +63,7 @@ fn shown_label(line: &Property) -> String {
     label[..label.floor_char_boundary(LABEL_OCTETS)].to_owned()
 }
 
-/// Converts the result of [`keyed`], without the members of a group.
+/// Converts the result of [`keyed`], without the members of a group. The card has passed [`check::lines_octets`].
 pub(super) fn convert_lines(mut lines: Vec<Property>) -> Result<Map<String, Value>, Error> {
     let labels: HashMap<String, String> = (lines.iter().filter(|line| line.is(LABEL)))
         .filter_map(|line| Some((line.group.as_ref()?.to_ascii_lowercase(), shown_label(line))))
@@ -78,15 +79,38 @@ pub(super) fn convert_lines(mut lines: Vec<Property>) -> Result<Map<String, Valu
         !members::is_member(line) && !line.is(LABEL) && !line.is("VERSION") && !is_derived(line)
     });
     lines.insert(0, Property::new("VERSION", Version::V4.name()));
-    library::to_json(&Component { properties: lines, ..Component::new("VCARD") })
+    library::to_json(lines)
 }
 
 impl Card {
+    /// Returns how much memory to reserve for [`Self::to_json`]. [`Self::with_json`] needs twice as much, besides
+    /// [`given_octets`](super::given_octets).
+    pub fn json_octets(&self) -> usize {
+        check::lines_octets(&self.tree.properties).unwrap_or_else(|_| self.brief_json_octets())
+    }
+
+    /// Returns how much memory to reserve for [`Self::to_brief_json`].
+    pub fn brief_json_octets(&self) -> usize {
+        let names =
+            ["UID", "FN", "N", "NICKNAME", "ORG", "EMAIL", "TEL"].map(|name| self.tree.property(name));
+        let members = self.tree.properties.iter().filter(|line| members::is_member(line));
+        let lines = members.chain(names.into_iter().flatten());
+        FIXED_OCTETS + lines.map(|line| MEMBER_OCTETS + TEXT_COPIES / 2 * line.value.len()).sum::<usize>()
+    }
+
     /// Returns the card as a JSContact Card. What JSContact cannot express is left out. A card that cannot be
     /// converted shows its name, and refuses updates.
     pub fn to_json(&self) -> Map<String, Value> {
-        let only_name = |_| Map::from_iter([("name".to_owned(), json!({"full": self.name()}))]);
-        let mut json = convert_lines(keyed(self)).unwrap_or_else(only_name);
+        let converted = check::lines_octets(&self.tree.properties).and_then(|_| convert_lines(keyed(self)));
+        converted.map_or_else(|_| self.to_brief_json(), |json| self.completed(json))
+    }
+
+    /// Returns a Card with only the name and the members.
+    pub fn to_brief_json(&self) -> Map<String, Value> {
+        self.completed(Map::from_iter([("name".to_owned(), json!({"full": self.name()}))]))
+    }
+
+    fn completed(&self, mut json: Map<String, Value>) -> Map<String, Value> {
         // A `JSPROP` can set any property.
         for name in ["vCard", "uid", "members"] {
             json.remove(name);

@@ -112,6 +112,32 @@ fn new_card_returns_its_json() {
 }
 
 #[test]
+fn ordered_name_is_joined_with_its_separators() {
+    let parts = [("surname", "Lee"), ("separator", "; "), ("given", "Ann"), ("given", "Bea")];
+    let components = parts.map(|(kind, value)| json!({"kind": kind, "value": value}));
+    let json = json!({"name": {"components": components, "defaultSeparator": "-", "isOrdered": true}});
+    let card = Card::from_json("1", json.as_object().unwrap()).unwrap();
+    assert_eq!(card.name(), "Lee; Ann-Bea");
+    assert_eq!(shown(&card)["name"], json["name"]);
+}
+
+#[test]
+fn unread_extension_survives_change_of_another() {
+    let card = card("4.0", &["FN:Ann", "JSPROP;JSPTR=a:[", "JSPROP;JSPTR=b:1"]);
+    assert_eq!(difference(&card, |json| json["b"] = 2.into()).0, ["JSPROP;JSPTR=b:1"]);
+}
+
+#[test]
+fn address_keeps_its_quotation_marks() {
+    let json = json!({"addresses": {"a": {"full": "The \"Oaks\", Main Street"}}});
+    let text = Card::from_json("1", json.as_object().unwrap()).unwrap().to_string();
+    assert_eq!(
+        shown(&Card::parse(text.as_bytes()).unwrap())["addresses"]["a"]["full"],
+        json["addresses"]["a"]["full"]
+    );
+}
+
+#[test]
 fn wrong_and_large_json_is_refused() {
     let error = |json: Value| Card::from_json("1", json.as_object().unwrap()).unwrap_err();
     for (name, value) in [("emails", json!({"a": {}})), ("name", json!("a")), ("vCard", json!({}))] {

@@ -82,7 +82,8 @@ impl Card {
     /// Returns the card after a change to the result of [`Self::to_json`]. The UID stays, and so do the version
     /// (2.1 becomes 3.0) and all lines that the change does not concern.
     pub fn with_json(self, json: &Map<String, Value>) -> Result<Self, Error> {
-        check::size(json)?;
+        check::given_octets(json)?;
+        check::lines_octets(&self.tree.properties)?;
         let version = self.version().unwrap_or_default();
         let mut card = self.into_version(version);
         let stored = keyed(&card);
@@ -126,6 +127,6 @@ impl Card {
         card.complete(version);
         // What is stored must be readable.
         let card = Self::from_tree(card.tree).map_err(|_| Error::TooLarge)?;
-        convert_lines(keyed(&card)).map(|_| card)
+        check::lines_octets(&card.tree.properties).map(|_| card)
     }
 }

@@ -167,7 +167,10 @@ impl<'a> Responses<'a> {
                 value
             });
         }
-        self.reply.element(&response(target, found, missing)).await
+        self.reply.element(&response(target, found, missing)).await?;
+        // The next object may need all the memory that a request can have.
+        self.memory.shrink_to(0);
+        Ok(())
     }
 
     /// Returns `calendar-data` or `address-data`, if it is wanted.
@@ -187,9 +190,10 @@ impl<'a> Responses<'a> {
                     Recurrence::Expand(_) => 2 * MAX_EXPANDED_OCTETS,
                     _ => content::memory_octets(octets),
                 };
-                self.memory.grow_to(copy_octets + tree_octets, DAV_WAIT).await?;
                 // An object that is too costly to expand is returned whole, which leaves the work to the client.
-                let object = (!is_unchanged).then(|| Object::parse(octets).ok()).flatten();
+                let fits = copy_octets + tree_octets <= self.memory.max_octets();
+                self.memory.grow_to(copy_octets + if fits { tree_octets } else { 0 }, DAV_WAIT).await?;
+                let object = (fits && !is_unchanged).then(|| Object::parse(octets).ok()).flatten();
                 let parts = object.and_then(|object| retrieval.apply(&object, &mut self.context).ok());
                 let text = parts
                     .map_or_else(|| String::from_utf8_lossy(octets).into_owned(), |parts| parts.to_string());

@@ -2,14 +2,14 @@
 //! `RECURRENCE-ID`.
 
 use serde_json::{Value, json};
-use sterna_gateway_calendar::json::{self, Author, Json, View, zone_named};
+use sterna_gateway_calendar::json::{Author, Json, View, zone_named};
 use sterna_gateway_calendar::time::Time;
 use sterna_gateway_calendar::zone::Zone;
-use sterna_gateway_calendar::{Context, Kind, MAX_OBJECT_OCTETS, Object, Occurrence};
+use sterna_gateway_calendar::{Context, Kind, MAX_OBJECT_OCTETS, Object, Occurrence, content};
 use sterna_node_groupware::{Item, ObjectId};
 
 use super::calendar::KIND;
-use crate::collections::ids;
+use crate::collections::{ids, items};
 use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::request_budget::Held;
@@ -93,14 +93,23 @@ pub(super) fn with_metadata(mut event: Json, id: &EventId, item: &Item, author: 
     event
 }
 
-/// Reads a stored object, and charges the memory for it and its JSON. Returns `None` for a task or a journal entry.
-pub(super) async fn parse_item(item: &Item, held: &mut Held) -> MethodResult<Option<Object>> {
-    parse_event(item.content.as_deref().unwrap_or_default(), held).await
+/// Reads a stored object, for which its query has reserved the memory. Returns `None` for a task or a journal entry.
+pub(super) fn parse_item(item: &Item) -> Option<Object> {
+    parse_event(item.content.as_deref()?)
 }
 
-async fn parse_event(octets: &[u8], held: &mut Held) -> MethodResult<Option<Object>> {
-    held.add(json::memory_octets(octets)).await?;
-    Ok(Object::parse(octets).ok().filter(|object| object.kind() == Kind::Event))
+fn parse_event(octets: &[u8]) -> Option<Object> {
+    Object::parse(octets).ok().filter(|object| object.kind() == Kind::Event)
+}
+
+/// Charges the memory for the JSON of an object. If that can never fit, the view has only its title and times.
+pub(super) async fn view_of<'o>(object: &'o Object, held: &mut Held) -> MethodResult<View<'o>> {
+    let view = View::of(object);
+    if !items::hold_if_possible(held, view.memory_octets()).await? {
+        view.make_brief();
+        held.add(view.memory_octets()).await?;
+    }
+    Ok(view)
 }
 
 /// Returns an event of the user's own account as it was before it was destroyed, if that is among the last changes.
@@ -121,7 +130,8 @@ pub(super) async fn destroyed(
     };
     held.add(MAX_OBJECT_OCTETS).await?;
     let (_, octets) = request.groupware().version(owner, last.number).await?;
-    parse_event(&octets, held).await
+    held.add(content::memory_octets(&octets)).await?;
+    Ok(parse_event(&octets))
 }
 
 /// Reads the argument `timeZone`.
@@ -129,7 +139,7 @@ pub(super) fn zone_argument(name: Option<&str>) -> MethodResult<Zone> {
     name.map_or(Some(Zone::UTC), zone_named).ok_or_else(|| MethodError::invalid("timeZone is no IANA zone"))
 }
 
-pub(super) fn too_complex() -> MethodError {
+fn too_complex() -> MethodError {
     MethodError::described(
         ErrorType::CannotCalculateOccurrences,
         "the occurrences are too many, or too costly",

@@ -5,13 +5,14 @@ use std::collections::{BTreeSet, HashSet};
 use serde::Deserialize;
 use serde_json::Value;
 use sterna_gateway_calendar::Context;
-use sterna_gateway_calendar::json::{self, Author, Json, View, parse_local, parse_utc, utc_text, zone_named};
+use sterna_gateway_calendar::allowance::Allowance;
+use sterna_gateway_calendar::json::{self, Author, Json, parse_local, parse_utc, utc_text, zone_named};
 use sterna_gateway_calendar::time::Range;
 use sterna_gateway_calendar::zone::Zone;
 use sterna_node_groupware::{Components, Query, Select};
 
 use super::calendar::KIND;
-use super::event::{Event, EventId, parse_item, with_metadata, zone_argument};
+use super::event::{CALENDAR_IDS, Event, EventId, parse_item, view_of, with_metadata, zone_argument};
 use super::identity::addresses;
 use crate::collections::changes::{of_objects, states};
 use crate::collections::{ids, items};
@@ -20,13 +21,58 @@ use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::filter::wrong_type;
 use crate::protocol::ids::account;
-use crate::protocol::json_size::{memory_octets, names_octets};
+use crate::protocol::json_size::{memory_octets, names_octets, quoted_octets, text_octets};
+use crate::protocol::request_budget::Held;
 use crate::request::{Request, arguments};
 
 const OVERRIDES: &str = "recurrenceOverrides";
 
 /// Properties that are null if they are requested and absent. Other absent ones are left out.
 const NULLABLE: [&str; 5] = ["baseEventId", "recurrenceId", "recurrenceRule", OVERRIDES, "timeZone"];
+
+/// Size of all large events in one response to `CalendarEvent/get`. Each occurrence repeats its series, so one
+/// invitation could fill the response.
+///
+/// Past the limit: the largest events have only their title and times. A call for fewer returns them whole.
+/// Test: `large_series_hides_no_other_event`.
+const JMAP_LARGE_EVENTS_OCTETS: usize = 40 << 20;
+/// The size from which an event is large. The most events of this size fit into the rest of a response.
+const LARGE_EVENT_OCTETS: usize = 16 << 10;
+/// The same for an event with its overrides, which a client may keep as its copy. Too many smaller ones get
+/// `requestTooLarge`, so that it asks for fewer.
+const LARGE_COPY_OCTETS: usize = 2 << 20;
+
+/// What an event keeps besides its title and times.
+const METADATA: [&str; 8] =
+    ["id", "baseEventId", CALENDAR_IDS, "isOrigin", "isDraft", "useDefaultAlerts", "utcStart", "utcEnd"];
+
+/// The events of a response.
+struct List {
+    events: Vec<Json>,
+    allowance: Allowance,
+    octets: usize,
+    held: Held,
+}
+
+impl List {
+    /// Returns whether the new event has been shortened.
+    async fn push(&mut self, event: Json, large_octets: usize) -> MethodResult<bool> {
+        let octets = event_octets(&event);
+        let size =
+            octets.max(event.iter().map(|(name, value)| quoted_octets(name) + text_octets(value)).sum());
+        self.octets += octets;
+        let own = self.events.len();
+        self.events.push(event);
+        let evicted = if size > large_octets { self.allowance.admit(own, size) } else { None };
+        if let Some(index) = evicted {
+            self.octets -= event_octets(&self.events[index]);
+            json::shorten(&mut self.events[index], &METADATA);
+            self.octets += event_octets(&self.events[index]);
+        }
+        self.held.grow_to(self.octets).await?;
+        Ok(evicted == Some(own))
+    }
+}
 
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -49,7 +95,7 @@ pub(super) fn keep_properties(event: &mut Json, properties: Option<&[String]>, f
     for name in NULLABLE {
         event.entry(name).or_insert(Value::Null);
     }
-    event.retain(|name, _| name == "id" || names.contains(name));
+    event.retain(|name, _| name == "id" || name == json::IS_SHORTENED || names.contains(name));
 }
 
 pub(super) fn event_octets(event: &Json) -> usize {
@@ -112,34 +158,43 @@ pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
         Select::Ids(Vec::from_iter(wanted.iter().map(|id| id.object).collect::<BTreeSet<_>>()))
     });
     let mut items = items::select(request, KIND, Query::with_content(select)).await?;
-    let output = request.budget.output();
-    let mut list = Vec::new();
+    // With a small budget, reading and converting an event need most of what a request can have.
+    let most_octets = request.context.services.budget.max_reservation_octets() / 4;
+    let allowance = Allowance::new(JMAP_LARGE_EVENTS_OCTETS.min(most_octets));
+    let mut list = List { events: Vec::new(), allowance, octets: 0, held: request.budget.hold(0).await? };
+    let mut held = request.budget.hold(0).await?;
     while let Some(item) = items.next().await? {
-        let mut held = request.budget.hold(0).await?;
-        let Some(object) = parse_item(&item, &mut held).await? else { continue };
-        let view = View::of(&object);
+        let Some(object) = parse_item(&item) else { continue };
+        let view = view_of(&object, &mut held).await?;
         let whole = EventId { object: item.id, occurrence: None };
         let ids: Vec<&EventId> = match &wanted {
             Some(wanted) => wanted.range(&whole..).take_while(|id| id.object == item.id).collect(),
-            None if list.len() == JMAP_OBJECTS_IN_GET => {
+            None if list.events.len() == JMAP_OBJECTS_IN_GET => {
                 return Err(MethodError::new(ErrorType::RequestTooLarge));
             }
             None => vec![&whole],
         };
         for id in ids {
             request.budget.pause().await;
-            let Some(found) = Event::find(&object, &view, id, &mut context)? else { continue };
+            // An occurrence that is too costly to find is not found, and the others are returned.
+            let Ok(Some(found)) = Event::find(&object, &view, id, &mut context) else { continue };
             let mut event = with_metadata(found.json(with_overrides), id, &item, author);
             keep_overrides(&mut event, overrides, &context.floating);
             if given.reduce_participants == Some(true) {
                 reduce_participants(&mut event, author);
             }
             keep_properties(&mut event, properties.as_deref(), &context.floating);
-            output.add(event_octets(&event)).await?;
-            list.push(event);
+            let is_copy = with_overrides && id.occurrence.is_none();
+            let large_octets = if is_copy { LARGE_COPY_OCTETS } else { LARGE_EVENT_OCTETS };
+            if list.push(event, large_octets).await? {
+                // Its further occurrences need not be converted.
+                view.make_brief();
+            }
+            request.budget.check_output(list.octets)?;
         }
+        items::release(request, &mut held, 0).await;
     }
-    Ok(given.get.select(&account(request.id()), &state, list))
+    Ok(given.get.select(&account(request.id()), &state, list.events))
 }
 
 pub(crate) async fn changes(request: &Request<'_>, given: Value) -> MethodResult {

@@ -5,11 +5,10 @@ use std::collections::BTreeSet;
 use serde::Deserialize;
 use serde_json::{Map, Value};
 use sterna_gateway_calendar::file::File;
-use sterna_gateway_calendar::json::{self, View};
 use sterna_gateway_calendar::zone::Zone;
 use sterna_gateway_calendar::{Kind, MAX_OBJECT_OCTETS, Object, content};
 
-use super::event::CALENDAR_IDS;
+use super::event::{CALENDAR_IDS, view_of};
 use super::get::{event_octets, keep_properties};
 use crate::objects::{JMAP_OBJECTS_IN_GET, distinct_properties, parse_response};
 use crate::protocol::error::{MethodError, MethodResult};
@@ -33,7 +32,7 @@ async fn events(octets: &[u8], properties: Option<&[String]>, output: &Output) -
     if octets.len() > MAX_OBJECT_OCTETS {
         return Ok(Vec::new());
     }
-    let _working = output.budget().hold(2 * json::memory_octets(octets)).await?;
+    let _working = output.budget().hold(2 * content::memory_octets(octets)).await?;
     let tree = content::parse(octets).ok();
     let method = tree.as_ref().and_then(|tree| tree.value("METHOD")).map(str::to_ascii_lowercase);
     // An answer or a cancellation can lack what a stored event needs.
@@ -46,7 +45,8 @@ async fn events(octets: &[u8], properties: Option<&[String]>, output: &Output) -
         if object.kind() != Kind::Event {
             continue;
         }
-        let mut event = View::of(&object).event();
+        let mut held = output.budget().hold(0).await?;
+        let mut event = view_of(&object, &mut held).await?.event();
         event.extend(method.clone().map(|method| ("method".to_owned(), method.into())));
         let metadata = ["id", CALENDAR_IDS, "isDraft", "isOrigin"];
         let wanted = properties.into_iter().flatten().filter(|name| metadata.contains(&name.as_str()));

@@ -7,15 +7,17 @@ use std::collections::HashMap;
 
 use serde::Deserialize;
 use serde_json::Value;
+use sterna_gateway_calendar::allowance::SeriesAllowance;
 use sterna_gateway_calendar::content::Component;
 use sterna_gateway_calendar::json::parse_local;
 use sterna_gateway_calendar::time::{DAY, Range, Time};
-use sterna_gateway_calendar::{Context, Kind, Object, Occurrence};
+use sterna_gateway_calendar::{Context, Object, Occurrence};
+use sterna_gateway_contacts::folded_octets;
 use sterna_gateway_message::collation::unicode_casemap;
 use sterna_node_groupware::{Item, Query, Select};
 
 use super::calendar::KIND;
-use super::event::{EventId, too_complex, zone_argument};
+use super::event::{EventId, parse_item, zone_argument};
 use crate::collections::changes::states;
 use crate::collections::items::required;
 use crate::collections::{ids, items};
@@ -118,6 +120,19 @@ struct Row {
     /// Orders the results that have equal keys.
     start: i64,
     id: String,
+}
+
+impl Row {
+    fn memory_octets(&self) -> usize {
+        ROW_OCTETS + self.keys.iter().map(|(_, text)| ROW_OCTETS + text.len()).sum::<usize>()
+    }
+}
+
+/// The results for one object.
+struct Listed {
+    /// The result if there are no `occurrences`.
+    whole: Row,
+    occurrences: Vec<Row>,
 }
 
 struct Search<'a> {
@@ -248,26 +263,49 @@ pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
     let scope = items::scope(request, KIND, &given.filter, "inCalendar").await?;
     let query = Query { zone, ..Query::with_content(select) };
     let mut items = request.groupware().select(request.user.id, scope, query).await?;
+    let has_text = search.filter.conditions().into_iter().any(|it| matches!(it, Condition::Text(..)));
+    let mut allowance = SeriesAllowance::new(search.range, JMAP_QUERY_IDS);
     let mut held = request.budget.hold(0).await?;
-    let mut rows = Vec::new();
+    let mut octets: usize = 0;
+    let mut listed: Vec<Listed> = Vec::new();
     while let Some(item) = items.next().await? {
-        let octets = item.content.as_deref().unwrap_or_default();
-        // For the case-folded text.
-        let _working = request.budget.hold(4 * octets.len()).await?;
-        let Some(object) = Object::parse(octets).ok().filter(|it| it.kind() == Kind::Event) else { continue };
-        if needs_range && !object.overlaps(search.range, &mut search.context) {
+        let Some(object) = parse_item(&item) else { continue };
+        let mut working = request.budget.hold(0).await?;
+        let text_octets = item.content.as_deref().filter(|_| has_text).map_or(0, folded_octets);
+        if needs_range && !object.overlaps(search.range, &mut search.context)
+            || !items::hold_if_possible(&mut working, text_octets).await?
+        {
             continue;
         }
-        for occurrence in search.results(request, &item, &object) {
-            let row = search.row(&item, &object, occurrence.as_ref());
-            held.add(ROW_OCTETS + row.keys.iter().map(|(_, text)| ROW_OCTETS + text.len()).sum::<usize>())
-                .await?;
-            rows.push(row);
+        let mut results = search.results(request, &item, &object);
+        items::release(request, &mut working, 0).await;
+        if results.is_empty() {
+            continue;
         }
-        if search.expands && rows.len() > JMAP_QUERY_IDS {
-            return Err(too_complex());
+        let starts: Vec<i64> = results.iter().flatten().map(|it| it.range.start).collect();
+        match allowance.admit(listed.len(), &starts).map(|index| listed.get_mut(index)) {
+            Some(Some(other)) => {
+                octets -= std::mem::take(&mut other.occurrences).iter().map(Row::memory_octets).sum::<usize>()
+            }
+            Some(None) => results.clear(),
+            None => {}
         }
+        let mut own = Listed { whole: search.row(&item, &object, None), occurrences: Vec::new() };
+        octets += own.whole.memory_octets();
+        held.grow_to(octets).await?;
+        for occurrence in &results {
+            let Some(occurrence) = occurrence else { continue };
+            let row = search.row(&item, &object, Some(occurrence));
+            octets += row.memory_octets();
+            held.grow_to(octets).await?;
+            own.occurrences.push(row);
+        }
+        listed.push(own);
     }
+    let rows = listed
+        .into_iter()
+        .flat_map(|it| if it.occurrences.is_empty() { vec![it.whole] } else { it.occurrences });
+    let mut rows: Vec<Row> = rows.collect();
     rows.sort_unstable_by(|one, other| {
         let keys = search.sort.iter().zip(one.keys.iter().zip(&other.keys));
         let order =

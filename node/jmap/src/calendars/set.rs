@@ -3,7 +3,7 @@
 
 use serde::Deserialize;
 use serde_json::Value;
-use sterna_gateway_calendar::json::{self, Author, EDIT_MEMORY_OCTETS, Json, View};
+use sterna_gateway_calendar::json::{self, Author, EDIT_MEMORY_OCTETS, Json};
 use sterna_gateway_calendar::{Context, Invalid, Object, content};
 use sterna_node_groupware::{
     CollectionKey, Components, Conditions, Delete, Error, Put, Query, Select, Sending, Transfer,
@@ -11,7 +11,7 @@ use sterna_node_groupware::{
 use sterna_storage_types::{Error as StorageError, Timestamp};
 
 use super::calendar::{KIND, zone_of};
-use super::event::{CALENDAR_IDS, Event, EventId, destroyed, parse_item, with_metadata};
+use super::event::{CALENDAR_IDS, Event, EventId, destroyed, parse_item, view_of, with_metadata};
 use super::get::event_octets;
 use super::identity::addresses;
 use crate::collections::changes::states;
@@ -98,7 +98,9 @@ impl From<json::Error> for SetError {
         match error {
             json::Error::Property(name, _) => Self::invalid([name], why),
             json::Error::Patch(_) => invalid_patch(why),
-            json::Error::Object(Invalid::TooLarge(_)) => Self::new(ErrorType::TooLarge, why),
+            json::Error::TooLarge | json::Error::Object(Invalid::TooLarge(_)) => {
+                Self::new(ErrorType::TooLarge, why)
+            }
             json::Error::Object(Invalid::TooManyAttendees(_)) => Self::invalid(["participants"], why),
             json::Error::Object(Invalid::TooManyOccurrences(_)) => Self::invalid(["recurrenceRule"], why),
             json::Error::Object(_) => Self::invalid::<&str>([], why),
@@ -164,8 +166,8 @@ impl<'r> Writer<'r, '_> {
         let found =
             items::find(self.request, KIND, &ids::object(id.object), Query::with_content).await.ok()?;
         let mut held = self.request.budget.hold(0).await.ok()?;
-        let object = parse_item(&found.item, &mut held).await.ok()??;
-        let view = View::of(&object);
+        let object = parse_item(&found.item)?;
+        let view = view_of(&object, &mut held).await.ok()?;
         let event = Event::find(&object, &view, id, &mut Context::default()).ok()??;
         let mut changed =
             differences(known, &with_metadata(event.json(true), id, &found.item, self.author()));
@@ -181,12 +183,16 @@ impl<'r> Writer<'r, '_> {
         {
             return Err(SetError::invalid([name], "the server sets this property"));
         }
-        let mut held = request.budget.hold(edit_octets(b"", &Json::new(), &given, &given)).await?;
+        let mut held = request
+            .budget
+            .hold(json::given_octets(&given)? + edit_octets(b"", &Json::new(), &given, &given))
+            .await?;
         let (object, known, key) = match &original {
             Some(Found { item, .. }) if item.is_masked => return Err(private()),
             Some(Found { item, .. }) => {
-                let source = parse_item(item, &mut held).await?.ok_or_else(SetError::not_found)?;
-                let view = View::of(&source);
+                let source = parse_item(item).ok_or_else(SetError::not_found)?;
+                let view = view_of(&source, &mut held).await?;
+                held.add(2 * view.memory_octets()).await?;
                 let old = view.event();
                 let known: Json = old.clone().into_iter().chain(given.clone()).collect();
                 held.add(edit_octets(item.content.as_deref().unwrap_or_default(), &old, &known, &given))
@@ -211,6 +217,7 @@ impl<'r> Writer<'r, '_> {
         let name = &format!("{}.ics", random_uuid());
         let octets = object.to_string();
         drop(object);
+        items::release(request, &mut held, octets.capacity() + 2 * event_octets(&known)).await;
         let put = Put { name, octets: octets.as_bytes(), conditions: &Conditions::absent(), sending };
         let written = request.groupware().put(request.user.id, key, put).await?;
         let id = EventId { object: written.item.id, occurrence: None };
@@ -232,6 +239,7 @@ impl<'r> Writer<'r, '_> {
             }
             let mut held = self.request.budget.hold(0).await?;
             let edit = Box::pin(self.edit(&found, &id, patch, &mut held)).await?;
+            items::release(self.request, &mut held, edit.memory_octets()).await;
             match Box::pin(self.store(&found, &edit)).await {
                 Err(Error::Storage(StorageError::Changed(_))) => continue,
                 stored => stored?,
@@ -255,18 +263,18 @@ impl<'r> Writer<'r, '_> {
             return Ok(edit);
         }
         let stored = found.item.content.as_deref().unwrap_or_default();
-        let object = parse_item(&found.item, held).await?.ok_or_else(SetError::not_found)?;
-        let view = View::of(&object);
+        let object = parse_item(&found.item).ok_or_else(SetError::not_found)?;
+        let view = view_of(&object, held).await?;
         let event =
             Event::find(&object, &view, id, &mut Context::default())?.ok_or_else(SetError::not_found)?;
-        held.add(2 * json::memory_octets(stored)).await?;
+        held.add(2 * (content::memory_octets(stored) + view.memory_octets())).await?;
         let edited = match (patch, &event.occurrence) {
             (None, None) => None,
             (None, Some(occurrence)) => view.remove_occurrence(occurrence, self.author())?,
             (Some(patch), occurrence) => {
                 let old = event.json(true);
                 let shown = with_metadata(old.clone(), id, &found.item, self.author());
-                held.add(2 * event_octets(patch)).await?;
+                held.add(json::given_octets(patch)? + 2 * event_octets(patch)).await?;
                 let known = patched(&shown, patch)?;
                 held.add(edit_octets(stored, &old, &known, patch)).await?;
                 let (new, calendar) = self.split(known.clone(), patch).await?;
@@ -326,6 +334,13 @@ struct Edit {
     calendar: CollectionKey,
     /// The event as the client expects it after an update.
     known: Option<Json>,
+}
+
+impl Edit {
+    fn memory_octets(&self) -> usize {
+        let text_octets = if let Content::Replaced(text) = &self.content { text.capacity() } else { 0 };
+        text_octets + self.known.as_ref().map_or(0, event_octets)
+    }
 }
 
 fn patched(shown: &Json, patch: &Json) -> Result<Json, SetError> {

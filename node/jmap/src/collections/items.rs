@@ -101,3 +101,18 @@ pub(crate) async fn hold_result(held: &mut Held, result: &Result<Value, SetError
     let charged = held.add(result.as_ref().map_or(0, memory_octets)).await;
     charged.map_err(|_| MethodError::described(ErrorType::ServerPartialFail, "no memory for the response"))
 }
+
+/// Charges the memory for converting or searching one object. Returns false if the request can never have that
+/// much. The caller then does without, so that the object hides no others.
+pub(crate) async fn hold_if_possible(held: &mut Held, octets: usize) -> MethodResult<bool> {
+    match held.add(octets).await {
+        Err(error) if error.kind() == ErrorType::RequestTooLarge => Ok(false),
+        added => added.map(|()| true),
+    }
+}
+
+/// Releases the memory for one object to the node, because reading the next one has a reservation of its own.
+pub(crate) async fn release(request: &Request<'_>, held: &mut Held, kept_octets: usize) {
+    held.shrink_to(kept_octets);
+    request.budget.trim().await;
+}

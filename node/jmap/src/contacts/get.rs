@@ -12,20 +12,33 @@ use crate::protocol::error::{MethodError, MethodResult};
 use crate::protocol::error_type::ErrorType;
 use crate::protocol::ids::account;
 use crate::protocol::json_size::{memory_octets, names_octets};
+use crate::protocol::request_budget::Held;
 use crate::request::{Request, arguments};
 
 pub(super) const BOOK_IDS: &str = "addressBookIds";
 /// The properties that need no vCard.
 const INDEXED: [&str; 3] = ["id", BOOK_IDS, "uid"];
 
-/// Returns the memory for converting a vCard to JSON.
-pub(super) fn working_octets(vcard: &[u8]) -> usize {
-    2 * sterna_gateway_contacts::memory_octets(vcard)
+/// Returns the ContactCard of an object, and charges its memory. If that can never fit, it has only the name.
+pub(super) async fn object(
+    item: &Item,
+    card: Option<&Card>,
+    held: &mut Held,
+) -> MethodResult<Map<String, Value>> {
+    let mut object = Map::new();
+    if let Some(card) = card {
+        if items::hold_if_possible(held, card.json_octets()).await? {
+            object = card.to_json();
+        } else {
+            held.add(card.brief_json_octets()).await?;
+            object = card.to_brief_json();
+        }
+    }
+    Ok(with_indexed(object, item))
 }
 
-/// Returns the ContactCard of an object.
-pub(super) fn object(item: &Item, card: Option<&Card>) -> Map<String, Value> {
-    let mut object = card.map(Card::to_json).unwrap_or_default();
+/// Adds the properties that need no vCard.
+pub(super) fn with_indexed(mut object: Map<String, Value>, item: &Item) -> Map<String, Value> {
     let values =
         [ids::object(item.id).into(), json!({ids::collection(item.collection): true}), json!(item.uid)];
     object.extend(INDEXED.map(str::to_owned).into_iter().zip(values));
@@ -52,10 +65,11 @@ pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
         if objects.len() == JMAP_OBJECTS_IN_GET {
             return Err(MethodError::new(ErrorType::RequestTooLarge));
         }
-        let _working = request.budget.hold(item.content.as_deref().map_or(0, working_octets)).await?;
+        let mut working = request.budget.hold(0).await?;
         let card = item.content.as_deref().and_then(|vcard| Card::parse(vcard).ok());
-        let mut object = object(&item, card.as_ref());
+        let mut object = object(&item, card.as_ref(), &mut working).await?;
         object.retain(|name, _| name == "id" || given.wants(name));
+        items::release(request, &mut working, 0).await;
         output.add(names_octets(object.keys()) + object.values().map(memory_octets).sum::<usize>()).await?;
         objects.push(object);
     }

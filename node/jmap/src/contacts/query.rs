@@ -5,16 +5,15 @@ use std::collections::HashMap;
 
 use serde::Deserialize;
 use serde_json::Value;
-use sterna_gateway_contacts::{Card, Field};
+use sterna_gateway_contacts::{Card, Field, folded_octets};
 use sterna_gateway_message::collation::unicode_casemap;
 use sterna_node_groupware::{Item, Query, SEARCHED_WORDS, Scope, Select};
 use sterna_storage_types::Timestamp;
 
 use super::books::KIND;
-use super::get::working_octets;
 use crate::collections::changes::states;
 use crate::collections::ids;
-use crate::collections::items::required;
+use crate::collections::items::{hold_if_possible, release, required};
 use crate::email::filter::{JMAP_FILTER_TEXTS, words};
 use crate::objects::{Comparator, FILTER_TEXT_OCTETS, Window};
 use crate::protocol::dates;
@@ -190,14 +189,17 @@ pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
         if is_searched && !matches(request, &filter, &item, None, true) {
             continue;
         }
-        let _working = request.budget.hold(item.content.as_deref().map_or(0, working_octets)).await?;
-        let card = item.content.as_deref().and_then(|vcard| Card::parse(vcard).ok());
+        let mut working = request.budget.hold(0).await?;
+        let content = item.content.as_deref();
+        let fits = hold_if_possible(&mut working, 2 * content.map_or(0, folded_octets)).await?;
+        let card = content.filter(|_| fits).and_then(|vcard| Card::parse(vcard).ok());
         if is_searched || matches(request, &filter, &item, card.as_ref(), false) {
             let key = |comparator| card.as_ref().map(|card| sort_key(comparator, card)).unwrap_or_default();
             let keys: Vec<String> = sort.iter().map(key).collect();
             held.add(ROW_OCTETS + keys.iter().map(|key| ROW_OCTETS + key.len()).sum::<usize>()).await?;
             rows.push((keys, ids::object(item.id)));
         }
+        release(request, &mut working, 0).await;
     }
     if !is_ranked {
         rows.sort_unstable_by(|(one, id), (other, other_id)| {

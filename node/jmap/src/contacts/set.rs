@@ -8,7 +8,7 @@ use sterna_node_groupware::{
 use sterna_storage_types::{Error as StorageError, Timestamp};
 
 use super::books::KIND;
-use super::get::{BOOK_IDS, object, working_octets};
+use super::get::{BOOK_IDS, object, with_indexed};
 use super::media;
 use crate::collections::changes::states;
 use crate::collections::copy::Copier;
@@ -24,9 +24,6 @@ use crate::protocol::patch::{Patch, apply, differences};
 use crate::protocol::request_budget::Held;
 use crate::protocol::rights::Right;
 use crate::request::{Request, Responses, arguments};
-
-/// Copies of a card that an update makes: the JSON and the lines, before and after.
-const CARD_COPIES: usize = 8;
 
 pub(crate) async fn set(request: &mut Request<'_>, given: Value) -> MethodResult {
     let given: SetArguments = arguments(given)?;
@@ -75,8 +72,9 @@ impl From<json::Error> for SetError {
 /// Reads a stored card, and charges the memory for working with it.
 async fn parse(item: &Item, held: &mut Held) -> Result<Card, SetError> {
     let vcard = item.content.as_deref().unwrap_or_default();
-    held.add(working_octets(vcard)).await?;
-    Ok(Card::parse(vcard).map_err(Error::from)?)
+    let card = Card::parse(vcard).map_err(Error::from)?;
+    held.add(2 * card.json_octets()).await?;
+    Ok(card)
 }
 
 /// Returns a card with the properties of the ContactCard `wanted`. Without `base`, it is a new card.
@@ -95,7 +93,7 @@ async fn build(
     let mut json = wanted.clone();
     json.retain(|name, value| name != "id" && name != BOOK_IDS && !value.is_null());
     media::embed(request, &mut json, held).await?;
-    held.add(CARD_COPIES * size(&json, memory_octets)).await?;
+    held.add(json::given_octets(&json)? + 2 * size(&json, memory_octets)).await?;
     Ok(match base {
         Some(base) => base.with_json(&json)?,
         None => Card::from_json(wanted["uid"].as_str().unwrap_or_default(), &json)?,
@@ -127,7 +125,7 @@ async fn create(
     let mut base = None;
     let mut wanted = Map::new();
     if let Some(Found { item, .. }) = &original {
-        wanted = object(item, Some(&*base.insert(parse(item, &mut held).await?)));
+        wanted = with_indexed(base.insert(parse(item, &mut held).await?).to_json(), item);
     }
     let is_plain_copy = given.len() == 1 && base.as_ref().is_some_and(|base| base.uid().is_some());
     wanted.extend(given);
@@ -157,7 +155,8 @@ async fn create(
     };
     let name = format!("{}.vcf", random_uuid());
     let item = put(request, book, &name, card.to_string().as_bytes(), &Conditions::absent()).await?;
-    let mut created = differences(&known, &object(&item, Some(&card)));
+    let mut created =
+        differences(&known, &object(&item, Some(&card), &mut held).await.unwrap_or_else(|_| known.clone()));
     created.insert("id".to_owned(), ids::object(item.id).into());
     Ok(created.into())
 }
@@ -186,7 +185,7 @@ async fn try_update(
     let found = items::find(request, KIND, id, Query::with_content).await?;
     let mut held = request.budget.hold(0).await?;
     let mut card = parse(&found.item, &mut held).await?;
-    let old = object(&found.item, Some(&card));
+    let old = with_indexed(card.to_json(), &found.item);
     let mut known = old.clone();
     apply(&mut known, patches)?;
     let mut changed = differences(&old, &known);
@@ -206,7 +205,11 @@ async fn try_update(
     }
     match Box::pin(store(request, &found, book, vcard)).await {
         Err(Error::Storage(StorageError::Changed(_))) => Ok(None),
-        stored => Ok(Some(differences(&known, &object(&stored?, Some(&card))))),
+        stored => {
+            // The change is stored, also if there is no memory to show it.
+            let shown = object(&stored?, Some(&card), &mut held).await;
+            Ok(Some(shown.map(|shown| differences(&known, &shown)).unwrap_or_default()))
+        }
     }
 }
 

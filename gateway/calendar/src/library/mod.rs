@@ -1,0 +1,6 @@
+//! What events and cards share in order to contain calcard (`docs/develop/decisions/0048-calcard-gets-typed-values.md`).
+//! It reads no iCalendar, vCard or JSON text, and no pointer of a stored object. What it allocates is counted first.
+
+pub mod cost;
+pub mod extension;
+pub mod text;
