@@ -128,6 +128,13 @@ def noise(seeds):
         seeds.add("log", (), bytes(octets))
 
 
+def decisions(seeds):
+    source = random.Random(1)
+    for _ in range(40):
+        seeds.add("nested_event", (), source.randbytes(source.randrange(300)))
+        seeds.add("nested_card", (), source.randbytes(source.randrange(300)))
+
+
 def findings(seeds):
     for path in sorted(HERE.glob("found/*")):
         seeds.add(path.name.split("-")[0], (), path.read_bytes())
@@ -141,4 +148,5 @@ if __name__ == "__main__":
     calendars(all_seeds)
     dav_requests(all_seeds)
     noise(all_seeds)
+    decisions(all_seeds)
     findings(all_seeds)

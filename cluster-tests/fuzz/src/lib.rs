@@ -7,6 +7,8 @@
 #[cfg(any(test, fuzzing))]
 pub mod memory;
 #[cfg(any(test, fuzzing))]
+pub mod nested;
+#[cfg(any(test, fuzzing))]
 pub mod replies;
 #[cfg(any(test, fuzzing))]
 pub mod sieve;

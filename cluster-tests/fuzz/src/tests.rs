@@ -85,3 +85,15 @@ fn dav_target_accepts_its_seeds() {
     require!(needs::program("python3"));
     replay("dav", targets::dav::check);
 }
+
+#[test]
+fn nested_event_target_accepts_its_seeds() {
+    require!(needs::program("python3"));
+    replay("nested_event", targets::nested_event::check);
+}
+
+#[test]
+fn nested_card_target_accepts_its_seeds() {
+    require!(needs::program("python3"));
+    replay("nested_card", targets::nested_card::check);
+}

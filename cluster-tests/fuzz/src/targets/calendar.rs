@@ -37,7 +37,7 @@ pub fn check(input: &[u8]) {
         text += joiner.end();
         content::parse(text.as_bytes()).expect("one calendar");
     });
-    bounded(FIXED_OCTETS + 4 * json::memory_octets(input), || match serde_json::from_slice(input) {
+    bounded(FIXED_OCTETS + 12 * content::memory_octets(input), || match serde_json::from_slice(input) {
         Ok(patch) => edit(SERIES.as_bytes(), &patch),
         Err(_) => edit(input, &json::Json::from_iter([("title".to_owned(), "new".into())])),
     });

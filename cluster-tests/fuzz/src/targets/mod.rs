@@ -5,6 +5,8 @@ pub mod dav;
 pub mod imap;
 pub mod log;
 pub mod message;
+pub mod nested_card;
+pub mod nested_event;
 pub mod pop3;
 pub mod records;
 pub mod session;
