@@ -28,7 +28,7 @@ fn options(s3: &S3Server) -> Options {
     Options { settings, environment, ..Options::default() }
 }
 
-fn json(server: &TestServer, arguments: &[&str]) -> Value {
+pub(super) fn json(server: &TestServer, arguments: &[&str]) -> Value {
     let arguments: Vec<_> = arguments.iter().copied().chain(["--json"]).collect();
     serde_json::from_str(&server.cli(&arguments).stdout).expect("JSON")
 }
@@ -56,7 +56,7 @@ fn deliver_until(server: &TestServer, account: &str, stop: &AtomicBool) {
 }
 
 /// Formats milliseconds since 1970 in the form in which an administrator enters a time.
-fn utc(millis: i64) -> String {
+pub(super) fn utc(millis: i64) -> String {
     let mut date = Command::new("date");
     date.args(["-u", "-d", &format!("@{}", millis / 1000), "+%Y-%m-%dT%H:%M:%S"]);
     run(&mut date).succeeded().stdout.trim().to_owned()

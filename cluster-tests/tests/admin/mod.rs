@@ -3,6 +3,7 @@
 mod account_list;
 mod acme;
 mod background_work;
+mod backup_faults;
 mod certificates;
 mod command_line;
 mod deleted_mail;

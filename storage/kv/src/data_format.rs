@@ -105,6 +105,8 @@ impl DataFormat {
     pub const GROUPWARE: Self = Self(15);
     /// Domains can have a display name, and a logo, which must be deleted with them.
     pub const BRANDS: Self = Self(16);
+    /// The names of backups can have an era. An earlier release would overlook them, and delete their objects.
+    pub const BACKUP_ERAS: Self = Self(17);
     /// Records state where they come from, such as the password with which a credential was made.
     pub const ORIGINS: Self = Self(17);
     /// Highest format that this release reads.

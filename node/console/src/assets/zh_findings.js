@@ -26,6 +26,7 @@ export const chinesePhrases = {
   "this is a trial copy from a backup: it sends no mail, and makes no backups": "这是从备份恢复的试用副本：不发送邮件，也不进行备份",
   "no backup is set up": "尚未设置备份",
   "set [backup]: see docs/operate/backup.md": "请设置 [backup]：参见 docs/operate/backup.md",
+  "the last backup has a date in the future": "上次备份的日期在未来",
   "the last backup failed: {reason}": "上次备份失败：{reason}",
   "remove the cause, then run `sterna backup run`": "排除原因后运行 `sterna backup run`",
   "run `sterna backup run`": "请运行 `sterna backup run`",

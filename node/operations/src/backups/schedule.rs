@@ -34,7 +34,7 @@ pub fn describe_metrics() {
 /// is in progress at shutdown is continued later.
 pub fn workers(backups: BackupService) -> Vec<Worker> {
     gauge!("sterna_backup_enabled").set(f64::from(u8::from(backups.is_configured())));
-    publish(&BackupState::default());
+    publish(&BackupState::default(), None);
     publish_points(false);
     if !backups.is_configured() {
         return Vec::new();
@@ -135,10 +135,11 @@ impl Work for Schedule {
     async fn round(&mut self, shards: &Shards) -> Result<Outcome> {
         let backups = &self.backups;
         let state = backups.state().await?;
-        publish(&state);
+        let age = backups.age(&state).await?;
+        publish(&state, age);
         let may_retry = is_long_ago(self.failed);
         shards.offer(may_retry && backups.interval().is_some() && backups.is_near_metadata());
-        let due = backups.interval().filter(|interval| is_interval_over(&state, *interval));
+        let due = backups.interval().filter(|interval| is_interval_over(age, *interval));
         // If no voter has begun the backup for a whole check interval, perhaps only frontends have `[backup]`.
         let stands_in = std::mem::replace(&mut self.was_due, due.is_some()) && !backups.is_near_metadata();
         let is_responsible = stands_in || shards.owned().contains(Shard::of_job("backup"));
@@ -185,8 +186,8 @@ fn publish_points(have_stopped: bool) {
     gauge!("sterna_backup_points_stopped").set(f64::from(u8::from(have_stopped)));
 }
 
-fn publish(state: &BackupState) {
-    let last = state.last.map_or(0, |last| last.at.as_secs());
+fn publish(state: &BackupState, age: Option<Duration>) {
+    let last = state.date(age).map_or(0, |date| date.as_secs());
     gauge!("sterna_backup_last_success_timestamp_seconds").set(last as f64);
     gauge!("sterna_backup_failed").set(f64::from(u8::from(state.failure.is_some())));
 }

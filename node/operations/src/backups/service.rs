@@ -125,6 +125,11 @@ impl BackupService {
         BackupState::load(&self.0.stores.mail_db).await
     }
 
+    /// See [`BackupState::age`].
+    pub(crate) async fn age(&self, state: &BackupState) -> Result<Option<Duration>> {
+        state.age(&self.0.stores.mail_db).await
+    }
+
     /// Makes a backup. Fails with `Overloaded` if another backup is running. Also fails if the target is
     /// empty although it held backups before, unless `is_new_target` is set.
     ///
@@ -155,7 +160,7 @@ impl BackupService {
         let source = self.source();
         let work = async {
             if let Some(interval) = min_interval
-                && !is_interval_over(&self.state().await?, interval)
+                && !is_interval_over(self.age(&self.state().await?).await?, interval)
             {
                 return Ok(None);
             }
@@ -267,13 +272,10 @@ impl BackupService {
         let target = self.target().await?;
         let (backup, later_point) = match at {
             Some(_) => (target.open(at).await?, None),
-            None => {
-                let newest = target.open_backup(Timestamp::from_millis(i64::MAX)).await?;
-                let backup =
-                    newest.ok_or_else(|| Error::NotFound("a backup from that time or earlier".into()))?;
-                let later_point = target.points().await?.pop().filter(|point| *point > backup.summary.at);
-                (backup, later_point)
-            }
+            None => target
+                .open_last_backup()
+                .await?
+                .ok_or_else(|| Error::NotFound("a backup from that time or earlier".into()))?,
         };
         let Stores { directory, mail, bodies, spam, mail_db, directory_db, .. } = &self.0.stores;
         let databases = InstallationDatabases { mail: mail_db.clone(), config: directory_db.clone() };
@@ -301,7 +303,7 @@ impl BackupService {
     }
 }
 
-/// Returns whether the last good backup is older than the interval, or there is none.
-pub(super) fn is_interval_over(state: &BackupState, interval: Duration) -> bool {
-    state.last.is_none_or(|last| Timestamp::now().since(last.at) >= interval)
+/// Returns whether the last good backup is older than the interval, or has no known age.
+pub(super) fn is_interval_over(age: Option<Duration>, interval: Duration) -> bool {
+    age.is_none_or(|age| age >= interval)
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use sterna_node_api::finding::{Finding, SERVER, State};
 use sterna_node_api::{Text, text};
-use sterna_storage_types::{Timestamp, boxed};
+use sterna_storage_types::boxed;
 
 use crate::backups::BackupService;
 
@@ -34,7 +34,15 @@ pub async fn check_backups(backups: &BackupService) -> Finding {
                 .with_values(["failed"])
                 .with_cure(text!("remove the cause, then run `sterna backup run`"))
         }
-        None => judge_age(state.last.map(|last| Timestamp::now().since(last.at)), backups.interval()),
+        None => match backups.age(&state).await {
+            Ok(None) if state.last.is_some() => {
+                finding(State::Problem, text!("the last backup has a date in the future"))
+                    .with_values(["future"])
+                    .with_cure(text!("run `sterna backup run`"))
+            }
+            Ok(age) => judge_age(age, backups.interval()),
+            Err(error) => finding(State::Unknown, Text::verbatim(error)),
+        },
     }
 }
 

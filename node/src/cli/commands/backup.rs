@@ -52,8 +52,8 @@ fn warn_if_earlier(output: &Output, at: i64, asked: Option<i64>) -> std::io::Res
 
 /// Prints one line for the restore points that follow each backup.
 fn show_points(output: &Output, points: &[i64], backups: &[i64]) -> std::io::Result<()> {
-    let backups_before = |point: &i64| backups.partition_point(|backup| backup < point);
-    for series in points.chunk_by(|one, next| backups_before(one) == backups_before(next)) {
+    let backups_before = |point: &i64| backups.iter().filter(|backup| *backup < point).count();
+    for series in points.chunk_by(|one, next| one < next && backups_before(one) == backups_before(next)) {
         let (first, last) = (time(series[0]), time(series[series.len() - 1]));
         output.say(format!("Restore points from {first} to {last}: {}", series.len()))?;
     }

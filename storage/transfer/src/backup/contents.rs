@@ -9,9 +9,10 @@ use sterna_storage_mail::mailstore::{MailStore, MailStoreConfig};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use super::engine::BackupEngine;
+use super::moment::{Moment, choose};
 use super::records::BackupSummary;
 use super::sealing::BlobId;
-use super::target::{BackupTarget, Moment};
+use super::target::BackupTarget;
 use crate::migrate::InstallationDatabases;
 
 /// Octets of decrypted bodies that an open backup keeps in memory.
@@ -46,8 +47,9 @@ impl BackupTarget {
     /// with an error instead of a summary.
     pub async fn list(&self) -> Result<Vec<(Timestamp, Result<BackupSummary>)>> {
         let mut summaries = Vec::new();
-        for at in self.times().await? {
-            match self.manifest(at).await {
+        for moment in self.backups().await? {
+            let at = moment.at;
+            match self.manifest_of(moment).await {
                 Ok(manifest) => summaries.push((at, Ok(manifest.summary))),
                 Err(error @ (Error::Corrupt(_) | Error::NotFound(_))) => summaries.push((at, Err(error))),
                 Err(error) => return Err(error),
@@ -62,20 +64,20 @@ impl BackupTarget {
         Ok(moments.into_iter().filter(|moment| moment.is_point).map(|moment| moment.at).collect())
     }
 
-    /// Opens the newest backup that was taken at or before `at`, and no restore point.
-    pub async fn open_backup(&self, at: Timestamp) -> Result<Option<BackupContents>> {
-        let found = self.times().await?.into_iter().rfind(|time| *time <= at);
-        let Some(at) = found else { return Ok(None) };
-        self.open_moment(Moment { at, is_point: false }).await.map(Some)
+    /// Opens the backup that was made last. Also returns the time of the last restore point after it.
+    pub async fn open_last_backup(&self) -> Result<Option<(BackupContents, Option<Timestamp>)>> {
+        let moments = self.moments().await?;
+        let Some(&backup) = moments.iter().rfind(|moment| !moment.is_point) else { return Ok(None) };
+        let later_point = moments.last().filter(|last| last.is_point).map(|last| last.at);
+        Ok(Some((self.open_moment(backup).await?, later_point)))
     }
 
     /// Opens the newest backup or restore point that was taken at or before `at`, or the newest of all if `at`
     /// is `None`. Fails with `NotFound` if there is none.
     pub async fn open(&self, at: Option<Timestamp>) -> Result<BackupContents> {
         let moments = self.moments().await?;
-        let found =
-            moments.into_iter().rfind(|moment| at.is_none_or(|at| moment.at.as_secs() <= at.as_secs()));
-        let found = found.ok_or_else(|| Error::NotFound("a backup from that time or earlier".into()))?;
+        let found = choose(&moments, at)
+            .ok_or_else(|| Error::NotFound("a backup from that time or earlier".into()))?;
         self.open_moment(found).await
     }
 

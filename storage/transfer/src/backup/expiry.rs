@@ -21,11 +21,12 @@ struct Needed {
 /// of the `keep.last` latest backups.
 pub(super) async fn expire(target: &BackupTarget, keep: KeepRule) -> Result<()> {
     let moments = target.moments().await?;
-    let times: Vec<_> = moments.iter().filter(|moment| !moment.is_point).map(|moment| moment.at).collect();
+    let backups: Vec<_> = moments.iter().filter(|moment| !moment.is_point).copied().collect();
+    let times: Vec<_> = backups.iter().map(|moment| moment.at).collect();
     let kept = keep.select(&times);
-    let Some(&recent) = times.get(times.len().saturating_sub(keep.last.max(1))) else { return Ok(()) };
+    let Some(&recent) = backups.get(backups.len().saturating_sub(keep.last.max(1))) else { return Ok(()) };
     for moment in moments {
-        let is_kept = if moment.is_point { moment.at > recent } else { kept.contains(&moment.at) };
+        let is_kept = if moment.is_point { moment > recent } else { kept.contains(&moment.at) };
         if !is_kept {
             target.delete_manifest(moment).await?;
         }

@@ -23,7 +23,7 @@ pub struct KeepRule {
 type Period = fn(i64) -> i64;
 
 impl KeepRule {
-    /// Returns the backups to keep. `times` are in ascending order.
+    /// Returns the backups to keep. `times` are in the order in which the backups were made.
     pub(super) fn select(&self, times: &[Timestamp]) -> HashSet<Timestamp> {
         let mut kept: HashSet<_> = times.iter().rev().take(self.last.max(1)).copied().collect();
         let periods: [(usize, Period); 3] =

@@ -5,7 +5,7 @@
 //! the pieces that have changed. Body objects are immutable, so each is copied only once. Most backups read only
 //! the keys that were written since the last one (`docs/develop/decisions/0044`).
 //!
-//! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `target`
+//! Reading order: `sealing` (encryption and names), `table` (pieces of sorted pairs), `records`, `moment`, `target`
 //! (layout of the bucket or folder), `layers` and `patch` (changes of tables), `metadata_reader` and `inventory`
 //! (the source), `run` (one backup) with `snapshot`, `metadata_copier`, `recorded_copier`, `copied_objects`,
 //! `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a backup like a database),
@@ -29,6 +29,7 @@ mod metadata_reader;
 mod missing;
 #[cfg(test)]
 mod model_tests;
+mod moment;
 mod patch;
 mod preferences;
 mod recorded_copier;

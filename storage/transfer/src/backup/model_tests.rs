@@ -227,7 +227,11 @@ async fn backup_of_other_format_is_not_continued() {
     let at = model.back_up(Kind::Backup).await.0.expect("a backup");
     let mut manifest = model.target.manifest(at).await.expect("reads");
     manifest.data_format = DataFormat::ACCOUNT_INDEX;
-    model.target.put_manifest(&manifest, false).await.expect("written");
+    model
+        .target
+        .put_manifest(&manifest, super::moment::Moment::after(&[], at, false))
+        .await
+        .expect("written");
     assert_eq!(model.back_up(Kind::Point).await.0, None);
     assert!(model.back_up(Kind::Backup).await.1 >= u64::from(KEYS));
 }
@@ -238,7 +242,11 @@ async fn backup_of_later_format_is_refused() {
     let at = model.back_up(Kind::Backup).await.0.expect("a backup");
     let mut manifest = model.target.manifest(at).await.expect("reads");
     manifest.data_format = DataFormat::stated(Some(&u8::MAX));
-    model.target.put_manifest(&manifest, false).await.expect("written");
+    model
+        .target
+        .put_manifest(&manifest, super::moment::Moment::after(&[], at, false))
+        .await
+        .expect("written");
     let Err(error) = model.target.open(None).await else { panic!("opened a backup of a later format") };
     assert!(error.to_string().contains("the backup has data format 255 of a later release"), "{error}");
 }

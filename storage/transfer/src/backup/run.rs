@@ -7,13 +7,14 @@ use std::time::Duration;
 
 use sterna_storage_bodies::Bucket;
 use sterna_storage_bodies::objects::{ObjectClient, TransferRate};
-use sterna_storage_kv::Database;
 use sterna_storage_kv::bookmark::Bookmark;
+use sterna_storage_kv::{DataFormat, Database};
 use sterna_storage_types::{Error, Result, Timestamp, boxed};
 
 use super::copied_objects::{CopiedObjects, skip_damage};
 use super::expiry::{delete_unneeded, expire};
 use super::keep_rule::KeepRule;
+use super::moment::{CLOCK_TOLERANCE, Moment, free_time};
 use super::records::{BackupProgress, BackupSummary, Lineage, Manifest};
 use super::snapshot::{Snapshot, SnapshotCopier};
 use super::state::BackupState;
@@ -67,6 +68,7 @@ impl BackupRun<'_> {
         let InstallationDatabases { mail: db, config } = &self.source.databases;
         let target = self.target;
         let state = BackupState::load(db).await?;
+        let began_in_store = db.now().await?;
         let mut copier = self.begin(&state, false).await?;
         for database in [db, config] {
             if let Err(error) = database.run_idempotent(async |tx| Bookmark::place(tx).await).await {
@@ -79,7 +81,7 @@ impl BackupRun<'_> {
         }
         let last = skip_damage(last_snapshot(&copier).await)?.flatten();
         let summary = self.complete(&mut copier, last).await?.ok_or(Error::Closed)?;
-        BackupState::succeeded(db, summary, target.name()).await?;
+        BackupState::succeeded(db, summary, began_in_store, target.name()).await?;
         let mut expired = expire(target, self.keep).await;
         if expired.is_ok() && copier.has_listed {
             expired = delete_unneeded(target).await;
@@ -129,7 +131,10 @@ impl BackupRun<'_> {
         copier: &mut SnapshotCopier<'_>,
         last: Option<Snapshot>,
     ) -> Result<Option<BackupSummary>> {
-        let Some(Snapshot { mut manifest, .. }) = take_snapshot(copier, last).await? else { return Ok(None) };
+        let earlier = self.target.moments().await?;
+        let Some(Snapshot { mut manifest, .. }) = take_snapshot(copier, &earlier, last).await? else {
+            return Ok(None);
+        };
         manifest.summary.finished = Timestamp::now();
         manifest.summary.written_octets =
             copier.written.octets.load(Ordering::Relaxed) + copier.copied.octets;
@@ -140,7 +145,8 @@ impl BackupRun<'_> {
             directory: Bookmark { id, ..read.directory },
             ..read
         });
-        self.target.put_manifest(&manifest, copier.is_point).await?;
+        let moment = Moment::after(&earlier, manifest.summary.at, copier.is_point);
+        self.target.put_manifest(&manifest, moment).await?;
         if let Some(read) = read {
             let InstallationDatabases { mail, config } = &self.source.databases;
             move_bookmark(mail, read.mail, id).await;
@@ -170,6 +176,7 @@ fn needs_new_base(manifest: &Manifest) -> bool {
         lineage.base_octets < BACKUP_LAYERS_FROM_OCTETS
             || lineage.base_octets < manifest.layer_octets()
             || Timestamp::now().since(lineage.base_at) >= BACKUP_BASE_AGE
+            || lineage.base_at.since(Timestamp::now()) > CLOCK_TOLERANCE
             || manifest.summary.missing_objects > 0
     })
 }
@@ -179,12 +186,14 @@ fn needs_new_base(manifest: &Manifest) -> bool {
 /// count as permanently lost.
 async fn take_snapshot(
     copier: &mut SnapshotCopier<'_>,
+    earlier: &[Moment],
     mut last: Option<Snapshot>,
 ) -> Result<Option<Snapshot>> {
     let mut missing = BTreeSet::new();
     let mut snapshots = 1;
     loop {
-        let at = free_time(copier.target).await?;
+        let may_begin_era = copier.databases.mail.begin().may_write(DataFormat::BACKUP_ERAS);
+        let at = free_time(earlier, Timestamp::now(), may_begin_era);
         let changed = match &last {
             Some(last) => skip_damage(Box::pin(copier.copy_changes(at, last)).await)?.flatten(),
             None => None,
@@ -211,14 +220,6 @@ async fn take_snapshot(
         last = Some(snapshot);
         snapshots += 1;
     }
-}
-
-/// Returns the time that identifies a new backup or restore point: the current time, but at least one second
-/// after the last one.
-async fn free_time(target: &BackupTarget) -> Result<Timestamp> {
-    let now = Timestamp::now().as_secs();
-    let last = target.moments().await?.last().map_or(i64::MIN, |last| last.at.as_secs());
-    Ok(Timestamp::from_secs(now.max(last.saturating_add(1))))
 }
 
 /// Records in a database that the manifest with this id has the state `read`. If one engine has both databases,

@@ -1,5 +1,7 @@
 //! The state of backups that all nodes share: the last successful backup, and the last failure.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use sterna_storage_bodies::ObjectName;
@@ -8,6 +10,7 @@ use sterna_storage_kv::table::presets;
 use sterna_storage_kv::{Database, Transaction, tables};
 use sterna_storage_types::{Result, Timestamp, boxed};
 
+use super::moment::CLOCK_TOLERANCE;
 use super::records::{BackupSummary, CopiedObject};
 
 tables! {
@@ -61,6 +64,9 @@ pub struct BackupState {
     pub target: String,
     /// The last failure, if no backup has succeeded since.
     pub failure: Option<FailedBackup>,
+    /// When the last successful backup began, by the store clock. Sterna 1.0 does not record it.
+    #[serde(default)]
+    began_in_store: Option<Timestamp>,
 }
 
 impl Record for BackupState {
@@ -74,9 +80,35 @@ impl BackupState {
         Ok(BACKUP_STATE.at().get_snapshot(&mut db.begin()).await?.unwrap_or_default())
     }
 
+    /// Returns the age of the last successful backup. The store clock misses downtime, and the wall clock may have
+    /// been wrong, so the higher age counts. Returns `None` without a backup, or if only a wrong date is known.
+    pub async fn age(&self, db: &Database) -> Result<Option<Duration>> {
+        let Some(last) = self.last else { return Ok(None) };
+        let wall_now = Timestamp::now();
+        let by_date = (last.at.since(wall_now) <= CLOCK_TOLERANCE).then(|| wall_now.since(last.at));
+        let now = db.now().await?;
+        Ok(by_date.max(self.began_in_store.map(|began| now.since(began))))
+    }
+
+    /// Returns the date of the last successful backup. A date that does not fit its `age` is corrected.
+    pub fn date(&self, age: Option<Duration>) -> Option<Timestamp> {
+        let by_age = Timestamp::now().minus(age?);
+        self.last.map(|last| if last.at.since(by_age) > CLOCK_TOLERANCE { by_age } else { last.at })
+    }
+
     /// Records a successful backup.
-    pub(super) async fn succeeded(db: &Database, summary: BackupSummary, target: &str) -> Result<()> {
-        let state = Self { last: Some(summary), target: target.to_owned(), failure: None };
+    pub(super) async fn succeeded(
+        db: &Database,
+        summary: BackupSummary,
+        began_in_store: Timestamp,
+        target: &str,
+    ) -> Result<()> {
+        let state = Self {
+            last: Some(summary),
+            target: target.to_owned(),
+            failure: None,
+            began_in_store: Some(began_in_store),
+        };
         db.run_idempotent(async |tx| {
             BACKUP_STATE.at().set(tx, &state);
             Ok(())

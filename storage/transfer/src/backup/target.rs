@@ -3,7 +3,7 @@
 //! | object | content |
 //! | --- | --- |
 //! | `backup` | marker that names the installation to which these backups belong |
-//! | `backups/TIME` | manifest of a complete backup, named by its time in seconds since 1970 |
+//! | `backups/TIME` | manifest of a complete backup, named by its time in seconds since 1970; see `moment` |
 //! | `points/TIME` | manifest of a restore point between two backups |
 //! | `metadata/HASH` | piece of a table, or list of its pieces |
 //! | `segments/…`, `bodies/…` | the same objects as in the storage of bodies |
@@ -25,8 +25,9 @@ use sterna_storage_bodies::{Bucket, BucketConfig};
 use sterna_storage_kv::Database;
 use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{BodyId, ClusterKey, Error, Result, Timestamp, boxed, spawn_blocking};
+use sterna_storage_types::{BodyId, ClusterKey, Error, Result, boxed, spawn_blocking};
 
+use super::moment::Moment;
 use super::records::{ChunkEntry, Manifest, TableIndex};
 use super::sealing::{BackupKey, BlobId};
 use super::table::{Chunk, Chunker, Pair, decode_pairs};
@@ -53,13 +54,6 @@ pub struct BackupTarget {
     pub(super) cluster_key: ClusterKey,
     key: BackupKey,
     is_read_only: bool,
-}
-
-/// Identifies a backup or a restore point.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Moment {
-    pub(super) at: Timestamp,
-    pub(super) is_point: bool,
 }
 
 /// Writes a table: a sorted list of key-value pairs, which is stored in pieces of one object each.
@@ -190,27 +184,24 @@ impl BackupTarget {
         self.objects.put_named(&marker, format!("{expected}\n").into()).await
     }
 
-    /// Returns the times of all complete backups, ascending.
-    pub(super) async fn times(&self) -> Result<Vec<Timestamp>> {
-        self.times_in(BACKUPS).await
+    /// Returns all complete backups, in the order in which they were made.
+    pub(super) async fn backups(&self) -> Result<Vec<Moment>> {
+        self.moments_in(&[BACKUPS]).await
     }
 
-    /// Returns all complete backups and restore points, ascending.
+    /// Like [`Self::backups`], with the restore points.
     pub(super) async fn moments(&self) -> Result<Vec<Moment>> {
+        self.moments_in(&[BACKUPS, POINTS]).await
+    }
+
+    async fn moments_in(&self, folders: &[&str]) -> Result<Vec<Moment>> {
         let mut moments = Vec::new();
-        for (folder, is_point) in [(BACKUPS, false), (POINTS, true)] {
-            moments.extend(self.times_in(folder).await?.into_iter().map(|at| Moment { at, is_point }));
+        for folder in folders {
+            let names = self.names(folder).await?;
+            moments.extend(names.iter().filter_map(|name| Moment::parse(name, *folder == POINTS)));
         }
         moments.sort_unstable();
         Ok(moments)
-    }
-
-    async fn times_in(&self, folder: &str) -> Result<Vec<Timestamp>> {
-        let names = self.names(folder).await?;
-        let time = |name: String| name.parse().map(Timestamp::from_secs).ok();
-        let mut times: Vec<_> = names.into_iter().filter_map(time).collect();
-        times.sort_unstable();
-        Ok(times)
     }
 
     async fn names(&self, folder: &str) -> Result<Vec<String>> {
@@ -219,8 +210,9 @@ impl BackupTarget {
         listed.try_filter_map(async |object| Ok(name(object))).try_collect().await
     }
 
-    pub(super) async fn manifest(&self, at: Timestamp) -> Result<Manifest> {
-        self.manifest_of(Moment { at, is_point: false }).await
+    #[cfg(test)]
+    pub(super) async fn manifest(&self, at: sterna_storage_types::Timestamp) -> Result<Manifest> {
+        self.manifest_of(Moment { era: 0, at, is_point: false }).await
     }
 
     pub(super) async fn manifest_of(&self, moment: Moment) -> Result<Manifest> {
@@ -228,8 +220,8 @@ impl BackupTarget {
     }
 
     /// Writes the manifest, which completes a backup or a restore point.
-    pub(super) async fn put_manifest(&self, manifest: &Manifest, is_point: bool) -> Result<()> {
-        self.write(&Moment { at: manifest.summary.at, is_point }.path(), &manifest.encode()).await.map(drop)
+    pub(super) async fn put_manifest(&self, manifest: &Manifest, moment: Moment) -> Result<()> {
+        self.write(&moment.path(), &manifest.encode()).await.map(drop)
     }
 
     pub(super) async fn delete_manifest(&self, moment: Moment) -> Result<()> {
@@ -389,7 +381,7 @@ impl TableWriter {
 impl Moment {
     fn path(self) -> Path {
         let folder = if self.is_point { POINTS } else { BACKUPS };
-        Path::from_iter([folder, &self.at.as_secs().to_string()])
+        Path::from_iter([folder, &self.name()])
     }
 }
 

@@ -464,7 +464,7 @@ async fn interrupted_backup_continues() {
         () = cut.notified() => {}
         _ = run => panic!("the backup finished before it was interrupted"),
     }
-    assert!(home.target.times().await.expect("lists").is_empty());
+    assert!(home.target.backups().await.expect("lists").is_empty());
     let summary = home.back_up().await;
     assert_eq!(summary.objects, 12);
     assert!(summary.written_octets < summary.object_octets * 2 / 3, "{summary:?}");
@@ -567,7 +567,7 @@ async fn old_backups_expire_with_their_objects() {
         home.append(ann, "INBOX", &texts(1, 300_000)).await;
         home.run_with(rule, &|_| {}).await.expect("a backup");
     }
-    let times = home.target.times().await.expect("lists");
+    let times = home.target.backups().await.expect("lists");
     assert_eq!(times.len(), 2);
     assert_eq!(files().iter().filter(|file| file.contains("/bodies/")).count(), 3);
     home.mail.delete_account(ann.0).await.expect("deleted");

@@ -1,0 +1,68 @@
+//! Backups and restores with wrong clocks, damaged objects, earlier restores and reused addresses.
+
+use std::path::Path;
+
+use sterna_cluster_tests::fake_clock::FakeClock;
+use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::server::{Options, Service, TestServer, address};
+use sterna_cluster_tests::{needs, require};
+
+use super::mail_backup::{json, utc};
+use crate::support::mail;
+
+const YEAR_SECONDS: i64 = 365 * 86_400;
+
+fn options(folder: &Path) -> Options {
+    let settings = format!(
+        "[backup]\nstore = \"folder\"\nfolder = {folder:?}\ninterval_seconds = 0\n\
+         [bodies]\nsegment_age_seconds = 1\n"
+    );
+    Options { settings, ..Options::default() }
+}
+
+/// Makes a backup, and returns its time.
+fn back_up(server: &TestServer) -> i64 {
+    json(server, &["backup", "run"])["at"].as_i64().expect("a time")
+}
+
+#[test]
+fn backups_continue_after_clock_was_ahead() {
+    require!(needs::faketime());
+    let clock = FakeClock::default();
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let options = Options { environment: clock.environment(), ..options(folder.path()) };
+    let mut server = TestServer::start_with(&["ann"], &options);
+    let back_up_ahead = |server: &TestServer, years: i64| {
+        clock.set(years * YEAR_SECONDS);
+        let at = back_up(server);
+        clock.set(0);
+        at
+    };
+    let wrong = back_up_ahead(&server, 1);
+    let right = back_up(&server);
+    assert!(right < wrong, "a later backup has inherited the wrong date");
+    let ann = address("ann");
+    let restore = ["backup", "restore", "--account", &ann];
+    assert_eq!(json(&server, &restore)["at"], right);
+    for at in [right, wrong] {
+        assert_eq!(json(&server, &[&restore[..], &["--at", &utc(at)]].concat())["at"], at);
+    }
+
+    back_up_ahead(&server, 2);
+    server.shorten_intervals("backup=1");
+    server.stop();
+    server.run();
+    let published: f64 = wait_for("the metric", || {
+        let (_, page) = server.get(Service::Monitoring, "/metrics")?;
+        let name = "sterna_backup_last_success_timestamp_seconds ";
+        page.lines().find_map(|line| line.strip_prefix(name)?.parse().ok()).filter(|at: &f64| *at > 0.0)
+    });
+    assert!(published < (wrong / 1000) as f64, "{published}");
+
+    let schedule = "\ninterval_seconds = 2\nkeep_last = 1\nkeep_daily = 0\nkeep_weekly = 0\nkeep_monthly = 0";
+    server.restart_with("\ninterval_seconds = 0", schedule);
+    wait_for("a scheduled backup that replaces all others", || {
+        let first = json(&server, &["backup", "list"])["items"][0]["at"].as_i64()?;
+        (right < first && first < wrong).then_some(())
+    });
+}
