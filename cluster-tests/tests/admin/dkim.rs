@@ -9,6 +9,7 @@ use serde_json::{Value, json};
 use sterna_cluster_tests::admin_api::ApiCaller;
 use sterna_cluster_tests::bind::Bind;
 use sterna_cluster_tests::cluster::refused;
+use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::{free_port, loopback_address, wait_for};
 use sterna_cluster_tests::knot::Knot;
 use sterna_cluster_tests::programs::{python, run};
@@ -134,6 +135,25 @@ fn keys_rotate_in_knot_while_dkimpy_verifies() {
         let log = json(&server, &["audit"]).to_string();
         [old, "pending", "retired", "deleted"].iter().all(|part| log.contains(part)).then_some(())
     });
+}
+
+#[test]
+fn keys_dated_in_future_still_rotate() {
+    require!(needs::faketime(), needs::knot());
+    let knot =
+        Knot::start_at((Ipv4Addr::LOCALHOST, free_port()).into(), DOMAIN, &zone(&[Ipv4Addr::LOCALHOST], 2));
+    let name_server = Some(knot.address());
+    let clock = FakeClock::default();
+    clock.set(365 * 86_400);
+    let settings = format!(
+        "[dkim]\nname_server_port = {}\nrotate_without_zone = true\nrotation_seconds = 86400\n",
+        knot.address().port()
+    );
+    let options = Options { name_server, settings, environment: clock.environment(), ..Options::default() };
+    let server = TestServer::start_with(&[], &options);
+    let pending = in_state(&check(&server), "pending").len();
+    clock.set(0);
+    wait_for("the rotation", || (in_state(&check(&server), "pending").len() > pending).then_some(()));
 }
 
 #[test]

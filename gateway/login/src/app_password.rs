@@ -104,7 +104,9 @@ pub(super) fn record_use(
     keys: Option<ScramKeys>,
 ) {
     let now = Timestamp::now();
-    if keys.is_none() && password.last_used.is_some_and(|last| now.since(last) < USE_INTERVAL) {
+    if keys.is_none()
+        && password.last_used.is_some_and(|last| now.since(last).max(last.since(now)) < USE_INTERVAL)
+    {
         return;
     }
     let directory = directory.clone();

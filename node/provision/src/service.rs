@@ -256,7 +256,7 @@ impl SyncService {
             if run.failure.is_none() && stored.approved == status.approved {
                 stored.approved = None;
                 stored.waiting.clone_from(&waiting);
-                stored.last_success = stored.last_success.max(waiting.is_none().then_some(run.at));
+                stored.last_success = waiting.is_none().then_some(run.at).or(stored.last_success);
             }
         });
         publish(&finish.await?);

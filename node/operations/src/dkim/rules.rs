@@ -74,11 +74,12 @@ pub(super) fn is_rotating(domain: &Domain) -> bool {
 }
 
 /// Returns the time until the scheduled rotation, or `None` if none can begin. `wall_now` is of the wall clock,
-/// like the creation times of keys.
+/// like the creation times of keys. A key that is dated more than a day ahead has no known age, and is due.
 pub(super) fn until_rotation(domain: &Domain, period: Duration, wall_now: Timestamp) -> Option<Duration> {
     let fits = domain.dkim_keys().count() + active_by_algorithm(domain).len() <= DKIM_KEYS;
     let oldest = domain.dkim.iter().map(|key| key.created).min()?;
-    (fits && !is_rotating(domain)).then(|| period.saturating_sub(wall_now.since(oldest)))
+    let age = if oldest.since(wall_now).as_secs() > 24 * 60 * 60 { period } else { wall_now.since(oldest) };
+    (fits && !is_rotating(domain)).then(|| period.saturating_sub(age))
 }
 
 /// Returns the time until a pending or retired key needs work again. The records of a relay domain

@@ -65,7 +65,8 @@ impl Schedule {
                 started.as_secs() < scheduled
                     || doctor.store().now().await?.since(*started_in_store) > LONGEST_GAP
             }
-            None => self.since.as_secs() < scheduled,
+            // The wall clock may also have been ahead at the start.
+            None => self.since.as_secs() < scheduled || self.since.since(now) > LONGEST_GAP,
         };
         if is_due { doctor.run(installation, last, now, watch::Sender::new(0)).await } else { Ok(()) }
     }

@@ -80,6 +80,16 @@ async fn accept(doctor: &Doctor, finding: &Finding) {
 }
 
 #[tokio::test]
+async fn start_with_clock_ahead_delays_no_checks() {
+    let doctor = node(&Database::new(MemoryEngine::new()), 1);
+    let installation = Scripted::default();
+    let day = |number: i64| Timestamp::from_secs(number * 86_400);
+    let schedule = Schedule { hour: 2, since: day(20_365) };
+    schedule.run_if_due(&doctor, &installation, day(20_000)).await.expect("runs");
+    assert_eq!(installation.runs.load(Ordering::Relaxed), 1);
+}
+
+#[tokio::test]
 async fn one_node_runs_checks_once_a_day() {
     let database = Database::new(MemoryEngine::new());
     let nodes = [1, 2, 3].map(|number| node(&database, number));
