@@ -237,6 +237,17 @@ async fn backup_of_other_format_is_not_continued() {
 }
 
 #[tokio::test]
+async fn backup_during_upgrade_keeps_earlier_format() {
+    let model = Model::new().await;
+    for format in [DataFormat::BRANDS, DataFormat::CURRENT] {
+        model.source.databases.mail.formats().set_listed([format]);
+        let (at, read) = model.back_up(Kind::Backup).await;
+        assert!(read >= u64::from(KEYS));
+        assert_eq!(model.target.manifest(at.expect("a backup")).await.expect("reads").data_format, format);
+    }
+}
+
+#[tokio::test]
 async fn backup_of_later_format_is_refused() {
     let model = Model::new().await;
     let at = model.back_up(Kind::Backup).await.0.expect("a backup");

@@ -91,7 +91,7 @@ pub(super) struct Lineage {
 /// A complete backup or restore point. It needs no other manifest.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) struct Manifest {
-    /// Newest data format of the release that wrote the backup. Releases that know only older formats cannot
+    /// Highest data format that the metadata can have. Releases that know only older formats cannot
     /// read the backup.
     pub(super) data_format: DataFormat,
     pub(super) summary: BackupSummary,

@@ -126,7 +126,7 @@ impl SnapshotCopier<'_> {
             missing_objects: gone.len() as u64,
             is_exact,
         };
-        let data_format = DataFormat::CURRENT;
+        let data_format = self.data_format();
         let manifest =
             Manifest { data_format, summary, mail, directory, objects, layers: Vec::new(), lineage };
         Ok(Snapshot { manifest, gone })
@@ -135,10 +135,10 @@ impl SnapshotCopier<'_> {
     /// Reads only what was written since `last`. Returns `None` if the databases do not descend from `last`, or
     /// if an engine cannot list all those writes.
     pub(super) async fn copy_changes(&mut self, at: Timestamp, last: &Snapshot) -> Result<Option<Snapshot>> {
-        // Another data format may back up other tables, or have fields that this release would drop.
-        let is_own_format = last.manifest.data_format == DataFormat::CURRENT;
-        let Some(since) = last.manifest.lineage.filter(|_| is_own_format) else { return Ok(None) };
         let mut readers = Readers::open(self.databases).await?;
+        // Another data format may back up other tables, or have fields that this release would drop.
+        let is_own_format = last.manifest.data_format == self.data_format();
+        let Some(since) = last.manifest.lineage.filter(|_| is_own_format) else { return Ok(None) };
         let Some((mail, directory)) = readers.states else { return Ok(None) };
         if mail.id != since.mail.id || directory.id != since.directory.id {
             return Ok(None);
@@ -184,6 +184,15 @@ impl SnapshotCopier<'_> {
         let progress =
             |more: u64| report(BackupProgress::Objects(done.fetch_add(more, Ordering::Relaxed) + more));
         self.copied.add_missing(&inventory.objects, self.target, &progress).await
+    }
+
+    /// Returns the highest format that the metadata can have. During a rolling upgrade that is the format of the
+    /// earlier release, which must still be able to restore. A node that does not know it yet assumes its own.
+    fn data_format(&self) -> DataFormat {
+        let tx = self.databases.mail.begin();
+        let octets = DataFormat::BRANDS.octet()..=DataFormat::CURRENT.octet();
+        let mut formats = octets.map(|octet| DataFormat::stated(Some(&octet)));
+        formats.rfind(|format| tx.may_write(*format)).unwrap_or(DataFormat::CURRENT)
     }
 
     fn log(&self, read_octets: u64, octets: u64) {
