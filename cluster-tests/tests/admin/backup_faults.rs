@@ -1,9 +1,11 @@
 //! Backups and restores with wrong clocks, damaged objects, earlier restores and reused addresses.
 
+use std::fs;
 use std::path::Path;
 
 use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::wait_for;
+use sterna_cluster_tests::programs::{Run, run};
 use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use sterna_cluster_tests::{needs, require};
 
@@ -65,4 +67,49 @@ fn backups_continue_after_clock_was_ahead() {
         let first = json(&server, &["backup", "list"])["items"][0]["at"].as_i64()?;
         (right < first && first < wrong).then_some(())
     });
+}
+
+/// Kills the server, and leaves only the cluster key in its data folder.
+fn lose(server: &mut TestServer) {
+    server.kill();
+    let file = server.data().join("cluster.key");
+    let key = fs::read(&file).expect("a key");
+    fs::remove_dir_all(server.data()).expect("removed");
+    fs::create_dir(server.data()).expect("created");
+    fs::write(file, key).expect("written");
+}
+
+fn restore_all(server: &TestServer, more: &[&str]) -> Run {
+    run(server.command(&["backup", "restore", "--all", "--ignore-running"]).args(more))
+}
+
+#[test]
+fn repeated_restores_reuse_no_numbers() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut server = TestServer::start_with(&["ann"], &options(folder.path()));
+    let first = utc(back_up(&server));
+    let mut seen = mail::numbers(&server, "ann");
+    for round in 0..4 {
+        lose(&mut server);
+        restore_all(&server, &["--at", &first]).succeeded();
+        server.run();
+        let now = mail::numbers(&server, "ann");
+        assert!(now[0] == seen[0] && now[1] >= seen[1] && now[2] > seen[2], "{round}: {seen:?}, {now:?}");
+        if round == 1 {
+            // Another kind of loss, which no backup records.
+            server.stop();
+            server.cli(&["restored"]);
+            server.run();
+        }
+        mail::deliver(&server, "ann", "new");
+        mail::wait_for_messages(&server, "ann", 1);
+        seen = mail::numbers(&server, "ann");
+        if round == 1 {
+            wait_for("the note of the loss", || folder.path().join("losses/3").exists().then_some(()));
+        } else if round == 2 {
+            // Sterna 1.0 leaves only a later backup.
+            back_up(&server);
+            fs::remove_dir_all(folder.path().join("losses")).expect("removed");
+        }
+    }
 }

@@ -7,9 +7,11 @@ use anyhow::bail;
 use sterna_gateway_delivery::backup_mx::hold_overdue;
 use sterna_node_cluster::merge::region_merge::CLEANUP_BATCH;
 use sterna_node_cluster::stores::Stores;
-use sterna_node_config::{Config, MetadataEngine};
+use sterna_node_config::{Config, MetadataEngine, cluster_key};
+use sterna_node_operations::backups::open_target;
 use sterna_storage_directory::Account;
-use sterna_storage_kv::record_data_loss;
+use sterna_storage_kv::Database;
+use sterna_storage_kv::data_loss::record_data_losses;
 use sterna_storage_mail::mailstore::AccountAfterLoss;
 use sterna_storage_types::{Error, Result, boxed};
 
@@ -27,9 +29,25 @@ pub async fn mark_restored(config: &Config) -> anyhow::Result<()> {
         bail!("with metadata.engine = \"raft\", run `sterna cluster recover --accept-loss` instead");
     }
     let installation = Installation::source(config).await?;
-    let noted = record_data_loss(&installation.databases().mail).await;
+    let database = installation.databases().mail;
+    let forgotten = forgotten_losses(config, &database).await.unwrap_or_else(|error| {
+        // Meaning: `sterna restored` continues as if this were the first restore of the copy.
+        // Remedy: see [repeated restores](docs/operate/backup-faults.md#repeated-restores).
+        tracing::warn!(%error, "cannot read the number of earlier restores in the backup target");
+        0
+    });
+    let noted = record_data_losses(&database, forgotten.saturating_add(1)).await;
     installation.close().await;
     Ok(noted?)
+}
+
+/// Returns the number of data losses that only the backup target knows, if there is one.
+async fn forgotten_losses(config: &Config, database: &Database) -> anyhow::Result<u16> {
+    if config.backup.location().is_none() {
+        return Ok(0);
+    }
+    let key = cluster_key::load(&config.server.data.join("cluster.key"))?;
+    Ok(open_target(&config.backup, key).await?.losses_since(database).await?)
 }
 
 /// Skips the ids that lost commits may have used, and repairs accounts. Does nothing if no loss was recorded.
@@ -131,7 +149,7 @@ mod tests {
         stores.mail.delete_account(cai).await.expect("deleted");
         skip_lost_ids(&stores).await.expect("nothing was lost");
         assert!(stores.mail.mailboxes(bob).await.is_err());
-        record_data_loss(&stores.mail_db).await.expect("recorded");
+        record_data_losses(&stores.mail_db, 1).await.expect("recorded");
         let before = stores.mail.mailboxes(ann.id).await.expect("lists");
         skip_lost_ids(&stores).await.expect("recovers");
         assert_eq!(stores.mail.mailboxes(ann.id).await.expect("lists"), before);

@@ -244,8 +244,9 @@ impl Directory {
     pub async fn skip_lost_ids(&self) -> Result<()> {
         let pass_over = async |tx: &mut Transaction| {
             let Some(pending) = PendingSkip::of(tx, IdAllocator::Directory).await? else { return Ok(()) };
+            let count = SKIPPED_IDS * u64::from(pending.skips);
             pending.save_progress(tx, None);
-            next_ids(tx, SKIPPED_IDS).await.map(drop)
+            next_ids(tx, count).await.map(drop)
         };
         self.shared.database.run_idempotent(pass_over).await
     }

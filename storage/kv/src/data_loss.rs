@@ -1,5 +1,5 @@
 //! Counts data losses. After a loss, the store may have no record of ids that were already assigned, so each
-//! id allocator skips ahead once before it assigns another id (`docs/develop/decisions/0015`). Each allocator
+//! id allocator skips ahead for each before it assigns an id (`docs/develop/decisions/0015`). Each allocator
 //! decides which of its ids to skip, and how many.
 
 use serde::{Deserialize, Serialize};
@@ -51,8 +51,14 @@ pub fn data_loss_mutation() -> Mutation {
 /// process may have the database open.
 #[boxed]
 pub async fn record_data_loss(database: &Database) -> Result<()> {
+    record_data_losses(database, 1).await
+}
+
+/// Like [`record_data_loss`], for restored data that also lacks the record of earlier losses.
+#[boxed]
+pub async fn record_data_losses(database: &Database, losses: u16) -> Result<()> {
     let note = async |tx: &mut Transaction| {
-        DATA_LOSSES.at().add(tx, 1);
+        DATA_LOSSES.at().add(tx, losses.into());
         // A database that FoundationDB's tools have restored may have other versions.
         BOOKMARK.at().clear(tx);
         Ok(())
@@ -67,6 +73,9 @@ pub(super) struct SkipProgress {
     // allocator has not finished handling that loss.
     losses: u64,
     next: Option<Vec<u8>>,
+    // Number of losses that the unfinished work covers. Sterna 1.0 stores none, and covers one.
+    #[serde(default)]
+    skips: u16,
 }
 
 impl Record for SkipProgress {
@@ -78,6 +87,8 @@ impl Record for SkipProgress {
 pub struct PendingSkip {
     allocator: IdAllocator,
     losses: u64,
+    /// How many times to skip: once for each loss, since ids may have been assigned after each of them.
+    pub skips: u16,
     /// Where to continue; empty at the beginning.
     pub next: Vec<u8>,
 }
@@ -97,12 +108,15 @@ impl PendingSkip {
             return Ok(None);
         }
         let passed = SKIP_PROGRESS.at(who).get(tx).await?.unwrap_or_default();
+        let unfinished = if passed.next.is_some() { passed.skips.max(1) } else { 0 };
+        let new = u16::try_from(losses.saturating_sub(passed.losses)).unwrap_or(u16::MAX);
+        let skips = new.saturating_add(unfinished).max(1);
         let next = match passed {
-            SkipProgress { losses: known, next: None } if known == losses => return Ok(None),
-            SkipProgress { losses: known, next: Some(next) } if known == losses => next,
+            SkipProgress { losses: known, next: None, .. } if known == losses => return Ok(None),
+            SkipProgress { losses: known, next: Some(next), .. } if known == losses => next,
             _ => Vec::new(),
         };
-        Ok(Some(Self { allocator: who, losses, next }))
+        Ok(Some(Self { allocator: who, losses, skips, next }))
     }
 
     /// Returns the number of the loss that is being handled. Losses are counted from 1.
@@ -113,7 +127,9 @@ impl PendingSkip {
     /// Saves the progress, in the same transaction as the work. `next` is where to continue, or `None` if the
     /// work is finished.
     pub fn save_progress(self, tx: &mut Transaction, next: Option<Vec<u8>>) {
-        SKIP_PROGRESS.at(self.allocator).set(tx, &SkipProgress { losses: self.losses, next });
+        SKIP_PROGRESS
+            .at(self.allocator)
+            .set(tx, &SkipProgress { losses: self.losses, next, skips: self.skips });
     }
 }
 

@@ -52,6 +52,16 @@ pub fn workers(backups: BackupService) -> Vec<Worker> {
         Worker::new("backup", BACKUP_CHECK_INTERVAL, Box::new(schedule))
             .on_duty(Duty::Backup)
             .on_failure(FailureLog::Debug("reading the state of backups failed, will be retried")),
+        // A recovery or a promotion also assigns ids that the restore of an earlier backup must skip.
+        Worker::calling(
+            "backup_losses",
+            BACKUP_CHECK_INTERVAL,
+            (backups.clone(), 0_u64),
+            |(backups, noted), _| {
+                Box::pin(async move { backups.note_losses(noted).await.map(|()| Outcome::CAUGHT_UP) })
+            },
+        )
+        .on_failure(FailureLog::Debug("cannot note a data loss in the backup target, will be retried")),
         Worker::calling("backup_requests", REQUEST_CHECK_INTERVAL, backups, |backups, shards| {
             Box::pin(serve_request(backups, shards))
         })

@@ -6,7 +6,7 @@ use std::time::Duration;
 use sterna_gateway_delivery::deliver::journal::is_archive_copy;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::{BackupSection, Config};
-use sterna_storage_kv::{DataFormat, in_background};
+use sterna_storage_kv::{DataFormat, data_loss, in_background};
 use sterna_storage_transfer::ALL_TABLES;
 use sterna_storage_transfer::backup::{
     AccountRestore, BackupLease, BackupProgress, BackupRequest, BackupRun, BackupSource, BackupState,
@@ -199,6 +199,16 @@ impl BackupService {
         let Some(at) = made else { return Ok(PointOutcome::NeedsBackup) };
         tracing::debug!(at = at.as_secs(), "restore point complete");
         Ok(PointOutcome::Made)
+    }
+
+    /// Notes the data losses in the target, if there are more than `noted`, and updates that number.
+    pub(super) async fn note_losses(&self, noted: &mut u64) -> Result<()> {
+        let db = &self.0.stores.mail_db;
+        let losses = data_loss::count(&mut db.begin()).await?;
+        if losses > *noted && !self.0.config.is_read_only && self.target().await?.note_losses(db).await? {
+            *noted = losses;
+        }
+        Ok(())
     }
 
     fn source(&self) -> BackupSource {

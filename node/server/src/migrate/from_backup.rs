@@ -9,7 +9,7 @@ use sterna_node_config::{Config, MetadataEngine, body_storage, cluster_key, tria
 use sterna_node_operations::backups::open_target;
 use sterna_storage_bodies::Bucket;
 use sterna_storage_bodies::objects::{BucketOwnerId, set_owner};
-use sterna_storage_kv::record_data_loss;
+use sterna_storage_kv::data_loss::record_data_losses;
 use sterna_storage_transfer::backup::{BackupContents, BackupSummary, BackupTarget};
 use sterna_storage_transfer::migrate::{InstallationDatabases, MetadataMigration, ResumePoint};
 use sterna_storage_transfer::standby::copy_owner;
@@ -38,6 +38,8 @@ pub struct RestoredInstallation {
     pub is_point: bool,
     /// Number of objects with message bodies.
     pub objects: u64,
+    /// Whether a later restore will know of this one.
+    pub is_counted: bool,
     /// Whether the bodies are in `standby.bodies`, as they were when the backup was made.
     pub uses_standby_bodies: bool,
     /// Why the backup target could not be asked for a running server, if that has failed.
@@ -122,10 +124,12 @@ pub async fn restore_all(
     let restore = Restore { target: &target, backup: &backup, bodies, owner, is_trial: config.is_trial };
     let restored = restore.fill(&installation.databases(), progress).await;
     installation.close().await;
+    let (objects, is_counted) = restored?;
     Ok(RestoredInstallation {
         summary: backup.summary,
         is_point: backup.is_point,
-        objects: restored?,
+        objects,
+        is_counted,
         uses_standby_bodies,
         probe_failure,
     })
@@ -194,12 +198,12 @@ fn refuse_writer(place: &Bucket, writer: Option<String>) -> anyhow::Result<()> {
 }
 
 impl Restore<'_> {
-    /// Copies bodies and metadata. Returns the number of objects.
+    /// Copies bodies and metadata. Also returns whether the target has counted the restore.
     async fn fill(
         self,
         databases: &InstallationDatabases,
         progress: &(dyn Fn(u64) + Send + Sync),
-    ) -> anyhow::Result<u64> {
+    ) -> anyhow::Result<(u64, bool)> {
         let Self { target, backup, bodies, owner, is_trial } = self;
         let begun = MetadataMigration::begin(Some(backup.databases.clone()), databases.clone()).await;
         let (mut mover, beginning) = begun.map_err(into_anyhow)?;
@@ -213,11 +217,13 @@ impl Restore<'_> {
             Some(owner) if is_trial => set_owner(&databases.mail, owner).await?,
             _ => target.pass_to(&databases.mail).await.map_err(into_anyhow)?,
         }
-        record_data_loss(&databases.mail).await?;
+        let losses = target.losses_since(&databases.mail).await.map_err(into_anyhow)?.saturating_add(1);
+        record_data_losses(&databases.mail, losses).await?;
         if !databases.mail.same_engine(&databases.config) {
-            record_data_loss(&databases.config).await?;
+            record_data_losses(&databases.config, losses).await?;
         }
+        let is_counted = is_trial || target.note_losses(&databases.mail).await.unwrap_or(false);
         mover.activate_target(true).await.map_err(into_anyhow)?;
-        Ok(objects)
+        Ok((objects, is_counted))
     }
 }

@@ -111,6 +111,12 @@ pub(in crate::cli) async fn restore_all(
              installation is stopped before you start this one."
         ))?;
     }
+    if !restored.is_counted {
+        output.warn(
+            "The backup target has not recorded this restore. Before you restore from it again, read \"Repeated \
+             restores\" in docs/operate/backup-faults.md.",
+        )?;
+    }
     if restored.uses_standby_bodies {
         output.warn(
             "The bodies are in standby.bodies, as they were at the time of the backup. Before a standby joins, move the \

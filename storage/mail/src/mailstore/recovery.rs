@@ -134,11 +134,11 @@ async fn pass_over_some(tx: &mut Transaction) -> Result<bool> {
     for (key, value) in &pairs {
         if MAILBOX_COUNTERS.has(key) {
             let mut record = CountersRecord::decode(value)?;
-            record.counters.pass_over_lost();
+            (0..pending.skips).for_each(|_| record.counters.pass_over_lost());
             tx.set(key.clone(), record.encode());
         } else if MAIL_ACCOUNTS.has(key) {
             let mut record = MailAccountRecord::decode(value)?;
-            pass_over_mailboxes(&mut record);
+            (0..pending.skips).for_each(|_| pass_over_mailboxes(&mut record));
             tx.set(key.clone(), record.encode());
         }
     }

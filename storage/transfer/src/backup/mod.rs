@@ -10,7 +10,8 @@
 //! (the source), `run` (one backup) with `snapshot`, `metadata_copier`, `recorded_copier`, `copied_objects`,
 //! `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a backup like a database),
 //! `foreign_message`, `missing`, `copied_tables`, `preferences` and `restore` (accounts),
-//! `restore_objects` (a whole installation); `state`, `lease` and `request` (shared by the nodes).
+//! `restore_objects`, `damage` and `losses` (a whole installation);
+//! `state`, `lease` and `request` (shared by the nodes).
 
 mod contents;
 mod copied_objects;
@@ -24,6 +25,7 @@ mod inventory;
 mod keep_rule;
 mod layers;
 mod lease;
+mod losses;
 mod metadata_copier;
 mod metadata_reader;
 mod missing;

@@ -8,11 +8,13 @@
 //! | `metadata/HASH` | piece of a table, or list of its pieces |
 //! | `segments/…`, `bodies/…` | the same objects as in the storage of bodies |
 //! | `unfinished/NUMBER` | objects that a running or interrupted backup has copied |
+//! | `losses/NUMBER` | empty marker: the installation has had so many restores and other data losses |
 //! | `damaged/OBJECT` | empty marker: a verification has found that this object is damaged |
 
 use std::collections::HashSet;
 use std::path::Path as FilePath;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use futures::{StreamExt, TryStreamExt, stream};
@@ -31,10 +33,14 @@ use super::moment::Moment;
 use super::records::{ChunkEntry, Manifest, TableIndex};
 use super::sealing::{BackupKey, BlobId};
 use super::table::{Chunk, Chunker, Pair, decode_pairs};
+use crate::migrate::identity;
 use crate::migrate::retry::MIGRATION_TIMEOUT;
 
 /// Maximum concurrent requests of a backup. The limit applies both to metadata and to body objects.
 pub(super) const BACKUP_CONCURRENCY: usize = 4;
+
+/// How long a request is retried if the caller can do without its result.
+const BRIEF_RETRIES: Duration = Duration::from_secs(5);
 
 /// Names of the objects and folders that exist only in a backup target.
 const METADATA: &str = "metadata";
@@ -110,6 +116,22 @@ impl BackupTarget {
     fn new(bucket: Bucket, cluster_key: ClusterKey) -> Self {
         let objects = ObjectClient::new(bucket.clone(), MIGRATION_TIMEOUT, None);
         Self { objects, bucket, key: BackupKey::new(cluster_key.clone()), cluster_key, is_read_only: false }
+    }
+
+    /// Returns a handle that gives up sooner, and whose failures do not open the circuit breaker of this one.
+    pub(super) fn with_brief_retries(&self) -> Self {
+        Self { objects: ObjectClient::new(self.bucket.clone(), BRIEF_RETRIES, None), ..self.clone() }
+    }
+
+    /// Returns whether the installation with the database `db` has claimed the target, and may write to it.
+    pub(super) async fn belongs_to(&self, db: &Database) -> Result<bool> {
+        let marker = match self.objects.get_named(&Path::from(MARKER)).await {
+            Err(Error::NotFound(_)) => return Ok(false),
+            marker => marker?,
+        };
+        let own = identity(db).await?.map(|installation| installation.cluster());
+        let is_named = id_in(&marker).is_some_and(|id| Some(id.0) == own);
+        Ok(!self.is_read_only && (is_named || names_former_id(db, &marker).await?))
     }
 
     /// Returns the display name.
@@ -204,7 +226,7 @@ impl BackupTarget {
         Ok(moments)
     }
 
-    async fn names(&self, folder: &str) -> Result<Vec<String>> {
+    pub(super) async fn names(&self, folder: &str) -> Result<Vec<String>> {
         let listed = self.objects.list(folder);
         let name = |(path, _): (Path, u64)| path.filename().map(str::to_owned);
         listed.try_filter_map(async |object| Ok(name(object))).try_collect().await
