@@ -1,7 +1,7 @@
 //! Backups and restores with wrong clocks, damaged objects, earlier restores and reused addresses.
 
 use std::fs;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use sterna_cluster_tests::fake_clock::FakeClock;
 use sterna_cluster_tests::host::wait_for;
@@ -10,6 +10,7 @@ use sterna_cluster_tests::server::{Options, Service, TestServer, address};
 use sterna_cluster_tests::{needs, require};
 
 use super::mail_backup::{json, utc};
+use crate::bucket::server::{deliver, wait_until_packed};
 use crate::support::mail;
 
 const YEAR_SECONDS: i64 = 365 * 86_400;
@@ -112,4 +113,98 @@ fn repeated_restores_reuse_no_numbers() {
             fs::remove_dir_all(folder.path().join("losses")).expect("removed");
         }
     }
+}
+
+/// Returns the files of a folder, the largest one first.
+fn files(folder: &Path) -> Vec<PathBuf> {
+    let mut files: Vec<_> =
+        fs::read_dir(folder).expect("a folder").map(|file| file.expect("a file").path()).collect();
+    files.sort_by_key(|file| std::cmp::Reverse(file.metadata().expect("a file").len()));
+    files
+}
+
+fn flip_bit(file: &Path) {
+    let mut octets = fs::read(file).expect("reads");
+    let third = octets.len() / 3;
+    octets[third] ^= 1;
+    fs::write(file, octets).expect("writes");
+}
+
+/// Returns whether the message with this UID in ann's INBOX can be fetched.
+fn is_readable(server: &TestServer, uid: usize) -> bool {
+    let mut wire = mail::log_in(server, "ann");
+    mail::command(&mut wire, "EXAMINE INBOX");
+    wire.send_line(&format!("fetch UID FETCH {uid} BODY.PEEK[]"));
+    let mut lines = std::iter::from_fn(|| wire.line());
+    lines.find(|line| line.starts_with("fetch ")).is_some_and(|line| line.starts_with("fetch OK"))
+}
+
+#[test]
+fn damaged_objects_cost_only_listed_messages() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut server = TestServer::start_with(&["ann"], &options(folder.path()));
+    deliver(&server, 0..5, 20_000);
+    deliver(&server, 5..7, 600_000);
+    mail::wait_for_empty_queue(&server);
+    wait_until_packed(&server);
+    let at = utc(back_up(&server));
+    let segment = files(&folder.path().join("segments")).remove(0);
+    let body = files(&folder.path().join("bodies")).remove(0);
+    for (damage, file) in [("flip", &segment), ("remove", &segment), ("loop", &body), ("cut", &segment)] {
+        lose(&mut server);
+        let sound = fs::read(file).expect("reads");
+        match damage {
+            "flip" => flip_bit(file),
+            "cut" => fs::write(file, &sound[..sound.len() / 2]).expect("writes"),
+            _ => fs::remove_file(file).expect("removed"),
+        }
+        let mut arguments = vec!["--at", at.as_str()];
+        if damage == "loop" {
+            // Each read of a link to itself fails, like that of a bad sector.
+            std::os::unix::fs::symlink(file, file).expect("a link");
+            arguments.push("--skip-unreadable");
+        }
+        let told = restore_all(&server, &arguments).failed().stderr;
+        assert!(told.contains("All else is restored"), "{damage}: {told}");
+        let list = fs::read_to_string(server.data().join("not-restored.txt")).expect("a list");
+        assert!(damage != "flip" || list.lines().count() == 1, "{list}");
+        server.run();
+        for uid in 1..=7 {
+            let is_listed = list.contains(&format!("{}, INBOX, UID {uid}\n", address("ann")));
+            assert_ne!(is_readable(&server, uid), is_listed, "{damage}, UID {uid}: {list}");
+        }
+        if damage == "loop" {
+            fs::remove_file(file).expect("removed");
+        }
+        back_up(&server);
+        fs::write(file, sound).expect("writes");
+    }
+}
+
+#[test]
+fn damaged_metadata_leads_to_sound_backup() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let mut server = TestServer::start_with(&["ann"], &options(folder.path()));
+    let metadata = || ["metadata", "backups"].map(|name| files(&folder.path().join(name))).concat();
+    let first = utc(back_up(&server));
+    let shared = metadata();
+    deliver(&server, 0..1, 600_000);
+    mail::wait_for_empty_queue(&server);
+    back_up(&server);
+    let mut complete = 0;
+    for file in metadata().into_iter().filter(|file| !shared.contains(file)) {
+        lose(&mut server);
+        flip_bit(&file);
+        let restore = restore_all(&server, &[]);
+        if !restore.status.success() {
+            assert!(restore.stderr.contains(&format!("--at {first}")), "{restore:?}");
+            restore_all(&server, &["--at", &first]).succeeded();
+        }
+        server.run();
+        let messages = mail::messages(&server, "ann").len();
+        assert_eq!(messages, usize::from(restore.status.success()));
+        complete += messages;
+        flip_bit(&file);
+    }
+    assert!(complete >= 2, "neither the list of objects nor its index is needed");
 }

@@ -45,7 +45,7 @@ fn hand_in(wire: &mut LineClient, text: &str) -> String {
     wire.line().expect("a reply")
 }
 
-pub(super) fn deliver(server: &TestServer, numbers: std::ops::Range<usize>, octets: usize) {
+pub(crate) fn deliver(server: &TestServer, numbers: std::ops::Range<usize>, octets: usize) {
     let mut wire = mail::greet(server);
     for number in numbers {
         let reply = hand_in(&mut wire, &message(number, octets));

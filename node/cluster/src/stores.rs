@@ -258,7 +258,8 @@ async fn refuse_to_serve(config: &Config, database: &Database) -> anyhow::Result
         ),
         MigrationState::Incomplete => {
             bail!(
-                "the migration into this installation is unfinished: run `sterna migrate` again. Until `sterna move` \
+                "the migration into this installation is unfinished: repeat the command that began it, \
+                 `sterna backup restore --all` or `sterna migrate`. Until `sterna move` \
                  has switched, metadata.engine and metadata.prefix must name the old database"
             )
         }

@@ -10,13 +10,17 @@ use sterna_node_operations::backups::open_target;
 use sterna_storage_bodies::Bucket;
 use sterna_storage_bodies::objects::{BucketOwnerId, set_owner};
 use sterna_storage_kv::data_loss::record_data_losses;
-use sterna_storage_transfer::backup::{BackupContents, BackupSummary, BackupTarget};
+use sterna_storage_transfer::backup::{
+    BackupContents, BackupSummary, BackupTarget, MetadataHealth, ObjectRestore,
+};
 use sterna_storage_transfer::migrate::{InstallationDatabases, MetadataMigration, ResumePoint};
 use sterna_storage_transfer::standby::copy_owner;
-use sterna_storage_types::Timestamp;
+use sterna_storage_types::calendar::Day;
+use sterna_storage_types::{ClusterKey, Error, Timestamp};
 
 use super::body_storage::BodyStorage;
 use super::installation::Installation;
+use super::lost_mail::LostMail;
 use super::run::into_anyhow;
 
 /// How many times the backup target is asked for a running server, if its requests fail.
@@ -29,6 +33,8 @@ pub struct RestoreOptions {
     pub at: Option<Timestamp>,
     /// Whether to restore without asking whether a server still writes to the bucket or the backup target.
     pub ignores_running: bool,
+    /// See [`ObjectRestore::skips_unreadable`].
+    pub skips_unreadable: bool,
 }
 
 /// Result of a restore.
@@ -36,8 +42,8 @@ pub struct RestoredInstallation {
     pub summary: BackupSummary,
     /// Whether a restore point was restored.
     pub is_point: bool,
-    /// Number of objects with message bodies.
-    pub objects: u64,
+    /// What could not be restored.
+    pub lost: LostMail,
     /// Whether a later restore will know of this one.
     pub is_counted: bool,
     /// Whether the bodies are in `standby.bodies`, as they were when the backup was made.
@@ -53,7 +59,8 @@ struct Restore<'a> {
     bodies: Bucket,
     /// The id for the marker in `bodies`.
     owner: Option<BucketOwnerId>,
-    is_trial: bool,
+    config: &'a Config,
+    skips_unreadable: bool,
 }
 
 /// Marks the data folder as that of a trial copy, and returns the copy's configuration. Fails if the folder may be
@@ -109,6 +116,44 @@ pub async fn restore_all(
         format!("backups can only be read with the cluster key: put your copy of it at {}", file.display())
     })?;
     let target = open_target(&config.backup, key.clone()).await.map_err(into_anyhow)?;
+    match Box::pin(restore_from(&target, &key, config, options, progress)).await {
+        Err(error)
+            if matches!(error.downcast_ref::<Error>(), Some(Error::Corrupt(_) | Error::NotFound(_))) =>
+        {
+            Err(match target.metadata_health(options.at).await {
+                Ok(MetadataHealth::Damaged(sound)) => error.context(advice(sound)),
+                _ => error,
+            })
+        }
+        restored => restored,
+    }
+}
+
+/// Says how to go on if metadata cannot be read. The operator decides, because an old copy of the cluster key looks
+/// like damage too, and because the `sound` backup may be much older.
+fn advice(sound: Option<Timestamp>) -> String {
+    let Some(at) = sound else {
+        return "no backup has metadata that can be read completely: check the cluster key, or restore single accounts \
+                (docs/operate/backup-faults.md)".to_owned();
+    };
+    let Day { year, month, day } = Day::from_timestamp(at);
+    let seconds = at.as_secs().rem_euclid(24 * 60 * 60);
+    format!(
+        "the metadata of this backup cannot be read: repeat the command with \
+         --at {year}-{month:02}-{day:02}T{:02}:{:02}:{:02} for the nearest sound one (docs/operate/backup-faults.md)",
+        seconds / 3600,
+        seconds / 60 % 60,
+        seconds % 60
+    )
+}
+
+async fn restore_from(
+    target: &BackupTarget,
+    key: &ClusterKey,
+    config: &Config,
+    options: RestoreOptions,
+    progress: &(dyn Fn(u64) + Send + Sync),
+) -> anyhow::Result<RestoredInstallation> {
     let backup = target.open(options.at).await.map_err(into_anyhow)?;
     let mut owner = backup.bucket_owner().await.map_err(into_anyhow)?;
     if config.is_trial {
@@ -120,15 +165,22 @@ pub async fn restore_all(
         true => None,
         false => refuse_live_writer(&bodies, target.storage()).await?,
     };
-    let installation = Installation::target(config, &key).await?;
-    let restore = Restore { target: &target, backup: &backup, bodies, owner, is_trial: config.is_trial };
+    let installation = Installation::target(config, key).await?;
+    let restore = Restore {
+        target,
+        backup: &backup,
+        bodies,
+        owner,
+        config,
+        skips_unreadable: options.skips_unreadable,
+    };
     let restored = restore.fill(&installation.databases(), progress).await;
     installation.close().await;
-    let (objects, is_counted) = restored?;
+    let (lost, is_counted) = restored?;
     Ok(RestoredInstallation {
         summary: backup.summary,
         is_point: backup.is_point,
-        objects,
+        lost,
         is_counted,
         uses_standby_bodies,
         probe_failure,
@@ -203,15 +255,22 @@ impl Restore<'_> {
         self,
         databases: &InstallationDatabases,
         progress: &(dyn Fn(u64) + Send + Sync),
-    ) -> anyhow::Result<(u64, bool)> {
-        let Self { target, backup, bodies, owner, is_trial } = self;
+    ) -> anyhow::Result<(LostMail, bool)> {
+        let Self { target, backup, bodies, owner, config, skips_unreadable } = self;
+        let is_trial = config.is_trial;
         let begun = MetadataMigration::begin(Some(backup.databases.clone()), databases.clone()).await;
         let (mut mover, beginning) = begun.map_err(into_anyhow)?;
         if beginning == ResumePoint::Done {
             bail!("this installation is already restored: start the server");
         }
-        let objects = backup.copy_objects(bodies, owner, progress).await.map_err(into_anyhow)?;
-        mover.copy_until_equal(&|pass| progress(objects + pass.pairs)).await.map_err(into_anyhow)?;
+        // The metadata comes first, because only damage in it ends the restore.
+        let copied = mover.copy_until_equal(&|pass| progress(pass.pairs)).await.map_err(into_anyhow)?;
+        let keys = copied.progress.pairs;
+        let objects =
+            ObjectRestore { to: bodies, owner, is_resumed: beginning != ResumePoint::New, skips_unreadable };
+        let suspects =
+            backup.copy_objects(&objects, &|done| progress(keys + done)).await.map_err(into_anyhow)?;
+        let lost = LostMail::list(backup, &objects.to, &suspects, &config.server.data).await?;
         mover.carry_clocks().await.map_err(into_anyhow)?;
         match owner {
             Some(owner) if is_trial => set_owner(&databases.mail, owner).await?,
@@ -224,6 +283,6 @@ impl Restore<'_> {
         }
         let is_counted = is_trial || target.note_losses(&databases.mail).await.unwrap_or(false);
         mover.activate_target(true).await.map_err(into_anyhow)?;
-        Ok((objects, is_counted))
+        Ok((lost, is_counted))
     }
 }

@@ -5,7 +5,7 @@ use parking_lot::Mutex;
 use sterna_node_api::client::requests;
 use sterna_node_api::{RestoreQuery, RestoredMailboxView, StoredBackupView, field};
 use sterna_node_config::{Config, cluster_key, data_folder, trial};
-use sterna_node_server::migrate::{RestoreOptions, begin_trial, restore_all as restore_all_mail};
+use sterna_node_server::migrate::{LostMail, RestoreOptions, begin_trial, restore_all as restore_all_mail};
 
 use crate::cli::api_commands::ApiCommands;
 use crate::cli::args::{BackupCommand, BackupRestoreArgs};
@@ -80,6 +80,9 @@ pub(in crate::cli) async fn restore_all(
     let (note, text) = (data.join("restored"), at.map_or("latest".into(), |at| at.as_millis().to_string()));
     let has_metadata = ["metadata", "groups"].iter().any(|name| data.join(name).exists());
     if has_metadata && std::fs::read_to_string(&note).is_ok_and(|noted| noted == text) {
+        if data.join(LostMail::FILE).exists() {
+            output.warn(format!("{} lists messages that are lost.", data.join(LostMail::FILE).display()))?;
+        }
         return Ok(output.say("This backup is already restored here: start the server.")?);
     }
     if let Some(key) = wanted.given_key()? {
@@ -88,7 +91,11 @@ pub(in crate::cli) async fn restore_all(
     }
     let bar = Mutex::new(Bar::new());
     let progress = |done| drop(bar.lock().draw("restored", None, &format!("{done} objects and keys")));
-    let options = RestoreOptions { at, ignores_running: wanted.ignore_running };
+    let options = RestoreOptions {
+        at,
+        ignores_running: wanted.ignore_running,
+        skips_unreadable: wanted.skip_unreadable,
+    };
     let restored = Box::pin(restore_all_mail(config, options, &progress)).await?;
     std::fs::write(note, text)?;
     bar.lock().finish()?;
@@ -97,7 +104,8 @@ pub(in crate::cli) async fn restore_all(
         "restore_point": restored.is_point,
         "accounts": restored.summary.accounts,
         "messages": restored.summary.messages,
-        "objects": restored.objects,
+        "objects": restored.summary.objects,
+        "lost_messages": restored.lost.messages,
     }))?;
     let moment = restored.summary.at.as_millis();
     output.say(format!("Restored from {}", source_name(moment, restored.is_point)))?;
@@ -123,7 +131,22 @@ pub(in crate::cli) async fn restore_all(
              content of the bucket or folder of [bodies] elsewhere: it may have newer mail.",
         )?;
     }
-    Ok(output.say("Everything is restored: start the server.")?)
+    conclude(output, &restored.lost)
+}
+
+/// Says what a complete restore has left out. Fails if damage in the backup has cost mail, so that scripts notice.
+fn conclude(output: &Output, lost: &LostMail) -> anyhow::Result<()> {
+    if lost.messages == 0 {
+        return Ok(output.say("Everything is restored: start the server.")?);
+    }
+    lost.first.iter().try_for_each(|line| output.warn(line))?;
+    let text = format!(
+        "{} messages cannot be read in the backup, and {} lists them. All else is restored: start the server.",
+        lost.messages,
+        lost.file.display()
+    );
+    anyhow::ensure!(!lost.is_backup_damaged, "{text}");
+    Ok(output.warn(text)?)
 }
 
 impl ApiCommands {

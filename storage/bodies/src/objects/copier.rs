@@ -64,6 +64,15 @@ impl ObjectCopier {
         Ok(hash)
     }
 
+    /// Copies the first `stored` octets of a truncated object, and fills it up to `octets` with zeros. The copy has
+    /// the length that the metadata expects, and its lost bodies fail their authentication.
+    pub async fn copy_truncated(&self, name: ObjectName, stored: u64, octets: u64) -> CopyResult<()> {
+        let start = self.read(CopySide::Source, name, 0..stored).await?;
+        let zeros = Bytes::from(vec![0; octets.saturating_sub(stored) as usize]);
+        let put = self.target.put(name, PutPayload::from_iter([start, zeros])).await;
+        put.map_err(|error| (CopySide::Target, error))
+    }
+
     async fn copy_whole(&self, name: ObjectName, octets: u64) -> CopyResult<blake3::Hash> {
         let whole = self.read(CopySide::Source, name, 0..octets).await?;
         let hash = blake3::hash(&whole);

@@ -16,6 +16,7 @@
 mod contents;
 mod copied_objects;
 mod copied_tables;
+mod damage;
 mod engine;
 mod expiry;
 pub(crate) mod foreign_message;
@@ -50,6 +51,7 @@ mod tests;
 mod verify;
 
 pub use contents::BackupContents;
+pub use damage::MetadataHealth;
 pub use keep_rule::KeepRule;
 pub use lease::BackupLease;
 pub(crate) use recorded_copier::RecordedCopier;
@@ -57,6 +59,7 @@ pub(crate) use records::CopiedObject;
 pub use records::{BackupProgress, BackupSummary};
 pub use request::BackupRequest;
 pub use restore::{AccountRestore, HeaderFilter, RestoreSelection, RestoreTotals, RestoredFolder};
+pub use restore_objects::{ObjectRestore, SuspectObject};
 pub use run::{BackupRun, BackupSource};
 pub use state::{BackupState, FailedBackup};
 pub use target::BackupTarget;

@@ -100,7 +100,7 @@ impl RecordedCopier {
         if !source.is_ok_and(|hash| *hash.as_bytes() == copied.hash) {
             // Meaning: the object is damaged in the backup, and deleted, damaged or unreadable on the server.
             // Remedy: run `sterna bodies verify`; see
-            // [repair](docs/operate/backup.md#repair-a-damaged-backup).
+            // [repair](docs/operate/backup-faults.md#repair-a-damaged-backup).
             tracing::warn!(object = %name.path(), "cannot repair a backup object, no intact source");
             return Ok(false);
         }
@@ -127,7 +127,7 @@ impl RecordedCopier {
 }
 
 /// Adds the target's name to an error.
-pub(super) fn at_target(name: &str, error: Error) -> Error {
+fn at_target(name: &str, error: Error) -> Error {
     match error {
         Error::Unavailable(text) => Error::Unavailable(format!("{name}: {text}").into()),
         Error::DiskFull(text) => Error::DiskFull(format!("{name}: {text}").into()),

@@ -111,6 +111,8 @@ struct Folder {
     name: MailboxName,
     /// Id of the mailbox in the running installation; `None` if it does not exist yet.
     now: Option<MailboxId>,
+    /// If its metadata is damaged in the backup, the number of messages whose records can be read.
+    readable: Option<u64>,
 }
 
 /// Whether a message of the backup must be restored. Determined only for messages that `match_bodies` has
@@ -165,7 +167,7 @@ impl AccountRestore<'_> {
             self.directory.finish_restore(account.id).await?;
         }
         let present = self.mail.mailboxes(account.id).await?;
-        let folders = self.folders(selection, &old, &account, &present).await?;
+        let mut folders = self.folders(selection, &old, &account, &present).await?;
         let messages = Messages {
             restore: self,
             selection,
@@ -175,7 +177,7 @@ impl AccountRestore<'_> {
             domain: account.domain,
             listed_recalls: self.mail.listed_recalls(account.domain).await?,
         };
-        let (missing, mut by_text) = messages.compare(&folders).await?;
+        let (missing, mut by_text) = messages.compare(&mut folders).await?;
         for (number, folder) in folders.into_iter().enumerate() {
             if !selection.includes(&folder.old.name) {
                 continue;
@@ -236,7 +238,7 @@ impl AccountRestore<'_> {
             let now =
                 present.iter().find(is_same).or_else(|| present.iter().find(|other| other.name == name));
             let name = now.map_or(name, |now| now.name.clone());
-            folders.push(Folder { old: mailbox, name, now: now.map(|now| now.id) });
+            folders.push(Folder { old: mailbox, name, now: now.map(|now| now.id), readable: None });
         }
         if !folders.iter().any(|folder| selection.includes(&folder.old.name)) {
             let name = selection.folder.as_ref().map_or("", MailboxName::as_str);
@@ -384,6 +386,18 @@ fn is_same_account(one: &Account, other: &Account) -> bool {
     one.id == other.id && one.created == other.created
 }
 
+fn copy_of(place: usize, (uid, record): (Uid, MessageMetadata)) -> MessageCopy {
+    MessageCopy {
+        folder: None,
+        place,
+        uid,
+        body: record.body,
+        date: record.internal_date,
+        size_octets: record.size_octets,
+        may_have_moved: false,
+    }
+}
+
 impl RestoreSelection {
     fn includes(&self, name: &MailboxName) -> bool {
         self.folder.as_ref().is_none_or(|folder| name == folder || name.is_inferior_to(folder))
@@ -393,45 +407,53 @@ impl RestoreSelection {
 impl Messages<'_> {
     /// Compares the messages by body id. Returns the backup's messages that have no match. Also returns the
     /// unmatched current messages, which may have the same text as an unmatched message of the backup.
-    async fn compare(&self, folders: &[Folder]) -> Result<(Vec<MessageCopy>, CopiesByText)> {
+    async fn compare(&self, folders: &mut [Folder]) -> Result<(Vec<MessageCopy>, CopiesByText)> {
         let is_apart = self.selection.into.is_some();
         let mut here = Vec::new();
         for (place, mailbox) in self.present.iter().enumerate() {
             let folder = folders.iter().position(|folder| folder.now == Some(mailbox.id));
             let may_have_moved = !is_apart && mailbox.special_use != Some(SpecialUse::Trash);
             if folder.is_some() || !is_apart {
-                let read = self.copies(self.restore.mail, self.account, mailbox.id, place);
-                let copies = read.await?.into_iter();
-                here.extend(copies.map(|copy| MessageCopy { folder, may_have_moved, ..copy }));
+                let records = self.restore.mail.records(self.account, mailbox.id, Uid::MIN..=Uid::MAX);
+                let copies: Vec<_> = records.map_ok(|record| copy_of(place, record)).try_collect().await?;
+                here.extend(copies.into_iter().map(|copy| MessageCopy { folder, may_have_moved, ..copy }));
             }
         }
         let mut backup = Vec::new();
-        for (place, folder) in folders.iter().enumerate() {
-            let read = self.copies(&self.restore.backup.mail, self.old, folder.old.id, place);
-            let copies = read.await?.into_iter();
+        for (place, folder) in folders.iter_mut().enumerate() {
+            let copies = self.copies_in_backup(folder, place).await?.into_iter();
             backup.extend(copies.map(|copy| MessageCopy { folder: Some(place), ..copy }));
         }
         let unmatched = match_bodies(backup, here);
         Ok((unmatched.backup, unmatched.present))
     }
 
-    async fn copies(
-        &self,
-        mail: &MailStore,
-        account: AccountId,
-        mailbox: MailboxId,
-        place: usize,
-    ) -> Result<Vec<MessageCopy>> {
-        let copy = |(uid, record): (Uid, MessageMetadata)| MessageCopy {
-            folder: None,
-            place,
-            uid,
-            body: record.body,
-            date: record.internal_date,
-            size_octets: record.size_octets,
-            may_have_moved: false,
-        };
-        mail.records(account, mailbox, Uid::MIN..=Uid::MAX).map_ok(copy).try_collect().await
+    /// Lists the messages of a mailbox in the backup. Passes over damaged metadata in steps that double.
+    async fn copies_in_backup(&self, folder: &mut Folder, place: usize) -> Result<Vec<MessageCopy>> {
+        let mut copies: Vec<MessageCopy> = Vec::new();
+        let mut next = Some(Uid::MIN);
+        let mut step = 1_u32;
+        while let Some(mut from) = next.take() {
+            let mut records =
+                std::pin::pin!(self.restore.backup.mail.records(self.old, folder.old.id, from..=Uid::MAX));
+            loop {
+                match records.try_next().await {
+                    Ok(Some(record)) => {
+                        from = record.0;
+                        copies.push(copy_of(place, record));
+                    }
+                    Ok(None) => break,
+                    Err(error) if is_damage(&error) => {
+                        next = from.get().checked_add(step).and_then(Uid::new);
+                        step = step.saturating_mul(2);
+                        break;
+                    }
+                    Err(error) => return Err(error),
+                }
+            }
+        }
+        folder.readable = (step > 1).then_some(copies.len() as u64);
+        Ok(copies)
     }
 
     /// Restores the missing messages of a mailbox.
@@ -442,11 +464,16 @@ impl Messages<'_> {
         by_text: &mut CopiesByText,
     ) -> Result<RestoredFolder> {
         let all = self.restore.backup.mail.status(self.old, folder.old.id).await?.messages;
+        let readable = folder.readable.unwrap_or(all.into());
         let mut result = RestoredFolder {
             name: folder.name.clone(),
             restored: 0,
-            present: if self.selection.filter.is_none() { u64::from(all) - missing.len() as u64 } else { 0 },
-            unreadable: 0,
+            present: if self.selection.filter.is_none() {
+                readable.saturating_sub(missing.len() as u64)
+            } else {
+                0
+            },
+            unreadable: u64::from(all).saturating_sub(readable),
             recalled: 0,
         };
         (self.restore.progress)(result.present);

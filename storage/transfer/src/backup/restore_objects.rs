@@ -1,20 +1,56 @@
-//! Copies a backup's objects into the body storage when a whole installation is restored.
+//! Copies a backup's objects into the body storage when a whole installation is restored. Of a damaged object,
+//! all that is left is copied: each body in it is authenticated by itself when it is read.
 
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::collections::HashSet;
+use std::sync::Arc;
 
-use futures::{TryStreamExt, stream};
-use sterna_storage_bodies::Bucket;
-use sterna_storage_bodies::ObjectName;
+use futures::{StreamExt, TryStreamExt, stream};
 use sterna_storage_bodies::objects::{
-    BucketOwnerId, CopySide, ExpectedOwner, ObjectClient, ObjectCopier, TransferRate,
+    BucketOwnerId, CopyResult, CopySide, ExpectedOwner, ObjectClient, ObjectCopier, TransferRate,
 };
+use sterna_storage_bodies::{BODIES_BATCH, Bucket, ObjectName, naming_ranges, object_named_by};
+use sterna_storage_kv::{Engine, PageOptions, Pager, Version};
 use sterna_storage_types::{Error, Result, boxed};
 
 use super::contents::BackupContents;
-use super::recorded_copier::{BACKUP_TARGET, at_target};
+use super::copied_objects::skip_damage;
+use super::engine::BackupEngine;
+use super::foreign_message::is_damage;
 use super::records::CopiedObject;
-use super::target::BACKUP_CONCURRENCY;
+use super::target::{BACKUP_CONCURRENCY, BackupTarget};
 use crate::migrate::retry::MIGRATION_TIMEOUT;
+
+/// Where and how the objects of a backup are restored.
+pub struct ObjectRestore {
+    /// The body storage.
+    pub to: Bucket,
+    /// The id for its ownership marker.
+    pub owner: Option<BucketOwnerId>,
+    /// Whether an interrupted restore may have copied damaged objects.
+    pub is_resumed: bool,
+    /// Whether an object counts as lost if the requests for it fail.
+    pub skips_unreadable: bool,
+}
+
+/// An object that may lack bodies after the restore.
+#[derive(Debug, Clone, Copy)]
+pub struct SuspectObject {
+    /// Its name.
+    pub name: ObjectName,
+    /// Whether it was already missing when the backup was made.
+    pub was_missing: bool,
+}
+
+/// One run of [`BackupContents::copy_objects`].
+struct Copying<'a> {
+    restore: &'a ObjectRestore,
+    backups: &'a BackupTarget,
+    bodies: Arc<ObjectClient>,
+    /// The backup's list of objects, unless its index is damaged.
+    list: Option<Arc<BackupEngine>>,
+    /// The objects that a verification or an earlier restore has found damaged.
+    marked: HashSet<ObjectName>,
+}
 
 #[boxed]
 impl BackupContents {
@@ -24,61 +60,113 @@ impl BackupContents {
         Ok(owner.map(|owner| owner.cluster))
     }
 
-    /// Copies the backup's body objects to the bucket `to`, skipping those that the bucket already has. Also
-    /// writes the ownership marker of `owner` to that bucket. Returns the number of objects in the
-    /// backup. Fails with `Invalid` if another installation uses `to`, and with `Corrupt` if an object is
-    /// damaged in the backup.
+    /// Copies the objects that the metadata names and the body storage lacks, and writes the ownership marker.
+    /// Returns those that are damaged or missing, or whose checksum is lost. Fails with `Invalid` if another
+    /// installation uses the body storage.
     pub async fn copy_objects(
         &self,
-        to: Bucket,
-        owner: Option<BucketOwnerId>,
+        restore: &ObjectRestore,
         progress: &(dyn Fn(u64) + Send + Sync),
-    ) -> Result<u64> {
-        let owner = owner.map(|cluster| ExpectedOwner { cluster, is_placed: false, is_used: false });
+    ) -> Result<Vec<SuspectObject>> {
+        let owner = restore.owner.map(|cluster| ExpectedOwner { cluster, is_placed: false, is_used: false });
+        let bodies = ObjectClient::new(restore.to.clone(), MIGRATION_TIMEOUT, owner);
+        bodies.check().await?;
+        let list = skip_damage(BackupEngine::open(&self.target, self.objects, &[]).await)?;
+        let marked = self.target.damaged().await?.iter().filter_map(ObjectName::from_path).collect();
+        let copying = Copying { restore, backups: &self.target, bodies, list, marked };
+        let mut suspects = Vec::new();
+        let mut done = 0;
+        for range in naming_ranges() {
+            let mut pager = Pager::new(range, PageOptions::pairs(BODIES_BATCH));
+            let mut named: Vec<(ObjectName, Option<u64>)> = Vec::new();
+            while let Some(page) = pager.next(&self.databases.mail).await? {
+                named.extend(page.iter().filter_map(|(key, value)| object_named_by(key, value).ok()?));
+            }
+            let copies = named.into_iter().map(|(name, octets)| copying.restore(name, octets));
+            let mut copies = stream::iter(copies).buffer_unordered(BACKUP_CONCURRENCY);
+            while let Some(suspect) = copies.try_next().await? {
+                suspects.extend(suspect);
+                done += 1;
+                progress(done);
+            }
+        }
+        Ok(suspects)
+    }
+}
+
+impl Copying<'_> {
+    /// Restores an object, whose length in the metadata is `octets`. Returns it unless it is known to be sound.
+    async fn restore(&self, name: ObjectName, octets: Option<u64>) -> Result<Option<SuspectObject>> {
+        let (listed, was_missing) = match self.listed(name).await {
+            Ok(listed) => (listed, listed.is_none()),
+            Err(error) if is_damage(&error) => (None, false),
+            Err(error) => return Err(error),
+        };
+        let is_sound = match self.copy(name, listed, octets).await {
+            Ok(is_sound) => is_sound,
+            Err((CopySide::Source, error)) if is_damage(&error) => false,
+            // An outage of the whole target still ends the restore.
+            Err((CopySide::Source, _)) if self.restore.skips_unreadable => {
+                self.backups.with_brief_retries().backups().await.map(|_| false)?
+            }
+            Err((CopySide::Source, error)) => {
+                let path = name.path();
+                let text =
+                    format!("cannot read {path} in the backup (--skip-unreadable leaves it out): {error}");
+                return Err(Error::Unavailable(text.into()));
+            }
+            Err((CopySide::Target, error)) => return Err(error),
+        };
+        if !is_sound && listed.is_some() {
+            self.backups.mark_damaged(&name.path()).await;
+        }
+        Ok((!is_sound).then_some(SuspectObject { name, was_missing }))
+    }
+
+    async fn listed(&self, name: ObjectName) -> Result<Option<CopiedObject>> {
+        let list = self.list.as_ref().ok_or_else(|| Error::Corrupt("the list of objects".into()))?;
+        let entry = list.get(Version::default(), &name.key()).await?;
+        entry.map(|entry| CopiedObject::decode(&entry)).transpose()
+    }
+
+    /// Returns whether the body storage has a sound copy afterwards.
+    async fn copy(
+        &self,
+        name: ObjectName,
+        listed: Option<CopiedObject>,
+        octets: Option<u64>,
+    ) -> CopyResult<bool> {
         let copier = ObjectCopier {
-            source: self.target.objects.clone(),
-            target: ObjectClient::new(to, MIGRATION_TIMEOUT, owner),
+            source: match self.restore.skips_unreadable {
+                true => self.backups.with_brief_retries().objects,
+                false => self.backups.objects.clone(),
+            },
+            target: self.bodies.clone(),
             // Multipart uploads are not used, because nothing would delete the parts of an interrupted
             // upload.
             whole_octets: u64::MAX,
             rate: TransferRate::default(),
         };
-        copier.target.check().await?;
-        let done = AtomicU64::new(0);
-        for chunk in self.target.table(self.objects).await?.chunks {
-            let pairs = self.target.pairs(chunk.id).await?;
-            let objects = pairs.into_iter().map(|(key, value)| {
-                Ok::<_, Error>((ObjectName::of_key(&key)?, CopiedObject::decode(&value)?))
-            });
-            let copies =
-                stream::iter(objects).try_for_each_concurrent(BACKUP_CONCURRENCY, |(name, copied)| {
-                    let copier = &copier;
-                    let done = &done;
-                    async move {
-                        copy(copier, name, copied).await?;
-                        progress(done.fetch_add(1, Ordering::Relaxed) + 1);
-                        Ok(())
-                    }
-                });
-            copies.await?;
+        let is_right = |hash: blake3::Hash| listed.is_some_and(|listed| *hash.as_bytes() == listed.hash);
+        let present = copier.target.size(name).await.map_err(|error| (CopySide::Target, error))?;
+        if let Some(listed) = listed.filter(|listed| present == Some(listed.octets)) {
+            let is_trusted = !self.restore.is_resumed && !self.marked.contains(&name);
+            if is_trusted || is_right(copier.hash(CopySide::Target, name, listed.octets).await?) {
+                return Ok(true);
+            }
         }
-        Ok(done.into_inner())
+        let stored = copier.source.size(name).await.map_err(|error| (CopySide::Source, error))?;
+        let Some(stored) = stored else { return Ok(false) };
+        let octets = listed.map(|listed| listed.octets).or(octets).unwrap_or(stored);
+        // A damaged copy replaces only a shorter one.
+        if present >= Some(stored.min(octets))
+            && !is_right(copier.hash(CopySide::Source, name, stored).await?)
+        {
+            return Ok(false);
+        }
+        if stored < octets {
+            return copier.copy_truncated(name, stored, octets).await.map(|()| false);
+        }
+        copier.copy(name, octets, async |_| Ok(())).await.map(is_right)
     }
-}
-
-async fn copy(copier: &ObjectCopier, name: ObjectName, copied: CopiedObject) -> Result<()> {
-    if copier.target.size(name).await? == Some(copied.octets) {
-        return Ok(());
-    }
-    let hash = match copier.copy(name, copied.octets, async |_| Ok(())).await {
-        Ok(hash) => hash,
-        Err((CopySide::Source, error)) => return Err(at_target(BACKUP_TARGET, error)),
-        Err((CopySide::Target, error)) => return Err(error),
-    };
-    if *hash.as_bytes() != copied.hash {
-        copier.target.delete(name).await?;
-        let text = format!("object {} of the backup does not match its checksum", name.path());
-        return Err(Error::Corrupt(text.into()));
-    }
-    Ok(())
 }

@@ -519,6 +519,23 @@ async fn backup_repairs_damage_that_verification_found() {
 }
 
 #[tokio::test]
+async fn damaged_metadata_spares_other_messages_of_account() {
+    let home = Installation::new().await;
+    let ann = home.account("ann@a.example").await;
+    home.append(ann, "INBOX", &texts(300, 10)).await;
+    home.append(ann, "Work", &texts(3, 20)).await;
+    let at = home.back_up().await.at;
+    let table = home.target.manifest(at).await.expect("reads").mail;
+    let pieces = home.target.table(table).await.expect("reads").chunks;
+    let piece = pieces.iter().find(|piece| piece.first[0] == sterna_storage_kv::key::subspace::MESSAGE);
+    flip_bit(&home.folder.path().join(format!("backup/metadata/{}", piece.expect("a piece").id)), 20);
+    let apart = RestoreSelection { into: Some(named("Restored")), ..selection("ann@a.example") };
+    let totals = home.restore(at, apart).await;
+    let unreadable: u64 = totals.folders.iter().map(|folder| folder.unreadable).sum();
+    assert!((1..300).contains(&unreadable) && restored(&totals) + unreadable == 303, "{totals:?}");
+}
+
+#[tokio::test]
 async fn damaged_source_never_replaces_its_copy() {
     let home = Installation::new().await;
     let ann = home.account("ann@a.example").await;

@@ -1,0 +1,101 @@
+//! Finds out what damage in a backup costs: which messages are lost, and which other backup has all its metadata.
+
+use std::collections::HashMap;
+
+use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, ObjectName, Owner, bodies_in, owners_of};
+use sterna_storage_types::{Result, Timestamp, boxed};
+
+use super::contents::BackupContents;
+use super::foreign_message::is_damage;
+use super::moment::{Moment, choose};
+use super::sealing::BlobId;
+use super::target::BackupTarget;
+
+#[boxed]
+impl BackupContents {
+    /// Reads the bodies of an object that was restored to `bucket`. Describes each message whose body is lost.
+    pub async fn lost_messages(&self, bucket: Bucket, object: ObjectName) -> Result<Vec<String>> {
+        let db = &self.databases.mail;
+        let key = self.target.cluster_key.clone();
+        let restored = BodyStore::open_copy(db.clone(), bucket, key, BodyStoreConfig::default()).await?;
+        let mut lost = Vec::new();
+        let bodies = bodies_in(&mut db.begin(), object).await?;
+        for body in bodies {
+            if restored.is_damaged(body).await? {
+                let owners = owners_of(&mut db.begin(), body, None).await?;
+                for owner in owners {
+                    lost.extend(self.describe(owner).await?);
+                }
+            }
+        }
+        Ok(lost)
+    }
+
+    /// Returns `None` for a search index, which the server builds again.
+    async fn describe(&self, owner: Owner) -> Result<Option<String>> {
+        let (key, uid, note) = match owner {
+            Owner::Message { mailbox, uid } => (mailbox, uid, ""),
+            Owner::Expunged { mailbox, uid } => (mailbox, uid, " (deleted)"),
+            Owner::Queue(id) => return Ok(Some(format!("queue entry {id}"))),
+            Owner::SearchIndex { .. } => return Ok(None),
+        };
+        let Some(account) = self.directory.account(key.account).await? else {
+            return Ok(Some(format!("deleted account {}, UID {uid}{note}", key.account.0)));
+        };
+        let mailboxes = match self.mail.mailboxes(key.account).await {
+            Err(error) if is_damage(&error) => Vec::new(),
+            mailboxes => mailboxes?,
+        };
+        let mailbox = mailboxes.iter().find(|mailbox| mailbox.id == key.mailbox);
+        let name = mailbox.map_or("deleted mailbox", |mailbox| mailbox.name.as_str());
+        Ok(Some(format!("{}, {name}, UID {uid}{note}", account.address)))
+    }
+}
+
+/// Whether the metadata of a backup or restore point can be read.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum MetadataHealth {
+    /// No damage was found.
+    Sound,
+    /// It is damaged. The time is that of the nearest sound backup or restore point, an earlier one if possible.
+    Damaged(Option<Timestamp>),
+}
+
+#[boxed]
+impl BackupTarget {
+    /// Reads all metadata of what [`Self::open`] chooses for `at`.
+    pub async fn metadata_health(&self, at: Option<Timestamp>) -> Result<MetadataHealth> {
+        let moments = self.moments().await?;
+        let Some(chosen) = choose(&moments, at) else { return Ok(MetadataHealth::Sound) };
+        let (earlier, later) = moments.split_at(moments.partition_point(|moment| *moment <= chosen));
+        let candidates: Vec<Moment> = earlier.iter().rev().chain(later).copied().collect();
+        let mut read = HashMap::new();
+        for moment in candidates {
+            match self.read_metadata(moment, &mut read).await {
+                Ok(()) if moment == chosen => return Ok(MetadataHealth::Sound),
+                Ok(()) => return Ok(MetadataHealth::Damaged(Some(moment.at))),
+                Err(error) if is_damage(&error) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(MetadataHealth::Damaged(None))
+    }
+
+    /// `read` has the results for the pieces that other moments share.
+    async fn read_metadata(&self, moment: Moment, read: &mut HashMap<BlobId, Result<()>>) -> Result<()> {
+        let manifest = self.manifest_of(moment).await?;
+        let mut tables = manifest.tables();
+        tables.retain(|table| *table != manifest.objects);
+        for table in tables {
+            for chunk in self.table(table).await?.chunks {
+                let result = match read.get(&chunk.id) {
+                    Some(known) => known.clone(),
+                    None => self.blob(chunk.id).await.map(drop),
+                };
+                read.insert(chunk.id, result.clone());
+                result?;
+            }
+        }
+        Ok(())
+    }
+}
