@@ -208,3 +208,25 @@ fn damaged_metadata_leads_to_sound_backup() {
     }
     assert!(complete >= 2, "neither the list of objects nor its index is needed");
 }
+
+#[test]
+fn newcomer_gets_old_mail_only_on_request() {
+    let folder = tempfile::tempdir().expect("a temporary folder");
+    let server = TestServer::start_with(&["ann", "archive"], &options(folder.path()));
+    mail::deliver(&server, "ann", "private");
+    mail::wait_for_messages(&server, "ann", 1);
+    back_up(&server);
+    let ann = address("ann");
+    server.cli(&["account", "delete", &ann, "--yes"]);
+    server.cli(&["account", "purge", &ann, "--yes"]);
+    server.add_account("ann");
+    let restore = |more: &[&str]| run(server.command(&["backup", "restore", "--account", &ann]).args(more));
+    for more in [&[][..], &["--into", "Restored"], &["--folder", "INBOX"]] {
+        assert!(restore(more).failed().stderr.contains("--to ADDRESS"));
+    }
+    restore(&["--to", &address("nobody")]).failed();
+    restore(&["--to", &address("archive")]).succeeded();
+    assert_eq!(["ann", "archive"].map(|name| mail::count(&server, name)), [0, 1]);
+    restore(&["--to", &ann]).succeeded();
+    assert_eq!(mail::count(&server, "ann"), 1);
+}

@@ -92,6 +92,10 @@ pub struct RestoreQuery {
     /// Address of the account.
     #[schemars(with = "AddressText")]
     pub account: Address,
+    /// The existing account of the same domain that receives the data. Needed if another account has taken the address.
+    #[serde(default)]
+    #[schemars(with = "Option<AddressText>")]
+    pub to: Option<Address>,
     /// Only this mailbox and the mailboxes below it.
     pub folder: Option<String>,
     /// Only the message with this Message-ID.

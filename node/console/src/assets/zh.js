@@ -826,6 +826,8 @@ export const chinese = {
   'Only the first {value} aliases are used.': '仅使用前 {value} 个别名。',
   'Only these': '仅限以下发件人',
   'Only this folder': '仅此文件夹',
+  'Give the mail to': '将邮件恢复到',
+  'An account of the same domain. Needed if another account has taken the address.': '同一域名下的账户。如果该地址已属于另一个账户，则必须填写。',
   'Only this Message-ID': '仅此 Message-ID',
   'Only with DNSSEC, and if all nodes have this key and keep it on renewal': '仅适用于已启用 DNSSEC、所有节点使用此密钥且续期时不更换密钥的情况',
   'Operation': '运维',

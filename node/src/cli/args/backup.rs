@@ -38,6 +38,9 @@ pub struct BackupRestoreArgs {
     /// Account to restore. If it was deleted, it is created again with its password, settings and aliases
     #[arg(long)]
     pub account: Option<Address>,
+    /// Existing account of the same domain that receives the data. Needed if another account has taken the address
+    #[arg(long, value_name = "ADDRESS", conflicts_with = "all")]
+    pub to: Option<Address>,
     /// Restore everything into an empty installation, while its server is stopped
     #[arg(long, conflicts_with_all = ["folder", "message", "into"])]
     pub all: bool,

@@ -194,6 +194,7 @@ impl ApiCommands {
     async fn restore(&self, wanted: BackupRestoreArgs) -> anyhow::Result<()> {
         let query = RestoreQuery {
             account: wanted.account.context("name the account to restore")?,
+            to: wanted.to,
             folder: wanted.folder,
             message_id: wanted.message,
             at: wanted.at.map(|at| at.0.as_millis()),

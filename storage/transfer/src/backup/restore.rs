@@ -40,6 +40,8 @@ pub type HeaderFilter = Arc<dyn Fn(&[u8]) -> bool + Send + Sync>;
 pub struct RestoreSelection {
     /// Address of the account.
     pub address: Address,
+    /// If set, this existing account of the same domain receives the data.
+    pub to: Option<Address>,
     /// If set, only this mailbox and the mailboxes below it are restored.
     pub folder: Option<MailboxName>,
     /// If set, only the messages that this filter accepts are restored.
@@ -145,7 +147,10 @@ impl AccountRestore<'_> {
     /// does not have the account or the mailbox. Two restores of the same account must not run at the same
     /// time.
     pub async fn run(&self, selection: &RestoreSelection) -> Result<RestoreTotals> {
-        let (old, found) = self.accounts(&selection.address).await?;
+        let (old, own) = self.accounts(&selection.address).await?;
+        let other = self.other_recipient(selection, own.as_deref()).await?;
+        let is_own = other.is_none();
+        let found = other.or(own);
         let mut totals = RestoreTotals { is_account_new: found.is_none(), ..RestoreTotals::default() };
         let account = match found {
             Some(account) => account,
@@ -156,7 +161,10 @@ impl AccountRestore<'_> {
             totals.is_password_removed = old.password_hash.is_some() && account.password_hash.is_none();
         }
         // A backup that was made after the interruption has only the incomplete account.
-        if !is_same_account(&old, &account) && self.directory.is_restore_unfinished(account.id).await? {
+        if is_own
+            && !is_same_account(&old, &account)
+            && self.directory.is_restore_unfinished(account.id).await?
+        {
             self.restore_spam_filter(old.id, &account).await?;
             copy_account(self.tables, &self.backup.databases, old.id, self.databases, account.id).await?;
             let last = self.directory.last_access(&old).await?;
@@ -215,7 +223,34 @@ impl AccountRestore<'_> {
             None => self.directory.successor(&old).await?,
             renamed => renamed,
         };
-        Ok((old, renamed.or(present)))
+        Ok((old, renamed))
+    }
+
+    /// Returns the account that receives the data, unless that is its `own` account. Fails with `Invalid` if
+    /// another account has taken the address and the caller has not chosen: it may be another person's.
+    async fn other_recipient(
+        &self,
+        selection: &RestoreSelection,
+        own: Option<&Account>,
+    ) -> Result<Option<Arc<Account>>> {
+        let address = &selection.address;
+        let Some(to) = &selection.to else {
+            if own.is_some() || self.directory.account_by_address(address).await?.is_none() {
+                return Ok(None);
+            }
+            let text = format!(
+                "{address} is now another account than in the backup. Name the account that may get the old mail: \
+                 --to ADDRESS, which can be this address"
+            );
+            return Err(Error::Invalid(text.into()));
+        };
+        // Recalls and keys belong to a domain.
+        if to.domain() != address.domain() {
+            return Err(Error::Invalid(format!("{to} is not in the domain of {address}").into()));
+        }
+        let account = self.directory.account_by_address(to).await?;
+        let account = account.ok_or_else(|| Error::NotFound(format!("account {to}").into()))?;
+        Ok(own.is_none_or(|own| own.id != account.id).then_some(account))
     }
 
     /// Finds, for each mailbox of the backup, the current mailbox to which its messages are restored.

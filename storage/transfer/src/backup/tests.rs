@@ -52,7 +52,7 @@ fn named(text: &str) -> MailboxName {
 }
 
 fn selection(text: &str) -> RestoreSelection {
-    RestoreSelection { address: address(text), folder: None, filter: None, into: None }
+    RestoreSelection { address: address(text), to: None, folder: None, filter: None, into: None }
 }
 
 impl Installation {
@@ -441,7 +441,8 @@ async fn foreign_backup_matches_mailboxes_by_name() {
     let private = home.mail.mailbox(ann.0, &named("Private")).await.expect("exists");
     assert_eq!((old.0, work.id), (ann.0, private.id), "both installations assign the same ids");
 
-    home.restore(backup.at, selection("ann@a.example")).await;
+    let to = Some(address("ann@a.example"));
+    home.restore(backup.at, RestoreSelection { to, ..selection("ann@a.example") }).await;
     let after = mail_of(&home.mail, ann.0).await;
     assert_eq!(after["Private"].len(), 1);
     assert_eq!(after["Work"], mail_of(&other.mail, old.0).await["Work"]);

@@ -65,11 +65,13 @@ pub(super) fn backups() -> Section {
         row(api::verify_backups(), Server, Free, "Verifies backups", backups::verify)
             .records_query(&["quick"])
             .details("Reads all backups, and compares them with their checksums."),
-        // The mail of a deleted account can be restored into a new account with its address.
+        // Mail can be restored into another account.
         row(api::restore(), Server, Always, "Restores an account from a backup", backups::restore)
-            .records_query(&["account", "at", "folder", "into", "message_id"])
+            .records_query(&["account", "at", "folder", "into", "message_id", "to"])
             .details("Adds the messages that the account lacks.")
-            .errors("404 without such a backup or account."),
+            .errors(
+                "404 without such a backup or account. 400 if another account has the address, without `to`.",
+            ),
     ];
     let introduction = "All these routes return 400 if no place for backups is configured.";
     Section { title: "Backups", introduction, routes }

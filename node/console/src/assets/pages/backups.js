@@ -135,9 +135,10 @@ function askToRestore(backups, address) {
       field(t('Only this folder'), h('input', { name: 'folder' })),
       field(t('Only this Message-ID'), h('input', { name: 'message_id' }))),
     field(t('Restore below this folder'), h('input', { name: 'into' }), t('Then all messages are restored, not only the missing ones.')),
+    field(t('Give the mail to'), h('input', { name: 'to', inputmode: 'email' }), t('An account of the same domain. Needed if another account has taken the address.')),
   ];
-  const submit = async (/** @type {FormValues} */ { account, at, folder, message_id: id, into }) => {
-    const query = { account, at: Number(at), folder, message_id: id, into };
+  const submit = async (/** @type {FormValues} */ { account, at, folder, message_id: id, into, to }) => {
+    const query = { account, at: Number(at), folder, message_id: id, into, to };
     showRestored(await withProgress(t('Restore'), (report, signal) => follow('POST /backups/restore', { query, signal }, report)));
   };
   dialog({ title: t('Restore from a backup'), content, submit, label: t('Restore') });

@@ -87,11 +87,11 @@ pub(in crate::http) async fn restore(
     query: ApiQuery<RestoreQuery>,
 ) -> ApiResult<Naming<Lines<RestoredView>>> {
     let backups = service(&state)?;
-    let RestoreQuery { account, folder, message_id, at, into } = query.0;
+    let RestoreQuery { account, to, folder, message_id, at, into } = query.0;
     let name = |text: Option<String>| text.map(|text| text.parse::<MailboxName>()).transpose();
     let filter = message_id.map(|wanted| -> HeaderFilter { Arc::new(move |text| has_id(text, &wanted)) });
     let selection =
-        RestoreSelection { address: account.clone(), folder: name(folder)?, filter, into: name(into)? };
+        RestoreSelection { address: account.clone(), to, folder: name(folder)?, filter, into: name(into)? };
     let at = at.map(Timestamp::from_millis);
     let response = progress_response(async move |progress| {
         let (reached, seen) = watch::channel(0);
