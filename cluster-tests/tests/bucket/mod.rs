@@ -1,6 +1,7 @@
 //! Bodies in a bucket: the body store on an S3 service with all kinds of faults, and whole servers that use
 //! it.
 
+mod access;
 mod backup;
 mod check;
 mod faults;

@@ -28,7 +28,7 @@ pub struct RequestsView {
     pub kind: String,
     /// Requests sent, including retries.
     pub requests: u64,
-    /// Requests that got no response, or a status of 500 or more.
+    /// Requests that got no response, or a status of 400, 401, 403, or 500 and more.
     pub faults: u64,
     /// Octets sent.
     pub sent_octets: u64,

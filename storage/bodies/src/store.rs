@@ -152,7 +152,12 @@ impl BodyStore {
 
     /// Returns whether reads from the object store, or writes to it, currently fail.
     pub fn is_unavailable(&self) -> bool {
-        self.inner.objects.is_away()
+        self.inner.objects.is_away() || self.is_denied()
+    }
+
+    /// Returns whether the object store has refused the credentials of the last read.
+    pub fn is_denied(&self) -> bool {
+        self.inner.objects.is_denied()
     }
 
     /// Gives each domain a new key after a rotation of the cluster key, and wraps all domain keys with the new

@@ -50,7 +50,10 @@ pub(super) fn describe() {
         "sterna_bucket_requests_total",
         "Requests of this process to the bucket. They stay at zero if bodies are in a folder"
     );
-    describe_counter!("sterna_bucket_errors_total", "Requests without an answer, or with a server error");
+    describe_counter!(
+        "sterna_bucket_errors_total",
+        "Requests without an answer, with a server error, or refused"
+    );
     describe_counter!("sterna_bucket_sent_bytes_total", "Bytes sent to the bucket");
     describe_counter!("sterna_bucket_received_bytes_total", "Bytes received from the bucket");
     describe_gauge!("sterna_bucket_unavailable", "1 while reads or writes fail. Mail is still accepted");

@@ -52,6 +52,8 @@ export const chinesePhrases = {
   "bodies": "邮件正文",
   "{store} is unavailable: messages wait on the nodes, and old ones cannot be read": "{store} 不可用：新邮件暂存在节点上，旧邮件无法读取",
   "see docs/operate/bucket.md": "参见 docs/operate/bucket.md",
+  "{store} refuses the credentials: old messages cannot be read": "{store} 拒绝了凭据：无法读取旧邮件",
+  "renew the credentials of [bodies], or their permissions": "请更新 [bodies] 的凭据或其权限",
   "{store} did not answer in time": "{store} 未及时应答",
   "{store}: no body is stored yet": "{store}：尚未存储任何正文",
   "{store}: the sample has only deleted mail, so no body was read": "{store}：样本中只有已删除的邮件，因此没有读取正文",

@@ -14,10 +14,16 @@ const SAMPLE_TIMEOUT: Duration = Duration::from_secs(20);
 pub async fn check_bodies(bodies: &BodyStore) -> Finding {
     let store = bodies.bucket().name();
     let finding = |state, text: Text| Finding::new(SERVER, &text!("bodies"), state, text);
-    let sample = match bodies.is_unavailable() {
-        true => None,
-        false => tokio::time::timeout(SAMPLE_TIMEOUT, bodies.verify_sample()).await.ok(),
-    };
+    // While the store does not answer, reads fail at once, except for a probe.
+    let sample = tokio::time::timeout(SAMPLE_TIMEOUT, bodies.verify_sample()).await.ok();
+    if bodies.is_denied() {
+        return finding(
+            State::Problem,
+            text!("{store} refuses the credentials: old messages cannot be read", store),
+        )
+        .with_values(["denied"])
+        .with_cure(text!("renew the credentials of [bodies], or their permissions"));
+    }
     if bodies.is_unavailable() {
         let text =
             text!("{store} is unavailable: messages wait on the nodes, and old ones cannot be read", store);

@@ -9,13 +9,16 @@ use std::time::Duration;
 use bytes::Bytes;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt, PutPayload, coalesce_ranges};
+use parking_lot::Mutex;
 use sterna_storage_types::{Backoff, Error, Result, boxed};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
 use super::bucket::Bucket;
 use super::circuit_breaker::{CircuitBreaker, Failures};
-use super::error::{RequestTimeout, into_storage_error, is_range_refused, is_retryable, sorted_write};
+use super::error::{
+    RequestTimeout, into_storage_error, is_denied, is_range_refused, is_retryable, sorted_write,
+};
 use super::expected_owner::{ExpectedOwner, OwnershipCheck};
 use crate::records::object_name::ObjectName;
 
@@ -29,6 +32,9 @@ pub(super) const BACKOFF: Backoff =
 /// Lowest transfer rate that request timeouts allow for, in octets per second.
 const MIN_OCTETS_PER_SECOND: u64 = 1 << 20;
 
+/// How long a refused read is reported if no other read follows it.
+const DENIAL_TTL: Duration = Duration::from_secs(10 * 60);
+
 /// Client of the object store that retries failed requests.
 pub struct ObjectClient {
     pub(super) bucket: Bucket,
@@ -36,6 +42,8 @@ pub struct ObjectClient {
     pub(super) presence: CircuitBreaker,
     pub(super) guard: OwnershipCheck,
     permits: Semaphore,
+    /// When the last read was refused. A refusal opens no circuit: it is quick, and may concern only one object.
+    denied: Mutex<Option<Instant>>,
 }
 
 #[boxed]
@@ -51,6 +59,7 @@ impl ObjectClient {
             presence: CircuitBreaker::default(),
             guard: OwnershipCheck::new(claim),
             permits: Semaphore::new(permits),
+            denied: Mutex::default(),
         })
     }
 
@@ -62,6 +71,11 @@ impl ObjectClient {
     /// Returns whether reads or writes currently fail.
     pub(crate) fn is_away(&self) -> bool {
         self.presence.is_away(Instant::now())
+    }
+
+    /// Returns whether the service has refused the credentials of the last read.
+    pub(crate) fn is_denied(&self) -> bool {
+        self.denied.lock().is_some_and(|at| at.elapsed() < DENIAL_TTL)
     }
 
     /// Returns whether the upload of a long body may be tried now. If not, the body is stored in the
@@ -128,8 +142,9 @@ impl ObjectClient {
         outcome
     }
 
-    /// Updates the circuit breaker if the read failed after all retries.
+    /// Updates the circuit breaker if the read failed after all retries, and notes whether it was refused.
     pub(super) fn record_read<T>(&self, outcome: &object_store::Result<T>) {
+        *self.denied.lock() = outcome.as_ref().is_err_and(is_denied).then(Instant::now);
         if outcome.as_ref().is_err_and(is_retryable) {
             self.presence.read_failed(Instant::now());
         }

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use object_store::aws::{AmazonS3Builder, AmazonS3ConfigKey};
-use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder, split_sas};
+use object_store::azure::{AzureConfigKey, MicrosoftAzureBuilder};
 use object_store::gcp::GoogleCloudStorageBuilder;
 use object_store::path::Path;
 use object_store::{BackoffConfig, Certificate, ClientOptions, RetryConfig};
@@ -14,7 +14,7 @@ use sterna_storage_types::{Error, Result};
 use super::bucket::Bucket;
 use super::bucket::RequestLimits;
 use super::config::{BucketConfig, BucketKind, Credentials};
-use super::credentials::{ReloadingKeyFile, from_env, from_file, key_pair};
+use super::credentials::{ReloadingKeyFile, azure_credential, fixed, from_env, key_pair, parsed};
 use super::metrics::{MeteredConnector, RequestMetrics};
 use super::service_url;
 
@@ -152,7 +152,8 @@ fn s3(config: &BucketConfig) -> Result<AmazonS3Builder> {
             })
         }
         Credentials::File(path) => {
-            let keys = ReloadingKeyFile::open(path).map_err(|error| wrong("credentials_file", error))?;
+            let keys = ReloadingKeyFile::open(path, |text, name| key_pair(&parsed(text), name).map(fixed));
+            let keys = keys.map_err(|error| wrong("credentials_file", error))?;
             Ok(builder.with_credentials(Arc::new(keys)))
         }
         Credentials::Instance => {
@@ -193,7 +194,16 @@ fn gcs(config: &BucketConfig) -> Result<GoogleCloudStorageBuilder> {
         }
         Credentials::File(path) => {
             let text = std::fs::read_to_string(path).map_err(|error| wrong("credentials_file", error))?;
-            Ok(builder.with_service_account_key(text))
+            // Only a whole client turns a service account's key into a provider of tokens.
+            let plain = builder.clone();
+            let keys = ReloadingKeyFile::open(path, move |text, name| {
+                let store = plain.clone().with_service_account_key(text).build();
+                let store = store.map_err(|error| Error::Invalid(format!("{name}: {error}").into()))?;
+                Ok(store.credentials().clone())
+            });
+            let keys = keys.map_err(|error| wrong("credentials_file", error))?;
+            // The file may also name the endpoint.
+            Ok(builder.with_service_account_key(text).with_credentials(Arc::new(keys)))
         }
         Credentials::Instance => Ok(builder),
     }
@@ -209,9 +219,17 @@ fn azure(config: &BucketConfig) -> Result<MicrosoftAzureBuilder> {
     if let Some(endpoint) = &config.endpoint {
         builder = builder.with_endpoint(endpoint.clone());
     }
-    let secrets = match &config.credentials {
-        Credentials::Environment => from_env(&["AZURE_STORAGE_KEY", "AZURE_STORAGE_SAS_TOKEN"]),
-        Credentials::File(path) => from_file(path).map_err(|error| wrong("credentials_file", error))?,
+    match &config.credentials {
+        Credentials::Environment => {
+            let secrets = from_env(&["AZURE_STORAGE_KEY", "AZURE_STORAGE_SAS_TOKEN"]);
+            Ok(builder.with_credentials(fixed(azure_credential(&secrets, "bodies.credentials")?)))
+        }
+        Credentials::File(path) => {
+            let keys =
+                ReloadingKeyFile::open(path, |text, name| azure_credential(&parsed(text), name).map(fixed));
+            let keys = keys.map_err(|error| wrong("credentials_file", error))?;
+            Ok(builder.with_credentials(Arc::new(keys)))
+        }
         Credentials::Instance => {
             let given = [
                 ("AZURE_CLIENT_ID", AzureConfigKey::ClientId),
@@ -223,18 +241,7 @@ fn azure(config: &BucketConfig) -> Result<MicrosoftAzureBuilder> {
                     builder = builder.with_config(key, value);
                 }
             }
-            return Ok(builder);
-        }
-    };
-    match (secrets.get("azure_storage_key"), secrets.get("azure_storage_sas_token")) {
-        (Some(key), _) => Ok(builder.with_access_key(key.expose())),
-        (None, Some(token)) => {
-            let pairs =
-                split_sas(token.expose()).map_err(|_| wrong("credentials", "the SAS token is invalid"))?;
-            Ok(builder.with_sas_authorization(pairs))
-        }
-        (None, None) => {
-            Err(wrong("credentials", "neither AZURE_STORAGE_KEY nor AZURE_STORAGE_SAS_TOKEN is set"))
+            Ok(builder)
         }
     }
 }

@@ -6,10 +6,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use async_trait::async_trait;
-use object_store::CredentialProvider;
 use object_store::aws::AwsCredential;
-use parking_lot::Mutex;
+use object_store::azure::{AzureAccessKey, AzureCredential, split_sas};
+use object_store::{CredentialProvider, StaticCredentialProvider};
 use sterna_storage_types::{Error, Result, Secret, spawn_blocking};
+use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 /// How long the content of a credentials file is cached. After a key rotation, the old key may be used for
@@ -27,19 +28,18 @@ pub(super) fn from_env(names: &[&str]) -> Secrets {
     names.iter().filter_map(named).collect()
 }
 
-/// Parses the `name = value` lines of a file. Lines in sections other than `[default]` are skipped. Accepts
-/// both the format of AWS's tools and a plain list of variables.
-pub(super) fn from_file(path: &Path) -> Result<Secrets> {
+fn read_file(path: &Path) -> Result<Secret<String>> {
     let wrong = |what: String| Error::Invalid(format!("{}: {what}", path.display()).into());
     let length = std::fs::metadata(path).map_err(|error| wrong(error.to_string()))?.len();
     if length > FILE_OCTETS {
         return Err(wrong(format!("is longer than {FILE_OCTETS} octets")));
     }
-    let text = Secret::new(std::fs::read_to_string(path).map_err(|error| wrong(error.to_string()))?);
-    Ok(parsed(text.expose()))
+    std::fs::read_to_string(path).map(Secret::new).map_err(|error| wrong(error.to_string()))
 }
 
-fn parsed(text: &str) -> Secrets {
+/// Parses the `name = value` lines of a file. Lines in sections other than `[default]` are skipped. Accepts
+/// both the format of AWS's tools and a plain list of variables.
+pub(super) fn parsed(text: &str) -> Secrets {
     let mut secrets = Secrets::new();
     let mut counts = true;
     for line in text.lines().map(str::trim) {
@@ -74,57 +74,90 @@ pub(super) fn key_pair(secrets: &Secrets, source: &str) -> Result<AwsCredential>
     })
 }
 
-/// A key pair in a file, which may be rotated while the server runs.
-pub(super) struct ReloadingKeyFile {
-    path: PathBuf,
-    read: Mutex<(Instant, Arc<AwsCredential>)>,
-}
-
-impl ReloadingKeyFile {
-    /// Reads the file for the first time.
-    pub(super) fn open(path: &Path) -> Result<Self> {
-        let read = key_pair(&from_file(path)?, &path.display().to_string())?;
-        Ok(Self { path: path.to_owned(), read: Mutex::new((Instant::now(), Arc::new(read))) })
-    }
-
-    /// Returns the key pair. Reads the file again if the last read is too old.
-    async fn pair(&self, now: Instant) -> Arc<AwsCredential> {
-        let (since, pair) = self.read.lock().clone();
-        if now.saturating_duration_since(since) < READ_EVERY {
-            return pair;
+/// Returns the key of a storage account, or else a SAS token. Error messages start with `source`.
+pub(super) fn azure_credential(secrets: &Secrets, source: &str) -> Result<AzureCredential> {
+    let find = |name: &str| secrets.get(name).map(Secret::expose).filter(|value| !value.is_empty());
+    let found = match (find("azure_storage_key"), find("azure_storage_sas_token")) {
+        (Some(key), _) => {
+            AzureAccessKey::try_new(key).map(AzureCredential::AccessKey).map_err(|_| "the key is invalid")
         }
-        let path = self.path.clone();
-        let reading = spawn_blocking(move || {
-            from_file(&path).and_then(|secrets| key_pair(&secrets, &path.display().to_string()))
-        });
-        let pair = match reading.await {
-            Ok(Ok(pair)) => Arc::new(pair),
-            // The file may be half-written. Keep the old key pair, which may still be valid.
-            Ok(Err(error)) => {
-                // Meaning: `credentials_file` is missing or incomplete.
-                // Remedy: correct the file.
-                tracing::warn!(%error, "reloading the object store's credentials failed, using the old ones");
-                pair
+        (None, Some(token)) => {
+            split_sas(token).map(AzureCredential::SASToken).map_err(|_| "the SAS token is invalid")
+        }
+        (None, None) => Err("neither AZURE_STORAGE_KEY nor AZURE_STORAGE_SAS_TOKEN is set"),
+    };
+    found.map_err(|what| Error::Invalid(format!("{source}: {what}").into()))
+}
+
+/// Supplies the credentials for each request.
+pub(super) type Provider<T> = Arc<dyn CredentialProvider<Credential = T>>;
+/// Turns the text of a file into credentials. The second argument names the file for errors.
+type Parser<T> = Arc<dyn Fn(&str, &str) -> Result<Provider<T>> + Send + Sync>;
+
+/// Returns a provider of credentials that do not change.
+pub(super) fn fixed<T: std::fmt::Debug + Send + Sync + 'static>(credential: T) -> Provider<T> {
+    Arc::new(StaticCredentialProvider::new(credential))
+}
+
+/// Credentials in a file, which may be rotated while the server runs.
+pub(super) struct ReloadingKeyFile<T> {
+    path: PathBuf,
+    parse: Parser<T>,
+    read: Mutex<(Instant, Provider<T>)>,
+}
+
+impl<T: 'static> ReloadingKeyFile<T> {
+    /// Reads the file for the first time.
+    pub(super) fn open(
+        path: &Path,
+        parse: impl Fn(&str, &str) -> Result<Provider<T>> + Send + Sync + 'static,
+    ) -> Result<Self> {
+        let parse: Parser<T> = Arc::new(parse);
+        let read = Mutex::new((Instant::now(), Self::load(path, &parse)?));
+        Ok(Self { path: path.to_owned(), parse, read })
+    }
+
+    fn load(path: &Path, parse: &Parser<T>) -> Result<Provider<T>> {
+        parse(read_file(path)?.expose(), &path.display().to_string())
+    }
+
+    /// Returns the credentials. If the last read is too old, one caller reads the file again.
+    async fn at(&self, now: Instant) -> object_store::Result<Arc<T>> {
+        let mut read = self.read.lock().await;
+        if now.saturating_duration_since(read.0) >= READ_EVERY {
+            // Set first, so that a read that hangs delays the requests only once in each interval.
+            read.0 = now;
+            let path = self.path.clone();
+            let parse = self.parse.clone();
+            match spawn_blocking(move || Self::load(&path, &parse)).await {
+                Ok(Ok(provider)) => read.1 = provider,
+                // The file may be half-written. Keep the old credentials, which may still be valid.
+                Ok(Err(error)) => {
+                    // Meaning: `credentials_file` is missing or incomplete.
+                    // Remedy: correct the file.
+                    tracing::warn!(%error, "reloading the object store's credentials failed, using the old ones");
+                }
+                Err(_) => {}
             }
-            Err(_) => pair,
-        };
-        *self.read.lock() = (now, pair.clone());
-        pair
+        }
+        let provider = read.1.clone();
+        drop(read);
+        provider.get_credential().await
     }
 }
 
-impl std::fmt::Debug for ReloadingKeyFile {
+impl<T> std::fmt::Debug for ReloadingKeyFile<T> {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("KeyFile").field("path", &self.path).finish_non_exhaustive()
     }
 }
 
 #[async_trait]
-impl CredentialProvider for ReloadingKeyFile {
-    type Credential = AwsCredential;
+impl<T: Send + Sync + 'static> CredentialProvider for ReloadingKeyFile<T> {
+    type Credential = T;
 
-    async fn get_credential(&self) -> object_store::Result<Arc<AwsCredential>> {
-        Ok(self.pair(Instant::now()).await)
+    async fn get_credential(&self) -> object_store::Result<Arc<T>> {
+        self.at(Instant::now()).await
     }
 }
 
@@ -159,13 +192,18 @@ mod tests {
             std::fs::write(file.path(), text).expect("written");
         };
         write("one");
-        let keys = ReloadingKeyFile::open(file.path()).expect("a complete key pair");
+        let keys = ReloadingKeyFile::open(file.path(), |text, name| key_pair(&parsed(text), name).map(fixed))
+            .expect("a complete key pair");
         write("two");
         assert_eq!(keys.get_credential().await.expect("credentials").secret_key, "one");
         let later = Instant::now() + READ_EVERY;
-        assert_eq!(keys.pair(later).await.secret_key, "two");
+        assert_eq!(keys.at(later).await.expect("credentials").secret_key, "two");
         std::fs::write(file.path(), "aws_access_key_id = id\n").expect("written");
-        assert_eq!(keys.pair(later + READ_EVERY).await.secret_key, "two", "an incomplete file is ignored");
+        assert_eq!(
+            keys.at(later + READ_EVERY).await.expect("credentials").secret_key,
+            "two",
+            "an incomplete file is ignored"
+        );
         assert!(!format!("{keys:?}").contains("two"));
     }
 }

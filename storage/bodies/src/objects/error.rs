@@ -73,6 +73,16 @@ pub(super) fn rejected_setting(error: &E) -> Option<String> {
     })
 }
 
+/// Returns whether the service has refused the credentials, or their right to the request.
+pub(super) fn is_denied(error: &E) -> bool {
+    let has_code = |code: &str| error.to_string().contains(&format!("<Code>{code}</Code>"));
+    match error {
+        // S3 also answers with status 403 for an archived object.
+        E::PermissionDenied { .. } | E::Unauthenticated { .. } => !has_code("InvalidObjectState"),
+        _ => has_code("ExpiredToken") || has_code("InvalidToken"),
+    }
+}
+
 /// Returns whether the object ends before the requested range.
 pub(super) fn is_range_refused(error: &E) -> bool {
     causes(error).any(|cause| cause.is::<RangeNotSatisfiable>())

@@ -84,7 +84,7 @@ impl RequestKind {
 pub struct RequestTotals {
     /// Requests sent.
     pub requests: u64,
-    /// Requests without an answer, or with a status of 500 or above.
+    /// Requests without an answer, refused ones (status 400, 401 or 403), and those with 500 or above.
     pub faults: u64,
     /// Octets of request bodies.
     pub sent_octets: u64,
@@ -136,7 +136,7 @@ impl RequestMetrics {
         add(&counters.sent_octets, request.body().content_length() as u64);
         let answer = service.execute(request).instrument(span("bucket", kind.name())).await;
         match &answer {
-            Ok(answer) if answer.status().as_u16() < 500 => {
+            Ok(answer) if !matches!(answer.status().as_u16(), 400 | 401 | 403 | 500..) => {
                 let length = answer.headers().get("content-length").and_then(|length| length.to_str().ok());
                 let octets = if kind == RequestKind::Head { None } else { length };
                 add(&counters.received_octets, octets.and_then(|octets| octets.parse().ok()).unwrap_or(0));
