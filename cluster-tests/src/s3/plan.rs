@@ -69,6 +69,7 @@ pub struct S3Faults {
 struct State {
     is_away: bool,
     ignores_conditions: bool,
+    demands_checksums: bool,
     next: VecDeque<(RequestKind, Fault)>,
     chance: Option<(StdRng, f64, Vec<Fault>)>,
     asked: BTreeMap<RequestKind, u64>,
@@ -124,6 +125,15 @@ impl S3Faults {
     /// Makes create-only writes overwrite existing objects from now on, as they do on Garage.
     pub fn ignore_conditions(&self) {
         self.state.lock().ignores_conditions = true;
+    }
+
+    /// Refuses writes without a checksum from now on, as Amazon S3 does with Object Lock.
+    pub fn demand_checksums(&self) {
+        self.state.lock().demands_checksums = true;
+    }
+
+    pub(super) fn demands_checksums(&self) -> bool {
+        self.state.lock().demands_checksums
     }
 
     pub(super) fn ignores_conditions(&self) -> bool {

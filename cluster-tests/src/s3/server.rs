@@ -146,6 +146,12 @@ async fn answer(
     let is_poll = kind == RequestKind::Get && request.uri().path().ends_with("/probe");
     let fault = if is_poll && !plan.is_away() { None } else { plan.meet(kind) };
     let request = request.map(Body::from);
+    let has_checksum =
+        ["content-md5", "x-amz-checksum-sha256"].iter().any(|name| request.headers().contains_key(*name));
+    if matches!(kind, RequestKind::Put | RequestKind::Part) && plan.demands_checksums() && !has_checksum {
+        let message = "Content-MD5 OR x-amz-checksum- HTTP header is required";
+        return refused_with(400, "InvalidRequest", message, request).await;
+    }
     match fault {
         Some(Fault::SlowDown) => return refused(503, "SlowDown", request).await,
         Some(Fault::InternalError) => return refused(500, "InternalError", request).await,
@@ -167,14 +173,24 @@ async fn answer(
     }
 }
 
+async fn refused(status: u16, code: &str, request: Request<Body>) -> Result<HttpResponse, Broken> {
+    refused_with(status, code, "test", request).await
+}
+
 /// Returns an error in S3's format. The request's body is read first, as S3 does.
-async fn refused(status: u16, code: &str, mut request: Request<Body>) -> Result<HttpResponse, Broken> {
+async fn refused_with(
+    status: u16,
+    code: &str,
+    message: &str,
+    mut request: Request<Body>,
+) -> Result<HttpResponse, Broken> {
     while let Some(chunk) = request.body_mut().next().await {
         chunk.map_err(|_| Broken)?;
     }
     let region = if code == "AuthorizationHeaderMalformed" { "<Region>garage</Region>" } else { "" };
-    let text =
-        format!("<?xml version=\"1.0\"?><Error><Code>{code}</Code><Message>test</Message>{region}</Error>");
+    let text = format!(
+        "<?xml version=\"1.0\"?><Error><Code>{code}</Code><Message>{message}</Message>{region}</Error>"
+    );
     let mut answer = HttpResponse::new(Body::from(text));
     *answer.status_mut() = hyper::StatusCode::from_u16(status).expect("a status");
     Ok(answer)

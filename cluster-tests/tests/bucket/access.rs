@@ -14,6 +14,7 @@ use sterna_cluster_tests::programs::run;
 use sterna_cluster_tests::s3::{Fault, S3Server};
 use sterna_cluster_tests::server::{Options, TestServer};
 use sterna_cluster_tests::{needs, require};
+use sterna_storage_bodies::RequestKind;
 
 use super::server::{deliver, options, wait_until_packed};
 use super::support::BUCKET;
@@ -92,4 +93,23 @@ fn refused_reads_are_counted_and_explained() {
     assert!(status.to_string().split("\"faults\":").skip(1).any(|rest| !rest.starts_with('0')), "{status}");
     s3.plan().clear();
     assert!(!findings().contains("refuses the credentials"));
+}
+
+#[test]
+fn locked_buckets_get_checksums_also_with_parts() {
+    let s3 = S3Server::start(&[BUCKET, "backups"]);
+    s3.plan().demand_checksums();
+    let backup = format!(
+        "[backup]\nstore = \"s3\"\nbucket = \"backups\"\nendpoint = {:?}\nplain_http = true\ninterval_seconds = 0\n",
+        s3.endpoint()
+    );
+    let server = TestServer::start_with(&["ann"], &options(&s3, &backup));
+    server.cli(&["backup", "run"]);
+    let parts = s3.plan().asked(RequestKind::Part);
+    deliver(&server, 0..1, 12 << 20);
+    wait_until_packed(&server);
+    server.cli(&["backup", "run"]);
+    server.cli(&["backup", "verify"]);
+    assert!(s3.plan().asked(RequestKind::Part) > parts);
+    assert_eq!(fs::read_dir(s3.folder("backups").join("bodies")).expect("a folder").count(), 1);
 }

@@ -7,6 +7,7 @@ use object_store::ObjectStore;
 use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 
+use super::checksums::ChecksumClient;
 use super::metrics::RequestMetrics;
 
 /// Storage for objects. Cheap to clone.
@@ -20,6 +21,8 @@ pub struct Bucket {
     pub(super) remote: Option<RemoteBucket>,
     /// Display name of a folder that other nodes use too.
     pub(super) shared_folder: Option<String>,
+    /// Only for S3.
+    pub(super) checksums: Option<Arc<ChecksumClient>>,
 }
 
 /// The parts of a [`Bucket`] that exist only for a remote service.
@@ -63,7 +66,7 @@ impl Bucket {
             timeout: limits.timeout,
             requests: limits.requests,
         };
-        Self { store, prefix, meter, remote: Some(remote), shared_folder: None }
+        Self { store, prefix, meter, remote: Some(remote), shared_folder: None, checksums: None }
     }
 
     /// Creates a bucket from a folder that other nodes use too. `name` is its display name. The folder gets
@@ -75,6 +78,22 @@ impl Bucket {
     /// Returns whether other nodes or clusters can reach the bucket. Such a bucket needs an ownership marker.
     pub fn is_shared(&self) -> bool {
         self.remote.is_some() || self.shared_folder.is_some()
+    }
+
+    /// Returns the client for the next request.
+    pub(super) fn current_store(&self) -> &dyn ObjectStore {
+        match self.checksums.as_deref().and_then(ChecksumClient::store) {
+            Some(store) => &**store,
+            None => &*self.store,
+        }
+    }
+
+    /// Returns the client for all requests of the next multipart upload to `remote`.
+    pub(super) fn current_multipart(&self, remote: &RemoteBucket) -> Arc<dyn MultipartStore> {
+        match self.checksums.as_deref().and_then(ChecksumClient::store) {
+            Some(store) => store.clone(),
+            None => remote.multipart.clone(),
+        }
     }
 
     /// Returns the display name.
@@ -96,6 +115,6 @@ impl From<Arc<dyn ObjectStore>> for Bucket {
     fn from(store: Arc<dyn ObjectStore>) -> Self {
         let prefix = Path::default();
         let meter = Arc::default();
-        Self { store, prefix, meter, remote: None, shared_folder: None }
+        Self { store, prefix, meter, remote: None, shared_folder: None, checksums: None }
     }
 }

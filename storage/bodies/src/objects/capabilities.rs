@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures::TryStreamExt;
-use object_store::multipart::MultipartStore;
 use object_store::path::Path;
 use object_store::{Error as E, ObjectStoreExt, PutMode, PutOptions};
 use sterna_storage_types::{BodyId, Error, Result, Timestamp, boxed};
 
+use super::bucket::RemoteBucket;
 use super::client::ObjectClient;
 use super::completion::Completion;
 use super::error::{in_one_line, into_storage_error, is_retryable};
@@ -68,7 +68,7 @@ impl ObjectClient {
         self.verify_owner().await?;
         let Some(remote) = &self.bucket.remote else { return Ok(None) };
         let folder = Path::from(FOLDER).join(BodyId::random().to_string());
-        let trial = CapabilityTest { objects: self, folder: self.at(&folder), multipart: &*remote.multipart };
+        let trial = CapabilityTest { objects: self, folder: self.at(&folder), remote };
         let tried = trial.run().await;
         trial.tidy().await;
         match tried {
@@ -93,7 +93,7 @@ impl ObjectClient {
 struct CapabilityTest<'a> {
     objects: &'a ObjectClient,
     folder: Path,
-    multipart: &'a dyn MultipartStore,
+    remote: &'a RemoteBucket,
 }
 
 impl CapabilityTest<'_> {
@@ -159,7 +159,8 @@ impl CapabilityTest<'_> {
     async fn uploads(&self) -> Result<(), Failure> {
         let objects = self.objects;
         let path = self.parts();
-        let store = self.multipart;
+        let multipart = objects.bucket.current_multipart(self.remote);
+        let store = &*multipart;
         let id = objects.retried(0, || store.create_multipart(&path)).await?;
         let mut sent = Vec::new();
         for (number, part) in

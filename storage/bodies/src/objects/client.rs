@@ -104,7 +104,7 @@ impl ObjectClient {
     }
 
     pub(super) fn store(&self) -> &dyn ObjectStore {
-        &*self.bucket.store
+        self.bucket.current_store()
     }
 
     /// Returns the path of a name, including the bucket's prefix.
@@ -272,6 +272,9 @@ impl ObjectClient {
         request: impl Future<Output = object_store::Result<T>>,
     ) -> object_store::Result<T> {
         let outcome = self.with_timeout(octets, request).await;
+        if let (Err(error), Some(checksums)) = (&outcome, &self.bucket.checksums) {
+            checksums.notice(error);
+        }
         match &outcome {
             Err(error) if is_retryable(error) => {}
             // A shared folder that is not mounted also answers "not found", so that answer does not prove

@@ -13,6 +13,7 @@ use sterna_storage_types::{Error, Result};
 
 use super::bucket::Bucket;
 use super::bucket::RequestLimits;
+use super::checksums::ChecksumClient;
 use super::config::{BucketConfig, BucketKind, Credentials};
 use super::credentials::{ReloadingKeyFile, azure_credential, fixed, from_env, key_pair, parsed};
 use super::metrics::{MeteredConnector, RequestMetrics};
@@ -65,8 +66,10 @@ impl Bucket {
         let limits = RequestLimits { timeout: config.timeout, requests: config.requests };
         match config.kind {
             BucketKind::S3 => {
-                let store = s3(config)?.with_http_connector(connector).build();
-                Ok(Self::remote(store.map_err(|error| wrong("store", error))?, prefix, meter, name, limits))
+                let builder = s3(config)?.with_http_connector(connector);
+                let store = builder.clone().build().map_err(|error| wrong("store", error))?;
+                let checksums = Some(Arc::new(ChecksumClient::new(builder)));
+                Ok(Self { checksums, ..Self::remote(store, prefix, meter, name, limits) })
             }
             BucketKind::Gcs => {
                 let store = gcs(config)?.with_http_connector(connector).build();

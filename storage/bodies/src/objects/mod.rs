@@ -7,6 +7,7 @@
 
 mod bucket;
 pub(crate) mod capabilities;
+mod checksums;
 mod circuit_breaker;
 mod client;
 mod completion;

@@ -44,7 +44,7 @@ impl ObjectClient {
         let path = self.at(&name.path());
         let handle = match &self.bucket.remote {
             Some(remote) => {
-                let store = remote.multipart.clone();
+                let store = self.bucket.current_multipart(remote);
                 let id = self.write(0, || create(store.clone(), path.clone())).await?;
                 Handle::ById { id, store, next: 0, sent: Vec::new() }
             }
