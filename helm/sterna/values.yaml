@@ -107,8 +107,9 @@ standbyBodies:
   plainHttp: false
   account: ""
   caSecret: ""
-  # A Secret, and its key with a credentials file. Default: the credentials of `bodies`.
-  credentials: {existingSecret: "", file: ""}
+  # A Secret, and its key with a credentials file. Default: the credentials of `bodies`, if the service is the same.
+  # `shared` allows them at another endpoint too.
+  credentials: {existingSecret: "", file: "", shared: false}
 
 # A bucket for backups (docs/operate/backup.md), with the same values as `bodies`. `config.backup` says how many are kept.
 backup:
@@ -121,8 +122,9 @@ backup:
   plainHttp: false
   account: ""
   caSecret: ""
-  # A Secret, and its key with a credentials file. Default: the credentials of `bodies`.
-  credentials: {existingSecret: "", file: ""}
+  # A Secret, and its key with a credentials file. Default: the credentials of `bodies`, if the service is the same.
+  # `shared` allows them at another endpoint too.
+  credentials: {existingSecret: "", file: "", shared: false}
   # Time between two backups. Default: 3600. With 0, only `sterna backup run` makes them.
   intervalSeconds: null
 

@@ -113,3 +113,18 @@ fn locked_buckets_get_checksums_also_with_parts() {
     assert!(s3.plan().asked(RequestKind::Part) > parts);
     assert_eq!(fs::read_dir(s3.folder("backups").join("bodies")).expect("a folder").count(), 1);
 }
+
+#[test]
+fn credentials_for_two_services_cause_warning() {
+    let s3 = S3Server::start(&[BUCKET]);
+    for (host, is_warned) in [("127.0.0.1", false), ("localhost", true)] {
+        let endpoint = s3.endpoint().replace("127.0.0.1", host);
+        let backup = format!(
+            "[backup]\nstore = \"s3\"\nbucket = \"backups\"\nendpoint = {endpoint:?}\nplain_http = true\n"
+        );
+        let options = options(&s3, &backup);
+        let server = TestServer::prepare(&options);
+        let told = run(server.command(&["check"]).envs(options.environment.iter().copied())).all();
+        assert_eq!(told.contains("[backup] sends the credentials of [bodies]"), is_warned, "{told}");
+    }
+}

@@ -1,7 +1,7 @@
 {{/* Finds conflicting values, which the schema cannot detect. Fails with one message for each conflict. */}}
 {{- define "sterna.checks" -}}
 {{- $wrong := list -}}
-{{- $subjects := list "node" "image" "job" "metadata" "bucket" "mail" "region" "failover" "recovery" "config" "filter" "upgrade" -}}
+{{- $subjects := list "node" "image" "job" "metadata" "bucket" "credential" "mail" "region" "failover" "recovery" "config" "filter" "upgrade" -}}
 {{- if (.Values.witness).enabled }}{{ $subjects = list "image" "witness" "filter" }}{{ end -}}
 {{- range $subjects -}}
 {{- $wrong = concat $wrong (include (printf "sterna.%sChecks" .) $ | fromJsonArray) -}}
@@ -162,6 +162,39 @@
 {{- end -}}
 {{- if and $bucket.credentials.file (not $bucket.credentials.existingSecret) -}}
 {{- $wrong = append $wrong (printf "%[1]s.credentials.file is a key of a Secret: set %[1]s.credentials.existingSecret too." $name) -}}
+{{- end -}}
+{{- end -}}
+{{- $wrong | toJson -}}
+{{- end -}}
+
+{{/* The service that the settings of a bucket address: its host and port, or nothing for the cloud provider. */}}
+{{- define "sterna.bucketService" -}}
+{{- $host := regexReplaceAll "^https?://|/.*$" (.endpoint | default "" | lower) "" | trimSuffix ":443" -}}
+{{- $providers := dict "s3" "amazonaws[.]com([.]cn)?" "gcs" "googleapis[.]com" "azure" "core[.](windows[.]net|usgovcloudapi[.]net|chinacloudapi[.]cn)" -}}
+{{- if not (regexMatch (printf "[.]%s$" (get $providers .store)) $host) }}{{ $host }}{{ end -}}
+{{- end -}}
+
+{{/* A bucket gets the credentials of `bodies` only at the same service. Another kind of store does not read them. */}}
+{{- define "sterna.credentialChecks" -}}
+{{- $wrong := list -}}
+{{- $config := include "sterna.config" . | fromYaml -}}
+{{- $bodies := $config.bodies | default dict -}}
+{{- $source := $bodies.credentials | default "environment" -}}
+{{- range $name, $bucket := dict "backup" $config.backup "standbyBodies" ($config.standby).bodies -}}
+{{- if and ($bucket).bucket $bodies.bucket (eq (toString $bucket.store) $bodies.store) (not ((index $.Values $name).credentials).shared) -}}
+{{- $isSameFile := eq (toString $bucket.credentials_file) (toString $bodies.credentials_file) -}}
+{{- $isShared := and (eq ($bucket.credentials | default "environment") $source) (or (ne $source "file") $isSameFile) -}}
+{{- $service := include "sterna.bucketService" $bucket -}}
+{{- $isElsewhere := ne $service (include "sterna.bucketService" $bodies) -}}
+{{- if eq $source "instance" -}}
+{{- /* The pod's identity is the cloud provider's own. */ -}}
+{{- $isElsewhere = and $isElsewhere $service -}}
+{{- else if eq $bodies.store "azure" -}}
+{{- $isElsewhere = or $isElsewhere (ne (toString $bucket.account) (toString $bodies.account)) -}}
+{{- end -}}
+{{- if and $isShared $isElsewhere -}}
+{{- $wrong = append $wrong (printf "%[1]s would send the credentials of bodies to another service or account (%[2]s): set %[1]s.endpoint, which is not taken from bodies, or %[1]s.credentials. If they are valid at both, set %[1]s.credentials.shared to true." $name ($service | default "the cloud provider")) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}
 {{- $wrong | toJson -}}

@@ -37,6 +37,7 @@ mod scim;
 mod search;
 mod sections;
 mod settings;
+mod shared_credentials;
 mod sharing;
 mod sql;
 mod standby;

@@ -13,7 +13,7 @@ use super::error::InvalidSetting;
 use super::metadata::{MetadataEngine, NO_FOUNDATIONDB};
 use super::sections::ClusterSection;
 use super::settings::Config;
-use super::{dependent, ldap, outbound_route};
+use super::{dependent, ldap, outbound_route, shared_credentials};
 
 /// Returns all invalid settings.
 pub(super) fn check(config: &Config) -> Vec<InvalidSetting> {
@@ -203,7 +203,7 @@ pub(super) fn warnings(config: &Config) -> Vec<String> {
         has_no_filter.then(|| "filters.outgoing is ignored: no filter is set in [filters]".to_owned()),
     );
     let cluster = short_grace(config).into_iter().chain(even_voters(config));
-    silences.chain(ignored).chain(cluster).chain(routes).collect()
+    silences.chain(ignored).chain(cluster).chain(routes).chain(shared_credentials::warnings(config)).collect()
 }
 
 /// Returns a warning for each DNS list that has the name of an earlier one.
