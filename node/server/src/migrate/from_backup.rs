@@ -26,6 +26,9 @@ use super::run::into_anyhow;
 /// How many times the backup target is asked for a running server, if its requests fail.
 const PROBE_ATTEMPTS: u32 = 3;
 
+/// If more objects are lost, the backup may be a copy that is still under way, so the operator must decide.
+const LOST_OBJECTS_UNASKED: u64 = 10;
+
 /// What to restore.
 #[derive(Debug, Clone, Copy)]
 pub struct RestoreOptions {
@@ -33,7 +36,7 @@ pub struct RestoreOptions {
     pub at: Option<Timestamp>,
     /// Whether to restore without asking whether a server still writes to the bucket or the backup target.
     pub ignores_running: bool,
-    /// See [`ObjectRestore::skips_unreadable`].
+    /// Whether to leave out all unreadable data that the installation can do without.
     pub skips_unreadable: bool,
 }
 
@@ -116,6 +119,7 @@ pub async fn restore_all(
         format!("backups can only be read with the cluster key: put your copy of it at {}", file.display())
     })?;
     let target = open_target(&config.backup, key.clone()).await.map_err(into_anyhow)?;
+    let target = if options.skips_unreadable { target.accepting_gaps() } else { target };
     match Box::pin(restore_from(&target, &key, config, options, progress)).await {
         Err(error)
             if matches!(error.downcast_ref::<Error>(), Some(Error::Corrupt(_) | Error::NotFound(_))) =>
@@ -133,14 +137,16 @@ pub async fn restore_all(
 /// like damage too, and because the `sound` backup may be much older.
 fn advice(sound: Option<Timestamp>) -> String {
     let Some(at) = sound else {
-        return "no backup has metadata that can be read completely: check the cluster key, or restore single accounts \
-                (docs/operate/backup-faults.md)".to_owned();
+        return "no backup has metadata that can be read completely: check the cluster key, then try \
+                --skip-unreadable, or restore single accounts (docs/operate/backup-faults.md)"
+            .to_owned();
     };
     let Day { year, month, day } = Day::from_timestamp(at);
     let seconds = at.as_secs().rem_euclid(24 * 60 * 60);
     format!(
         "the metadata of this backup cannot be read: repeat the command with \
-         --at {year}-{month:02}-{day:02}T{:02}:{:02}:{:02} for the nearest sound one (docs/operate/backup-faults.md)",
+         --at {year}-{month:02}-{day:02}T{:02}:{:02}:{:02} for the nearest sound one, or try \
+         --skip-unreadable (docs/operate/backup-faults.md)",
         seconds / 3600,
         seconds / 60 % 60,
         seconds % 60
@@ -271,6 +277,14 @@ impl Restore<'_> {
         let suspects =
             backup.copy_objects(&objects, &|done| progress(keys + done)).await.map_err(into_anyhow)?;
         let lost = LostMail::list(backup, &objects.to, &suspects, &config.server.data).await?;
+        if lost.objects > LOST_OBJECTS_UNASKED && !skips_unreadable {
+            bail!(
+                "{} objects are damaged or missing in the backup: see {}. Complete the backup and repeat this, or add \
+                 --skip-unreadable",
+                lost.objects,
+                lost.file.display()
+            );
+        }
         mover.carry_clocks().await.map_err(into_anyhow)?;
         match owner {
             Some(owner) if is_trial => set_owner(&databases.mail, owner).await?,

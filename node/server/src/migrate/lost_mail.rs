@@ -16,9 +16,11 @@ const SHOWN_MESSAGES: usize = 20;
 pub struct LostMail {
     /// Number of messages.
     pub messages: u64,
-    /// Whether any of them was readable when the backup was made.
-    pub is_backup_damaged: bool,
-    /// The file that has a line for each of them. It exists only if there are any.
+    /// Number of objects that have lost messages in the backup.
+    pub objects: u64,
+    /// Number of pieces of metadata that were left out.
+    pub gaps: usize,
+    /// The file that has a line for each message and piece. It exists only if there are any.
     pub file: PathBuf,
     /// Its first lines.
     pub first: Vec<String>,
@@ -38,21 +40,31 @@ impl LostMail {
         let mut lost = Self { file: data.join(Self::FILE), ..Self::default() };
         let file = File::create(&lost.file).with_context(|| format!("creating {}", lost.file.display()))?;
         let mut out = BufWriter::new(file);
+        let gaps = backup.gaps().await?;
+        lost.gaps = gaps.len();
+        for line in gaps {
+            lost.add(&mut out, line)?;
+        }
         for suspect in suspects {
-            for message in backup.lost_messages(bodies.clone(), suspect.name).await? {
-                let line = format!("{}: {message}", suspect.name.path());
-                writeln!(out, "{line}")?;
-                lost.messages += 1;
-                lost.is_backup_damaged |= !suspect.was_missing;
-                if lost.first.len() < SHOWN_MESSAGES {
-                    lost.first.push(line);
-                }
+            let messages = backup.lost_messages(bodies.clone(), suspect.name).await?;
+            lost.messages += messages.len() as u64;
+            lost.objects += u64::from(!messages.is_empty() && !suspect.was_missing);
+            for message in messages {
+                lost.add(&mut out, format!("{}: {message}", suspect.name.path()))?;
             }
         }
-        match lost.messages {
-            0 => std::fs::remove_file(&lost.file)?,
-            _ => out.into_inner()?.sync_all()?,
+        match lost.first.is_empty() {
+            true => std::fs::remove_file(&lost.file)?,
+            false => out.into_inner()?.sync_all()?,
         }
         Ok(lost)
+    }
+
+    fn add(&mut self, out: &mut BufWriter<File>, line: String) -> std::io::Result<()> {
+        writeln!(out, "{line}")?;
+        if self.first.len() < SHOWN_MESSAGES {
+            self.first.push(line);
+        }
+        Ok(())
     }
 }

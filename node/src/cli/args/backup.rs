@@ -52,8 +52,8 @@ pub struct BackupRestoreArgs {
     /// they delete each other's mail and backups
     #[arg(long, conflicts_with_all = ["account", "trial"])]
     pub ignore_running: bool,
-    /// With --all: leave out the message bodies for which the disk or the service returns an error. Missing and
-    /// altered ones are always left out
+    /// With --all: go on despite read errors of bodies, many lost objects, or damaged metadata of single messages.
+    /// A few missing or altered objects with bodies are always left out
     #[arg(long, conflicts_with = "account")]
     pub skip_unreadable: bool,
     /// Copy of cluster.key, for --all. Default: the file in the data folder

@@ -106,6 +106,7 @@ pub(in crate::cli) async fn restore_all(
         "messages": restored.summary.messages,
         "objects": restored.summary.objects,
         "lost_messages": restored.lost.messages,
+        "lost_pieces": restored.lost.gaps,
     }))?;
     let moment = restored.summary.at.as_millis();
     output.say(format!("Restored from {}", source_name(moment, restored.is_point)))?;
@@ -136,16 +137,18 @@ pub(in crate::cli) async fn restore_all(
 
 /// Says what a complete restore has left out. Fails if damage in the backup has cost mail, so that scripts notice.
 fn conclude(output: &Output, lost: &LostMail) -> anyhow::Result<()> {
-    if lost.messages == 0 {
+    if lost.first.is_empty() {
         return Ok(output.say("Everything is restored: start the server.")?);
     }
     lost.first.iter().try_for_each(|line| output.warn(line))?;
     let text = format!(
-        "{} messages cannot be read in the backup, and {} lists them. All else is restored: start the server.",
+        "{} message bodies and {} pieces of metadata cannot be read in the backup: see {} and \
+         docs/operate/backup-faults.md. All else is restored: start the server.",
         lost.messages,
+        lost.gaps,
         lost.file.display()
     );
-    anyhow::ensure!(!lost.is_backup_damaged, "{text}");
+    anyhow::ensure!(lost.objects == 0 && lost.gaps == 0, "{text}");
     Ok(output.warn(text)?)
 }
 

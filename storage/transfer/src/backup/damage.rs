@@ -2,8 +2,10 @@
 
 use std::collections::HashMap;
 
+use bytes::Buf as _;
 use sterna_storage_bodies::{BodyStore, BodyStoreConfig, Bucket, ObjectName, Owner, bodies_in, owners_of};
-use sterna_storage_types::{Result, Timestamp, boxed};
+use sterna_storage_kv::key::subspace;
+use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, Timestamp, Uid, boxed};
 
 use super::contents::BackupContents;
 use super::foreign_message::is_damage;
@@ -31,6 +33,22 @@ impl BackupContents {
         Ok(lost)
     }
 
+    /// Describes each piece of metadata that was left out so far: see [`BackupTarget::accepting_gaps`].
+    pub async fn gaps(&self) -> Result<Vec<String>> {
+        let gaps = self.target.gaps.as_ref().map(|gaps| gaps.0.lock().clone()).unwrap_or_default();
+        let mut lines = Vec::new();
+        for gap in gaps {
+            let mut line = gap.text;
+            if let Some((first, next)) = message_at(&gap.begin).zip(message_at(&gap.end)) {
+                let first = self.describe(first).await?.unwrap_or_default();
+                let next = self.describe(next).await?.unwrap_or_default();
+                line = format!("{line} from {first} until before {next}");
+            }
+            lines.push(line);
+        }
+        Ok(lines)
+    }
+
     /// Returns `None` for a search index, which the server builds again.
     async fn describe(&self, owner: Owner) -> Result<Option<String>> {
         let (key, uid, note) = match owner {
@@ -50,6 +68,16 @@ impl BackupContents {
         let name = mailbox.map_or("deleted mailbox", |mailbox| mailbox.name.as_str());
         Ok(Some(format!("{}, {name}, UID {uid}{note}", account.address)))
     }
+}
+
+/// Returns the message whose record or summary has this key.
+fn message_at(mut key: &[u8]) -> Option<Owner> {
+    if ![subspace::MESSAGE, subspace::SUMMARY, subspace::EXPUNGED].contains(&key.try_get_u8().ok()?) {
+        return None;
+    }
+    let account = AccountId(key.try_get_u64().ok()?);
+    let mailbox = MailboxKey { account, mailbox: MailboxId(key.try_get_u64().ok()?) };
+    Some(Owner::Message { mailbox, uid: Uid::new(key.try_get_u32().ok()?)? })
 }
 
 /// Whether the metadata of a backup or restore point can be read.

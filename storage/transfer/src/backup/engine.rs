@@ -10,6 +10,7 @@ use sterna_storage_kv::range::KeyRange;
 use sterna_storage_mail::mailstore::Usage;
 use sterna_storage_types::{Cache, Error, Result};
 
+use super::foreign_message::is_damage;
 use super::layers::{Layers, Step};
 use super::records::{ChunkEntry, Layer, Manifest};
 use super::sealing::BlobId;
@@ -89,8 +90,18 @@ impl BackupEngine {
         Ok(())
     }
 
+    fn may_leave_out(&self, chunk: &ChunkEntry) -> bool {
+        let next = self.chunks.get(self.chunks.partition_point(|other| other.first <= chunk.first));
+        self.target.gaps.as_ref().zip(next).is_some_and(|(gaps, next)| gaps.accept(chunk, next))
+    }
+
     async fn pairs(&self, chunk: &ChunkEntry) -> Result<Arc<Vec<Pair>>> {
-        let read = async { self.target.pairs(chunk.id).await.map(Arc::new) };
+        let read = async {
+            match self.target.pairs(chunk.id).await {
+                Err(error) if is_damage(&error) && self.may_leave_out(chunk) => Ok(Arc::default()),
+                pairs => pairs.map(Arc::new),
+            }
+        };
         self.cache.try_load(chunk.id, read).await.map_err(|error| Error::clone(&error))
     }
 }

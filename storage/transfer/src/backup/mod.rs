@@ -10,7 +10,7 @@
 //! (the source), `run` (one backup) with `snapshot`, `metadata_copier`, `recorded_copier`, `copied_objects`,
 //! `keep_rule` and `expiry`, `verify`; `engine` and `contents` (open a backup like a database),
 //! `foreign_message`, `missing`, `copied_tables`, `preferences` and `restore` (accounts),
-//! `restore_objects`, `damage` and `losses` (a whole installation);
+//! `restore_objects`, `gaps`, `damage` and `losses` (a whole installation);
 //! `state`, `lease` and `request` (shared by the nodes).
 
 mod contents;
@@ -22,6 +22,7 @@ mod expiry;
 pub(crate) mod foreign_message;
 #[cfg(any(test, fuzzing, feature = "testing"))]
 pub(crate) mod fuzzing;
+mod gaps;
 mod inventory;
 mod keep_rule;
 mod layers;

@@ -5,6 +5,7 @@ use std::collections::HashSet;
 use std::sync::Arc;
 
 use futures::{StreamExt, TryStreamExt, stream};
+use parking_lot::Mutex;
 use sterna_storage_bodies::objects::{
     BucketOwnerId, CopyResult, CopySide, ExpectedOwner, ObjectClient, ObjectCopier, TransferRate,
 };
@@ -13,7 +14,6 @@ use sterna_storage_kv::{Engine, PageOptions, Pager, Version};
 use sterna_storage_types::{Error, Result, boxed};
 
 use super::contents::BackupContents;
-use super::copied_objects::skip_damage;
 use super::engine::BackupEngine;
 use super::foreign_message::is_damage;
 use super::records::CopiedObject;
@@ -46,8 +46,8 @@ struct Copying<'a> {
     restore: &'a ObjectRestore,
     backups: &'a BackupTarget,
     bodies: Arc<ObjectClient>,
-    /// The backup's list of objects, unless its index is damaged.
-    list: Option<Arc<BackupEngine>>,
+    /// The backup's list of objects, unless it cannot be read.
+    list: Mutex<Option<Arc<BackupEngine>>>,
     /// The objects that a verification or an earlier restore has found damaged.
     marked: HashSet<ObjectName>,
 }
@@ -71,9 +71,12 @@ impl BackupContents {
         let owner = restore.owner.map(|cluster| ExpectedOwner { cluster, is_placed: false, is_used: false });
         let bodies = ObjectClient::new(restore.to.clone(), MIGRATION_TIMEOUT, owner);
         bodies.check().await?;
-        let list = skip_damage(BackupEngine::open(&self.target, self.objects, &[]).await)?;
+        let list = match BackupEngine::open(&self.target, self.objects, &[]).await {
+            Err(error) if is_damage(&error) || restore.skips_unreadable => None,
+            list => Some(list?),
+        };
         let marked = self.target.damaged().await?.iter().filter_map(ObjectName::from_path).collect();
-        let copying = Copying { restore, backups: &self.target, bodies, list, marked };
+        let copying = Copying { restore, backups: &self.target, bodies, list: Mutex::new(list), marked };
         let mut suspects = Vec::new();
         let mut done = 0;
         for range in naming_ranges() {
@@ -100,6 +103,11 @@ impl Copying<'_> {
         let (listed, was_missing) = match self.listed(name).await {
             Ok(listed) => (listed, listed.is_none()),
             Err(error) if is_damage(&error) => (None, false),
+            Err(_) if self.restore.skips_unreadable => {
+                // Each further object in that piece would wait for the retries again.
+                self.list.lock().take();
+                (None, false)
+            }
             Err(error) => return Err(error),
         };
         let is_sound = match self.copy(name, listed, octets).await {
@@ -124,7 +132,7 @@ impl Copying<'_> {
     }
 
     async fn listed(&self, name: ObjectName) -> Result<Option<CopiedObject>> {
-        let list = self.list.as_ref().ok_or_else(|| Error::Corrupt("the list of objects".into()))?;
+        let list = self.list.lock().clone().ok_or_else(|| Error::Corrupt("the list of objects".into()))?;
         let entry = list.get(Version::default(), &name.key()).await?;
         entry.map(|entry| CopiedObject::decode(&entry)).transpose()
     }

@@ -29,6 +29,7 @@ use sterna_storage_kv::durable_fs;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{BodyId, ClusterKey, Error, Result, boxed, spawn_blocking};
 
+use super::gaps::Gaps;
 use super::moment::Moment;
 use super::records::{ChunkEntry, Manifest, TableIndex};
 use super::sealing::{BackupKey, BlobId};
@@ -60,6 +61,8 @@ pub struct BackupTarget {
     pub(super) cluster_key: ClusterKey,
     key: BackupKey,
     is_read_only: bool,
+    /// If set, open backups leave out the damaged metadata that they can do without.
+    pub(super) gaps: Option<Arc<Gaps>>,
 }
 
 /// Writes a table: a sorted list of key-value pairs, which is stored in pieces of one object each.
@@ -113,9 +116,21 @@ impl BackupTarget {
         Self { is_read_only: true, ..self }
     }
 
+    /// Lets the backups that this handle opens leave out damaged metadata on which nothing else depends.
+    pub fn accepting_gaps(self) -> Self {
+        Self { gaps: Some(Arc::default()), ..self }
+    }
+
     fn new(bucket: Bucket, cluster_key: ClusterKey) -> Self {
         let objects = ObjectClient::new(bucket.clone(), MIGRATION_TIMEOUT, None);
-        Self { objects, bucket, key: BackupKey::new(cluster_key.clone()), cluster_key, is_read_only: false }
+        Self {
+            objects,
+            bucket,
+            key: BackupKey::new(cluster_key.clone()),
+            cluster_key,
+            is_read_only: false,
+            gaps: None,
+        }
     }
 
     /// Returns a handle that gives up sooner, and whose failures do not open the circuit breaker of this one.

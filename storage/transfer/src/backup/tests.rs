@@ -530,6 +530,9 @@ async fn damaged_metadata_spares_other_messages_of_account() {
     let pieces = home.target.table(table).await.expect("reads").chunks;
     let piece = pieces.iter().find(|piece| piece.first[0] == sterna_storage_kv::key::subspace::MESSAGE);
     flip_bit(&home.folder.path().join(format!("backup/metadata/{}", piece.expect("a piece").id)), 20);
+    let backup = home.target.clone().accepting_gaps().open(None).await.expect("opens");
+    assert!((150..300).contains(&mail_of(&backup.mail, ann.0).await["INBOX"].len()));
+    assert!(backup.gaps().await.expect("reads")[0].contains("from ann@a.example, INBOX, UID"));
     let apart = RestoreSelection { into: Some(named("Restored")), ..selection("ann@a.example") };
     let totals = home.restore(at, apart).await;
     let unreadable: u64 = totals.folders.iter().map(|folder| folder.unreadable).sum();
