@@ -44,8 +44,8 @@ pub struct Driver<'c> {
     context: &'c DriverContext,
     /// Deadline for the next command, or for completing the login.
     deadline: Instant,
-    /// Directory version at which the credentials or the account were last checked.
-    directory_version: u64,
+    /// Directory version at which the login was last checked; `None` before the first check.
+    directory_version: Option<u64>,
     login: Option<ActiveLogin>,
 }
 
@@ -65,7 +65,7 @@ impl<'c> Driver<'c> {
             connection,
             context,
             deadline: Instant::now() + context.config.login_timeout,
-            directory_version: 0,
+            directory_version: None,
             login: None,
         }
     }
@@ -110,8 +110,6 @@ impl<'c> Driver<'c> {
     ) -> Result<Accepted, LoginError> {
         let authenticator = &self.context.authenticator;
         let source = self.peer().ip();
-        // The version is read first, so that a change during the verification causes another check.
-        self.directory_version = self.context.directory.version();
         let verified = authenticator.authenticate(credentials, source, protocol).await;
         authenticator.login_ended(protocol, source, &verified);
         verified
@@ -127,6 +125,8 @@ impl<'c> Driver<'c> {
         self.connection.set_protected(true);
         let changes = self.context.directory.subscribe_to(account.id);
         self.login = Some(ActiveLogin { account, changes });
+        // The account may be old: with SCRAM, the client decides how long after its proof the login ends.
+        self.directory_version = None;
         Ok(())
     }
 
@@ -148,7 +148,7 @@ impl<'c> Driver<'c> {
         let validity = session_validity::check(directory, &login.account).await;
         if let SessionValidity::Valid(current) = &validity {
             login.account = Arc::clone(current);
-            self.directory_version = version;
+            self.directory_version = Some(version);
         }
         validity
     }
@@ -157,7 +157,7 @@ impl<'c> Driver<'c> {
     /// only after the directory has changed.
     pub(super) async fn is_revoked(&mut self) -> bool {
         let Some(login) = &self.login else { return false };
-        let is_checked = self.directory_version == self.context.directory.version();
+        let is_checked = self.directory_version == Some(self.context.directory.version());
         if is_checked && !session_validity::has_expired(&login.account) {
             return false;
         }

@@ -93,7 +93,9 @@ impl Authenticator {
                 Ok(())
             };
             let bound = timeout(IDENTITY_PROVIDER_TIMEOUT, directory.update_account(account.id, bind)).await;
-            account = bound.map_err(|_| LoginError::Unavailable)?.map_err(unavailable)?;
+            let bound = bound.map_err(|_| LoginError::Unavailable)?.map_err(unavailable)?;
+            // All else stays as it was checked, so that a revocation during the login ends its session.
+            account = Arc::new(Account { identity: bound.identity.clone(), ..Account::clone(&account) });
             tracing::info!(
                 account = %account.address, identity = ?account.identity,
                 "account bound to a user of an identity provider"

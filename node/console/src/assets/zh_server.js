@@ -45,7 +45,7 @@ export const chineseTemplates = {
   "a rule needs an action": "规则需要至少一个操作",
   "a rule that rejects a message can do nothing else": "拒收邮件的规则不能包含其他操作",
   "a second factor of this account": "此账户的第二验证因素",
-  "a second factor was added meanwhile: log in again": "刚刚添加了第二验证因素：请重新登录",
+  "the sessions were ended meanwhile: log in again": "会话刚刚已被结束：请重新登录",
   "a selector must consist of DNS labels in ASCII": "选择器必须由 ASCII 的 DNS 标签组成",
   "a shared mailbox has no password: members use their own logins": "共享邮箱没有密码：成员使用自己的账户登录",
   "a spreadsheet has rounded the password as a number: format the column as text": "电子表格把密码当作数字进行了舍入：请将该列设为文本格式",

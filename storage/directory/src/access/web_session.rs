@@ -65,7 +65,7 @@ impl From<WebSessionRecord> for WebSession {
 #[boxed]
 impl Directory {
     /// Stores a browser session. Removes the account's expired sessions, and its oldest session if there are
-    /// too many. Fails if the account has got a second factor since its login was `verified`.
+    /// too many. Fails with `Denied` if all sessions of the account were ended since its login was `verified`.
     pub async fn put_web_session(&self, verified: &Account, session: &WebSession) -> Result<()> {
         let account = verified.id;
         let WebSession {
@@ -93,8 +93,8 @@ impl Directory {
         let write = self.shared.database.run_idempotent(async |tx| {
             let missing = || Error::NotFound(format!("account {account}").into());
             let current = Account::from(ACCOUNTS.at(account).get(tx).await?.ok_or_else(missing)?);
-            if current.second_factor && !verified.second_factor {
-                return Err(Error::Denied("a second factor was added meanwhile: log in again".into()));
+            if current.revocations != verified.revocations {
+                return Err(Error::Denied("the sessions were ended meanwhile: log in again".into()));
             }
             let stored =
                 tx.range(BROWSER_SESSIONS.of(account).range(), RangeOptions::default()).collect().await?;
