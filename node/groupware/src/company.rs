@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use sterna_gateway_net::budget::compute;
+use sterna_gateway_net::budget::{Reservation, compute};
 use sterna_storage_directory::Account;
 use sterna_storage_groupware::{ListedCard, ListingHead};
 use sterna_storage_types::{DomainId, boxed};
@@ -70,8 +70,9 @@ impl Groupware {
         Ok(book)
     }
 
+    /// Reads the entries from the directory. Also returns the reservation for their memory.
     #[boxed]
-    async fn load_book(&self, domain: DomainId, state: &str) -> Result<Arc<Book>> {
+    pub(crate) async fn read_book(&self, domain: DomainId) -> Result<(Book, Reservation)> {
         let mut book = Book::new(domain);
         let mut memory = self.budget.empty_reservation();
         let mut after = None;
@@ -81,9 +82,14 @@ impl Groupware {
             memory.grow_to(book.octets, GROUPWARE_WAIT).await?;
             after = page.next;
             if after.is_none() || book.octets >= COMPANY_BOOK_OCTETS {
-                break;
+                return Ok((book, memory));
             }
         }
+    }
+
+    #[boxed]
+    async fn load_book(&self, domain: DomainId, state: &str) -> Result<Arc<Book>> {
+        let (mut book, _memory) = self.read_book(domain).await?;
         let (head, log) = self.store.update_listing(domain, state, &book.hashes()).await?;
         book.octets += size_of_val(log.as_slice());
         book.head = Some(head);

@@ -129,19 +129,6 @@ impl Groupware {
         }
     }
 
-    /// Returns the other accounts in which the user may read a calendar or an address book, each with those kinds.
-    pub async fn accounts_sharing(
-        &self,
-        user: AccountId,
-    ) -> Result<Vec<(Arc<Account>, Vec<CollectionKind>)>> {
-        let with_kinds = |grants: Grants| {
-            let mut kinds = vec![CollectionKind::Calendar, CollectionKind::AddressBook];
-            kinds.retain(|kind| !grants.permitted(*kind, Action::Read).is_empty());
-            (!kinds.is_empty()).then_some((grants.owner, kinds))
-        };
-        Ok(self.grants_of_others(user).await?.into_iter().filter_map(with_kinds).collect())
-    }
-
     /// Returns the user's rights on each other account that names it in a list.
     #[boxed]
     pub(crate) async fn grants_of_others(&self, user: AccountId) -> Result<Vec<Grants>> {

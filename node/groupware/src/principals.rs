@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use sterna_gateway_net::budget::compute;
 use sterna_storage_directory::{Account, ListingEntry};
 use sterna_storage_mail::mailstore::Grantee;
 use sterna_storage_types::{AccountId, Address, boxed};
@@ -10,7 +9,6 @@ use sterna_storage_types::{AccountId, Address, boxed};
 use crate::book::Book;
 use crate::error::Result;
 use crate::service::Groupware;
-use crate::words::Words;
 
 /// Maximum aliases that count as calendar addresses of an account.
 ///
@@ -93,29 +91,14 @@ impl Groupware {
     pub async fn principals(&self, user: AccountId) -> Result<Arc<Book>> {
         let user = self.account(user).await?;
         if self.config.list_principals {
-            return self.company_book(user.domain).await;
+            return match self.is_writable() {
+                true => self.company_book(user.domain).await,
+                // The store cannot number the changes until all nodes have calendars.
+                false => Ok(Arc::new(self.read_book(user.domain).await?.0)),
+            };
         }
         let mut book = Book::new(user.domain);
         book.add((&*user).into());
         Ok(Arc::new(book))
-    }
-
-    /// Returns at most `limit` of [`Self::principals`] that have each word of a text in their name or address. A whole
-    /// address finds what [`Self::principal_at`] does.
-    pub async fn search_principals(
-        &self,
-        user: AccountId,
-        text: &str,
-        limit: usize,
-    ) -> Result<Vec<ListingEntry>> {
-        if let Ok(address) = text.trim().parse()
-            && let Some(entry) = self.principal_at(user, &address).await?
-        {
-            return Ok(vec![entry]);
-        }
-        let book = self.principals(user).await?;
-        let words = Words::new(text);
-        let matches = |entry: &&ListingEntry| words.are_in(&format!("{}\n{}", entry.name, entry.address));
-        Ok(compute(|| book.entries().filter(matches).take(limit).cloned().collect()).await)
     }
 }

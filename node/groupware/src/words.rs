@@ -4,7 +4,7 @@ use sterna_gateway_message::collation::unicode_casemap;
 
 /// Maximum words of a search.
 ///
-/// Past the limit: further words of a search in calendars, contacts or principals are ignored.
+/// Past the limit: further words of a search in calendars or contacts are ignored.
 /// No test: a comparison.
 pub const SEARCHED_WORDS: usize = 32;
 

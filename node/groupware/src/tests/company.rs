@@ -78,14 +78,13 @@ async fn unlisted_principals_need_their_whole_address() -> Result<()> {
     let mut it = Fixture::new().await;
     let [address, target] =
         ["robert@a.example", "bob@a.example"].map(|text| text.parse().expect("an address"));
-    it.directory.create_alias(&Alias { address, targets: vec![target] }).await?;
-    assert_eq!(it.groupware.search_principals(it.ann, "BO", 10).await?.len(), 1);
+    let alias = Alias { address, targets: vec![target] };
+    it.directory.create_alias(&alias).await?;
+    let bob = EntryKind::Person(it.bob);
+    assert!(it.groupware.principals(it.ann).await?.entries().any(|entry| entry.kind == bob));
     it.groupware.config.list_principals = false;
-    assert!(it.groupware.search_principals(it.ann, "BO", 10).await?.is_empty());
-    assert_eq!(
-        it.groupware.search_principals(it.ann, "robert@a.example", 10).await?[0].kind,
-        EntryKind::Person(it.bob)
-    );
+    assert!(it.groupware.principals(it.ann).await?.entries().all(|entry| entry.kind != bob));
+    assert_eq!(it.groupware.principal_at(it.ann, &alias.address).await?.map(|entry| entry.kind), Some(bob));
     assert_eq!(it.titles(it.ann, AddressBook).await?, ["Contacts"]);
     assert!(it.names(it.ann, Scope::Account(it.ann, AddressBook), Select::All).await?.is_empty());
     Ok(())
@@ -95,7 +94,8 @@ async fn unlisted_principals_need_their_whole_address() -> Result<()> {
 async fn hidden_account_shows_no_details() -> Result<()> {
     let it = Fixture::new().await;
     let title = async |user| {
-        it.groupware.search_principals(user, "bob@a.example", 1).await.expect("searches").remove(0).title
+        let address = "bob@a.example".parse().expect("an address");
+        it.groupware.principal_at(user, &address).await.expect("reads").expect("exists").title
     };
     it.update(it.bob, |account| account.title = "Chief".to_owned()).await;
     assert_eq!(title(it.ann).await, "Chief");

@@ -230,10 +230,11 @@ async fn other_customer_finds_and_gets_nothing() -> Result<()> {
     for address in ["ann@a.example", "missing@a.example"] {
         let parsed = address.parse().expect("an address");
         assert_eq!(outcome(it.groupware.grantees_at(eve, &parsed).await), "Denied");
-        assert!(it.groupware.search_principals(eve, address, 10).await?.is_empty());
+        assert!(it.groupware.principal_at(eve, &parsed).await?.is_none());
     }
     assert!(it.groupware.collections(eve, ann, Calendar).await?.is_empty());
-    assert!(it.groupware.accounts_sharing(eve).await?.is_empty());
+    assert_eq!(it.groupware.principals(eve).await?.entries().count(), 1);
+    assert_eq!(it.titles(eve, Calendar).await?, ["Calendar", "Tasks"]);
     let busy = it.groupware.busy_periods(eve, Scope::Account(ann, Calendar), Range::ALL).await;
     assert_eq!(outcome(busy), "NotFound");
     let book = it.groupware.collection_named(ann, ann, AddressBook, "directory").await?.key;

@@ -3,11 +3,14 @@
 //! old must fetch them again.
 
 use std::collections::HashSet;
+use std::sync::Arc;
 
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
 use sterna_gateway_message::collation::unicode_casemap;
-use sterna_storage_directory::{Account, AddressGroup};
+use sterna_gateway_net::budget::compute;
+use sterna_node_groupware::Book;
+use sterna_storage_directory::{Account, EntryKind, ListingEntry};
 use sterna_storage_mail::mailstore::Grantee;
 use sterna_storage_types::{AccountId, Address};
 
@@ -15,7 +18,6 @@ use super::capabilities::CALENDARS;
 use super::session;
 
 use crate::methods::principal_ids::PrincipalIds;
-use crate::methods::share_with::visible_account;
 use crate::objects::{
     ChangesArguments, Comparator, FILTER_TEXT_OCTETS, GetArguments, JMAP_OBJECTS_IN_GET, SetArguments,
     SetResults, Window,
@@ -33,14 +35,6 @@ use crate::store::state;
 const PROPERTIES: [&str; 8] =
     ["id", "type", "name", "description", "email", "timeZone", "capabilities", "accounts"];
 
-/// Maximum accounts, and maximum groups, that a query searches. Others are found by their whole address.
-///
-/// Past the limit: `Principal/query` finds further accounts and groups of the domain only by their whole
-/// address.
-/// No test: ten thousand accounts.
-const SEARCHED_PRINCIPALS: usize = 10_000;
-/// Number of addresses that a query reads from the directory at once.
-const PAGE_ADDRESSES: usize = 500;
 /// Memory of a principal with the longest name and address, in octets.
 const PRINCIPAL_OCTETS: usize = 2048;
 
@@ -52,52 +46,39 @@ struct Principal {
 }
 
 impl Principal {
-    fn new(grantee: Grantee, kind: &'static str, name: &str, address: &Address) -> Self {
-        let name = if name.is_empty() { address.to_string() } else { name.to_owned() };
-        Self { grantee, kind, name, email: Some(address.to_string()) }
-    }
-
-    fn of_account(account: &Account) -> Self {
-        let kind = match (account.shared, account.room) {
-            (true, true) => "location",
-            (true, false) => "group",
-            (false, _) => "individual",
+    fn of(entry: &ListingEntry) -> Self {
+        let (grantee, kind) = match entry.kind {
+            EntryKind::Person(id) => (Grantee::Account(id), "individual"),
+            EntryKind::Shared(id) => (Grantee::Account(id), "group"),
+            EntryKind::Room(id) => (Grantee::Account(id), "location"),
+            EntryKind::Group(id) => (Grantee::Group(id), "group"),
         };
-        Self::new(Grantee::Account(account.id), kind, &account.name, &account.address)
-    }
-
-    fn of_group(group: &AddressGroup) -> Self {
-        Self::new(Grantee::Group(group.id), "group", &group.name, &group.address)
+        let email = entry.address.to_string();
+        let name = if entry.name.is_empty() { email.clone() } else { entry.name.clone() };
+        Self { grantee, kind, name, email: Some(email) }
     }
 
     /// Returns the principal of a grantee, if it exists and the user may see it.
     async fn find(request: &Request<'_>, grantee: Grantee) -> MethodResult<Option<Self>> {
-        let user = &request.user;
-        Ok(match grantee {
-            Grantee::Domain => {
-                let name = format!("Everyone at {}", user.address.domain());
-                Some(Self { grantee, kind: "group", name, email: None })
-            }
-            Grantee::Account(id) => {
-                visible_account(request, user, id).await?.map(|one| Self::of_account(&one))
-            }
-            Grantee::Group(id) => {
-                let group = request.context.services.directory.group_by_id(user.domain, id).await?;
-                group.as_ref().map(Self::of_group)
-            }
-        })
+        if grantee == Grantee::Domain {
+            let name = format!("Everyone at {}", request.user.address.domain());
+            return Ok(Some(Self { grantee, kind: "group", name, email: None }));
+        }
+        Ok(request.groupware().principal(request.user.id, grantee).await?.as_ref().map(Self::of))
     }
 
-    /// Returns the principals that the user may list, and those that are `named`. `owners` are the accounts that
-    /// grant rights to the user.
+    /// Returns the principals in `book`, and those that are `named`. `owners` are the accounts that grant rights to
+    /// the user.
     async fn all(
         request: &Request<'_>,
+        book: &Book,
         owners: &[AccountId],
         mut named: Vec<Grantee>,
         held: &mut Held,
     ) -> MethodResult<Vec<Self>> {
-        let is_listed = request.context.config.list_principals;
-        let mut all = if is_listed { Self::of_domain(request, held).await? } else { Vec::new() };
+        let octets: usize = book.entries().map(Self::octets_of).sum();
+        held.add(octets).await?;
+        let mut all: Vec<Self> = compute(|| book.entries().map(Self::of).collect()).await;
         named.extend([Grantee::Domain, Grantee::Account(request.user.id)]);
         named.extend(owners.iter().copied().map(Grantee::Account));
         let mut known: HashSet<Grantee> = all.iter().map(|one| one.grantee).collect();
@@ -110,32 +91,10 @@ impl Principal {
         Ok(all)
     }
 
-    /// Lists the accounts and groups of the user's domain that are not hidden.
-    async fn of_domain(request: &Request<'_>, held: &mut Held) -> MethodResult<Vec<Self>> {
-        let directory = &request.context.services.directory;
-        let domain = request.user.address.domain();
-        let mut all = Vec::new();
-        for is_group in [false, true] {
-            let mut after = None;
-            for _ in 0..SEARCHED_PRINCIPALS / PAGE_ADDRESSES {
-                if is_group {
-                    let page = directory.groups(domain, after.as_deref(), PAGE_ADDRESSES).await?;
-                    all.extend(page.items.iter().filter(|group| !group.hidden).map(Self::of_group));
-                    after = page.next;
-                } else {
-                    let page = directory.accounts(domain, after.as_deref(), PAGE_ADDRESSES).await?;
-                    let shown = page.items.iter().filter(|account| !account.hidden);
-                    all.extend(shown.map(|account| Self::of_account(account)));
-                    after = page.next;
-                }
-                held.grow_to(all.len() * PRINCIPAL_OCTETS).await?;
-                request.budget.pause().await;
-                if after.is_none() {
-                    break;
-                }
-            }
-        }
-        Ok(all)
+    /// Returns the memory of an entry's principal, with its place among the results of a query.
+    fn octets_of(entry: &ListingEntry) -> usize {
+        let address = entry.address.local_part().len() + entry.address.domain().as_str().len();
+        3 * (size_of::<Self>() + entry.name.len() + address)
     }
 
     /// Returns `accounts`. `owners` are the accounts that grant rights to the user.
@@ -190,7 +149,10 @@ pub(crate) async fn get(request: &Request<'_>, given: Value) -> MethodResult {
     let principal_ids = PrincipalIds::of(request.context, request.user.id).await?;
     let mut principals = Vec::new();
     match &given.ids {
-        None => principals = Principal::all(request, &owners, Vec::new(), &mut held).await?,
+        None => {
+            let book = request.groupware().principals(request.user.id).await?;
+            principals = Principal::all(request, &book, &owners, Vec::new(), &mut held).await?;
+        }
         Some(ids) => {
             let named: HashSet<_> =
                 ids.iter().filter_map(|id| principal_ids.grantee(&request.user, id)).collect();
@@ -314,7 +276,12 @@ pub(crate) async fn query(request: &Request<'_>, given: Value) -> MethodResult {
     let mut found = Vec::new();
     let principal_ids = PrincipalIds::of(request.context, request.user.id).await?;
     let named = named_in(request, &filter).await?;
-    for one in Principal::all(request, &reachable, named, &mut held).await? {
+    // A client looks up each guest of a meeting. Such a filter matches only what it names, unless it is negated.
+    let is_lookup = filter.conditions().into_iter().all(|one| matches!(one, Condition::CalendarAddress(_)))
+        && !filter.matches(&|_: &Condition| false);
+    let book: Arc<Book> =
+        if is_lookup { Arc::default() } else { request.groupware().principals(request.user.id).await? };
+    for one in Principal::all(request, &book, &reachable, named, &mut held).await? {
         request.budget.pause().await;
         let email = one.email.as_deref().unwrap_or_default();
         let folded = [&*one.name, email].map(unicode_casemap);
