@@ -19,6 +19,9 @@ pub struct ShareView {
     /// Whether `p` lets the user send on behalf of the person that owns the mailbox.
     #[serde(default)]
     pub on_behalf: bool,
+    /// Whether the share grants nothing at present, because its user or its owner has moved to another domain.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub paused: bool,
 }
 
 /// Sets the rights of one user.

@@ -19,7 +19,8 @@ const SHARE_COLUMNS: &[ApiColumn<ShareView>] = &[
     ("RIGHTS", |item| {
         let sign = if field!(item, negative).or_default() { "-" } else { "" };
         let on_behalf = if field!(item, on_behalf).or_default() { " (sends on behalf)" } else { "" };
-        format!("{sign}{}{on_behalf}", shown!(item, rights))
+        let paused = if field!(item, paused).or_default() { " (paused)" } else { "" };
+        format!("{sign}{}{on_behalf}{paused}", shown!(item, rights))
     }),
 ];
 

@@ -22,6 +22,7 @@
 //! (`api_token`). The others are in the metadata, and no transaction spans both stores. A webhook and a scheduled
 //! message therefore store a [`Tenure`], which is checked before each use. A webhook also stores the id of its
 //! grant ([`RoleParts::grant`](crate::RoleParts::grant)). Shares are removed by `MailStore::settle_account`.
+//! It also pauses those between accounts that a move to another domain has separated.
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_types::Timestamp;

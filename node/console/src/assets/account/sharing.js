@@ -97,10 +97,11 @@ async function add(account, isOwn, done) {
  */
 export function sharing(account, isOwn) {
   const path = { address: account.address };
-  const set = (/** @type {Share} */ share, /** @type {string} */ level) =>
+  const set = (/** @type {Share} */ { paused: _paused, ...share }, /** @type {string} */ level) =>
     call('PUT /accounts/{address}/shares', { path, body: { ...share, ...rightsAt(level) } });
   const rightsOf = (/** @type {Share} */ share) => {
     if (share.negative) return badge(t('Denied: {rights}', { rights: share.rights }), 'warn');
+    if (share.paused) return badge(t('Paused'), 'warn');
     const options = levels(account, isOwn && hasInbox(share) && share.with !== 'anyone');
     const { rights } = share;
     const other = share.on_behalf ? t('Send on behalf, and: {rights}', { rights }) : t('Other: {rights}', { rights });

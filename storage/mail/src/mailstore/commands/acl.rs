@@ -2,14 +2,14 @@
 
 use std::collections::{BTreeSet, HashSet};
 
-use sterna_storage_directory::Directory;
+use sterna_storage_directory::{Account, Directory};
 use sterna_storage_kv::{DataFormat, RangeOptions, Read, Transaction, Watch};
 use sterna_storage_types::{AccountId, DomainId, Error, MailboxId, MailboxKey, Result, boxed};
 
 use crate::mailstore::records::mailbox::{
     MAIL_ACCOUNTS, MAILBOX_NAMES, MAILBOXES, WHOLE_ACCOUNT, all_mailboxes, find, find_id, read_account,
 };
-use crate::mailstore::sharing::acl::{Acl, AclChange, Grantee, User};
+use crate::mailstore::sharing::acl::{Acl, AclChange, Domains, Grantee, User};
 use crate::mailstore::sharing::acl_edit::{effective_acl, own_acl, write_acl};
 use crate::mailstore::sharing::collection_id::CollectionId;
 use crate::mailstore::sharing::grantees::group_grants_to;
@@ -206,14 +206,31 @@ impl MailStore {
                 return Err(Error::Invalid("upgrade all nodes before sharing with a group".into()));
             }
         }
-        let (Grantee::Account(user), false) = (change.grantee, self.shares_across_domains()) else {
+        let Grantee::Account(user) = change.grantee else { return Ok(()) };
+        if self.shares_across_domains() {
+            acl.change_origin(change.grantee, |origin| origin.domains = None);
             return Ok(());
-        };
+        }
         let gains = !before.granted_to(user).contains(acl.granted_to(user));
-        if (gains || acl.names(user) && !before.names(user)) && self.domain(tx, user).await? != domain {
-            return Err(Error::Denied(Self::WITHIN_DOMAIN.into()));
+        if gains || acl.names(user) && !before.names(user) {
+            if self.domain(tx, user).await? != domain {
+                return Err(Error::Denied(Self::WITHIN_DOMAIN.into()));
+            }
+            let domains = Domains { owner: domain, user: domain };
+            acl.change_origin(change.grantee, |origin| origin.domains = Some(domains));
         }
         Ok(())
+    }
+
+    /// Returns whether the user's entry in a list of `owner` is paused, because one of them has moved to another
+    /// domain.
+    pub fn is_share_paused(&self, acl: &Acl, owner: &Account, user: &Account) -> bool {
+        acl.is_paused(user.id, self.separated(Domains { owner: owner.domain, user: user.domain }))
+    }
+
+    /// Returns the domains if no new share could be made between them.
+    fn separated(&self, domains: Domains) -> Option<Domains> {
+        (domains.owner != domains.user && !self.shares_across_domains()).then_some(domains)
     }
 
     /// Returns all access control lists of the account, starting with the list of the whole account. May fail
@@ -265,7 +282,7 @@ impl MailStore {
     }
 
     /// Like [`Self::acl_mailboxes`], with the collections.
-    async fn list_ids(&self, account: AccountId) -> Result<Vec<MailboxId>> {
+    pub(super) async fn list_ids(&self, account: AccountId) -> Result<Vec<MailboxId>> {
         let mut tx = self.inner.db.begin();
         let mut lists = tx.range(ACLS.of(account).range(), RangeOptions::SNAPSHOT);
         let mut mailboxes = Vec::new();
@@ -286,14 +303,15 @@ impl MailStore {
         let likely = self.inner.domains.get(&account);
         tx.read_ahead(|| likely.map(|domain| Read::range(GROUP_GRANTS.of(domain).starting(account))));
         let domain = self.domain(tx, account).await?;
-        let is_in_domain = self.domain(tx, user).await? == domain;
+        let domains = Domains { owner: domain, user: self.domain(tx, user).await? };
+        let is_in_domain = domains.user == domain;
         let mut groups = BTreeSet::new();
         if is_in_domain {
             let range = GROUP_GRANTS.of(domain).starting(account);
             let grants = group_grants_to(tx, self.inner.directory.get(), user, range).await?;
             groups.extend(grants.into_iter().map(|(_, group)| group));
         }
-        Ok(User { account: user, is_in_domain, groups })
+        Ok(User { account: user, is_in_domain, groups, separated: self.separated(domains) })
     }
 }
 

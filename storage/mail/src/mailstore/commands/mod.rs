@@ -35,6 +35,7 @@ pub(in crate::mailstore) mod replace;
 pub(crate) mod retain;
 mod settle;
 mod share_notifications;
+mod share_origins;
 pub(in crate::mailstore) mod shared_mailboxes;
 mod statuses;
 pub(in crate::mailstore) mod store_flags;

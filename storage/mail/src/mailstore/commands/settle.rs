@@ -8,6 +8,7 @@ use sterna_storage_kv::{DataFormat, KeyRange, Page, PageOptions, RangeOptions, T
 use sterna_storage_types::{AccountId, DomainId, Error, Result, boxed};
 
 use super::push::{PUSH_SUBSCRIPTIONS, set_indexed};
+use super::share_origins::lists_with_entry_of;
 use crate::mailstore::MailStore;
 use crate::mailstore::quota::move_domain_usage;
 use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, read_account};
@@ -30,6 +31,7 @@ impl MailStore {
     pub async fn settle_account(&self, directory: &Directory, account: AccountId) -> Result<()> {
         let mark = directory.unsettled_mark(account).await?;
         self.end_received_shares(directory, account).await?;
+        self.prepare_shares_for_move(directory, account).await?;
         loop {
             let step = async |tx: &mut Transaction| settle(tx, directory, account).await;
             match self.inner.db.run_idempotent(step).await {
@@ -105,6 +107,14 @@ async fn settle(tx: &mut Transaction, directory: &Directory, account: AccountId)
         move_domain_usage(tx, account, record.open_domain(), domain).await?;
         // Sessions of other users then check their rights again.
         tx.add(ACL_REVISIONS.key(account), 1);
+    }
+    if domain.is_some_and(|domain| domain != record.domain) {
+        // The shares that the account has received may pause or resume.
+        let mut lists = lists_with_entry_of(tx, account).await?;
+        lists.dedup_by_key(|list| list.account);
+        for list in lists {
+            tx.add(ACL_REVISIONS.key(list.account), 1);
+        }
     }
     record.is_closed = domain.is_none();
     record.domain = domain.unwrap_or(record.domain);

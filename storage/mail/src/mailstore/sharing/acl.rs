@@ -1,11 +1,11 @@
 //! Access control lists (RFC 4314 §2). The list of a mailbox also applies to its inferiors that have no list
 //! of their own. The list of the whole account applies if neither the mailbox nor a superior has a list.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeSet, HashMap};
 
 use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
-use sterna_storage_types::{AccountId, Error, Result};
+use sterna_storage_types::{AccountId, DomainId, Error, Result};
 
 use super::rights::Rights;
 
@@ -34,6 +34,25 @@ pub(in crate::mailstore) struct User {
     pub(in crate::mailstore) is_in_domain: bool,
     /// The user's groups, as far as the owner's lists name them.
     pub(in crate::mailstore) groups: BTreeSet<u64>,
+    /// The present domains, if no new share could be made between them.
+    pub(in crate::mailstore) separated: Option<Domains>,
+}
+
+/// The domains of a list's owner and of a user. This type is stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub(in crate::mailstore) struct Domains {
+    pub(in crate::mailstore) owner: DomainId,
+    pub(in crate::mailstore) user: DomainId,
+}
+
+/// How a positive entry has come about. This struct is stored inside a record, so its fields must not change.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, Serialize, Deserialize)]
+pub(in crate::mailstore) struct Origin {
+    /// The domains between which the share was allowed. `None` stands for the present ones, so they are recorded
+    /// before either account moves.
+    pub(in crate::mailstore) domains: Option<Domains>,
+    /// Whether an administrator has granted these rights, so that they do not depend on the owner's password.
+    pub(in crate::mailstore) is_approved: bool,
 }
 
 /// An entry of an access control list.
@@ -72,36 +91,62 @@ pub struct AclChange {
 
 /// An access control list. If the list is empty, only the owner has rights.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Acl(Vec<AclEntry>);
+pub struct Acl {
+    entries: Vec<AclEntry>,
+    /// The origins that differ from the default.
+    origins: HashMap<Grantee, Origin>,
+}
 
 impl Acl {
     /// The entries, oldest first.
     pub fn entries(&self) -> &[AclEntry] {
-        &self.0
+        &self.entries
     }
 
     /// Whether an entry, which may be negative, names the account.
     pub fn names(&self, account: AccountId) -> bool {
-        self.0.iter().any(|entry| entry.grantee == Grantee::Account(account))
+        self.entries.iter().any(|entry| entry.grantee == Grantee::Account(account))
     }
 
     /// Returns the rights of the account's own positive entry.
     pub(in crate::mailstore) fn granted_to(&self, account: AccountId) -> Rights {
-        let own =
-            self.0.iter().find(|entry| entry.grantee == Grantee::Account(account) && !entry.is_negative);
+        let own = self
+            .entries
+            .iter()
+            .find(|entry| entry.grantee == Grantee::Account(account) && !entry.is_negative);
         own.map_or(Rights::NONE, |entry| entry.rights)
+    }
+
+    /// Changes the origin of the grantee's positive entry, if it has one.
+    pub(in crate::mailstore) fn change_origin(&mut self, grantee: Grantee, change: impl FnOnce(&mut Origin)) {
+        let mut origin = self.origins.remove(&grantee).unwrap_or_default();
+        change(&mut origin);
+        let exists = self.entries.iter().any(|entry| entry.grantee == grantee && !entry.is_negative);
+        if exists && origin != Origin::default() {
+            self.origins.insert(grantee, origin);
+        }
+    }
+
+    /// Returns whether the account's own positive entry grants nothing, because a move has separated it from the
+    /// owner. See [`User::separated`].
+    pub(in crate::mailstore) fn is_paused(&self, account: AccountId, separated: Option<Domains>) -> bool {
+        let allowed = self.origins.get(&Grantee::Account(account)).and_then(|origin| origin.domains);
+        separated.zip(allowed).is_some_and(|(present, allowed)| present != allowed)
     }
 
     /// Returns the rights of an account: the rights that entries grant to it, minus the rights that negative
     /// entries withdraw.
     pub(in crate::mailstore) fn rights_of(&self, user: &User) -> Rights {
         let applies = |entry: &&AclEntry| match entry.grantee {
-            Grantee::Account(id) => id == user.account,
+            Grantee::Account(id) => {
+                id == user.account && (entry.is_negative || !self.is_paused(id, user.separated))
+            }
             Grantee::Domain => user.is_in_domain,
             Grantee::Group(id) => user.groups.contains(&id),
         };
         let sum = |is_negative| {
-            let entries = self.0.iter().filter(applies).filter(|entry| entry.is_negative == is_negative);
+            let entries =
+                self.entries.iter().filter(applies).filter(|entry| entry.is_negative == is_negative);
             entries.fold(Rights::NONE, |rights, entry| rights.union(entry.rights))
         };
         sum(false).minus(sum(true))
@@ -110,8 +155,11 @@ impl Acl {
     /// Changes an entry, or adds it. Fails with `TooLarge` if there would be too many entries.
     pub(in crate::mailstore) fn change(&mut self, change: AclChange) -> Result<()> {
         let AclChange { grantee, is_negative, .. } = change;
-        let at = self.0.iter().position(|entry| (entry.grantee, entry.is_negative) == (grantee, is_negative));
-        let known = at.map_or(Rights::NONE, |at| self.0[at].rights);
+        let at = self
+            .entries
+            .iter()
+            .position(|entry| (entry.grantee, entry.is_negative) == (grantee, is_negative));
+        let known = at.map_or(Rights::NONE, |at| self.entries[at].rights);
         let rights = match change.rights {
             RightsChange::Add(more) => known.union(more),
             RightsChange::Remove(less) => known.minus(less),
@@ -119,30 +167,36 @@ impl Acl {
         };
         let rights = if rights.contains(Rights::POST) { rights } else { rights.minus(Rights::ON_BEHALF) };
         match at {
-            Some(at) if rights.is_empty() => drop(self.0.remove(at)),
-            Some(at) => self.0[at].rights = rights,
+            Some(at) if rights.is_empty() => drop(self.entries.remove(at)),
+            Some(at) => self.entries[at].rights = rights,
             None if rights.is_empty() => {}
-            None if self.0.len() >= ACL_ENTRIES => {
+            None if self.entries.len() >= ACL_ENTRIES => {
                 return Err(Error::TooLarge(format!("more than {ACL_ENTRIES} entries").into()));
             }
-            None => self.0.push(AclEntry { grantee, is_negative, rights }),
+            None => self.entries.push(AclEntry { grantee, is_negative, rights }),
+        }
+        if !is_negative {
+            self.change_origin(grantee, |origin| origin.is_approved &= known.contains(rights));
         }
         Ok(())
     }
 
     /// Removes the entries for everyone in the domain, and for its groups.
     pub(in crate::mailstore) fn forget_domain(&mut self) {
-        self.0.retain(|entry| matches!(entry.grantee, Grantee::Account(_)));
+        self.entries.retain(|entry| matches!(entry.grantee, Grantee::Account(_)));
+        self.origins.retain(|grantee, _| matches!(grantee, Grantee::Account(_)));
     }
 
     /// Removes the entry that grants rights to the account. One that denies it rights stays.
     pub(in crate::mailstore) fn end_grant(&mut self, account: AccountId) {
-        self.0.retain(|entry| entry.is_negative || entry.grantee != Grantee::Account(account));
+        self.entries.retain(|entry| entry.is_negative || entry.grantee != Grantee::Account(account));
+        self.origins.remove(&Grantee::Account(account));
     }
 
     /// Removes all entries that name the account.
     pub(in crate::mailstore) fn forget(&mut self, account: AccountId) {
-        self.0.retain(|entry| entry.grantee != Grantee::Account(account));
+        self.entries.retain(|entry| entry.grantee != Grantee::Account(account));
+        self.origins.remove(&Grantee::Account(account));
     }
 }
 
@@ -151,6 +205,10 @@ impl Acl {
 pub(in crate::mailstore) struct AclRecord {
     /// For each entry: the grantee, whether the entry is negative, and the bits of its rights.
     entries: Vec<(Grantee, bool, u16)>,
+    /// An older release drops the field when it changes the list. A paused share then works again, as it does on
+    /// that release's nodes.
+    #[serde(default)]
+    origins: Vec<(Grantee, Origin)>,
 }
 
 impl Record for AclRecord {
@@ -160,7 +218,9 @@ impl Record for AclRecord {
 impl From<&Acl> for AclRecord {
     fn from(acl: &Acl) -> Self {
         let entry = |entry: &AclEntry| (entry.grantee, entry.is_negative, entry.rights.bits());
-        Self { entries: acl.0.iter().map(entry).collect() }
+        let positive = acl.entries.iter().filter(|entry| !entry.is_negative);
+        let origins = positive.filter_map(|entry| Some((entry.grantee, *acl.origins.get(&entry.grantee)?)));
+        Self { entries: acl.entries.iter().map(entry).collect(), origins: origins.collect() }
     }
 }
 
@@ -168,7 +228,10 @@ impl From<AclRecord> for Acl {
     fn from(record: AclRecord) -> Self {
         let entry =
             |(grantee, is_negative, bits)| AclEntry { grantee, is_negative, rights: Rights::from_bits(bits) };
-        Self(record.entries.into_iter().map(entry).collect())
+        Self {
+            entries: record.entries.into_iter().map(entry).collect(),
+            origins: record.origins.into_iter().collect(),
+        }
     }
 }
 
@@ -181,7 +244,8 @@ mod tests {
         let rights = |text: &str| text.parse::<Rights>().expect("valid");
         let ann = AccountId(1);
         let bob = AccountId(2);
-        let user = |account, is_in_domain| User { account, is_in_domain, groups: BTreeSet::new() };
+        let user =
+            |account, is_in_domain| User { account, is_in_domain, groups: BTreeSet::new(), separated: None };
         let mut acl = Acl::default();
         acl.change(AclChange {
             grantee: Grantee::Domain,
@@ -222,7 +286,8 @@ mod tests {
 
     #[test]
     fn right_on_behalf_lasts_as_long_as_its_letter() {
-        let ann = User { account: AccountId(1), is_in_domain: true, groups: BTreeSet::new() };
+        let ann =
+            User { account: AccountId(1), is_in_domain: true, groups: BTreeSet::new(), separated: None };
         let mut acl = Acl::default();
         for (is_negative, rights, may_send) in [
             (false, RightsChange::Replace(Rights::ALL), false),

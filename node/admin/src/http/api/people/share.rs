@@ -32,10 +32,14 @@ async fn shares_of(state: &ApiState, account: &Account) -> ApiResult<Json<Page<S
     let inbox = lists.iter().find(|list| list.mailbox == Some(MailboxName::inbox()));
     for MailboxAcl { mailbox, acl } in &lists {
         for AclEntry { grantee, is_negative: negative, rights } in acl.entries() {
+            let mut paused = false;
             let with = match grantee {
                 Grantee::Domain => ANYONE.to_owned(),
                 Grantee::Account(id) => match state.directory.account(*id).await? {
-                    Some(account) => account.address.to_string(),
+                    Some(user) => {
+                        paused = !*negative && state.mail.is_share_paused(acl, account, &user);
+                        user.address.to_string()
+                    }
                     None => format!("deleted account {id}"),
                 },
                 Grantee::Group(id) => match state.directory.group_by_id(account.domain, *id).await? {
@@ -48,7 +52,7 @@ async fn shares_of(state: &ApiState, account: &Account) -> ApiResult<Json<Page<S
             let on_behalf =
                 is_in_force && rights.sends_on_behalf() && is_personal_inbox(account, mailbox.as_ref());
             let mailbox = mailbox.clone();
-            items.push(ShareView { mailbox, with, negative: *negative, rights: *rights, on_behalf });
+            items.push(ShareView { mailbox, with, negative: *negative, rights: *rights, on_behalf, paused });
         }
     }
     Ok(Json(Page { items, next: None }))
