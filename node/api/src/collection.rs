@@ -137,6 +137,22 @@ pub struct CollectionShareView {
     pub with: String,
     /// What it allows.
     pub level: ShareLevel,
+    /// The wider share that includes this collection. Absent for a share of the collection alone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub through: Option<WiderShare>,
+    /// Whether the share grants nothing at present, because its user or its owner has moved to another domain.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub paused: bool,
+}
+
+/// A share of more than one collection.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "snake_case")]
+pub enum WiderShare {
+    /// A calendar program has shared all calendars of the account. A lower level on one of them ends that.
+    AllCalendars,
+    /// The user is a member of the shared mailbox. The shares of the mailbox change that.
+    Membership,
 }
 
 /// Sets the share of a collection with a user or a group.

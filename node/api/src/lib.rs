@@ -94,7 +94,7 @@ pub use cluster::{
 pub use collection::{
     CollectionKindView, CollectionShareChange, CollectionShareView, CollectionView, CollectionsQuery,
     ComponentView, DeletedObjectView, NewCollectionView, ObjectImportQuery, ObjectImportView,
-    RestoredObjectView, ShareLevel,
+    RestoredObjectView, ShareLevel, WiderShare,
 };
 pub use deleted::{
     AccountRestoreQuery, DeletedAccountQuery, DeletedMailView, DeletedMessageView, HoldView, NewHoldView,

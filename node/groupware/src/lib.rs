@@ -6,7 +6,7 @@
 //! - `words`: a search; `book`: the cards of a company; `service`: the handle, and how a call finds its rights
 //! - `index`: what the store knows about an object; `defaults`: what each account has
 //! - `company`, `principals`: the directory as users see it
-//! - `home`, `collections`, `sharing`: calendars and address books
+//! - `home`, `collections`, `sharing`, `holders`, `proxy_log`: calendars and address books
 //! - `select`, `changes`, `busy`: reads
 //! - `write`, `transfer`, `history`, `import`: writes
 //! - `scheduling`: delivers what the writes send; `mailer`: how that leaves and arrives as mail
@@ -20,12 +20,14 @@ mod conditions;
 mod defaults;
 mod error;
 mod history;
+mod holders;
 mod home;
 mod import;
 mod index;
 mod mailer;
 mod model;
 mod principals;
+mod proxy_log;
 mod rights;
 mod scheduling;
 mod select;
@@ -44,9 +46,11 @@ pub use changes::{Changes, ChangesSince, NamedChanges, States};
 pub use collections::{CollectionChange, Deletion, NewCollection};
 pub use conditions::{Conditions, Tags};
 pub use error::{Error, Result};
+pub use holders::{ShareHolder, ShareSource};
 pub use import::Imported;
 pub use mailer::{Letter, Mailer, Reception};
 pub use model::{COMPANY_BOOK, Collection, CollectionKey, Item, Scope, property};
+pub use proxy_log::ProxyLog;
 pub use rights::{Access, Action, Level};
 pub use scheduling::{Availability, FreeBusyResponse, SubmittingMailer, Verdict};
 pub use select::{Items, Query, Select};

@@ -14,6 +14,7 @@ use crate::book::Book;
 use crate::error::{Error, Result};
 use crate::mailer::{Mailer, Reception};
 use crate::model::COMPANY_BOOK;
+use crate::proxy_log::ProxyLog;
 use crate::rights::{Access, Action, Level};
 
 /// How long a call waits for memory from the node's budget.
@@ -56,6 +57,7 @@ pub struct Groupware {
     pub(crate) books: Cache<(DomainId, String, String), Arc<Book>>,
     pub(crate) mailer: Option<Arc<dyn Mailer>>,
     pub(crate) reception: Reception,
+    pub(crate) proxy_log: Option<Arc<dyn ProxyLog>>,
 }
 
 #[boxed]
@@ -69,7 +71,16 @@ impl Groupware {
             .time_to_idle(BOOK_IDLE_TIME)
             .least_recently_used()
             .build();
-        Self { store, directory, budget, config, books, mailer: None, reception: Reception::default() }
+        Self {
+            store,
+            directory,
+            budget,
+            config,
+            books,
+            mailer: None,
+            reception: Reception::default(),
+            proxy_log: None,
+        }
     }
 
     /// Lets the messages about meetings also go out as mail. Without it they reach only colleagues.
@@ -82,6 +93,12 @@ impl Groupware {
     #[must_use]
     pub fn with_reception(self, reception: Reception) -> Self {
         Self { reception, ..self }
+    }
+
+    /// Sets where changes of proxies are recorded.
+    #[must_use]
+    pub fn with_proxy_log(self, proxy_log: Option<Arc<dyn ProxyLog>>) -> Self {
+        Self { proxy_log, ..self }
     }
 
     /// Returns whether calendars and contacts are on for an account: for all, or because it has used them.

@@ -4,9 +4,9 @@ use std::sync::Arc;
 
 use sterna_gateway_net::budget::committing;
 use sterna_storage_directory::Account;
-use sterna_storage_groupware::{CollectionId, CollectionKind, Edit, Home};
+use sterna_storage_groupware::{CollectionId, CollectionKind, Edit, Home, HomeEdit};
 use sterna_storage_kv::Transaction;
-use sterna_storage_mail::mailstore::{ACL_ENTRIES, AclChange, Grantee, MailStore, Rights, RightsChange};
+use sterna_storage_mail::mailstore::{ACL_ENTRIES, Acl, AclChange, Grantee, MailStore, Rights, RightsChange};
 use sterna_storage_types::{AccountId, Address, Error as StorageError, boxed};
 
 use crate::collections::CollectionChange;
@@ -24,6 +24,14 @@ pub struct Share {
     pub rights: Rights,
 }
 
+impl Share {
+    /// Returns the positive entries of a list.
+    pub(crate) fn all_in(acl: &Acl) -> Vec<Self> {
+        let positive = acl.entries().iter().filter(|entry| !entry.is_negative);
+        positive.map(|entry| Self { grantee: entry.grantee, rights: entry.rights }).collect()
+    }
+}
+
 #[boxed]
 impl Groupware {
     /// Returns the shares of a collection, without those of deleted accounts and groups. Needs [`Action::Share`].
@@ -33,11 +41,7 @@ impl Groupware {
         grants.check(key.id, Action::Share)?;
         let mut shares = Vec::new();
         for share in entries(&mut home, key.id).await? {
-            let exists = match share.grantee {
-                Grantee::Account(id) => self.directory.account(id).await?.is_some(),
-                Grantee::Group(id) => self.directory.group_by_id(grants.owner.domain, id).await?.is_some(),
-                Grantee::Domain => true,
-            };
+            let exists = self.name_of_grantee(&grants.owner, share.grantee).await?.is_some();
             shares.extend(exists.then_some(share));
         }
         Ok(shares)
@@ -46,19 +50,52 @@ impl Groupware {
     /// Replaces the rights of some grantees, all or none. Needs [`Action::Share`], and grants no right that the user
     /// lacks. An account whose rights change sees the collection again if it has hidden it.
     pub async fn share(&self, user: AccountId, key: CollectionKey, shares: &[Share]) -> Result<()> {
+        self.change_shares(Sharing { user, key, shares, ends_proxies: false }).await.map(drop)
+    }
+
+    /// Like [`Self::share`], for clients that have no list of proxies. A grantee that has more rights on this calendar
+    /// as a proxy ceases to be one. Returns those, for [`Self::record_proxies`].
+    pub async fn set_access(
+        &self,
+        user: AccountId,
+        key: CollectionKey,
+        shares: &[Share],
+    ) -> Result<Vec<Share>> {
+        self.change_shares(Sharing { user, key, shares, ends_proxies: true }).await
+    }
+
+    /// Records that the user has given proxies of `owner` these rights.
+    pub async fn record_proxies(&self, user: &Account, owner: &Account, changed: &[Share]) -> Result<()> {
+        let Some(log) = &self.proxy_log else { return Ok(()) };
+        let mut proxies = Vec::new();
+        for share in changed {
+            if let Some(name) = self.name_of_grantee(owner, share.grantee).await? {
+                proxies.push((name, Level::of(share.rights)));
+            }
+        }
+        log.record(&user.address, &owner.address, &proxies).await;
+        Ok(())
+    }
+
+    #[boxed]
+    async fn change_shares(&self, sharing: Sharing<'_>) -> Result<Vec<Share>> {
+        let Sharing { user, key, shares, .. } = sharing;
         if shares.len() > 2 * ACL_ENTRIES {
             return Err(StorageError::TooLarge(format!("more than {ACL_ENTRIES} entries").into()).into());
         }
         let (_, grants) = self.open(&mut self.store.begin(), user, key.owner).await?;
-        grants.check(key.id, Action::Share)?;
+        let kind = grants.check(key.id, Action::Share)?;
         for share in shares.iter().filter(|share| !share.rights.is_empty()) {
             self.check_grantee(&grants.owner, *share).await?;
         }
         let edit = self.store.edit();
-        let write = async |tx: &mut Transaction| {
-            outcome(self.share_in(edit, tx, Sharing { user, key, shares }).await)
-        };
-        let granted = committing(edit.run(write)).await??;
+        let write = async |tx: &mut Transaction| outcome(self.share_in(edit, tx, sharing).await);
+        let Changed { granted, ended_proxies } = committing(edit.run(write)).await??;
+        if kind == CollectionKind::Inbox {
+            let mut changed = shares.to_vec();
+            changed.retain(|share| granted.contains(&share.grantee));
+            self.record_proxies(&grants.user, &grants.owner, &changed).await?;
+        }
         let show =
             CollectionChange { properties: vec![(property::HIDDEN.to_owned(), None)], ..Default::default() };
         for grantee in granted {
@@ -66,7 +103,7 @@ impl Groupware {
                 optional(self.change_collection(sharee, key, &show).await)?;
             }
         }
-        Ok(())
+        Ok(ended_proxies)
     }
 
     /// Returns the grantees that an address stands for in the lists of `owner`: an account, a group, or those behind an
@@ -107,6 +144,17 @@ impl Groupware {
         Ok(self.grants_of_others(user).await?.into_iter().filter_map(with_level).collect())
     }
 
+    /// Returns the address of a grantee in the lists of `owner`, or `anyone`. Returns `None` if it is deleted.
+    pub(crate) async fn name_of_grantee(&self, owner: &Account, grantee: Grantee) -> Result<Option<String>> {
+        Ok(match grantee {
+            Grantee::Account(id) => self.directory.account(id).await?.map(|one| one.address.to_string()),
+            Grantee::Group(id) => {
+                self.directory.group_by_id(owner.domain, id).await?.map(|one| one.address.to_string())
+            }
+            Grantee::Domain => Some("anyone".to_owned()),
+        })
+    }
+
     async fn proxy_list(&self, user: AccountId) -> Result<CollectionKey> {
         let inbox = self.collections(user, user, CollectionKind::Inbox).await?.pop();
         Ok(inbox.ok_or_else(|| Error::not_found("collection"))?.key)
@@ -126,18 +174,15 @@ impl Groupware {
         }
     }
 
-    /// Returns the grantees whose entries have changed.
     #[boxed]
-    async fn share_in(
-        &self,
-        edit: Edit<'_>,
-        tx: &mut Transaction,
-        sharing: Sharing<'_>,
-    ) -> Result<Vec<Grantee>> {
-        let Sharing { user, key, shares } = sharing;
+    async fn share_in(&self, edit: Edit<'_>, tx: &mut Transaction, sharing: Sharing<'_>) -> Result<Changed> {
+        let Sharing { user, key, shares, ends_proxies } = sharing;
         let mut home = edit.open(tx, key.owner).await?;
         let grants = self.grants(&mut home, user).await?;
-        grants.check(key.id, Action::Share)?;
+        let mut ended_proxies = Vec::new();
+        if grants.check(key.id, Action::Share)? == CollectionKind::Calendar && ends_proxies {
+            ended_proxies = end_wider_proxies(&mut home, &grants, shares).await?;
+        }
         let before = entries(&mut home, key.id).await?;
         let mut changes = Vec::new();
         for share in shares.iter().filter(|share| !before.contains(share)) {
@@ -152,7 +197,7 @@ impl Groupware {
         if !changes.is_empty() {
             home.change_acl(key.id, &changes).await?;
         }
-        Ok(changes.iter().map(|change| change.grantee).collect())
+        Ok(Changed { granted: changes.iter().map(|change| change.grantee).collect(), ended_proxies })
     }
 }
 
@@ -161,10 +206,39 @@ struct Sharing<'a> {
     user: AccountId,
     key: CollectionKey,
     shares: &'a [Share],
+    ends_proxies: bool,
+}
+
+/// What a [`Sharing`] has done.
+struct Changed {
+    /// The grantees whose entries have changed.
+    granted: Vec<Grantee>,
+    ended_proxies: Vec<Share>,
+}
+
+/// Ends and returns the proxies that have more rights than their new shares are to give them.
+#[boxed]
+async fn end_wider_proxies(home: &mut HomeEdit<'_>, grants: &Grants, shares: &[Share]) -> Result<Vec<Share>> {
+    let Some(inbox) = grants.inbox() else { return Ok(Vec::new()) };
+    let mut ended = Vec::new();
+    for proxy in entries(home, inbox).await? {
+        if shares.iter().any(|share| share.grantee == proxy.grantee && !share.rights.contains(proxy.rights)) {
+            ended.push(Share { rights: Rights::NONE, ..proxy });
+        }
+    }
+    if ended.is_empty() {
+        return Ok(ended);
+    }
+    if !grants.access(inbox).may(Action::Share) {
+        return Err(Error::denied("the share does not allow this"));
+    }
+    let rights = RightsChange::Replace(Rights::NONE);
+    let changes: Vec<AclChange> =
+        ended.iter().map(|proxy| AclChange { grantee: proxy.grantee, is_negative: false, rights }).collect();
+    home.change_acl(inbox, &changes).await?;
+    Ok(ended)
 }
 
 async fn entries(home: &mut Home<'_>, id: CollectionId) -> Result<Vec<Share>> {
-    let acl = home.acl(id).await?;
-    let positive = acl.entries().iter().filter(|entry| !entry.is_negative);
-    Ok(positive.map(|entry| Share { grantee: entry.grantee, rights: entry.rights }).collect())
+    Ok(Share::all_in(&home.acl(id).await?))
 }

@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use async_trait::async_trait;
 use futures::FutureExt;
 use sterna_gateway_delivery::deliver::invitations::HasCalendars;
 use sterna_gateway_delivery::inbound::submission::Submission;
@@ -11,9 +12,11 @@ use sterna_gateway_net::dns::Resolver;
 use sterna_node_cluster::stores::Stores;
 use sterna_node_config::Config;
 use sterna_node_groupware::{
-    Error, Groupware, GroupwareConfig, GroupwareServices, Reception, SubmittingMailer,
+    Error, Groupware, GroupwareConfig, GroupwareServices, Level, ProxyLog, Reception, SubmittingMailer,
 };
-use sterna_storage_types::Error as StorageError;
+use sterna_node_operations::audit_log::{self, AUDIT_VALUES, RecordedChange};
+use sterna_storage_auxiliary::trace::TraceStore;
+use sterna_storage_types::{Address, Error as StorageError};
 
 use crate::context::NodeContext;
 
@@ -34,7 +37,40 @@ pub(crate) fn service(
         list_principals: config.sharing.list_principals,
     };
     let resolver = Some(Resolver::new(&config.dns.dns_config(&config.outbound))?);
-    Ok(Groupware::new(services, settings).with_reception(Reception { trace: trace.clone(), resolver }))
+    let audit = config.audit.is_on().then(|| TraceStore::audit(stores.mail_db.clone()));
+    let proxy_log = audit.map(|audit| Arc::new(ProxyAudit(audit)) as Arc<dyn ProxyLog>);
+    Ok(Groupware::new(services, settings)
+        .with_proxy_log(proxy_log)
+        .with_reception(Reception { trace: trace.clone(), resolver }))
+}
+
+/// Records changes of proxies in the audit log.
+struct ProxyAudit(TraceStore);
+
+#[async_trait]
+impl ProxyLog for ProxyAudit {
+    async fn record(&self, user: &Address, owner: &Address, proxies: &[(String, Option<Level>)]) {
+        for proxies in proxies.chunks(AUDIT_VALUES) {
+            let mut change = RecordedChange {
+                actor: user.to_string(),
+                action: "change delegates".to_owned(),
+                summary: "Shares all calendars".to_owned(),
+                objects: vec![owner.to_string()],
+                ..RecordedChange::default()
+            };
+            for (name, level) in proxies {
+                let level = match level {
+                    None => "none",
+                    Some(Level::FreeBusy) => "free_busy",
+                    Some(Level::Read) => "read",
+                    Some(Level::Write) => "write",
+                    Some(Level::Delegate) => "delegate",
+                };
+                change.values.insert(name.clone(), (None, Some(level.to_owned())));
+            }
+            audit_log::store(&self.0, change).await;
+        }
+    }
 }
 
 /// Returns the test by which a delivery finds out whether an account's invitations go into its calendar.

@@ -7,7 +7,7 @@ use sterna_storage_types::{AccountId, Error, Result, boxed};
 
 use crate::collections::check_properties;
 use crate::home::{Home, HomeEdit};
-use crate::model::Properties;
+use crate::model::{CollectionKind, Properties};
 use crate::records::PropertiesRecord;
 use crate::tables::SHAREE_PROPERTIES;
 
@@ -59,6 +59,13 @@ impl HomeEdit<'_> {
     pub async fn change_acl(&mut self, collection: CollectionId, changes: &[AclChange]) -> Result<()> {
         let record = self.record_of(collection)?.clone();
         self.home.mail.change_collection_acl(self.home.tx, self.home.account, collection, changes).await?;
+        if record.kind == CollectionKind::Inbox {
+            // Its list applies to all calendars, whose clients must learn of the change.
+            for calendar in self.collection_ids(CollectionKind::Calendar) {
+                let record = self.record_of(calendar)?.clone();
+                self.note_settings(calendar, record);
+            }
+        }
         self.note_settings(collection, record);
         self.save();
         Ok(())

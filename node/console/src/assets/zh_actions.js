@@ -156,6 +156,7 @@ export const chineseActions = {
   'Confirms the recovery address': '确认找回密码邮箱',
   'Removes the recovery address': '移除找回密码邮箱',
   'Sets the logo of a domain': '设置域名的徽标',
+  'Shares all calendars': '共享所有日历',
   'Shares a calendar or address book': '共享日历或通讯录',
   'Shares mailboxes with a user': '与用户共享文件夹',
   'Shows a mail filter script': '查看邮件过滤脚本',

@@ -36,7 +36,7 @@ pub(super) async fn share_with(
     if !collection.access.may(Action::Share) {
         return Ok(Value::Null);
     }
-    let shares = request.groupware().shares(request.user.id, collection.key).await?;
+    let shares = request.groupware().shares_and_proxies(request.user.id, collection.key).await?;
     let ids = PrincipalIds::of(request.context, request.user.id).await?;
     let entry = |share: &Share| (ids.id(&request.account, share.grantee), to_value(table, share.rights));
     Ok(if shares.is_empty() { Value::Null } else { shares.iter().map(entry).collect() })
@@ -58,7 +58,7 @@ pub(super) async fn share(
     wanted: &Value,
 ) -> Result<(), SetError> {
     let invalid = |why: &str| SetError::invalid(["shareWith"], why);
-    let old = request.groupware().shares(request.user.id, key).await?;
+    let old = request.groupware().shares_and_proxies(request.user.id, key).await?;
     let ids = PrincipalIds::of(request.context, request.user.id).await?;
     let nothing = Map::new();
     let wanted = wanted.as_object().or(wanted.is_null().then_some(&nothing));
@@ -76,9 +76,10 @@ pub(super) async fn share(
         let rights = parse_rights(table, before, object).ok_or_else(|| invalid("not an object of rights"))?;
         shares.extend((rights != before).then_some(Share { grantee, rights }));
     }
-    match request.groupware().share(request.user.id, key, &shares).await.map_err(SetError::from) {
+    match request.groupware().set_access(request.user.id, key, &shares).await.map_err(SetError::from) {
         Err(error) if error.is_invalid() => Err(error.with("properties", ["shareWith"])),
-        result => result,
+        Err(error) => Err(error),
+        Ok(ended) => Ok(request.groupware().record_proxies(&request.user, &request.account, &ended).await?),
     }
 }
 

@@ -2,9 +2,10 @@
 
 use anyhow::bail;
 use serde_json::json;
-use sterna_node_api::client::{Refusal, requests};
+use sterna_node_api::client::{Refusal, Reply, requests};
 use sterna_node_api::{
-    CollectionShareChange, CollectionView, DeletedObjectView, NewCollectionView, ShareLevel, field,
+    CollectionShareChange, CollectionShareView, CollectionView, DeletedObjectView, NewCollectionView,
+    ShareLevel, WiderShare, field,
 };
 use sterna_storage_types::{Address, Timestamp};
 
@@ -19,11 +20,7 @@ const COLLECTION_COLUMNS: &[ApiColumn<CollectionView>] = &[
     ("OBJECTS", |item| shown!(item, objects)),
     ("SIZE", |item| shown!(item, size_octets)),
     ("CHANGED", |item| shown!(item, at)),
-    ("SHARED WITH", |item| {
-        let shares = field!(item, shares).items().into_iter();
-        let shares = shares.map(|share| format!("{} ({})", shown!(share, with), shown!(share, level)));
-        shares.reduce(|all, share| format!("{all}, {share}")).unwrap_or_else(|| "-".to_owned())
-    }),
+    ("SHARED WITH", |item| shares_text(field!(item, shares).items()).unwrap_or_else(|| "-".to_owned())),
 ];
 
 const OBJECT_COLUMNS: &[ApiColumn<DeletedObjectView>] = &[
@@ -97,12 +94,25 @@ impl ApiCommands {
                 field!(self.client.send(&default).await?, id).text()
             }
         };
+        let mut before = self.client.list(&requests::collections(address, false)).await?;
+        before.retain(|item| field!(item, id).text() == id);
         let shared = self.client.send(&requests::share_collection(address, &id, &change)).await?;
-        let state = if change.level == ShareLevel::None { "no longer shared" } else { "shared" };
-        self.changed(
-            &format!("{} of {address} is {state} with {}.", shown!(shared, title), change.with),
-            &shared,
-        )
+        let title = shown!(shared, title);
+        let with = &change.with;
+        // The user may still have rights as a member, or through a group.
+        let mut text = match (change.level, shares_text(field!(shared, shares).items())) {
+            (ShareLevel::None, None) => format!("{title} of {address} is no longer shared with {with}."),
+            (ShareLevel::None, Some(rest)) => {
+                format!(
+                    "{title} of {address} is no longer shared with {with} directly. These shares remain: {rest}."
+                )
+            }
+            _ => format!("{title} of {address} is shared with {with}."),
+        };
+        if before.iter().any(|before| proxy_count(before) > proxy_count(&shared)) {
+            text += " The share of all calendars has ended.";
+        }
+        self.changed(&text, &shared)
     }
 
     /// Restores the versions with these ids, or else what was deleted since a time.
@@ -132,4 +142,24 @@ impl ApiCommands {
             &json!({ "restored": restored }),
         )
     }
+}
+
+/// Returns `None` if there are no shares.
+fn shares_text(shares: Vec<Reply<CollectionShareView>>) -> Option<String> {
+    let texts = shares.into_iter().map(|share| {
+        let through = match field!(share, through).or_default() {
+            Some(WiderShare::AllCalendars) => ", all calendars",
+            Some(WiderShare::Membership) => ", member",
+            None => "",
+        };
+        let paused = if field!(share, paused).or_default() { ", paused" } else { "" };
+        format!("{} ({}{through}{paused})", shown!(share, with), shown!(share, level))
+    });
+    texts.reduce(|all, share| format!("{all}, {share}"))
+}
+
+/// Counts the shares of a calendar that cover all calendars.
+fn proxy_count(collection: &Reply<CollectionView>) -> usize {
+    let shares = field!(collection, shares).items().into_iter();
+    shares.filter(|share| field!(share, through).or_default() == Some(WiderShare::AllCalendars)).count()
 }

@@ -17,6 +17,7 @@ pub(super) fn collections() -> Section {
         row(api::share_collection(), Unattended, ForOthers, "Shares a calendar or address book", list::share)
             .private()
             .records_parameter("id")
+            .details("Also ends a share of all calendars that gives this user more rights.")
             .errors("403 for a user of another domain."),
         row(api::restore_collection(), Unattended, ForOthers, "Restores a deleted calendar or address book", deleted::restore_collection)
             .records_parameter("id")

@@ -43,6 +43,7 @@ function share(address, collection, done, known) {
         t('The address of a person or group. The word anyone stands for everyone in the domain.')),
       field(t('Rights'), choice('level', options, known?.level ?? 'read'),
         collection.kind === 'calendar' ? t('Only a delegate sees private events, and invites and answers for the owner.') : undefined),
+      known?.through === 'all_calendars' && h('p', { class: 'muted' }, t('This share covers all calendars. With fewer rights here, it ends for the others.')),
     ],
     label: known ? t('Save') : t('Share'),
     submit: async (given) => {
@@ -90,7 +91,11 @@ function present(address, collections, isOwn, reload) {
   const shares = (/** @type {Collection} */ one) => one.shares.map((known) => {
     const name = known.with === 'anyone' ? t('Everyone in the domain') : readable(known.with);
     const level = levels(one).find(([key]) => key === known.level)?.[1];
-    return button(level ? `${name}: ${level}` : name, () => share(address, one, reload, known), 'plain');
+    const details = [level, known.through === 'all_calendars' && t('all calendars'), known.paused && t('Paused')].filter(Boolean).join(', ');
+    const text = details ? `${name}: ${details}` : name;
+    // The members are changed with the shares of the mailbox.
+    if (known.through === 'membership') return h('span', { class: 'sub' }, text);
+    return button(text, () => share(address, one, reload, known), 'plain');
   });
   const actions = (/** @type {Collection} */ one) => [
     button(t('Share'), () => share(address, one, reload), 'plain'),

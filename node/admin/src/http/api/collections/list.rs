@@ -77,13 +77,13 @@ pub(in crate::http) async fn share(
         // A share ends also if it could not be made any more, as that with another domain.
         let known =
             state.directory.account_by_address(&user).await?.map(|account| Grantee::Account(account.id));
-        let shares = state.groupware.shares(key.owner, key).await?;
+        let shares = state.groupware.shares_and_proxies(key.owner, key).await?;
         grantees = match known.filter(|known| shares.iter().any(|share| share.grantee == *known)) {
             Some(known) if rights.is_empty() => vec![known],
             _ => state.groupware.grantees_at(key.owner, &user).await.in_field("with")?,
         };
     }
     let shares: Vec<Share> = grantees.into_iter().map(|grantee| Share { grantee, rights }).collect();
-    state.groupware.share(key.owner, key, &shares).await.in_field("with")?;
+    state.groupware.set_access(key.owner, key, &shares).await.in_field("with")?;
     Ok(Json(view::with_shares(&state, key.owner, &collection).await?))
 }

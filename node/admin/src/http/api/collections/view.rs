@@ -1,12 +1,13 @@
 //! Finds the collection in a path, and converts collections and errors for the API.
 
 use axum::http::StatusCode;
-use sterna_node_api::{CollectionKindView, CollectionShareView, CollectionView, ComponentView, ShareLevel};
+use sterna_node_api::{
+    CollectionKindView, CollectionShareView, CollectionView, ComponentView, ShareLevel, WiderShare,
+};
 use sterna_node_groupware::{
-    CollectionId, CollectionKey, CollectionKind, Components, Error, Level, property,
+    CollectionId, CollectionKey, CollectionKind, Components, Error, Level, ShareHolder, ShareSource, property,
 };
 use sterna_storage_groupware::Collection;
-use sterna_storage_mail::mailstore::Grantee;
 use sterna_storage_types::{AccountId, Address};
 
 use crate::http::api::account::load_or_404;
@@ -110,18 +111,16 @@ pub(super) async fn with_shares(
     collection: &Collection,
 ) -> ApiResult<CollectionView> {
     let mut view = without_shares(collection);
-    let domain = state.directory.account(owner).await?.ok_or_else(missing)?.domain;
-    for share in state.groupware.shares(owner, CollectionKey { owner, id: collection.id }).await? {
-        let with = match share.grantee {
-            Grantee::Domain => Some(ANYONE.to_owned()),
-            Grantee::Account(id) => state.directory.account(id).await?.map(|one| one.address.to_string()),
-            Grantee::Group(id) => {
-                state.directory.group_by_id(domain, id).await?.map(|one| one.address.to_string())
-            }
+    for holder in state.groupware.holders(owner, CollectionKey { owner, id: collection.id }).await? {
+        let ShareHolder { share, name: with, source, is_paused: paused } = holder;
+        let through = match source {
+            ShareSource::Collection => None,
+            ShareSource::Proxy => Some(WiderShare::AllCalendars),
+            ShareSource::Membership => Some(WiderShare::Membership),
         };
         let level = LEVELS.iter().find(|(_, level)| Level::of(share.rights) == Some(*level));
         let level = level.map_or(ShareLevel::None, |(view, _)| *view);
-        view.shares.extend(with.map(|with| CollectionShareView { with, level }));
+        view.shares.push(CollectionShareView { with, level, through, paused });
     }
     Ok(view)
 }
