@@ -360,6 +360,8 @@ pub struct LoginSection {
     pub confirm_changes: bool,
     /// Whether API tokens get the rights that their account gains after their creation.
     pub tokens_gain_rights: bool,
+    /// Whether what was made with a password that its user has not chosen ends with that password.
+    pub end_with_given_password: bool,
     /// LDAP directories that check passwords.
     pub ldap: Vec<LdapSection>,
     /// SQL databases with password hashes.
@@ -387,6 +389,7 @@ impl Default for LoginSection {
             console_passwords: true,
             confirm_changes: true,
             tokens_gain_rights: false,
+            end_with_given_password: true,
             ldap: Vec::new(),
             sql: Vec::new(),
             oidc: Vec::new(),
@@ -417,6 +420,7 @@ impl LoginSection {
     pub(crate) fn directory(&self) -> DirectoryConfig {
         DirectoryConfig {
             stale_login_limit: Duration::from_secs(self.cut_off_seconds),
+            end_with_given_password: self.end_with_given_password,
             ..DirectoryConfig::default()
         }
     }

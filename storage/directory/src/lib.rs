@@ -89,8 +89,8 @@ pub use model::setting::{ChangedBy, NeedsMailAccess, Setting, SettingError};
 pub use model::{
     Account, Alias, AliasDomain, DEFAULT_QUARANTINE_DAYS, DeletedAccount, DkimAlgorithm, DkimKey, DkimOrigin,
     Domain, DomainPolicy, DomainRelay, DomainScripts, ExternalIdentity, FailureAction, FilterScript,
-    FilterScriptEntry, ListedAction, MailGroup, MaybeStale, Page, ScramKeys, ScramVerifier, ScriptOwner,
-    ScriptStage, Settings, StsMode, TemporaryPassword,
+    FilterScriptEntry, ListedAction, MailGroup, MaybeStale, Page, PasswordOrigin, ScramKeys, ScramVerifier,
+    ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword, may_send_mail_on,
 };
 pub use model::{AddressGroup, AdminRole, GroupSenders, RoleParts, SendAs, SendersOrigin};
 pub use model::{DetailsChange, DigestLanguage, InactiveKey, InactiveState, QuarantineDigest, Tenths};

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{Error, Result, Secret};
 
-use super::model::{Account, Alias, Domain, FilterScript, Settings, TemporaryPassword};
+use super::model::{Account, Alias, Domain, FilterScript, PasswordOrigin, Settings, TemporaryPassword};
 use super::records::{AccountRecord, AddressRecord, DomainRecord, SettingsRecord};
 
 /// An object that has a revision.
@@ -35,6 +35,8 @@ impl Revised for Account {
             password_hash: self.password_hash.as_ref().map(|_| hidden()),
             temporary_password: temporary.map(|old| TemporaryPassword { hash: hidden(), ..old.clone() }),
             password_forms: Vec::new(),
+            password_origin: PasswordOrigin::Unknown,
+            has_shares_to_end: false,
             scram: Vec::new(),
             session_epoch: 0,
             revocations: 0,

@@ -58,6 +58,8 @@ pub struct Directory {
     pub(super) shared: Arc<Shared>,
     /// See [`Directory::only_if`].
     pub(super) precondition: Precondition,
+    /// See [`Directory::in_session`].
+    pub(super) session: Option<[u8; 16]>,
 }
 
 /// Settings of the directory on a node.
@@ -70,6 +72,8 @@ pub struct DirectoryConfig {
     pub forwards_while_suspended: bool,
     /// Whether scripts may notify other domains although their domain allows no forwarding to them.
     pub notifies_despite_ban: bool,
+    /// Whether what was made with a password that its user has not chosen ends with that password.
+    pub end_with_given_password: bool,
 }
 
 impl Default for DirectoryConfig {
@@ -78,6 +82,7 @@ impl Default for DirectoryConfig {
             stale_login_limit: Duration::from_secs(60 * 60),
             forwards_while_suspended: false,
             notifies_despite_ban: false,
+            end_with_given_password: true,
         }
     }
 }
@@ -154,6 +159,7 @@ impl Directory {
                 _stop,
             }),
             precondition: Precondition::default(),
+            session: None,
         }
     }
 
@@ -162,7 +168,13 @@ impl Directory {
     /// meets the precondition. Every method except [`Directory::delete_group`] checks the precondition in the
     /// same transaction that makes the change.
     pub fn only_if(&self, precondition: Precondition) -> Self {
-        Self { shared: self.shared.clone(), precondition }
+        Self { shared: self.shared.clone(), precondition, session: self.session }
+    }
+
+    /// Returns a handle that stores the credentials which an account makes in its browser session. That fails with
+    /// `Denied` if the session has ended, and records whether the credential ends with the password.
+    pub fn in_session(&self, session: Option<[u8; 16]>) -> Self {
+        Self { session, ..self.clone() }
     }
 
     /// Returns the version of the latest change in the local replica, or `None` if there is no readable

@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use sterna_gateway_login::LoginError;
 use sterna_node_provision::administration::confirmed_until;
-use sterna_storage_directory::{Account, CodeResult};
+use sterna_storage_directory::{Account, CodeResult, Directory, PasswordOrigin};
 use sterna_storage_types::{Credential, Secret};
 
 use super::caller::Caller;
 use super::error::{ApiError, ApiResult, InField as _};
 use super::second_factor;
+use super::session::is_open;
 use super::state::ApiState;
 
 /// What a user enters again to create a credential.
@@ -107,10 +108,20 @@ impl Caller {
         Ok(state.administration.check_confirmed(self.actor())?)
     }
 
-    /// Returns whether the caller's session was ended while its request ran. A handler asks this after it has
-    /// stored a credential, and then deletes it: the credential may have missed the revocation of all others.
+    /// Returns the handle with which the caller stores a credential of its own account.
+    pub(in crate::http) fn directory(&self, state: &ApiState) -> Directory {
+        state.directory.in_session(self.session().map(|session| session.id))
+    }
+
+    /// Returns whether the caller's session was ended while its request ran. A handler asks this after it has stored
+    /// something lasting outside the directory, and then deletes that: it may have missed the revocation.
     pub(in crate::http) async fn was_logged_out(&self, state: &ApiState) -> ApiResult<bool> {
-        let (Some(signed_in), Some(session)) = (self.signed_in(), self.session()) else { return Ok(false) };
-        Ok(state.directory.web_session(signed_in.account.id, session.id).await?.is_none())
+        let (Some(signed_in), Some(_)) = (self.signed_in(), self.session()) else { return Ok(false) };
+        Ok(!is_open(state, signed_in).await?)
+    }
+
+    /// Returns whether a share of this owner must record that the caller has granted it as an administrator.
+    pub(in crate::http) fn approves_shares_of(&self, owner: &Account) -> bool {
+        owner.password_origin == PasswordOrigin::Helpdesk && !self.actor().is_account(owner)
     }
 }

@@ -223,6 +223,7 @@ async fn set_password(state: &ApiState, link: &Link, body: &str) -> ApiResult<()
         true => state.directory.use_reset_link(id, &link.secret, stored.hash, stored.scram).await?,
         false => state.directory.use_password_link(id, &link.secret, stored.hash, stored.scram).await?,
     }
+    state.administration.finish_password_change(&link.account).await;
     Ok(())
 }
 

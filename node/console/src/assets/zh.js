@@ -32,6 +32,7 @@ export const chinese = {
   'Events, tasks and contacts can be restored here for as long as deleted mail.': '日程、任务和联系人可在此恢复，保留期限与已删除的邮件相同。',
   'Import into {name}': '导入到 {name}',
   'New: {copied}; updated: {updated}; imported before: {existed}; not imported: {failed}': '新增：{copied}；已更新：{updated}；此前已导入：{existed}；未导入：{failed}',
+  'Check your recovery address afterwards. If you did not choose your current password yourself, the app passwords, shares, filters and scheduled messages that were set up with it can end.': '修改后请检查您的恢复地址。如果当前密码不是您自己设置的，用它设置的应用密码、共享、过滤规则和定时邮件可能会失效。',
   'all calendars': '所有日历',
   'This share covers all calendars. With fewer rights here, it ends for the others.': '此共享涵盖所有日历。如果在此减少权限，其他日历的共享将结束。',
   'Only a delegate sees private events, and invites and answers for the owner.': '只有代理人能看到私人日程，并代表所有者发出和答复邀请。',

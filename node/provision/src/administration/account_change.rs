@@ -5,7 +5,9 @@ use std::time::Duration;
 
 use sterna_gateway_delivery::inbound::outgoing_filter;
 use sterna_node_api::{AccountChange, into_addresses};
-use sterna_storage_directory::{Account, Precondition, ScramKeys, TemporaryPassword, check_targets};
+use sterna_storage_directory::{
+    Account, PasswordOrigin, Precondition, ScramKeys, TemporaryPassword, check_targets,
+};
 use sterna_storage_types::{Address, Result, Secret, Timestamp, boxed};
 
 use super::actor::Actor;
@@ -52,6 +54,7 @@ impl Administration {
         let apply = |account: &mut Account| -> Result<()> {
             if let Some(hash) = &password_hash {
                 account.password_hash.clone_from(hash);
+                account.password_origin = PasswordOrigin::Administrator;
             }
             if let Some(password) = &temporary_password {
                 account.temporary_password.clone_from(password);
@@ -59,15 +62,18 @@ impl Administration {
             account.scram.extend(scram.iter().cloned());
             if change.shared == Some(true) && !account.shared && password_hash.is_none() {
                 account.password_hash = None;
+                account.password_origin = PasswordOrigin::Unknown;
             }
             account.room &= change.shared != Some(false);
             Ok(change.apply(account)?)
         };
+        let before = account.clone();
         let account = self.directory.only_if(precondition).update_account(account.id, apply).await?;
         tracing::info!(account = %account.address, fields, "account changed");
         // With the recovery address, a former user or an intruder would undo this change.
         if password_hash.is_some() || change.shared == Some(true) {
             self.directory.remove_recovery_address(account.id).await?;
+            self.finish_password_change(&before).await;
         }
         if (password_hash.is_some() || temporary_password.is_some())
             && !actor.is_account(&account)

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use sterna_node_api::NewAccountView;
 use sterna_storage_directory::{
-    Account, NewAccount, Precondition, Reference, check_display_name, held_error,
+    Account, NewAccount, PasswordOrigin, Precondition, Reference, check_display_name, held_error,
 };
 use sterna_storage_mail::mailstore::AccountAfterLoss;
 use sterna_storage_types::{AccountId, Address, DomainName, Error, Result, Secret, boxed};
@@ -35,6 +35,13 @@ impl Administration {
         let address = address.into_inner();
         self.check_domain(actor, address.domain()).await.in_field("address")?;
         check_display_name(&name).in_field("name")?;
+        let password_origin = match (&password, &password_hash) {
+            (None, None) => PasswordOrigin::Unknown,
+            _ if !actor.has_mail_access() => PasswordOrigin::Helpdesk,
+            (Some(_), _) => PasswordOrigin::Administrator,
+            // A hash usually comes from the user's former server.
+            (None, Some(_)) => PasswordOrigin::Unknown,
+        };
         let (password_hash, scram) = match (password, password_hash) {
             (Some(_), Some(_)) => {
                 return Err(AdminError::invalid("give either password or password_hash, not both")
@@ -47,7 +54,15 @@ impl Administration {
             }
             (None, hash) => (check_hash(hash)?, Vec::new()),
         };
-        let new = NewAccount { name, password_hash, quota_octets, shared, scram, ..NewAccount::at(address) };
+        let new = NewAccount {
+            name,
+            password_hash,
+            password_origin,
+            quota_octets,
+            shared,
+            scram,
+            ..NewAccount::at(address)
+        };
         let mailboxes = |id, domain| self.mail.init_account(id, domain);
         let field = if shared && new.password_hash.is_some() { "shared" } else { "address" };
         let account = self.directory.create_account(new, mailboxes).await.in_field(field)?;

@@ -2,11 +2,12 @@
 
 use sterna_gateway_login::StoredPassword;
 use sterna_gateway_login::password::is_usable_hash;
-use sterna_storage_directory::NewAccount;
+use sterna_storage_directory::{Account, NewAccount, PasswordOrigin};
 use sterna_storage_types::{Address, Secret, boxed};
 
 use super::error::{AdminError, AdminResult};
 use super::services::Administration;
+use crate::account_mail::settle;
 
 #[boxed]
 impl Administration {
@@ -23,6 +24,14 @@ impl Administration {
             )));
         }
         Ok(self.authenticator.store(address, password.expose()).await?)
+    }
+
+    /// Ends the shares that depend on a replaced password now, so that the user can share again at once. `before` is
+    /// the account with that password.
+    pub async fn finish_password_change(&self, before: &Account) {
+        if before.password_origin == PasswordOrigin::Helpdesk {
+            settle(&self.directory, &self.mail, before.id, &before.address).await;
+        }
     }
 
     /// Gives a new account the password that its user has had at another server. It may be shorter than a new

@@ -5,7 +5,6 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
 use super::app_password::check_name;
-use crate::accounts::account::check_exists;
 use crate::model::AdminRole;
 use crate::records::ApiToken;
 use crate::store::{Directory, encode_bounded};
@@ -42,9 +41,9 @@ impl Directory {
     /// allowed, and with `TooLarge` if the account has too many tokens.
     pub async fn put_api_token(&self, account: AccountId, token: &ApiToken) -> Result<()> {
         check_name(&token.name, "a token")?;
-        let value = encode_bounded(token)?;
         let write = self.shared.database.run_idempotent(async |tx| {
-            check_exists(tx, account).await?;
+            let ends_with_password = self.admit_credential(tx, account).await?;
+            let value = encode_bounded(&ApiToken { ends_with_password, ..token.clone() })?;
             let mut others = 0;
             for (key, value) in
                 tx.range(API_TOKEN_HASHES.of(account).range(), RangeOptions::default()).collect().await?
@@ -57,7 +56,7 @@ impl Directory {
             if others >= API_TOKENS {
                 return Err(Error::TooLarge(format!("more than {} tokens", API_TOKENS).into()));
             }
-            tx.set(API_TOKEN_HASHES.key(account, token.id), value.clone());
+            tx.set(API_TOKEN_HASHES.key(account, token.id), value);
             Ok(())
         });
         write.await

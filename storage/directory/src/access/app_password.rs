@@ -6,7 +6,6 @@ use sterna_storage_kv::record::Record;
 use sterna_storage_kv::{Pager, RangeOptions, Transaction};
 use sterna_storage_types::{AccountId, Error, Result, Timestamp, boxed};
 
-use crate::accounts::account::check_exists;
 use crate::change_log;
 use crate::model::ScramKeys;
 use crate::model::account::ACCOUNT_NAME_OCTETS;
@@ -82,6 +81,7 @@ impl From<&AppPassword> for AppPasswordRecord {
             expires,
             restricted_scram,
             sessions_ended,
+            ends_with_password: false,
         };
         *record.scram_keys() = keys;
         record
@@ -113,17 +113,17 @@ impl Directory {
     /// account has too many app passwords.
     pub async fn put_app_password(&self, account: AccountId, password: &AppPassword) -> Result<()> {
         check_name(&password.name, "an app password")?;
-        let value = encode_bounded(&AppPasswordRecord::from(password))?;
         let key = APP_PASSWORD_HASHES.key(account, password.id);
         let write = self.shared.database.run_idempotent(async |tx| {
-            check_exists(tx, account).await?;
+            let ends_with_password = self.admit_credential(tx, account).await?;
             let stored =
                 tx.range(APP_PASSWORD_HASHES.of(account).range(), RangeOptions::default()).collect().await?;
             if stored.len() >= APP_PASSWORDS && stored.iter().all(|(stored, _)| *stored != key) {
                 let text = format!("{} app passwords, at most {}", stored.len(), APP_PASSWORDS);
                 return Err(Error::TooLarge(text.into()));
             }
-            tx.set(key.clone(), value.clone());
+            let record = AppPasswordRecord { ends_with_password, ..AppPasswordRecord::from(password) };
+            tx.set(key.clone(), encode_bounded(&record)?);
             Ok(())
         });
         write.await

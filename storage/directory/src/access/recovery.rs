@@ -7,8 +7,7 @@ use std::time::Duration;
 use sterna_storage_kv::{DataFormat, Transaction};
 use sterna_storage_types::{AccountId, Address, Error, Result, Secret, Timestamp, boxed};
 
-use super::password_link::{account_in, fingerprint, set_password};
-use crate::accounts::account::check_exists;
+use super::password_link::{account_in, fingerprint};
 use crate::accounts::revocation::change_and_end_sessions;
 use crate::addresses::resolve::Resolution;
 use crate::model::{Account, ScramKeys};
@@ -94,7 +93,7 @@ impl Directory {
             if !tx.may_write(DataFormat::SELF_SERVICE) {
                 return Err(Error::Invalid("recovery addresses need all nodes to run this release".into()));
             }
-            check_exists(tx, account.id).await?;
+            self.admit_credential(tx, account.id).await?;
             let due = tx.now().await?.plus(RECOVERY_CODE_LIFETIME);
             let record = RecoveryRecord {
                 address: address.clone(),
@@ -175,11 +174,17 @@ impl Directory {
         hash: Secret<String>,
         scram: Option<ScramKeys>,
     ) -> Result<()> {
-        let set = |account: &mut Account| set_password(account, &hash, scram.as_ref());
         self.change(async |tx| {
-            let (_, record) = check_link(tx, id, secret).await?;
-            RECOVERY_ADDRESSES.at(id).set(tx, &RecoveryRecord { sent: None, unused_links: 0, ..record });
-            change_and_end_sessions(tx, id, None, set).await
+            let (mut account, record) = check_link(tx, id, secret).await?;
+            let origin = account.password_origin.after_reset();
+            self.set_own_password(tx, &mut account, &hash, scram.as_ref()).await?;
+            account.password_origin = origin;
+            // The address stays, because its holder has chosen the new password.
+            let withdrawn = account.withdrawn;
+            RECOVERY_ADDRESSES
+                .at(id)
+                .set(tx, &RecoveryRecord { sent: None, unused_links: 0, withdrawn, ..record });
+            change_and_end_sessions(tx, id, None, |stored| *stored = account).await
         })
         .await
     }

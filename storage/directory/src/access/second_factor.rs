@@ -11,7 +11,7 @@ use sterna_storage_types::{AccountId, Error, OperationId, Result, Secret, Timest
 use crate::accounts::revocation::change_and_end_sessions;
 use crate::records::{FACTOR_MARK, SecondFactorRecord, factor_context};
 use crate::store::{Directory, Shared, encode_bounded};
-use crate::tables::{ACCOUNTS, SECOND_FACTORS};
+use crate::tables::SECOND_FACTORS;
 
 /// Number of wrong codes of a second factor in a row that lock it. The lock lasts for [`SECOND_FACTOR_LOCK`].
 ///
@@ -132,8 +132,7 @@ impl Directory {
         let value = encode_bounded(&record)?;
         let write = self.shared.database.run_idempotent(async |tx| {
             check_format(tx)?;
-            let missing = || Error::NotFound(format!("account {account}").into());
-            tx.get(&ACCOUNTS.key(account)).await?.ok_or_else(missing)?;
+            self.admit_credential(tx, account).await?;
             if let Some(stored) = stored(tx, account).await?
                 && stored.is_confirmed
             {
@@ -155,6 +154,7 @@ impl Directory {
         kept: Option<[u8; 16]>,
     ) -> Result<()> {
         self.change(async |tx| {
+            self.admit_credential(tx, account).await?;
             let missing = || Error::NotFound("unconfirmed second factor".into());
             let factor =
                 stored(tx, account).await?.filter(|factor| !factor.is_confirmed).ok_or_else(missing)?;

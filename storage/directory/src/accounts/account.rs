@@ -11,7 +11,7 @@ use sterna_storage_types::{
 use super::revocation;
 use crate::change_log;
 use crate::domains::domain::domain_in;
-use crate::model::{Account, DetailsChange, Page, ScramKeys};
+use crate::model::{Account, DetailsChange, Page, PasswordOrigin, ScramKeys};
 use crate::records::{AccountRecord, AddressRecord, CacheKey};
 use crate::referrers;
 use crate::store::{DIRECTORY_IDS_TAKEN, DIRECTORY_PAGE_ITEMS, Directory, encode_bounded};
@@ -36,6 +36,8 @@ pub struct NewAccount {
     pub name: String,
     /// See [`Account::password_hash`].
     pub password_hash: Option<Secret<String>>,
+    /// See [`Account::password_origin`].
+    pub password_origin: PasswordOrigin,
     /// See [`Account::quota_octets`].
     pub quota_octets: Option<u64>,
     /// See [`Account::forward`].
@@ -61,6 +63,7 @@ impl NewAccount {
             address,
             name,
             password_hash,
+            password_origin: PasswordOrigin::Unknown,
             quota_octets,
             forward,
             shared: false,
@@ -71,11 +74,21 @@ impl NewAccount {
     }
 
     pub(crate) fn made(self, id: AccountId, domain: DomainId) -> Account {
-        let Self { address, name, password_hash, quota_octets, forward, shared, scram, enabled, details } =
-            self;
+        let Self {
+            address,
+            name,
+            password_hash,
+            password_origin,
+            quota_octets,
+            forward,
+            shared,
+            scram,
+            enabled,
+            details,
+        } = self;
         let mut new = Account::new(id, domain, address, Timestamp::now());
         details.apply(&mut new);
-        Account { name, password_hash, quota_octets, enabled, forward, shared, scram, ..new }
+        Account { name, password_hash, password_origin, quota_octets, enabled, forward, shared, scram, ..new }
     }
 }
 
@@ -185,6 +198,9 @@ impl Directory {
             account.address_since = before.address_since;
             account.session_epoch = before.session_epoch;
             account.revocations = before.revocations + u32::from(ends_sessions || has_new_password);
+            if has_new_password {
+                self.end_with_password(tx, before.password_origin, &mut account).await?;
+            }
             if ends_sessions {
                 account.session_epoch += 1;
                 tx.clear_range(BROWSER_SESSIONS.of(id).range());

@@ -49,6 +49,7 @@ impl Directory {
         let new = NewAccount {
             name: old.name.clone(),
             password_hash: old.password_hash.clone(),
+            password_origin: old.password_origin,
             quota_octets: old.quota_octets,
             forward: old.forward.clone(),
             shared: old.shared,
@@ -115,6 +116,7 @@ impl Directory {
                 last.restrict_settings(&mut account);
                 account.password_hash = closed.password_hash.clone().filter(|_| !account.shared);
                 account.password_forms.clone_from(&closed.password_forms);
+                account.password_origin = closed.password_origin;
                 account.identity.clone_from(&closed.identity);
                 account.second_factor = closed.second_factor;
                 factor = self.second_factor(closed.id).await?.filter(|factor| factor.is_confirmed);

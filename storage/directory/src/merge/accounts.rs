@@ -33,6 +33,7 @@ fn restrict_account(account: &mut Account, former: &Account, change: &Change, re
     if revoked == Some(form_of(account)) {
         account.password_hash.clone_from(&former.password_hash);
         account.password_forms.clone_from(&former.password_forms);
+        account.password_origin = former.password_origin;
         // SCRAM keys depend on the address.
         if account.address == former.address {
             account.scram.extend(former.scram.iter().cloned());

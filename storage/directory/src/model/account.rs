@@ -5,7 +5,7 @@ use std::net::IpAddr;
 use sterna_storage_types::{AccountId, Address, DomainId, Error, Login, Result, Secret, Timestamp};
 
 use super::setting::{NO_NETWORKS_YET, NOT_YET, describe_settings, struct_with_settings};
-use super::types::{ExternalIdentity, MailGroup, ScramKeys, TemporaryPassword};
+use super::types::{ExternalIdentity, MailGroup, PasswordOrigin, ScramKeys, TemporaryPassword};
 
 /// Longest display name of an account or group, and longest name of an app password or API token, in octets.
 ///
@@ -154,6 +154,10 @@ macro_rules! declare_account {
                 password_hash: Option<Secret<String>> = None,
                 /// Encrypted digests of the hashes that this password has had. Empty until a login replaces its hash.
                 password_forms: Vec<u8> = Vec::new(),
+                /// Who has chosen the password.
+                password_origin: PasswordOrigin = PasswordOrigin::Unknown,
+                /// Whether the mail store has yet to end the shares that were made with a helpdesk's password.
+                has_shares_to_end: bool = false,
                 /// The Raft group that stores its mail.
                 mail_group: MailGroup = MailGroup::default(),
                 /// A second password, which an administrator has created.

@@ -21,6 +21,7 @@ pub use role::{AdminRole, RoleParts};
 pub use types::{
     Alias, AliasDomain, DeletedAccount, DigestLanguage, DkimAlgorithm, DkimKey, DkimOrigin, DomainPolicy,
     DomainRelay, DomainScripts, ExternalIdentity, FailureAction, FilterScript, FilterScriptEntry,
-    InactiveKey, InactiveState, ListedAction, MailGroup, MaybeStale, Page, QuarantineDigest, ScramKeys,
-    ScramVerifier, ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword, Tenths,
+    InactiveKey, InactiveState, ListedAction, MailGroup, MaybeStale, Page, PasswordOrigin, QuarantineDigest,
+    ScramKeys, ScramVerifier, ScriptOwner, ScriptStage, Settings, StsMode, TemporaryPassword, Tenths,
+    may_send_mail_on,
 };

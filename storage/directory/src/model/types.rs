@@ -346,3 +346,49 @@ pub struct FilterScriptEntry {
     /// Whether it is the domain's script that runs after the scripts of accounts.
     pub is_active_after: bool,
 }
+
+/// Who has chosen an account's password. It decides what ends with the password. This type is stored.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default, serde::Serialize, serde::Deserialize)]
+pub enum PasswordOrigin {
+    /// It was imported, set by a release that did not record this, or reset by a recovery address of unknown origin.
+    #[default]
+    Unknown,
+    /// The account's user.
+    User,
+    /// An administrator with mail access.
+    Administrator,
+    /// An administrator without mail access. That is possible only for the first password.
+    Helpdesk,
+    /// Somebody who knew a helpdesk's password, or one that followed it. That may be the helpdesk itself.
+    AfterHelpdesk,
+}
+
+impl PasswordOrigin {
+    /// Returns the origin of a password that is set by entering one of this origin.
+    #[must_use]
+    pub fn after_change(self) -> Self {
+        match self {
+            Self::Helpdesk | Self::AfterHelpdesk => Self::AfterHelpdesk,
+            Self::Unknown | Self::User | Self::Administrator => Self::User,
+        }
+    }
+
+    /// Like [`Self::after_change`], for a reset by the recovery address, which whoever chose this one may have entered.
+    pub(crate) fn after_reset(self) -> Self {
+        match self {
+            Self::Unknown | Self::Administrator => Self::Unknown,
+            Self::User | Self::Helpdesk | Self::AfterHelpdesk => self.after_change(),
+        }
+    }
+}
+
+/// Returns whether a filter script may send mail, or parts of it, to others than its sender. It errs towards true.
+pub fn may_send_mail_on(script: &str) -> bool {
+    let text = script.to_ascii_lowercase();
+    let mut found = ["redirect", "notify", "include"].into_iter().flat_map(|word| text.match_indices(word));
+    // A command never follows a word or a quote on its line (RFC 5228 §8.2), unlike the name of an extension, or
+    // "please notify" in the text of a reply.
+    found.any(|(at, _)| {
+        !text[..at].trim_end_matches(' ').ends_with(|last: char| last.is_alphanumeric() || last == '"')
+    })
+}

@@ -4,7 +4,9 @@ use serde::{Deserialize, Serialize};
 use sterna_storage_kv::record::Record;
 use sterna_storage_types::{AccountId, Address, DomainId, Secret, Timestamp};
 
-use crate::model::{Account, DeletedAccount, ExternalIdentity, MailGroup, ScramKeys, TemporaryPassword};
+use crate::model::{
+    Account, DeletedAccount, ExternalIdentity, MailGroup, PasswordOrigin, ScramKeys, TemporaryPassword,
+};
 
 #[derive(Serialize, Deserialize)]
 pub(crate) struct AccountRecord {
@@ -70,6 +72,12 @@ pub(crate) struct AccountRecord {
     /// An older release drops the field when it changes the record. `is_forward_paused` then stands in for it.
     #[serde(default)]
     is_filter_paused: bool,
+    /// An older release drops the field when it changes the record. The origin is then unknown.
+    #[serde(default)]
+    password_origin: PasswordOrigin,
+    /// Requires `DataFormat::ORIGINS`.
+    #[serde(default)]
+    has_shares_to_end: bool,
 }
 
 impl Record for AccountRecord {
@@ -120,6 +128,8 @@ impl From<&Account> for AccountRecord {
             hidden: account.hidden,
             room: account.room,
             password_forms: account.password_forms.clone(),
+            password_origin: account.password_origin,
+            has_shares_to_end: account.has_shares_to_end,
             identity: account.identity.clone().map(|identity| (identity.issuer, identity.subject)),
         }
     }
@@ -161,6 +171,8 @@ impl From<AccountRecord> for Account {
             hidden: record.hidden,
             room: record.room,
             password_forms: record.password_forms,
+            password_origin: record.password_origin,
+            has_shares_to_end: record.has_shares_to_end,
             login_source: None,
             identity: record.identity.map(|(issuer, subject)| ExternalIdentity { issuer, subject }),
             login: None,

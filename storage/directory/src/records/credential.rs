@@ -63,6 +63,9 @@ pub(crate) struct AppPasswordRecord {
     /// Whether the account's sessions were ended after this password expired.
     #[serde(default)]
     pub(crate) sessions_ended: bool,
+    /// Whether it was made with a password that an administrator had chosen.
+    #[serde(default)]
+    pub(crate) ends_with_password: bool,
 }
 
 impl Record for AppPasswordRecord {
@@ -103,6 +106,9 @@ pub struct ApiToken {
     /// token of an earlier release gets its limit with the first change of the role.
     #[serde(default)]
     pub limit: Option<StoredRole>,
+    /// Whether it was made with a password that an administrator had chosen. The directory sets this field.
+    #[serde(default)]
+    pub ends_with_password: bool,
 }
 
 impl Record for ApiToken {

@@ -51,7 +51,7 @@ tables! {
         deletion: Cleared,
         ..presets::TASK
     }
-    /// The accounts whose latest deletion, undelete or change of domain the mail store may not know yet.
+    /// The accounts whose latest deletion, undelete, or change of domain or password the mail store may not know yet.
     pub(crate) UNSETTLED_ACCOUNTS: Token<16> {
         key: [b"dW", account: AccountId],
         database: Config, stripe: Subspace, owner: Account,

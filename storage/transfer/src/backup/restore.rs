@@ -7,7 +7,9 @@ use std::sync::Arc;
 use futures::TryStreamExt;
 use sterna_storage_auxiliary::spam::{Learner, SpamStore};
 use sterna_storage_bodies::BodyStore;
-use sterna_storage_directory::{Account, Alias, DIRECTORY_PAGE_ITEMS, Directory, FilterScript, LastAccess};
+use sterna_storage_directory::{
+    Account, Alias, DIRECTORY_PAGE_ITEMS, Directory, FilterScript, LastAccess, may_send_mail_on,
+};
 use sterna_storage_groupware::{GroupwareStore, RestoredHome};
 use sterna_storage_kv::table::Tables;
 use sterna_storage_mail::mailstore::{
@@ -28,9 +30,6 @@ use crate::migrate::InstallationDatabases;
 /// Number of octets from the start of a message that a filter receives. These octets contain the header, or
 /// the first part of a very long header.
 const HEADER_OCTETS: u64 = 64 << 10;
-
-/// Words without which a script cannot send mail to others.
-const SENDING_WORDS: [&str; 3] = ["redirect", "notify", "include"];
 
 /// Decides from the first octets of a message whether the message is restored.
 pub type HeaderFilter = Arc<dyn Fn(&[u8]) -> bool + Send + Sync>;
@@ -337,8 +336,7 @@ impl AccountRestore<'_> {
                 },
             }
             if entry.is_active && !has_active {
-                let text = script.text.to_ascii_lowercase();
-                is_left_inactive = !is_unchanged && SENDING_WORDS.iter().any(|word| text.contains(word));
+                is_left_inactive = !is_unchanged && may_send_mail_on(&script.text);
                 if !is_left_inactive {
                     self.directory.activate_script(account, Some(&script.name)).await?;
                 }

@@ -54,7 +54,8 @@ pub(super) fn api_tokens() -> Section {
             .errors("400 if the account has no role; 413 above 50 tokens."),
         row(api::delete_token(), Account, ForOthers, "Deletes a token for this API", tokens::delete).urgent(),
     ];
-    let introduction = "A token stops working while its account is disabled, but not when the password changes. \
+    let introduction = "A token stops working while its account is disabled, but not when the password changes, \
+         unless it was made with a password that an administrator had chosen. \
          It never gains a right.";
     Section { title: "Tokens", introduction, routes }
 }

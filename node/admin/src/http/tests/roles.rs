@@ -448,6 +448,7 @@ async fn expired_token_is_refused() {
             lacks_mail_access: false,
             provider: None,
             limit: None,
+            ends_with_password: false,
         };
         server.state.directory.put_api_token(root.id, &token).await.expect("stored");
         assert_eq!(server.raw(Method::GET, "/v1/settings", Some(&text), String::new()).await.0, expected);

@@ -21,6 +21,7 @@ export function ownPassword({ address, has_password: hasPassword, temporary_pass
     field(t('Current password'), input('current', 'current-password')),
     field(t('New password'), input('new')),
     field(t('New password again'), input('again')),
+    h('p', { class: 'muted' }, t('Check your recovery address afterwards. If you did not choose your current password yourself, the app passwords, shares, filters and scheduled messages that were set up with it can end.')),
     checkbox(t('Also revoke all app passwords and tokens, and the recovery address'), 'revoke', false),
   ];
   const submit = async (/** @type {FormValues} */ given) => {

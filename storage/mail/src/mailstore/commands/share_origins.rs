@@ -2,16 +2,92 @@
 
 use sterna_storage_directory::Directory;
 use sterna_storage_kv::{RangeOptions, Transaction};
-use sterna_storage_types::{AccountId, MailboxKey, Result, boxed};
+use sterna_storage_types::{AccountId, MailboxId, MailboxKey, Result, boxed};
 
-use crate::mailstore::MailStore;
-use crate::mailstore::records::mailbox::MAIL_ACCOUNTS;
+use crate::account_objects::StoredIdentity;
+use crate::mailstore::records::mailbox::{MAIL_ACCOUNTS, find_id, read_account};
 use crate::mailstore::sharing::acl::{Domains, Grantee};
 use crate::mailstore::sharing::acl_edit::{own_acl, write_acl};
+use crate::mailstore::sharing::collection_id::CollectionId;
 use crate::mailstore::sharing::tables::ACCOUNT_GRANTS;
+use crate::mailstore::{MailStore, MailboxName};
 
 #[boxed]
 impl MailStore {
+    /// Records that an administrator has granted the present rights of these grantees on a mailbox, or with `None` on
+    /// all mailboxes. They then outlast a password that a helpdesk has chosen for the owner.
+    pub async fn approve_shares(
+        &self,
+        account: AccountId,
+        name: Option<&MailboxName>,
+        grantees: &[Grantee],
+    ) -> Result<()> {
+        let lists: Vec<MailboxId> = match name {
+            Some(name) => find_id(&mut self.inner.db.begin(), account, name).await?.into_iter().collect(),
+            None => self.acl_mailboxes(account).await?,
+        };
+        for mailbox in lists {
+            self.approve_entries(MailboxKey { account, mailbox }, grantees).await?;
+        }
+        Ok(())
+    }
+
+    /// Like [`Self::approve_shares`], for a calendar or an address book.
+    pub async fn approve_collection_shares(
+        &self,
+        account: AccountId,
+        id: CollectionId,
+        grantees: &[Grantee],
+    ) -> Result<()> {
+        self.approve_entries(MailboxKey { account, mailbox: id.as_mailbox() }, grantees).await
+    }
+
+    async fn approve_entries(&self, list: MailboxKey, grantees: &[Grantee]) -> Result<()> {
+        let approve = async |tx: &mut Transaction| {
+            let domain = read_account(tx, list.account).await?.domain;
+            let Some(mut acl) = own_acl(tx, list).await? else { return Ok(()) };
+            for grantee in grantees {
+                acl.change_origin(*grantee, |origin| origin.is_approved = true);
+            }
+            write_acl(tx, domain, list, Some(&acl)).await
+        };
+        self.inner.db.run_idempotent(approve).await
+    }
+
+    /// Ends the shares that an account has made with a helpdesk's password, once that is replaced. Also removes the
+    /// addresses by which its identities lead mail to others.
+    pub(super) async fn end_shares_of_password(
+        &self,
+        directory: &Directory,
+        account: AccountId,
+    ) -> Result<()> {
+        if !directory.has_shares_to_end(account).await? {
+            return Ok(());
+        }
+        for mailbox in self.list_ids(account).await? {
+            let list = MailboxKey { account, mailbox };
+            let end = async |tx: &mut Transaction| {
+                let Some(owner) = MAIL_ACCOUNTS.at(account).get(tx).await? else { return Ok(()) };
+                let Some(mut acl) = own_acl(tx, list).await? else { return Ok(()) };
+                // Another node may have finished, and the user may have shared something since.
+                if !directory.has_shares_to_end(account).await? {
+                    return Ok(());
+                }
+                acl.end_unapproved_grants();
+                write_acl(tx, owner.domain, list, Some(&acl)).await
+            };
+            self.inner.db.run_idempotent(end).await?;
+        }
+        for (id, _) in self.identities(account).await? {
+            if directory.has_shares_to_end(account).await? {
+                self.change_identity(account, id, |stored| Ok(stored.map(without_copies))).await?;
+            }
+        }
+        // Meaning: see [passwords that others have chosen](docs/admin/given-passwords.md).
+        tracing::info!(%account, "shares and forwarding ended with the first password");
+        directory.mark_shares_ended(account).await
+    }
+
     /// If an account is about to move, records the present domains in the shares that it has given and received. They
     /// then pause with the move. While shares may cross domains, they go with the account instead.
     pub(super) async fn prepare_shares_for_move(
@@ -56,6 +132,10 @@ impl MailStore {
         }
         if acl == before { Ok(()) } else { write_acl(tx, owner.domain, list, Some(&acl)).await }
     }
+}
+
+fn without_copies(identity: StoredIdentity) -> StoredIdentity {
+    StoredIdentity { reply_to: None, bcc: None, ..identity }
 }
 
 /// Returns the lists that name an account, sorted by their owner.

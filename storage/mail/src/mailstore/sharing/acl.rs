@@ -193,6 +193,12 @@ impl Acl {
         self.origins.remove(&Grantee::Account(account));
     }
 
+    /// Removes the positive entries that no administrator has granted.
+    pub(in crate::mailstore) fn end_unapproved_grants(&mut self) {
+        self.origins.retain(|_, origin| origin.is_approved);
+        self.entries.retain(|entry| entry.is_negative || self.origins.contains_key(&entry.grantee));
+    }
+
     /// Removes all entries that name the account.
     pub(in crate::mailstore) fn forget(&mut self, account: AccountId) {
         self.entries.retain(|entry| entry.grantee != Grantee::Account(account));

@@ -50,11 +50,7 @@ pub(in crate::http) async fn create(
         .ok_or_else(|| ApiError::internal("a generated app password is not valid"))?;
     let scram = state.authenticator.app_password_keys(&account.address, &password, id).await;
     let new = AppPassword { id, name, created, last_used: None, scram, restrictions };
-    state.directory.put_app_password(account.id, &new).await?;
-    if caller.was_logged_out(&state).await? {
-        state.directory.delete_app_password(account.id, id).await?;
-        return Err(ApiError::unauthorized());
-    }
+    caller.directory(&state).put_app_password(account.id, &new).await?;
     tracing::info!(account = %account.address, name = new.name, "app password created");
     Ok(Created(Json(NewAppPasswordReply { password: password.expose().clone(), view: new.into() })))
 }

@@ -34,6 +34,8 @@ pub(in crate::http) async fn change(
     if state.authenticator.has_external_password(&account) {
         return Err(ApiError::forbidden(EXTERNAL_PASSWORD));
     }
+    // Whoever has chosen the current password also knows a new one that is the same.
+    let is_another = new != current;
     let confirmation =
         Confirmation { password: Some(current), code: None, source: client.peer.ip(), is_setup: true };
     let confirmed = confirmation.check_password(&state, &account).await.in_field("current")?;
@@ -52,6 +54,9 @@ pub(in crate::http) async fn change(
             return Err(Error::Denied("the password was changed meanwhile".into()));
         }
         account.password_hash = Some(stored.hash.clone());
+        if is_another {
+            account.password_origin = account.password_origin.after_change();
+        }
         account.scram.extend(stored.scram.clone());
         Ok(())
     };
@@ -62,5 +67,7 @@ pub(in crate::http) async fn change(
         let account = Account { password_hash: Some(stored.hash.clone()), ..Account::clone(&account) };
         session::renew(&state, &account, session).await?;
     }
-    Ok(state.changed(Empty {}).await)
+    let changed = state.changed(Empty {}).await;
+    state.administration.finish_password_change(&confirmed).await;
+    Ok(changed)
 }

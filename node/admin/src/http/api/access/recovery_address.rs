@@ -60,11 +60,7 @@ pub(in crate::http) async fn create(
     recovery.count_code(&account, &to).await?;
     let [a, b, c] = rand::random::<[u16; 3]>();
     let code = format!("{a:04x}-{b:04x}-{c:04x}");
-    state.directory.start_recovery_address(&account, &to, &secret_of(&code)).await?;
-    if caller.was_logged_out(&state).await? {
-        state.directory.remove_recovery_address(account.id).await?;
-        return Err(ApiError::unauthorized());
-    }
+    caller.directory(&state).start_recovery_address(&account, &to, &secret_of(&code)).await?;
     recovery.send_code(&account, &to, &code).await?;
     Ok(Json(Empty {}))
 }

@@ -53,7 +53,7 @@ pub(in crate::http) async fn create(
         Confirmation { password: given.0.password, code: None, source: client.peer.ip(), is_setup: true };
     confirmation.check(&state, &caller, &account).await?;
     let secret = totp::new_secret();
-    state.directory.start_second_factor(account.id, &secret).await?;
+    caller.directory(&state).start_second_factor(account.id, &secret).await?;
     let uri = totp::uri(&secret, &account.address.to_string());
     let image = qr_code::image(&uri).ok_or_else(|| ApiError::internal("address too long for a QR code"))?;
     Ok(Created(Json(NewSecondFactorReply { secret: totp::secret_text(&secret), uri, image })))
@@ -73,8 +73,8 @@ pub(in crate::http) async fn confirm(
         return Err(ApiError::invalid("the code is wrong: check the phone's clock").in_field("code"));
     };
     let (recovery_codes, hashes) = totp::recovery_codes();
-    state
-        .directory
+    caller
+        .directory(&state)
         .confirm_second_factor(account.id, step, &hashes, caller.session().map(|session| session.id))
         .await?;
     tracing::info!(account = %account.address, "second factor turned on");

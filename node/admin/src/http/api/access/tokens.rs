@@ -82,6 +82,7 @@ pub(in crate::http) async fn create(
         lacks_mail_access: !mail_access,
         provider: caller.session().and_then(|session| session.single_sign_on.as_ref()?.provider.clone()),
         limit: None,
+        ends_with_password: false,
     };
     let confirmation = Confirmation { password, code, source: client.peer.ip(), is_setup: false };
     confirmation.check(&state, &caller, &account).await?;
@@ -96,11 +97,7 @@ pub(in crate::http) async fn create(
     if !role.is_any() {
         return Err(ApiError::invalid("the token would have no rights: give the account a role first"));
     }
-    state.directory.put_api_token(account.id, &new).await?;
-    if caller.was_logged_out(&state).await? {
-        state.directory.delete_api_token(account.id, id).await?;
-        return Err(ApiError::unauthorized());
-    }
+    caller.directory(&state).put_api_token(account.id, &new).await?;
     tracing::info!(account = %account.address, name = new.name, "API token created");
     Ok(Created(Json(NewApiTokenReply { token, view: view(&state, &account, &parts, new).await? })))
 }

@@ -55,6 +55,7 @@ pub(in crate::http) async fn list(
 
 pub(in crate::http) async fn share(
     state: Context,
+    caller: Caller,
     path: ApiPath<(Address, String)>,
     change: ApiJson<CollectionShareChange>,
 ) -> ApiResult<Json<CollectionView>> {
@@ -83,7 +84,12 @@ pub(in crate::http) async fn share(
             _ => state.groupware.grantees_at(key.owner, &user).await.in_field("with")?,
         };
     }
-    let shares: Vec<Share> = grantees.into_iter().map(|grantee| Share { grantee, rights }).collect();
+    let shares: Vec<Share> = grantees.iter().map(|&grantee| Share { grantee, rights }).collect();
     state.groupware.set_access(key.owner, key, &shares).await.in_field("with")?;
+    let (address, _) = &path.0;
+    let owner = load_or_404(&state, address).await?;
+    if caller.approves_shares_of(&owner) {
+        state.mail.approve_collection_shares(key.owner, key.id, &grantees).await?;
+    }
     Ok(Json(view::with_shares(&state, key.owner, &collection).await?))
 }

@@ -11,6 +11,7 @@ use sterna_storage_mail::mailstore::{
 use sterna_storage_types::{AccountId, Address};
 
 use crate::http::api::account::load_or_404;
+use crate::http::caller::Caller;
 use crate::http::error::{ApiError, ApiResult};
 use crate::http::extract::{ApiJson, ApiPath};
 use crate::http::state::{ApiState, Context};
@@ -60,6 +61,7 @@ async fn shares_of(state: &ApiState, account: &Account) -> ApiResult<Json<Page<S
 
 pub(in crate::http) async fn update(
     state: Context,
+    caller: Caller,
     address: ApiPath<Address>,
     change: ApiJson<ShareChange>,
 ) -> ApiResult<Json<Page<ShareView>>> {
@@ -82,7 +84,7 @@ pub(in crate::http) async fn update(
     if grantees.contains(&Grantee::Account(account.id)) {
         return Err(ApiError::invalid("the owner always has all rights"));
     }
-    for grantee in grantees {
+    for &grantee in &grantees {
         for rights in &changes {
             let change = AclChange { grantee, is_negative: negative, rights: *rights };
             match &mailbox {
@@ -90,6 +92,9 @@ pub(in crate::http) async fn update(
                 None => state.mail.change_all_acls(account.id, change).await?,
             }
         }
+    }
+    if !negative && caller.approves_shares_of(&account) {
+        state.mail.approve_shares(account.id, mailbox.as_ref(), &grantees).await?;
     }
     let mailbox = mailbox.map_or_else(|| "all".to_owned(), |mailbox| mailbox.to_string());
     tracing::info!(account = %account.address, mailbox, with, negative, %rights, "sharing changed");
