@@ -207,6 +207,18 @@ fn password_from_administrator_ends_recovery_address() {
 }
 
 #[test]
+fn reset_does_not_make_given_password_own() {
+    let mut scene = Scene::start();
+    scene.server.cli(&["domain", "set", DOMAIN, "--password-reset"]);
+    scene.confirm_address();
+    let link = scene.link();
+    assert_eq!(scene.submit(&link, FORM), 200);
+    let change = json!({ "current": PASSWORD, "new": "a password of my own" });
+    ApiCaller::log_in(&scene.server, ANN).ok("PUT", "/accounts/ann@example.test/password", &change);
+    assert!(!scene.ask(ANN));
+}
+
+#[test]
 fn reset_spares_accounts_of_sign_on_and_ldap() {
     let mut scene = Scene::start();
     scene.server.cli(&["domain", "set", DOMAIN, "--password-reset"]);

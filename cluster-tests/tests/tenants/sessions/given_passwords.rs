@@ -1,0 +1,155 @@
+//! What ends with a password that its user has not chosen.
+
+use serde_json::{Value, json};
+use sterna_cluster_tests::admin_api::ApiCaller;
+use sterna_cluster_tests::dav_client::DavClient;
+use sterna_cluster_tests::host::free_port;
+use sterna_cluster_tests::jmap_client::JmapClient;
+use sterna_cluster_tests::server::{DOMAIN, Options, PASSWORD, TestServer, address};
+
+use super::steps::{QUICK_LOGINS, add_account, at, text, with_token};
+use crate::support::jmap_objects::{all, update};
+
+const OWN: &str = "a password of my own";
+const ALL: [&str; 7] =
+    ["recovery address", "app password", "token", "folder", "calendar", "forwarding", "Bcc"];
+
+/// Returns a server, a caller with the admin token, and a helpdesk without mail access.
+fn start(login: &str) -> (TestServer, ApiCaller, ApiCaller) {
+    let public = format!("[public]\ndav = true\nhttps = [\"127.0.0.1:{}\"]\n", free_port());
+    let settings = format!("{QUICK_LOGINS}{login}{public}host_name = \"mail.example.test\"\n");
+    let server = TestServer::start_with(&["help", "bob"], &Options { settings, ..Options::default() });
+    server.cli(&["domain", "set", DOMAIN, "--password-reset"]);
+    server.cli(&["domain", "add", "home.test"]);
+    let admin = ApiCaller::token(&server);
+    admin.ok("PUT", &at("help", "/role"), &json!({ "domains": [DOMAIN], "mail_access": false }));
+    let helpdesk = ApiCaller::log_in(&server, &address("help"));
+    (server, admin, helpdesk)
+}
+
+fn change_password(server: &TestServer, name: &str, current: &str, new: &str) {
+    let session = ApiCaller::log_in_with(server, &address(name), current);
+    session.ok("PUT", &at(name, "/password"), &json!({ "current": current, "new": new }));
+}
+
+fn opens(server: &TestServer, name: &str, password: &str) -> bool {
+    let client = DavClient::with_password(server, name, password);
+    client.propfind(&client.principal(), 0, "<d:displayname/>").status == 207
+}
+
+/// One of each kind of lasting access to an account.
+struct Access {
+    name: &'static str,
+    app_password: String,
+    token: ApiCaller,
+    /// Has an app password from the admin token, which does not depend on the password.
+    jmap: JmapClient,
+}
+
+impl Access {
+    fn set_up(server: &TestServer, name: &'static str, password: &str) -> Self {
+        let help = address("help");
+        let home = format!("{name}@home.test");
+        server.cli(&["alias", "add", &home, &help]);
+        let session = ApiCaller::log_in_with(server, &address(name), password);
+        let send = |method: &str, rest: &str, body: Value| session.ok(method, &at(name, rest), &body);
+        send("POST", "/recovery-address", json!({ "address": home, "password": password }));
+        send("PUT", "/shares", json!({ "mailbox": "INBOX", "with": help, "rights": "lrp" }));
+        let calendar = text(&send("GET", "/collections", Value::Null)["items"][0]["id"]);
+        send("PUT", &format!("/collections/{calendar}/shares"), json!({ "with": help, "level": "delegate" }));
+        send("PATCH", "/filter", json!({ "forwarding": { "to": [help], "keep_copy": true } }));
+        server.cli(&["account", "role", &address(name), "--domains", DOMAIN]);
+        let new = json!({ "name": "One", "password": password });
+        let app_password = text(&send("POST", "/app-passwords", new.clone())["password"]);
+        let scanner =
+            ApiCaller::token(server).ok("POST", &at(name, "/app-passwords"), &json!({ "name": "Scanner" }));
+        let jmap =
+            JmapClient::log_in_with(server, &address(name), &text(&scanner["password"])).expect("a login");
+        let identity = text(&all(&jmap, "Identity")[0]["id"]);
+        assert_eq!(update(&jmap, "Identity", &identity, json!({ "bcc": [{ "email": help }] })), Ok(()));
+        let access =
+            Self { name, jmap, app_password, token: with_token(server, &send("POST", "/tokens", new)) };
+        assert_eq!(access.remaining(server), ALL);
+        access
+    }
+
+    fn remaining(&self, server: &TestServer) -> Vec<&'static str> {
+        let shown = |rest: &str| ApiCaller::token(server).get(&at(self.name, rest)).to_string();
+        let remains = [
+            shown("/recovery-address").contains("@home.test"),
+            opens(server, self.name, &self.app_password),
+            self.token.call("GET", "/domains", &Value::Null).0 == 200,
+            shown("/shares").contains("help@"),
+            shown("/collections").contains("help@"),
+            shown("/filter").contains("help@"),
+            json!(all(&self.jmap, "Identity")).to_string().contains("help@"),
+        ];
+        ALL.into_iter().zip(remains).filter_map(|(kind, remains)| remains.then_some(kind)).collect()
+    }
+}
+
+#[test]
+fn helpdesk_keeps_nothing_after_first_password() {
+    let (server, admin, helpdesk) = start("");
+    for name in ["changed", "linked", "reset", "repeated"] {
+        add_account(&helpdesk, name);
+        if name == "repeated" {
+            change_password(&server, name, PASSWORD, PASSWORD);
+        }
+        let access = Access::set_up(&server, name, PASSWORD);
+        server.cli(&["account", "share", &address(name), "--with", &address("bob")]);
+        server.cli(&["calendar", "share", &address(name), "--with", &address("bob"), "--level", "read"]);
+        match name {
+            "linked" => {
+                let path = text(&admin.ok("POST", &at(name, "/password-link"), &Value::Null)["path"]);
+                assert_eq!(
+                    admin.send_to("POST", &path, "password=my+new+password&repeated=my+new+password").0,
+                    200
+                );
+            }
+            "reset" => drop(admin.ok("PATCH", &at(name, ""), &json!({ "password": OWN }))),
+            _ => change_password(&server, name, PASSWORD, OWN),
+        }
+        assert_eq!(access.remaining(&server), [""; 0], "{name}");
+        // What the admin token has made does not depend on the password.
+        for list in ["/shares", "/collections"] {
+            assert!(admin.get(&at(name, list)).to_string().contains("bob@"), "{name} {list}");
+        }
+    }
+}
+
+#[test]
+fn password_from_administrator_ends_only_its_credentials() {
+    let (server, admin, helpdesk) = start("");
+    let access = Access::set_up(&server, "bob", PASSWORD);
+    change_password(&server, "bob", PASSWORD, OWN);
+    assert_eq!(access.remaining(&server), ["folder", "calendar", "forwarding", "Bcc"]);
+
+    add_account(&admin, "cid");
+    change_password(&server, "cid", PASSWORD, OWN);
+    let access = Access::set_up(&server, "cid", OWN);
+    change_password(&server, "cid", OWN, "another one of my own");
+    assert_eq!(access.remaining(&server), ALL);
+
+    add_account(&helpdesk, "ann");
+    let note =
+        json!({ "active": true, "subject": "", "text": "Please notify Bob, and include your number." });
+    admin.ok("PATCH", &at("ann", "/filter"), &json!({ "note": note }));
+    change_password(&server, "ann", PASSWORD, OWN);
+    assert_eq!(admin.get(&at("ann", "/filter"))["active"], true);
+    let access = Access::set_up(&server, "ann", OWN);
+    change_password(&server, "ann", OWN, "another one of my own");
+    assert_eq!(access.remaining(&server), ALL[1..], "the helpdesk may have made the first change");
+    admin.ok("PATCH", &at("ann", ""), &json!({ "password": PASSWORD }));
+    change_password(&server, "ann", PASSWORD, OWN);
+    assert_eq!(access.remaining(&server), ALL[1..]);
+}
+
+#[test]
+fn setting_keeps_what_given_password_has_made() {
+    let (server, _, helpdesk) = start("end_with_given_password = false\n");
+    add_account(&helpdesk, "ann");
+    let access = Access::set_up(&server, "ann", PASSWORD);
+    change_password(&server, "ann", PASSWORD, OWN);
+    assert_eq!(access.remaining(&server), ALL);
+}
