@@ -361,6 +361,8 @@ recovery:
   restoreBackup: ""
   # Restores the last backup made at or before this time, such as 2027-01-31T14:00 (UTC). Default: the latest.
   restoreAt: ""
+  # Lets that restore leave out what it cannot read (docs/operate/backup-faults.md).
+  skipUnreadable: false
   # Makes the first pod of this standby the primary region, without the admin API. Data that it has not copied is lost.
   promote: false
   # Migrates a single pod without a bucket to `bodies` and Raft, so that pods can be added.
