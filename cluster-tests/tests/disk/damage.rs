@@ -130,7 +130,7 @@ fn shortened_holding_store_needs_accepted_loss() {
     });
     LogEnd(LogEnd::of(&node, "holding/metadata").0, 32).cut();
     assert!(!starts(&mut node, "holding/metadata/log"));
-    node.cli(&["restored"]);
+    node.cli(&["restored", "--store", "holding"]);
     node.run();
 }
 

@@ -17,7 +17,7 @@ pub mod node;
 pub(crate) mod open_files;
 pub mod recovery;
 mod services;
-mod shortened_stores;
+pub mod shortened_stores;
 mod tls_files;
 
 pub mod migrate;

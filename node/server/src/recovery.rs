@@ -21,9 +21,8 @@ use crate::migrate::Installation;
 /// Marks the metadata as restored from a backup. No server may be running.
 #[boxed]
 pub async fn mark_restored(config: &Config) -> anyhow::Result<()> {
-    let has_other_store = crate::shortened_stores::accept(&config.server.data).await?;
-    if has_other_store && config.metadata.engine != MetadataEngine::Local {
-        return Ok(());
+    if config.metadata.engine == MetadataEngine::Local {
+        crate::shortened_stores::accept_metadata(&config.server.data).await?;
     }
     if config.metadata.engine == MetadataEngine::Raft {
         bail!("with metadata.engine = \"raft\", run `sterna cluster recover --accept-loss` instead");

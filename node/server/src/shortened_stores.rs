@@ -1,39 +1,40 @@
-//! Accepts, for `sterna restored`, that the logs of stores on the local engine have lost their ends.
+//! Accepts, for `sterna restored`, that the log of a store on the local engine has lost its end.
 
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
+use anyhow::{bail, ensure};
 use sterna_storage_kv::{Database, LocalConfig, LocalEngine, record_data_loss, wal};
-use sterna_storage_types::Result;
+use sterna_storage_types::{Result, boxed};
 
-/// Lets each shortened store in the data folder continue with what is left. Returns whether one of them was not
-/// the installation's metadata: held mail, a standby's records, or a copy of the directory.
-pub(crate) async fn accept(data: &Path) -> Result<bool> {
-    let mut has_other = false;
-    for path in stores(data) {
-        let config = LocalConfig { path: path.clone(), ..LocalConfig::default() };
-        let is_metadata = path == data.join("metadata");
-        let opened = match is_metadata {
-            true => LocalEngine::open_single_server(config.clone()).await,
-            false => LocalEngine::open(config.clone()).await,
-        };
-        if !opened.is_err_and(|error| wal::is_lost_end(&error)) {
-            continue;
-        }
-        let database = Database::new(LocalEngine::open_shortened(config).await?);
-        if is_metadata {
-            record_data_loss(&database).await?;
-        }
-        wal::accept_lost_end(&path.join("log"))?;
-        database.close().await;
-        has_other |= !is_metadata;
+use crate::backup_region;
+
+/// Lets the metadata of a single server continue with what is left of its log, if that is shortened.
+pub(crate) async fn accept_metadata(data: &Path) -> Result<()> {
+    let config = LocalConfig { path: data.join("metadata"), ..LocalConfig::default() };
+    if !config.path.join("log").is_dir() {
+        return Ok(());
     }
-    Ok(has_other)
+    // The caller opens the store next, and reports any other error.
+    if LocalEngine::open_single_server(config.clone()).await.is_err_and(|error| wal::is_lost_end(&error)) {
+        let database = Database::new(LocalEngine::open_shortened(config.clone()).await?);
+        record_data_loss(&database).await?;
+        wal::accept_lost_end(&config.path.join("log"))?;
+        database.close().await;
+    }
+    Ok(())
 }
 
-fn stores(data: &Path) -> Vec<PathBuf> {
-    let folders = std::fs::read_dir(data).into_iter().flatten().flatten().map(|entry| entry.path());
-    folders
-        .flat_map(|folder| [folder.join("metadata"), folder])
-        .filter(|store| store.join("tree").is_dir())
-        .collect()
+/// Does the same for the folder `name` of a node in a backup region. These stores assign no UIDs.
+#[boxed]
+pub async fn accept_store(data: &Path, name: &str) -> anyhow::Result<()> {
+    let path = match name {
+        backup_region::FOLDER => data.join(name).join("metadata"),
+        _ if name.starts_with("standby") || name.starts_with("directory-") => data.join(name),
+        _ => bail!("--store must be holding, or begin with standby or directory-"),
+    };
+    let log = path.join("log");
+    ensure!(log.is_dir(), "{} does not exist", log.display());
+    let config = LocalConfig { path, ..LocalConfig::default() };
+    Database::new(LocalEngine::open_shortened(config).await?).close().await;
+    Ok(wal::accept_lost_end(&log)?)
 }

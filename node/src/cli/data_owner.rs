@@ -18,7 +18,7 @@ pub fn assume_owner(options: &GlobalOptions, command: &mut Command) -> anyhow::R
         Command::Cluster(ClusterCommand::Init | ClusterCommand::Join { .. } | ClusterCommand::Recover { .. })
             | Command::Region(RegionCommand::Promote { .. } | RegionCommand::Rejoin { .. })
             | Command::Backup(BackupCommand::Restore(BackupRestoreArgs { all: true, .. }))
-            | Command::Restored
+            | Command::Restored { .. }
             | Command::Migrate(_)
     );
     if !writes || !geteuid().is_root() {

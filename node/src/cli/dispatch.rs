@@ -4,6 +4,7 @@ use sterna_node_api::client::requests;
 use sterna_node_cluster::regions::rejoin::prepare_return;
 use sterna_node_config::{Config, trial};
 use sterna_node_server::recovery::mark_restored;
+use sterna_node_server::shortened_stores::accept_store;
 use sterna_storage_types::Timestamp;
 
 use super::api_client::connect;
@@ -61,7 +62,11 @@ pub async fn run(options: &GlobalOptions, command: Command) -> anyhow::Result<()
         Command::Bodies(BodiesCommand::Recover { folder, cluster_key }) => {
             return mail_export::recover(&config, cluster_key.as_deref(), folder, &output).await;
         }
-        Command::Restored => {
+        Command::Restored { store: Some(store) } => {
+            accept_store(&config.server.data, store).await?;
+            return Ok(output.say(format!("The store {store} continues with what is left of its log."))?);
+        }
+        Command::Restored { store: None } => {
             mark_restored(&config).await?;
             return Ok(output.say("The next start skips all ids that may have been used since the backup.")?);
         }
@@ -141,9 +146,11 @@ async fn run_on_server(commands: ApiCommands, config: Config, command: Command) 
         Command::Resolve { address } => commands.resolve(&address).await,
         Command::Check(_) => commands.check_directory().await,
         // These commands run without the admin API.
-        Command::Serve | Command::Demo(_) | Command::Probe(_) | Command::Migrate(_) | Command::Restored => {
-            Ok(())
-        }
+        Command::Serve
+        | Command::Demo(_)
+        | Command::Probe(_)
+        | Command::Migrate(_)
+        | Command::Restored { .. } => Ok(()),
         Command::DocumentText
         | Command::WorkbookTable
         | Command::Setup(_)

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use sterna_node_config::Config;
+use sterna_storage_raft::ReplicaFolder;
 use sterna_storage_raft::membership::survivor_data::SurvivorData;
 use sterna_storage_transfer::migrate::InstallationDatabases;
 
@@ -17,6 +18,8 @@ pub(crate) struct FormerNode {
     groups: [SurvivorData; 2],
     /// The databases in the folder.
     pub(crate) databases: InstallationDatabases,
+    /// Whether one of its logs has lost its end.
+    pub(crate) is_shortened: bool,
 }
 
 impl FormerNode {
@@ -43,6 +46,8 @@ impl FormerNode {
         let [(directory, _), (mail, _)] = &recovery_state(&config).await?[..] else {
             bail!("{} lacks a Raft group", data.display());
         };
+        let is_shortened =
+            ReplicaFolder::of(directory).is_shortened() || ReplicaFolder::of(mail).is_shortened();
         let directory = SurvivorData::open(directory).await?;
         let mail = match SurvivorData::open(mail).await {
             Ok(mail) => mail,
@@ -55,7 +60,7 @@ impl FormerNode {
             Ok(InstallationDatabases { config: directory.apply_log().await?, mail: mail.apply_log().await? })
         };
         match applied.await {
-            Ok(databases) => Ok(Self { groups: [directory, mail], databases }),
+            Ok(databases) => Ok(Self { groups: [directory, mail], databases, is_shortened }),
             Err(error) => {
                 directory.close().await;
                 mail.close().await;

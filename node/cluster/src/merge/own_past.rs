@@ -143,10 +143,6 @@ impl OwnPast {
         }
         let merged = self.merge.run(&data, false, &|_| {}).await?;
         let mut lines = merged.lines();
-        if is_shortened {
-            let change = "its log has lost its end, so the last changes of the gap may be missing";
-            lines.push(Unmerged::change(format!("node {former_node}"), change));
-        }
         let report = MergeReports::id(ClusterFolder::below(&data).epoch()?, &lines);
         // Users read mail in every gap, and go on here. So flags neither need a confirmation nor outdate one.
         if lines.is_empty() && !merged.flags.is_empty() {

@@ -111,6 +111,10 @@ impl RegionMerge {
             let unmerged = Box::pin(changes.run(&node, data)).await?;
             let mut report = Box::pin(self.merge(&node, data, is_dry_run, progress)).await?;
             report.unmerged.extend(unmerged);
+            if node.is_shortened {
+                let change = "has lost its end, so mail may be missing. Merge another voter's folder too";
+                report.unmerged.push(Unmerged::mail("the node's log", change));
+            }
             Ok(report)
         };
         let outcome = merge.await;

@@ -182,7 +182,11 @@ pub enum Command {
     Migrate(MigrateArgs),
     /// Run once after restoring a backup, before the server starts. The server then skips the ids that were
     /// used since the backup
-    Restored,
+    Restored {
+        /// Only accept that the log of this store of a backup region has lost its end, such as holding
+        #[arg(long, value_name = "FOLDER")]
+        store: Option<String>,
+    },
     /// Show and change global settings
     #[command(subcommand)]
     Settings(SettingsCommand),
